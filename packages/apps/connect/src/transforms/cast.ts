@@ -1,0 +1,106 @@
+import { DataError } from '@naru/connect-api'
+import {
+  type DataSchema,
+  Decimal,
+  hasType,
+  isStruct,
+  simpleHeaderConverter,
+  timeCounts,
+  type Value,
+} from '@naru/data'
+import { parsePath, syntaxKey } from './paths.ts'
+import { dataVariants, OptionError } from './plugin.ts'
+import { editFields, type FieldEdit, nullDefaultKey, perSchema, retyped } from './structs.ts'
+
+const integerBits = { int8: 8, int16: 16, int32: 32, int64: 64 } as const
+const targets = [
+  'int8',
+  'int16',
+  'int32',
+  'int64',
+  'float32',
+  'float64',
+  'boolean',
+  'string',
+] as const
+type Target = (typeof targets)[number]
+
+export const isCastTarget = (type: string): type is Target => targets.includes(type as Target)
+
+export const cast = dataVariants(
+  'Cast',
+  {
+    spec: {
+      type: 'list',
+      documentation: `A list of \`field:type\`, or one type for the whole. Types: ${targets.join(', ')}.`,
+    },
+    ...syntaxKey,
+    ...nullDefaultKey,
+  },
+  (config) => {
+    const edits = config.spec.map((entry): FieldEdit => {
+      const colon = entry.lastIndexOf(':')
+      const type = entry
+        .slice(colon + 1)
+        .trim()
+        .toLowerCase()
+      if (!isCastTarget(type)) {
+        throw new OptionError('spec', `must have the types ${targets.join(', ')}, got ${type}`)
+      }
+      if (colon < 0 && config.spec.length > 1) {
+        throw new OptionError('spec', 'must cast either fields or the whole value, not both')
+      }
+      return [
+        colon < 0 ? [] : parsePath(config, 'spec', entry.slice(0, colon).trim()),
+        (schema) => retyped(schema, { type }, (value) => castValue(schema, value, type)),
+      ]
+    })
+    return perSchema(config, (schema) => editFields(schema, edits))
+  },
+)
+
+/** Follows Java's conversions: integers wrap around, fractions are cut off, and text must fit. */
+export function castValue(schema: DataSchema | null, value: Value, target: Target): Value {
+  const isComposite = Array.isArray(value) || isStruct(value)
+  if (isComposite || (Buffer.isBuffer(value) && target !== 'string')) {
+    throw new DataError(`Cannot cast ${isComposite ? 'a composite value' : 'bytes'} to ${target}`)
+  }
+  if (target === 'string') return String(simpleHeaderConverter.serialize('', { schema, value }))
+  if (typeof value === 'string') return parseText(value, target)
+  const number = numberOf(value)
+  if (target === 'boolean') return truncate(number, 64) !== 0n
+  if (target === 'float32') return Math.fround(Number(number))
+  if (target === 'float64') return Number(number)
+  const isDouble = typeof number === 'number' && (schema !== null || !Number.isSafeInteger(number))
+  const bits = integerBits[target]
+  const integer = BigInt.asIntN(bits, truncate(number, isDouble ? Math.max(bits, 32) : 64))
+  return target === 'int64' ? integer : Number(integer)
+}
+
+function numberOf(value: Value): number | bigint | Decimal {
+  const type = (['date', 'time', 'timestamp'] as const).find((name) => hasType[name](value))
+  if (type !== undefined) return BigInt(timeCounts[type].toCount(value))
+  return typeof value === 'boolean' ? Number(value) : (value as number | bigint | Decimal)
+}
+
+/** A double saturates at the range of `bits`. */
+function truncate(number: number | bigint | Decimal, bits: number): bigint {
+  if (typeof number === 'bigint') return number
+  if (number instanceof Decimal) return BigInt(number.trunc().toFixed())
+  const limit = 1n << BigInt(bits - 1)
+  if (number >= limit) return limit - 1n
+  return number <= -limit ? -limit : BigInt(Math.trunc(number || 0))
+}
+
+function parseText(text: string, target: Exclude<Target, 'string'>): Value {
+  if (target === 'boolean') return text.toLowerCase() === 'true'
+  if (target === 'float32' || target === 'float64') {
+    if (/^[+-]?(NaN|Infinity|(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?)$/.test(text.trim())) {
+      return target === 'float32' ? Math.fround(Number(text)) : Number(text)
+    }
+  } else if (/^[+-]?\d{1,40}$/.test(text)) {
+    const integer = target === 'int64' ? BigInt(text) : Number(BigInt(text))
+    if (hasType[target](integer)) return integer
+  }
+  throw new DataError(`Cannot cast "${text.slice(0, 50)}" to ${target}`)
+}

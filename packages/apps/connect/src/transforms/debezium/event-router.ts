@@ -1,0 +1,171 @@
+/** The outbox pattern: each row inserted into an outbox table becomes a domain event. */
+import { type ConfigOf, ConnectError, DataError } from '@naru/connect-api'
+import {
+  type DataSchema,
+  displayText,
+  memoize,
+  nullData,
+  parseJson,
+  type SchemaAndValue,
+  Temporal,
+  withInferredSchema,
+} from '@naru/data'
+import { transformation } from '../plugin.ts'
+import { compileRegex, compileRewrite } from '../regex.ts'
+import { schemaAt, valueAt } from '../structs.ts'
+import { dataAt, isEnvelope } from './envelope.ts'
+
+const column = <const Name extends string>(name: Name, documentation: string) =>
+  ({ type: 'string', default: name, documentation }) as const
+
+const keys = {
+  'table.field.event.id': column('id', 'The column for the header `id`.'),
+  'table.field.event.key': column('aggregateid', 'The column for the key.'),
+  'table.field.event.payload': column('payload', 'The column for the value.'),
+  'table.field.event.timestamp': column('', 'The column for the timestamp; by default `ts_ms`.'),
+  'table.fields.additional.placement': {
+    type: 'list',
+    default: '',
+    format: {
+      pattern: /^([^:,]+:(header|envelope|partition)(:[^:,]+)?(,|$))*$/,
+      description:
+        'a list of column:header, column:envelope or column:partition, with an optional :alias',
+    },
+    documentation: 'More columns, as `column:header|envelope|partition[:alias]`.',
+  },
+  'table.expand.json.payload': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether a payload of JSON text becomes a struct.',
+  },
+  'table.op.invalid.behavior': {
+    type: 'string',
+    default: 'warn',
+    oneOf: ['warn', 'error', 'fatal'],
+    documentation: 'Whether an update of the table is logged and skipped, or fails the task.',
+  },
+  'route.by.field': column('aggregatetype', 'The column from which the topic is derived.'),
+  'route.topic.regex': {
+    type: 'string',
+    default: '(?<routedByValue>.*)',
+    documentation: 'A regular expression for the value of that column.',
+  },
+  'route.topic.replacement': {
+    type: 'string',
+    default: `outbox.event.\${routedByValue}`,
+    documentation: 'The topic.',
+  },
+  'route.tombstone.on.empty.payload': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether an empty payload becomes a tombstone.',
+  },
+} as const
+
+type Config = ConfigOf<typeof keys>
+
+function columnsIn(config: Config, placement: string): { name: string; alias: string }[] {
+  return config['table.fields.additional.placement'].flatMap((spec) => {
+    const [name = '', where, alias = name] = spec.split(':')
+    return where === placement ? { name, alias } : []
+  })
+}
+
+export const eventRouter = transformation(
+  'io.debezium.transforms.outbox.EventRouter',
+  keys,
+  (config, { logger }) => {
+    const regex = compileRegex('route.topic.regex', config['route.topic.regex'])
+    const topicOf = compileRewrite(
+      regex,
+      'route.topic.replacement',
+      config['route.topic.replacement'],
+    )
+    const headers = [
+      { name: config['table.field.event.id'], alias: 'id' },
+      ...columnsIn(config, 'header'),
+    ]
+    const [partitionColumn] = columnsIn(config, 'partition')
+    const timestampColumn = config['table.field.event.timestamp']
+    const valueOfRow = valueBuilder(config)
+    return (record) => {
+      const event = record.value
+      if (event.value === null) return null
+      if (!isEnvelope(event)) return record
+      const op = valueAt(event.value, ['op'])
+      if (op === 'u') {
+        const behavior = config['table.op.invalid.behavior']
+        const message = `A row of the outbox table of ${record.topic} was updated`
+        if (behavior === 'fatal')
+          throw new ConnectError(message, { hint: 'Only insert and delete' })
+        logger[behavior](message)
+      }
+      if (op !== 'c' && op !== 'r') return null
+      const row = dataAt(event, ['after'])
+      const route = dataAt(row, [config['route.by.field']])
+      if (route.value === null) throw new DataError(`Column ${config['route.by.field']} is null`)
+      const partition = partitionColumn && dataAt(row, [partitionColumn.name]).value
+      const added = headers.map(({ name, alias }) => ({ ...dataAt(row, [name]), key: alias }))
+      const time =
+        timestampColumn === '' ? dataAt(event, ['ts_ms']) : dataAt(row, [timestampColumn])
+      return {
+        ...record,
+        topic: topicOf(displayText(route)),
+        partition: (partition ?? null) === null ? undefined : Number(partition),
+        key: dataAt(row, [config['table.field.event.key']]),
+        value: valueOfRow(row),
+        timestamp: epochMsOf(time) ?? record.timestamp,
+        headers: [...(record.headers ?? []), ...added],
+      }
+    }
+  },
+)
+
+function valueBuilder(config: Config): (row: SchemaAndValue) => SchemaAndValue {
+  const extras = columnsIn(config, 'envelope')
+  const schemaOf = memoize((row: DataSchema) =>
+    memoize(
+      (payload: DataSchema): DataSchema => ({
+        type: 'struct',
+        fields: [
+          { name: 'payload', schema: payload },
+          ...extras.map(({ name, alias }) => ({ name: alias, schema: schemaAt(row, [name]) })),
+        ],
+      }),
+    ),
+  )
+  return (row) => {
+    const stored = dataAt(row, [config['table.field.event.payload']])
+    if (config['route.tombstone.on.empty.payload'] && (stored.value ?? '') === '') return nullData
+    const payload = config['table.expand.json.payload'] ? expand(stored) : stored
+    if (extras.length === 0) return payload
+    const members = extras.map(({ name, alias }) => [alias, valueAt(row.value, [name])])
+    return {
+      schema: row.schema && payload.schema && schemaOf(row.schema)(payload.schema),
+      value: { payload: payload.value, ...Object.fromEntries(members) },
+    }
+  }
+}
+
+/** As in Debezium, a payload that is not JSON stays text. */
+function expand(payload: SchemaAndValue): SchemaAndValue {
+  if (typeof payload.value !== 'string') return payload
+  try {
+    const value = parseJson(payload.value)
+    return payload.schema === null ? { schema: null, value } : withInferredSchema(value)
+  } catch {
+    return payload
+  }
+}
+
+const unitsPerMs = new Map<string | undefined, bigint>([
+  ['io.debezium.time.MicroTimestamp', 1000n],
+  ['io.debezium.time.NanoTimestamp', 1_000_000n],
+])
+
+function epochMsOf({ schema, value }: SchemaAndValue): number | undefined {
+  if (value === null) return undefined
+  if (typeof value === 'number') return value
+  if (typeof value === 'bigint') return Number(value / (unitsPerMs.get(schema?.name) ?? 1n))
+  return Temporal.Instant.from(String(value)).epochMilliseconds
+}

@@ -1,0 +1,75 @@
+import { simpleHeaderConverter } from '@naru/data'
+import { OptionError, transformation, variants } from './plugin.ts'
+import {
+  fieldValue,
+  nullDefaultKey,
+  perSchema,
+  requireStruct,
+  schemaAt,
+  withDefaults,
+  withFields,
+} from './structs.ts'
+
+export const dropHeaders = transformation(
+  'DropHeaders',
+  { headers: { type: 'list', documentation: 'The names of the headers to remove.' } },
+  ({ headers }) =>
+    (record) => ({
+      ...record,
+      headers: record.headers?.filter(({ key }) => !headers.includes(key)),
+    }),
+)
+
+export const insertHeader = transformation(
+  'InsertHeader',
+  {
+    header: { type: 'string', documentation: 'The name of the header to add.' },
+    'value.literal': { type: 'string', documentation: 'Its value.' },
+  },
+  (config) => {
+    const value = simpleHeaderConverter.deserialize('', Buffer.from(config['value.literal']))
+    const header = { ...value, key: config.header }
+    return (record) => ({ ...record, headers: [...(record.headers ?? []), header] })
+  },
+)
+
+export const headerFrom = variants(
+  'HeaderFrom',
+  {
+    fields: { type: 'list', documentation: 'The fields to add as headers.' },
+    headers: { type: 'list', documentation: 'The names of the headers, in the same order.' },
+    operation: {
+      type: 'string',
+      oneOf: ['move', 'copy'],
+      documentation: 'Whether the fields are removed.',
+    },
+    ...nullDefaultKey,
+  },
+  (config, _, part) => {
+    const { fields, headers, operation } = config
+    if (fields.length !== headers.length) {
+      throw new OptionError('headers', `must have ${fields.length} names, got ${headers.length}`)
+    }
+    const isKept = (name: string) => operation === 'copy' || !fields.includes(name)
+    const remove = perSchema(config, (schema) => ({
+      schema: withFields(schema, (all) => all.filter(({ name }) => isKept(name))),
+      convert: (value) =>
+        Object.fromEntries(Object.entries(requireStruct(value)).filter(([name]) => isKept(name))),
+    }))
+    return (record) => {
+      const data = record[part]
+      if (data.value === null) return record
+      const struct = requireStruct(withDefaults(data, config))
+      const added = fields.map((name, index) => ({
+        key: headers[index] as string,
+        schema: data.schema && schemaAt(data.schema, [name]),
+        value: fieldValue(struct, name),
+      }))
+      return {
+        ...record,
+        [part]: operation === 'move' ? remove(data, record) : data,
+        headers: [...(record.headers ?? []), ...added],
+      }
+    }
+  },
+)

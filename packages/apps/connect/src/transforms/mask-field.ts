@@ -1,0 +1,67 @@
+import { DataError } from '@naru/connect-api'
+import { type DataSchema, Decimal, hasType, timeCounts, type Value } from '@naru/data'
+import { castValue, isCastTarget } from './cast.ts'
+import { parsePath, syntaxKey } from './paths.ts'
+import { dataVariants } from './plugin.ts'
+import { editFields, type FieldEdit, nullDefaultKey, perSchema } from './structs.ts'
+
+type Type = DataSchema['type']
+
+export const maskField = dataVariants(
+  'MaskField',
+  {
+    fields: { type: 'list', documentation: 'The fields to mask.' },
+    replacement: {
+      type: 'string',
+      default: '',
+      documentation: "The value for numbers and strings. By default, each type's zero value.",
+    },
+    ...syntaxKey,
+    ...nullDefaultKey,
+  },
+  (config) => {
+    const { replacement } = config
+    const mask = (schema: DataSchema | null, value: Value) => {
+      const type = schema?.type ?? typeOf(value)
+      return replacement === '' ? zeroOf(type, value) : parseReplacement(type, replacement)
+    }
+    const edits = config.fields.map(
+      (name): FieldEdit => [
+        parsePath(config, 'fields', name),
+        (schema) => ({ schema, convert: (value) => mask(schema, value) }),
+      ],
+    )
+    return perSchema(config, (schema) => editFields(schema, edits))
+  },
+)
+
+const schemalessTypes: readonly Type[] = [
+  'string',
+  'boolean',
+  'float64',
+  'int64',
+  'decimal',
+  'bytes',
+  'date',
+  'time',
+  'timestamp',
+]
+
+function typeOf(value: Value): Type {
+  return schemalessTypes.find((type) => hasType[type](value)) ?? 'map'
+}
+
+function zeroOf(type: Type, value: Value): Value {
+  if (type === 'struct') throw new DataError('Cannot mask a struct; name its fields instead')
+  if (type === 'array' || type === 'map') return Array.isArray(value) ? [] : {}
+  if (type === 'bytes') return Buffer.alloc(0)
+  if (type === 'decimal') return new Decimal(0)
+  if (type === 'string') return ''
+  return isCastTarget(type) ? castValue(null, 0, type) : (timeCounts[type].fromCount(0) as Value)
+}
+
+function parseReplacement(type: Type, replacement: string): Value {
+  if (type === 'decimal') return new Decimal(replacement)
+  if (isCastTarget(type) && type !== 'boolean') return castValue(null, replacement, type)
+  throw new DataError(`A replacement can mask only numbers and strings, got ${type}`)
+}
