@@ -25,6 +25,8 @@ export interface Serdes<K = unknown, V = unknown> {
 
 export interface Consumed<K, V> extends Named, Serdes<K, V> {
   readonly timestampExtractor?: SourceOptions<K, V>['timestampExtractor']
+  /** Goes first among equal timestamps. Default: true for a table, false for a stream. */
+  readonly hasPriority?: boolean
 }
 
 export interface Produced<K, V> extends Named, Serdes<K, V> {
@@ -34,6 +36,10 @@ export interface Produced<K, V> extends Named, Serdes<K, V> {
 export interface Repartitioned<K, V> extends Produced<K, V> {
   /** Default: that of a topic it is joined with, otherwise the highest upstream count. */
   readonly partitions?: number | undefined
+  /** Default: records with a null key are dropped. */
+  readonly keepNullKeys?: boolean
+  /** Whether the repartitioned records go first among equal timestamps. Default: false. */
+  readonly hasPriority?: boolean
 }
 
 export type Grouped<K, V> = Named & Serdes<K, V>
@@ -75,6 +81,11 @@ export type JoinWindow = { readonly graceMs?: number } & (
 
 export interface StreamJoined<K, V, Other> extends Grouped<K, V>, StorageOptions {
   readonly window: JoinWindow
+  /**
+   * When an outer join emits a record without a match. With `immediately`, as before Kafka 3.1
+   * (KIP-633), a match may still follow. Default: `onWindowClose`.
+   */
+  readonly emitUnmatched?: 'onWindowClose' | 'immediately'
   readonly otherValueSerde?: Serde<NonNullable<Other>>
 }
 

@@ -169,13 +169,11 @@ const dropNullKeys: Operator = (context) => ({
   process: (record) => (record.key === null ? context.countDropped() : context.emit(record)),
 })
 
-type RepartitionOptions<K, V> = Repartitioned<K, V> & { readonly keepNullKeys?: boolean }
-
 /** Sends the records through the internal topic `<name>-repartition`. */
 export function repartition<K, V>(
   flow: Flow,
   name: string,
-  options: RepartitionOptions<K, V> = {},
+  options: Repartitioned<K, V> = {},
 ): StreamFlow {
   const { graph } = flow
   const topic = `${name}-repartition`
@@ -187,7 +185,7 @@ export function repartition<K, V>(
   const node = `${topic}-source`
   graph.topology
     .addRepartitionTopic(topic, options.partitions)
-    .addSource(node, { ...serdes, topics: [topic] })
+    .addSource(node, { ...serdes, topics: [topic], hasPriority: options.hasPriority ?? false })
   return { ...serdes, graph, node, needsRepartition: false }
 }
 
@@ -195,7 +193,7 @@ export function repartition<K, V>(
 export function partitionedByKey<K, V>(
   stream: StreamFlow,
   name: string,
-  options: RepartitionOptions<K, V> = {},
+  options: Repartitioned<K, V> = {},
 ): StreamFlow {
   if (stream.needsRepartition) return repartition(stream, name, options)
   stream.graph.topology.copartition([stream.node])

@@ -100,12 +100,12 @@ class JoinProcessor implements Processor {
       this.#emit(record, other.store.decode(match), Math.max(timestamp, match.timestamp))
     }
     if (hasMatch || !own.isOuter) return
-    if (id === undefined || end < now) {
+    if (unmatched === undefined || id === undefined || end < now) {
       this.#emit(record, null, timestamp)
       return
     }
     const { data } = own.store.raw.entry(id)
-    unmatched?.put(unmatchedId(own, id, timestamp), data, timestamp)
+    unmatched.put(unmatchedId(own, id, timestamp), data, timestamp)
   }
 
   #emit(record: StreamRecord, match: unknown, timestamp: number): void {
@@ -201,7 +201,8 @@ export function joinStreams<K, L, R>(
     isOuter: type === 'outer',
     join: (own: R, other: L, key: K) => joiner(other, own, key),
   })
-  const unmatched = type === 'inner' ? [] : [binaryStore(`${name}-unmatched`, options)]
+  const holdsUnmatched = type !== 'inner' && options.emitUnmatched !== 'immediately'
+  const unmatched = holdsUnmatched ? [binaryStore(`${name}-unmatched`, options)] : []
   const join = { name, graceMs, unmatchedStore: unmatched[0]?.name }
   const addSide = ({ side, input }: typeof a, other: SideDefinition) =>
     graph.add(side.name, [input.node], (context) => new JoinProcessor(context, join, side, other), [

@@ -51,11 +51,12 @@ export class StreamsBuilder {
     node: string,
     topics: string[],
     options: Consumed<K, V>,
-    hasPriority: boolean,
+    isTable: boolean,
   ): StreamFlow {
     const graph = this.#graph
     const serdes = graph.serdes(options)
     const timestampExtractor = options.timestampExtractor as SourceOptions['timestampExtractor']
+    const { hasPriority = isTable } = options
     graph.topology.addSource(node, { ...serdes, topics, timestampExtractor, hasPriority })
     return { ...serdes, graph, node, needsRepartition: false }
   }
