@@ -1,11 +1,21 @@
+export {
+  applyCommand,
+  type Catalog,
+  emptyCatalog,
+  type PersistentQuery,
+} from './catalog/catalog.ts'
+export { type Column, type Format, formatColumns, type Source } from './catalog/source.ts'
+export { compilePersistentQuery, compilePushQuery } from './engine/compile-query.ts'
+export { insertedRecord } from './engine/insert-values.ts'
+export type { Environment, StatementPlan } from './engine/plan.ts'
+export { changesCatalog, planStatement } from './engine/plan-statement.ts'
+export { compileRowQuery } from './engine/row-query.ts'
 export { type ErrorCode, EvaluationError, SqlError } from './errors.ts'
 export { builtInFunctions } from './functions/built-in.ts'
 export type { FunctionDefinition, FunctionRegistry } from './functions/definition.ts'
 export { functionsPage } from './functions/reference.ts'
-export { formatExpression } from './parser/expressions.ts'
 export { parseScript } from './parser/parse.ts'
-export { castBetween } from './types/cast.ts'
-export { commonType } from './types/coercion.ts'
-export { valuesEqual } from './types/compare.ts'
+export { explain } from './plan/explain.ts'
+export type { ProcessingLogEntry } from './topology/runtime.ts'
 export { formatType, type SqlType } from './types/sql-type.ts'
 export type { Row, SqlValue } from './types/value.ts'

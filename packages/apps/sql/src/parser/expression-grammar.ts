@@ -185,7 +185,7 @@ export class ExpressionGrammar extends Grammar {
   readonly primary: Rule<Expression> = this.RULE('primary', () => {
     const start = this.position()
     const node = (parse: () => Unplaced) => ({ ALT: () => this.#node(start, parse()) })
-    return this.or<Expression>(0, [
+    return this.firstOf<Expression>(0, [
       { ALT: () => this.SUBRULE(this.literal) },
       { ALT: () => this.enclosed('(', () => this.inner(), ')') },
       node(() => this.#case(start)),

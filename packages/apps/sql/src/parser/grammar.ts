@@ -1,4 +1,10 @@
-import { EmbeddedActionsParser, type IToken, type TokenType, tokenMatcher } from 'chevrotain'
+import {
+  EmbeddedActionsParser,
+  type IOrAlt,
+  type IToken,
+  type TokenType,
+  tokenMatcher,
+} from 'chevrotain'
 import { type Span, SqlError } from '../errors.ts'
 import { BOOLEAN, NULL, STRING } from '../types/sql-type.ts'
 import type { Literal, Name, TypeSyntax } from './ast.ts'
@@ -39,6 +45,10 @@ export class Grammar extends EmbeddedActionsParser {
 
   protected seesName(distance: number): boolean {
     return tokenMatcher(this.LA(distance), tokens.Identifier)
+  }
+
+  protected firstOf<T>(index: number, alternatives: IOrAlt<T>[]): T {
+    return this.or(index, alternatives)
   }
 
   /** For alternatives that two tokens of lookahead cannot tell apart. */
@@ -163,7 +173,7 @@ export class Grammar extends EmbeddedActionsParser {
         }),
     })
     const field = () => ({ ...this.name(), type: inner() })
-    return this.or<TypeSyntax>(0, [
+    return this.firstOf<TypeSyntax>(0, [
       container('ARRAY', () => ({ kind: 'array', item: inner() })),
       container('MAP', () => {
         const key = inner()
@@ -188,7 +198,7 @@ export class Grammar extends EmbeddedActionsParser {
   #namedType() {
     const { name } = this.name()
     const parameter = () =>
-      this.or<number[]>(1, [
+      this.firstOf<number[]>(1, [
         { ALT: () => [this.integer()] },
         // `VARCHAR(STRING)` is how ksqlDB prints the type.
         { GATE: () => this.LA(1).image.toUpperCase() === 'STRING', ALT: () => this.name() && [] },

@@ -21,7 +21,7 @@ export class StatementGrammar extends QueryGrammar {
     ])
   })
 
-  readonly plainStatement: Rule<PlainBody> = this.RULE('plainStatement', () => {
+  readonly plainStatement: Rule<PlainBody> = this.RULE('plainStatement', (): PlainBody => {
     const control = (action: Body<'controlQuery'>['action']) => (): PlainBody => ({
       kind: 'controlQuery',
       action,
@@ -49,7 +49,7 @@ export class StatementGrammar extends QueryGrammar {
         UNDEFINE: () => ({ kind: 'undefine', name: this.CONSUME(Identifier).image }),
         'RUN SCRIPT': () => ({ kind: 'runScript', path: this.text() }),
       })
-    return this.or<PlainBody>(0, [
+    return this.firstOf<PlainBody>(0, [
       { ALT: () => ({ kind: 'select', query: this.SUBRULE(this.query) }) },
       { ALT: command },
     ])
@@ -69,7 +69,7 @@ export class StatementGrammar extends QueryGrammar {
     return this.clause(0, 'WITH', () => this.enclosed('(', () => this.list(0, property), ')')) ?? []
   })
 
-  readonly create: Rule<PlainBody> = this.RULE('create', () => {
+  readonly create: Rule<PlainBody> = this.RULE('create', (): PlainBody => {
     const connector = (index: number, connectorKind: 'SOURCE' | 'SINK') => (): PlainBody => ({
       kind: 'createConnector',
       connectorKind,
@@ -91,7 +91,7 @@ export class StatementGrammar extends QueryGrammar {
     return this.or(0, [{ ALT: other }, { ALT: () => this.SUBRULE(this.createSource) }])
   })
 
-  readonly createSource: Rule<PlainBody> = this.RULE('createSource', () => {
+  readonly createSource: Rule<PlainBody> = this.RULE('createSource', (): PlainBody => {
     const head = {
       orReplace: this.flag(0, 'OR REPLACE'),
       isReadOnly: this.flag(1, 'SOURCE'),
@@ -123,7 +123,7 @@ export class StatementGrammar extends QueryGrammar {
     ),
   }))
 
-  readonly insert: Rule<PlainBody> = this.RULE('insert', () => {
+  readonly insert: Rule<PlainBody> = this.RULE('insert', (): PlainBody => {
     const target = this.words('INTO') && this.name()
     const tuple = <T>(index: number, item: () => T) =>
       this.enclosed('(', () => this.list(index, item), ')')
@@ -142,18 +142,21 @@ export class StatementGrammar extends QueryGrammar {
     return this.or(0, [{ ALT: values }, { ALT: select }])
   })
 
-  readonly alter: Rule<PlainBody> = this.RULE('alter', () => ({
-    kind: 'alterSource',
-    sourceKind: this.oneOf(0, 'STREAM', 'TABLE'),
-    source: this.name(),
-    columns: this.list(0, () => {
-      this.words('ADD')
-      this.option(0, { GATE: () => this.seesName(3), DEF: () => this.words('COLUMN') })
-      return { ...this.name(), type: this.SUBRULE(this.type), constraint: undefined }
+  readonly alter: Rule<PlainBody> = this.RULE(
+    'alter',
+    (): PlainBody => ({
+      kind: 'alterSource',
+      sourceKind: this.oneOf(0, 'STREAM', 'TABLE'),
+      source: this.name(),
+      columns: this.list(0, () => {
+        this.words('ADD')
+        this.option(0, { GATE: () => this.seesName(3), DEF: () => this.words('COLUMN') })
+        return { ...this.name(), type: this.SUBRULE(this.type), constraint: undefined }
+      }),
     }),
-  }))
+  )
 
-  readonly drop: Rule<PlainBody> = this.RULE('drop', () => {
+  readonly drop: Rule<PlainBody> = this.RULE('drop', (): PlainBody => {
     const kind = this.oneOf(0, 'STREAM', 'TABLE', 'TYPE', 'CONNECTOR')
     const ifExists = this.flag(0, 'IF EXISTS')
     const name = this.name()
@@ -163,7 +166,7 @@ export class StatementGrammar extends QueryGrammar {
     return { kind: 'dropSource', sourceKind: kind, source: name, ifExists, deleteTopic }
   })
 
-  readonly show: Rule<PlainBody> = this.RULE('show', () => {
+  readonly show: Rule<PlainBody> = this.RULE('show', (): PlainBody => {
     const scope = this.option(0, () => this.oneOf(0, 'ALL', 'SOURCE', 'SINK'))
     const listings: Listing[] = ['STREAMS', 'TABLES', 'TOPICS', 'QUERIES', 'FUNCTIONS', 'TYPES']
     listings.push('PROPERTIES', 'VARIABLES', 'CONNECTORS', 'CONNECTOR PLUGINS')
@@ -171,7 +174,7 @@ export class StatementGrammar extends QueryGrammar {
     return { kind: 'show', listing, scope, extended: this.flag(1, 'EXTENDED') }
   })
 
-  readonly describe: Rule<PlainBody> = this.RULE('describe', () => {
+  readonly describe: Rule<PlainBody> = this.RULE('describe', (): PlainBody => {
     const extended = (index: number) => this.flag(index, 'EXTENDED')
     const special = () =>
       this.choice<PlainBody>(1, {
@@ -196,15 +199,18 @@ export class StatementGrammar extends QueryGrammar {
     ]),
   )
 
-  readonly print: Rule<PlainBody> = this.RULE('print', () => ({
-    kind: 'print',
-    topic: this.SUBRULE(this.resourceName),
-    fromBeginning: this.flag(0, 'FROM BEGINNING'),
-    interval: this.option(1, () => this.oneOf(0, 'INTERVAL', 'SAMPLE') && this.integer()),
-    limit: this.clause(2, 'LIMIT', () => this.integer()),
-  }))
+  readonly print: Rule<PlainBody> = this.RULE(
+    'print',
+    (): PlainBody => ({
+      kind: 'print',
+      topic: this.SUBRULE(this.resourceName),
+      fromBeginning: this.flag(0, 'FROM BEGINNING'),
+      interval: this.option(1, () => this.oneOf(0, 'INTERVAL', 'SAMPLE') && this.integer()),
+      limit: this.clause(2, 'LIMIT', () => this.integer()),
+    }),
+  )
 
-  readonly assert: Rule<PlainBody> = this.RULE('assert', () => {
+  readonly assert: Rule<PlainBody> = this.RULE('assert', (): PlainBody => {
     const exists = !this.flag(0, 'NOT EXISTS')
     const timeout = (index: number) => this.clause(index, 'TIMEOUT', () => this.duration())
     return this.choice<PlainBody>(0, {

@@ -1,0 +1,65 @@
+import { didYouMean, locate, SqlError } from '../errors.ts'
+import type { Name, TypeSyntax } from '../parser/ast.ts'
+import * as types from '../types/sql-type.ts'
+
+export type CustomTypes = Pick<ReadonlyMap<string, types.SqlType>, 'get' | 'keys'>
+
+const primitives: ReadonlyMap<string, types.SqlType> = new Map([
+  ...[types.BOOLEAN, types.INTEGER, types.BIGINT, types.DOUBLE, types.STRING, types.BYTES]
+    .concat(types.DATE, types.TIME, types.TIMESTAMP)
+    .map((type) => [type.kind, type] as const),
+  ['INT', types.INTEGER],
+  ['VARCHAR', types.STRING],
+])
+
+/** Custom types can refer to each other, so a short statement can describe a huge type. */
+const maxTypeLength = 1 << 17
+
+export const isBuiltInType = (name: string) => primitives.has(name) || name === 'DECIMAL'
+
+export function resolveType(syntax: TypeSyntax, custom: CustomTypes): types.SqlType {
+  let length = 0
+  const resolve = (node: TypeSyntax): types.SqlType => {
+    if (node.kind === 'array') return types.arrayOf(resolve(node.item))
+    if (node.kind === 'map') return types.mapOf(resolve(node.key), resolve(node.value))
+    if (node.kind === 'struct') {
+      checkUnique('field', node.fields)
+      return types.structOf(node.fields.map(({ name, type }) => ({ name, type: resolve(type) })))
+    }
+    const type = locate(node.at, () => namedType(node.name, node.parameters, custom))
+    length += types.formatType(type).length
+    if (length <= maxTypeLength) return type
+    const message = `A type must have at most ${maxTypeLength} characters when written out`
+    throw new SqlError('LIMIT_EXCEEDED', message, { at: syntax.at })
+  }
+  return resolve(syntax)
+}
+
+function namedType(name: string, parameters: readonly number[], custom: CustomTypes) {
+  if (name === 'DECIMAL') {
+    const [precision, scale, extra] = parameters
+    if (precision === undefined || scale === undefined || extra !== undefined) {
+      const hint = 'DECIMAL(10, 2) has ten digits, two of them after the point.'
+      throw new SqlError('INVALID_TYPE', 'DECIMAL requires a precision and a scale', { hint })
+    }
+    return types.decimalOf(precision, scale)
+  }
+  const type = primitives.get(name) ?? custom.get(name)
+  if (type === undefined) {
+    const hint = didYouMean(name, [...primitives.keys(), 'DECIMAL', ...custom.keys()])
+    throw new SqlError('UNKNOWN_TYPE', `Type ${name} does not exist`, { hint })
+  }
+  if (parameters.length > 0) throw new SqlError('INVALID_TYPE', `${name} takes no parameters`)
+  return type
+}
+
+export function checkUnique(subject: string, names: readonly Name[], hint?: string): void {
+  const seen = new Set<string>()
+  for (const { name, at } of names) {
+    if (seen.has(name)) {
+      const message = `Duplicate ${subject} name ${types.formatName(name)}`
+      throw new SqlError('DUPLICATE_NAME', message, { at, hint })
+    }
+    seen.add(name)
+  }
+}

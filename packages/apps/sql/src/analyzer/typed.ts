@@ -1,0 +1,122 @@
+/** Expressions with resolved names, types and overloads, and with explicit conversions. */
+import { EvaluationError, SqlError } from '../errors.ts'
+import type { Call, FunctionDefinition } from '../functions/definition.ts'
+import type { ArithmeticOperator, ComparisonOperator, Expression } from '../parser/ast.ts'
+import { formatExpression } from '../parser/expressions.ts'
+import { castBetween } from '../types/cast.ts'
+import { fingerprint } from '../types/compare.ts'
+import { formatType, type SqlType, sameType } from '../types/sql-type.ts'
+import type { SqlValue } from '../types/value.ts'
+
+/** Operands are as in the syntax tree. */
+export type Operation =
+  | { readonly kind: 'constant'; readonly value: SqlValue }
+  /** A column of the input row. */
+  | { readonly kind: 'slot'; readonly index: number }
+  /** The parameters of the enclosing lambdas are numbered from the outermost. */
+  | { readonly kind: 'variable'; readonly index: number }
+  | { readonly kind: 'lambda'; readonly arity: number }
+  /** The start (0) or end (1) of an aggregation's window. */
+  | { readonly kind: 'windowBound'; readonly index: number }
+  | { readonly kind: 'field'; readonly index: number }
+  | { readonly kind: 'arithmetic'; readonly operator: ArithmeticOperator }
+  | { readonly kind: 'comparison'; readonly operator: ComparisonOperator }
+  | { readonly kind: 'logical'; readonly operator: 'AND' | 'OR' }
+  | { readonly kind: 'like'; readonly escape: string | undefined }
+  | { readonly kind: 'call'; readonly definition: FunctionDefinition; readonly overload: number }
+  | { readonly kind: 'cast' | 'negate' | 'not' | 'isNull' | 'subscript' | 'between' | 'in' }
+  | { readonly kind: 'array' | 'map' | 'struct' | 'case' }
+
+export type Typed = Operation & {
+  readonly type: SqlType
+  readonly operands: readonly Typed[]
+  /** What the user wrote, for messages. */
+  readonly syntax: Expression
+}
+
+export type TypedCall = Extract<Typed, { kind: 'call' }>
+
+export function constant(type: SqlType, value: SqlValue, syntax: Expression): Typed {
+  return { kind: 'constant', value, type, operands: [], syntax }
+}
+
+export function slot(index: number, { type, syntax }: Pick<Typed, 'type' | 'syntax'>): Typed {
+  return { kind: 'slot', index, type, operands: [], syntax }
+}
+
+export const textOf = ({ syntax }: Typed) => formatExpression(syntax)
+
+/** The text and the type, for messages. */
+export const describe = (node: Typed) => `${textOf(node).slice(0, 200)} (${formatType(node.type)})`
+
+export function callOf(operands: readonly Typed[]): Call {
+  return {
+    types: operands.map(({ type }) => type),
+    constants: operands.map((operand) => (operand.kind === 'constant' ? operand.value : undefined)),
+  }
+}
+
+/** An explicit `CAST`. */
+export function cast(operand: Typed, type: SqlType, syntax = operand.syntax): Typed {
+  if (sameType(operand.type, type)) return { ...operand, syntax }
+  if (castBetween(operand.type, type) === undefined) {
+    const message = `Cannot cast ${describe(operand)} to ${formatType(type)}`
+    throw new SqlError('INVALID_CAST', message, { at: syntax.at })
+  }
+  try {
+    if (operand.kind === 'constant') return { ...convert(operand, type), syntax }
+  } catch (error) {
+    // Like any failing cast, it yields NULL and an entry in the processing log for each row.
+    if (!(error instanceof SqlError)) throw error
+  }
+  return { kind: 'cast', type, operands: [operand], syntax }
+}
+
+/** An implicit conversion. A literal that cannot be converted is an error in the statement. */
+export function convert(operand: Typed, type: SqlType): Typed {
+  if (operand.kind !== 'constant') return cast(operand, type)
+  try {
+    const value = castBetween(operand.type, type)?.(operand.value)
+    return value === undefined ? cast(operand, type) : constant(type, value, operand.syntax)
+  } catch (error) {
+    if (!(error instanceof EvaluationError)) throw error
+    throw new SqlError('INVALID_VALUE', error.message, { at: operand.syntax.at })
+  }
+}
+
+const identities = new WeakMap<Typed, string>()
+
+/** A text that is equal for expressions that compute the same thing in the same way. */
+export function identityOf(node: Typed): string {
+  let identity = identities.get(node)
+  if (identity === undefined) {
+    const { type, operands, syntax: _, ...operation } = node
+    const details =
+      node.kind === 'constant'
+        ? fingerprint(node.value)
+        : node.kind === 'call'
+          ? node.definition.name
+          : Object.values(operation).sort().join()
+    identity = operands.reduce(
+      (text, operand) => `${text}(${identityOf(operand)})`,
+      `${details}:${formatType(type)}`,
+    )
+    identities.set(node, identity)
+  }
+  return identity
+}
+
+export const isSame = (a: Typed, b: Typed) => identityOf(a) === identityOf(b)
+
+/** The outermost nodes that match. */
+export function findAll(node: Typed, matches: (node: Typed) => boolean): Typed[] {
+  return matches(node) ? [node] : node.operands.flatMap((operand) => findAll(operand, matches))
+}
+
+/** Replaces the outermost nodes for which `replace` returns something. */
+export function substitute(node: Typed, replace: (node: Typed) => Typed | undefined): Typed {
+  return replace(node) ?? { ...node, operands: node.operands.map((o) => substitute(o, replace)) }
+}
+
+export const isCallOf = (kind: FunctionDefinition['kind']) => (node: Typed) =>
+  node.kind === 'call' && node.definition.kind === kind

@@ -1,0 +1,96 @@
+import { didYouMean, SqlError } from '../errors.ts'
+import type { Name } from '../parser/ast.ts'
+import { formatName, type SqlType } from '../types/sql-type.ts'
+import type { Source } from './source.ts'
+
+/** Configuration such as `ksql.persistence.default.format.value`. */
+export type Properties = Readonly<Record<string, unknown>>
+
+/** Has all that is needed to build the query's topology, whatever happens to the catalog later. */
+export interface PersistentQuery {
+  readonly id: string
+  /** `CREATE ... AS SELECT`, `INSERT INTO ... SELECT` or `CREATE SOURCE TABLE`. */
+  readonly statement: string
+  readonly properties: Properties
+  readonly sources: readonly Source[]
+  readonly types: readonly (readonly [string, SqlType])[]
+  /** The query of a source table has no sink. It only makes the table queryable. */
+  readonly sink?: Source | undefined
+  /** Whether the query defines its sink or source table, as opposed to inserting into it. */
+  readonly isDefining: boolean
+  readonly isPaused: boolean
+}
+
+/** The streams, tables, types and queries that exist. Immutable. */
+export interface Catalog {
+  readonly sources: ReadonlyMap<string, Source>
+  readonly types: ReadonlyMap<string, SqlType>
+  readonly queries: ReadonlyMap<string, PersistentQuery>
+  /** The number of commands applied. */
+  readonly version: number
+  /** How many queries have ever been created. It makes their ids unique. */
+  readonly queryCount: number
+}
+
+/** A change of the catalog, as plain JSON. Each map has the new entries; null removes one. */
+export interface Command {
+  readonly sources?: readonly (readonly [string, Source | null])[]
+  readonly types?: readonly (readonly [string, SqlType | null])[]
+  readonly queries?: readonly (readonly [string, PersistentQuery | null])[]
+}
+
+export const emptyCatalog: Catalog = {
+  sources: new Map(),
+  types: new Map(),
+  queries: new Map(),
+  version: 0,
+  queryCount: 0,
+}
+
+/** A command is valid for the version of the catalog that it was planned against. */
+export function applyCommand(catalog: Catalog, command: Command): Catalog {
+  const created = command.queries?.filter(([id]) => !catalog.queries.has(id)) ?? []
+  return {
+    sources: updated(catalog.sources, command.sources),
+    types: updated(catalog.types, command.types),
+    queries: updated(catalog.queries, command.queries),
+    version: catalog.version + 1,
+    queryCount: catalog.queryCount + created.length,
+  }
+}
+
+function updated<T>(
+  entries: ReadonlyMap<string, T>,
+  changes: readonly (readonly [string, T | null])[] | undefined,
+): ReadonlyMap<string, T> {
+  if (changes === undefined) return entries
+  const result = new Map(entries)
+  for (const [name, entry] of changes) {
+    if (entry === null) result.delete(name)
+    else result.set(name, entry)
+  }
+  return result
+}
+
+export function findSource({ sources }: Pick<Catalog, 'sources'>, { name, at }: Name): Source {
+  const source = sources.get(name)
+  if (source !== undefined) return source
+  const hint =
+    didYouMean(name, sources.keys().map(formatName)) ?? 'SHOW STREAMS and SHOW TABLES list them.'
+  const message = `Stream or table ${formatName(name)} does not exist`
+  throw new SqlError('UNKNOWN_SOURCE', message, { at, hint })
+}
+
+export function findQuery({ queries }: Catalog, { name, at }: Name): PersistentQuery {
+  const query = queries.get(name) ?? queries.get(name.toUpperCase())
+  if (query !== undefined) return query
+  const hint = didYouMean(name, queries.keys()) ?? 'SHOW QUERIES lists them.'
+  throw new SqlError('UNKNOWN_QUERY', `Query ${name} does not exist`, { at, hint })
+}
+
+/** The query that defines a stream or table, if it is still running. */
+export function definingQuery({ queries }: Catalog, name: string): PersistentQuery | undefined {
+  return queries
+    .values()
+    .find(({ isDefining, sink, sources }) => isDefining && (sink ?? sources[0])?.name === name)
+}

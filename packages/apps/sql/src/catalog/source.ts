@@ -1,0 +1,91 @@
+import type { SourceKind, WindowType } from '../parser/ast.ts'
+import { BIGINT, type Field, formatName, formatType, INTEGER } from '../types/sql-type.ts'
+
+export interface Column extends Field {
+  readonly role: 'key' | 'value' | 'header'
+  /** For a header column, the header that it holds. Without one, it holds all headers. */
+  readonly header?: string | undefined
+}
+
+export type FormatName =
+  | 'JSON'
+  | 'JSON_SR'
+  | 'AVRO'
+  | 'PROTOBUF'
+  | 'PROTOBUF_NOSR'
+  | 'DELIMITED'
+  | 'KAFKA'
+  | 'NONE'
+
+/** How the key columns or the value columns are serialized. */
+export interface Format {
+  readonly name: FormatName
+  /** Whether a single column is a record with one field. Undefined leaves it to the format. */
+  readonly wrapsSingles?: boolean | undefined
+  readonly delimiter?: string | undefined
+  /** The registered schema to write with, instead of one derived from the columns. */
+  readonly schemaId?: number | undefined
+  readonly schemaName?: string | undefined
+  /** How Protobuf tells NULL from a default value. */
+  readonly nullable?: 'OPTIONAL' | 'WRAPPER' | undefined
+}
+
+/** The window that is part of each key. Sessions have no size. */
+export interface KeyWindow {
+  readonly type: WindowType
+  readonly sizeMs?: number | undefined
+}
+
+export interface TimestampColumn {
+  readonly column: string
+  /** The pattern for a STRING column. */
+  readonly format?: string | undefined
+}
+
+/** A stream or a table. It is plain JSON, and stored in commands. */
+export interface Source {
+  readonly name: string
+  readonly kind: SourceKind
+  readonly columns: readonly Column[]
+  readonly topic: string
+  readonly keyFormat: Format
+  readonly valueFormat: Format
+  readonly window?: KeyWindow | undefined
+  readonly timestamp?: TimestampColumn | undefined
+  /** Created with `CREATE SOURCE`. */
+  readonly isReadOnly: boolean
+  /** The sources of the `SELECT` that defines it, if any. */
+  readonly derivedFrom: readonly string[]
+  readonly statement: string
+}
+
+type Columns = Pick<Source, 'columns'>
+
+export const keyColumns = ({ columns }: Columns) => columns.filter(({ role }) => role === 'key')
+export const valueColumns = ({ columns }: Columns) => columns.filter(({ role }) => role === 'value')
+
+/** A row of a source has these columns, then `Source.columns`. */
+export const systemColumns: readonly Field[] = [
+  { name: 'ROWTIME', type: BIGINT },
+  { name: 'ROWPARTITION', type: INTEGER },
+  { name: 'ROWOFFSET', type: BIGINT },
+  { name: 'WINDOWSTART', type: BIGINT },
+  { name: 'WINDOWEND', type: BIGINT },
+]
+
+export const isSystemColumn = (name: string) => systemColumns.some((column) => column.name === name)
+export const isWindowBound = (name: string) => name === 'WINDOWSTART' || name === 'WINDOWEND'
+
+/** A column list, as in `CREATE STREAM`. */
+export function formatColumns(columns: readonly Column[], nameOf = formatName): string {
+  const constraintOf = ({ role, header }: Column) => {
+    if (role !== 'header') return role === 'key' ? ' KEY' : ''
+    return header === undefined ? ' HEADERS' : ` HEADER('${header}')`
+  }
+  return columns
+    .map(
+      (column) =>
+        `${nameOf(column.name)} ${formatType(column.type, nameOf)}${constraintOf(column)}`,
+    )
+    .join(', ')
+}

@@ -1,0 +1,98 @@
+/** Prepares queries for running. Nothing here has side effects. */
+import { slot, type Typed } from '../analyzer/typed.ts'
+import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
+import { type Source, systemColumns } from '../catalog/source.ts'
+import type { FunctionRegistry } from '../functions/definition.ts'
+import type { Query, StatementOf } from '../parser/ast.ts'
+import { parseStatement } from '../parser/parse.ts'
+import { sourceStep } from '../plan/from-clause.ts'
+import { planQuery } from '../plan/query-planner.ts'
+import { outputOf, type ProjectStep } from '../plan/steps.ts'
+import {
+  persistentTopology,
+  type QueryTopology,
+  type RowListener,
+  transientTopology,
+} from '../topology/queries.ts'
+import type { Runtime } from '../topology/runtime.ts'
+import type { Field } from '../types/sql-type.ts'
+
+export interface QueryRuntime extends Runtime {
+  readonly functions: FunctionRegistry
+}
+
+export interface CompiledQuery extends QueryTopology {
+  /** The logical plan, for `explain`. */
+  readonly root: ProjectStep
+}
+
+/** The logical plan depends only on what the query has stored, so every server gets the same. */
+export function replan(query: PersistentQuery, functions: FunctionRegistry): ProjectStep {
+  if (query.sink === undefined) return sourceTablePlan(query.sources[0] as Source)
+  const statement = parseStatement(query.statement) as StatementOf<
+    'createAsSelect' | 'insertSelect'
+  >
+  const sources = new Map(query.sources.map((source) => [source.name, source]))
+  return planQuery(statement.query, { functions, sources, types: new Map(query.types) }, true).root
+}
+
+function sourceTablePlan(table: Source): ProjectStep {
+  const input = sourceStep(table, (index) => index >= systemColumns.length, false)
+  const columns = table.columns.flatMap(({ name, type, role }, index): Typed[] => {
+    const syntax = {
+      kind: 'column',
+      source: undefined,
+      name,
+      operands: [],
+      at: { start: 0, end: 0 },
+    } as const
+    return role === 'key' ? [] : [slot(systemColumns.length + index, { type, syntax })]
+  })
+  return {
+    ...outputOf(input),
+    kind: 'project',
+    input,
+    columns,
+    types: columns.map(({ type }) => type),
+  }
+}
+
+export function compilePersistentQuery(
+  query: PersistentQuery,
+  runtime: Omit<QueryRuntime, 'properties'>,
+): CompiledQuery {
+  const root = replan(query, runtime.functions)
+  const source = query.sources[0] as Source
+  // A source table stores its header columns like values.
+  const columns = source.columns.map((column) =>
+    column.role === 'header' ? { ...column, role: 'value' as const } : column,
+  )
+  const target = query.sink ?? { ...source, columns }
+  const { properties, sink } = query
+  return {
+    ...persistentTopology(root, target, sink !== undefined, { ...runtime, properties }),
+    root,
+  }
+}
+
+export interface PushQuery extends CompiledQuery {
+  readonly columns: readonly Field[]
+  readonly sources: readonly Source[]
+}
+
+/** `LIMIT` is left to the caller. */
+export function compilePushQuery(
+  query: Query,
+  catalog: Catalog,
+  runtime: QueryRuntime,
+  onRow: RowListener,
+): PushQuery {
+  const plan = planQuery(query, { ...catalog, functions: runtime.functions }, false)
+  const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
+  return {
+    ...transientTopology(plan, runtime, onRow),
+    root: plan.root,
+    sources: plan.sources,
+    columns,
+  }
+}

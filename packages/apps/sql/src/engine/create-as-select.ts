@@ -1,0 +1,103 @@
+import { type Catalog, definingQuery, type PersistentQuery } from '../catalog/catalog.ts'
+import type { Format, Source } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import type { StatementOf } from '../parser/ast.ts'
+import { type AnalyzedQuery, analyze, checkUpgrade, validate } from './persistent-query.ts'
+import type { Environment, StatementPlan } from './plan.ts'
+import { schemasToRegister } from './registry-schemas.ts'
+import * as rules from './source-rules.ts'
+import { formatOf, sinkProperties, WithClause, withWrapping } from './with-clause.ts'
+
+type Statement = StatementOf<'createAsSelect'>
+
+export async function planCreateAsSelect(
+  statement: Statement,
+  catalog: Catalog,
+  environment: Environment,
+): Promise<StatementPlan> {
+  const clause = new WithClause(statement.properties, sinkProperties)
+  const skipped = rules.checkName(statement, catalog)
+  if (skipped !== undefined) return skipped
+  const plan = analyze(statement.query, catalog, environment)
+  const existing = catalog.sources.get(statement.source.name)
+  const sink = sinkOf(statement, plan, clause, existing, environment)
+  rules.checkFormats(sink)
+  const reader = plan.sources.find(({ topic }) => topic === sink.topic)
+  if (reader !== undefined) {
+    throw clause.error(
+      'KAFKA_TOPIC',
+      `must differ from ${sink.topic}, which the query reads as ${reader.name}`,
+    )
+  }
+  const sourceTopic = await validate(plan, sink, environment)
+  const running = definingQuery(catalog, sink.name)
+  if (existing !== undefined) rules.checkReplacement(existing, sink)
+  if (running !== undefined) checkUpgrade(running, plan, environment)
+  const query: PersistentQuery = {
+    id: running?.id ?? rules.newQueryId(`C${sink.kind.charAt(0)}AS_${sink.name}`, catalog),
+    statement: statement.text,
+    properties: environment.properties,
+    sources: plan.sources,
+    types: plan.types,
+    sink,
+    isDefining: true,
+    isPaused: running?.isPaused ?? false,
+  }
+  const defaults = { ...sourceTopic, retentionMs: statement.query.window?.retentionMs }
+  return {
+    message: `Created query with ID ${query.id}`,
+    command: { sources: [[sink.name, sink]], queries: [[query.id, query]] },
+    queryId: query.id,
+    createTopic: rules.topicToCreate(
+      sink,
+      clause,
+      await environment.describeTopic(sink.topic),
+      defaults,
+    ),
+    registerSchemas: await schemasToRegister(sink, true, environment),
+    reads: plan.sources.map(({ topic }) => topic),
+    writes: [sink.topic],
+  }
+}
+
+/** Formats are inherited from the first source. */
+function sinkOf(
+  { source: { name, at }, sourceKind, text }: Statement,
+  { root, columns, keyColumns, valueColumns, sources }: AnalyzedQuery,
+  clause: WithClause,
+  existing: Source | undefined,
+  { properties }: Environment,
+): Source {
+  const kind = root.isTable ? 'TABLE' : 'STREAM'
+  if (kind !== sourceKind) {
+    const message = `The result of the query is a ${kind.toLowerCase()}, not a ${sourceKind.toLowerCase()}`
+    throw new SqlError('WRONG_SOURCE_KIND', message, { at, hint: `Use CREATE ${kind}.` })
+  }
+  const first = sources[0] as Source
+  const inheritedKeyFormat = (): Format | undefined => {
+    if (keyColumns.length === 0)
+      return first.columns.some(({ role }) => role === 'key') ? { name: 'NONE' } : first.keyFormat
+    return sources.find(({ keyFormat }) => keyFormat.name !== 'NONE')?.keyFormat
+  }
+  const valueFormat = formatOf(clause, 'VALUE', properties, first.valueFormat)
+  const prefix = properties['ksql.output.topic.name.prefix'] ?? ''
+  return {
+    name,
+    kind,
+    columns,
+    topic: rules.checkTopicName(
+      clause,
+      clause.text('KAFKA_TOPIC') ?? existing?.topic ?? `${prefix}${name}`,
+    ),
+    keyFormat: rules.withKeySchemaName(
+      formatOf(clause, 'KEY', properties, inheritedKeyFormat()),
+      name,
+    ),
+    valueFormat: withWrapping(valueFormat, valueColumns.length, clause, properties),
+    window: keyColumns.length === 0 ? undefined : root.key.window,
+    timestamp: rules.timestampOf(clause, columns),
+    isReadOnly: false,
+    derivedFrom: sources.map((source) => source.name),
+    statement: text,
+  }
+}

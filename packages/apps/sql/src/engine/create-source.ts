@@ -1,0 +1,221 @@
+/** `CREATE STREAM` and `CREATE TABLE` over a topic, and `ALTER`. */
+import { checkUnique, resolveType } from '../analyzer/type-syntax.ts'
+import {
+  type Catalog,
+  definingQuery,
+  findSource,
+  type PersistentQuery,
+} from '../catalog/catalog.ts'
+import {
+  type Column,
+  type Format,
+  isSystemColumn,
+  keyColumns,
+  type Source,
+  valueColumns,
+} from '../catalog/source.ts'
+import { type Span, SqlError } from '../errors.ts'
+import { usesRegistry } from '../formats/capabilities.ts'
+import type { ColumnDefinition, SourceKind, StatementOf } from '../parser/ast.ts'
+import { arrayOf, BYTES, formatType, STRING, sameType, structOf } from '../types/sql-type.ts'
+import type { Environment, StatementPlan } from './plan.ts'
+import { inferColumns, schemasToRegister } from './registry-schemas.ts'
+import * as rules from './source-rules.ts'
+import { formatOf, sourceProperties, WithClause, windowOf, withWrapping } from './with-clause.ts'
+
+const headersType = arrayOf(
+  structOf([
+    { name: 'KEY', type: STRING },
+    { name: 'VALUE', type: BYTES },
+  ]),
+)
+
+export async function planCreateSource(
+  statement: StatementOf<'createSource'>,
+  catalog: Catalog,
+  environment: Environment,
+): Promise<StatementPlan> {
+  const {
+    sourceKind: kind,
+    source: { name, at },
+    isReadOnly,
+    text,
+  } = statement
+  const { properties } = environment
+  const clause = new WithClause(statement.properties, sourceProperties)
+  const keyFormat = formatOf(clause, 'KEY', properties)
+  const valueFormat = formatOf(clause, 'VALUE', properties)
+  const window = windowOf(clause)
+  const topic = clause.text('KAFKA_TOPIC')
+  if (topic === undefined) throw clause.error('KAFKA_TOPIC', 'is required in the WITH clause')
+  rules.checkTopicName(clause, topic)
+  const skipped = rules.checkName(statement, catalog)
+  if (skipped !== undefined) return skipped
+
+  const declared = statement.columns.map((column) => columnOf(column, kind, catalog))
+  const inferred = async (role: 'key' | 'value', format: Format): Promise<Column[]> => {
+    if (declared.some((column) => column.role === role)) {
+      if (format.schemaId === undefined) return []
+      throw clause.error(
+        `${role.toUpperCase()}_SCHEMA_ID`,
+        `cannot be combined with ${role} columns`,
+      )
+    }
+    if (!usesRegistry(format)) return []
+    const fields = await inferColumns(format, role === 'key', topic, at, environment)
+    return fields.map((field) => ({ ...field, role }))
+  }
+  const columns = [
+    ...(await inferred('key', keyFormat)),
+    ...declared,
+    ...(await inferred('value', valueFormat)),
+  ]
+  checkColumns(columns, statement.columns, at)
+  const source: Source = {
+    name,
+    kind,
+    columns,
+    topic,
+    keyFormat: rules.withKeySchemaName(keyFormat, name),
+    valueFormat: withWrapping(valueFormat, valueColumns({ columns }).length, clause, properties),
+    window,
+    timestamp: rules.timestampOf(clause, columns),
+    isReadOnly,
+    derivedFrom: [],
+    statement: text,
+  }
+  checkKey(source, at)
+  rules.checkFormats(source)
+  const existing = catalog.sources.get(name)
+  if (existing !== undefined) rules.checkReplacement(checkNotDerived(existing, catalog), source)
+  const query =
+    isReadOnly && kind === 'TABLE' ? sourceTableQuery(source, catalog, environment) : undefined
+  return {
+    message: `${kind === 'STREAM' ? 'Stream' : 'Table'} created`,
+    command: { sources: [[name, source]], queries: query ? [[query.id, query]] : [] },
+    queryId: query?.id,
+    createTopic: rules.topicToCreate(source, clause, await environment.describeTopic(topic)),
+    registerSchemas: await schemasToRegister(source, false, environment),
+    reads: [topic],
+  }
+}
+
+function sourceTableQuery(
+  table: Source,
+  catalog: Catalog,
+  { properties }: Environment,
+): PersistentQuery {
+  if (table.window !== undefined)
+    throw new SqlError('INVALID_WINDOW', 'A source table cannot be windowed')
+  const id = rules.newQueryId(`CST_${table.name}`, catalog)
+  return {
+    id,
+    statement: table.statement,
+    properties,
+    sources: [table],
+    types: [],
+    isDefining: true,
+    isPaused: false,
+  }
+}
+
+function columnOf(definition: ColumnDefinition, kind: SourceKind, catalog: Catalog): Column {
+  const { name, constraint, at } = definition
+  const type = resolveType(definition.type, catalog.types)
+  if (constraint === undefined) return { name, type, role: 'value' }
+  if (constraint === 'KEY' || constraint === 'PRIMARY KEY') {
+    const expected = kind === 'STREAM' ? 'KEY' : 'PRIMARY KEY'
+    if (constraint === expected) return { name, type, role: 'key' }
+    const message = `The key of a ${kind.toLowerCase()} is declared with ${expected}, got ${constraint}`
+    throw new SqlError('INVALID_KEY', message, { at })
+  }
+  const header = constraint === 'HEADERS' ? undefined : constraint.header
+  const expected = header === undefined ? headersType : BYTES
+  if (sameType(type, expected)) return { name, type, role: 'header', header }
+  const message = `The header column ${name} must be ${formatType(expected)}, got ${formatType(type)}`
+  throw new SqlError('INVALID_HEADER_COLUMN', message, { at: definition.type.at })
+}
+
+function checkColumns(
+  columns: readonly Column[],
+  written: readonly ColumnDefinition[],
+  at: Span,
+): void {
+  const positions = new Map(written.map((column) => [column.name, column.at]))
+  const names = columns.map(({ name }) => ({ name, at: positions.get(name) ?? at }))
+  checkUnique('column', names)
+  const reserved = names.find(({ name }) => isSystemColumn(name))
+  if (reserved !== undefined) {
+    throw new SqlError('RESERVED_NAME', `${reserved.name} is the name of a system column`, {
+      at: reserved.at,
+    })
+  }
+  const headers = columns.filter(({ role }) => role === 'header').map(({ header }) => header)
+  if (
+    new Set(headers).size < headers.length ||
+    (headers.length > 1 && headers.includes(undefined))
+  ) {
+    const hint = "Use one HEADERS column, or one HEADER('key') column per key."
+    throw new SqlError('INVALID_HEADER_COLUMN', 'A header can be in only one column', { at, hint })
+  }
+  if (columns.length === 0) {
+    const hint = 'List them, or use AVRO, PROTOBUF or JSON_SR to infer them from the registry.'
+    throw new SqlError('NO_VALUE_COLUMNS', 'A stream or table requires columns', { at, hint })
+  }
+}
+
+function checkKey(source: Source, at: Span): void {
+  if (keyColumns(source).length > 0 || (source.kind === 'STREAM' && !source.window)) return
+  const message =
+    source.kind === 'TABLE'
+      ? 'A table requires a PRIMARY KEY column'
+      : 'A windowed stream requires a KEY column'
+  throw new SqlError('INVALID_KEY', message, {
+    at,
+    hint: 'The value columns can still be inferred.',
+  })
+}
+
+function checkNotDerived(source: Source, catalog: Catalog): Source {
+  if (definingQuery(catalog, source.name) === undefined) return source
+  const hint = 'Change its query with CREATE OR REPLACE ... AS SELECT.'
+  throw new SqlError('INCOMPATIBLE_UPGRADE', `${rules.titleOf(source)} is defined by a query`, {
+    hint,
+  })
+}
+
+export function findOfKind(
+  catalog: Catalog,
+  { source: name, sourceKind }: StatementOf<'alterSource' | 'dropSource'>,
+): Source {
+  const source = findSource(catalog, name)
+  if (source.kind === sourceKind) return source
+  const message = `${source.name} is a ${source.kind.toLowerCase()}, not a ${sourceKind.toLowerCase()}`
+  throw new SqlError('WRONG_SOURCE_KIND', message, { at: name.at })
+}
+
+export function planAlterSource(
+  statement: StatementOf<'alterSource'>,
+  catalog: Catalog,
+): StatementPlan {
+  const { at } = statement.source
+  const existing = findOfKind(catalog, statement)
+  if (existing.isReadOnly)
+    throw new SqlError('READ_ONLY', `${rules.titleOf(existing)} is read-only`, { at })
+  checkNotDerived(existing, catalog)
+  if (existing.valueFormat.wrapsSingles === false) {
+    throw new SqlError(
+      'INCOMPATIBLE_UPGRADE',
+      `The values of ${existing.name} are one unwrapped column`,
+      { at },
+    )
+  }
+  const added = statement.columns.map((column) => columnOf(column, existing.kind, catalog))
+  const source = { ...existing, columns: [...existing.columns, ...added] }
+  checkColumns(source.columns, statement.columns, at)
+  rules.checkFormats(source)
+  return {
+    message: `${rules.titleOf(source)} altered`,
+    command: { sources: [[source.name, source]] },
+  }
+}

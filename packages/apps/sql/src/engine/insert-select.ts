@@ -1,0 +1,88 @@
+import { type Catalog, findSource, type PersistentQuery } from '../catalog/catalog.ts'
+import { formatColumns, keyColumns, type Source, valueColumns } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import type { Name, StatementOf } from '../parser/ast.ts'
+import { analyze, validate } from './persistent-query.ts'
+import type { Environment, StatementPlan } from './plan.ts'
+import { newQueryId, titleOf } from './source-rules.ts'
+import { WithClause } from './with-clause.ts'
+
+export function findWritable(catalog: Catalog, target: Name): Source {
+  const source = findSource(catalog, target)
+  if (!source.isReadOnly) return source
+  throw new SqlError('READ_ONLY', `${titleOf(source)} is read-only`, { at: target.at })
+}
+
+export async function planInsertSelect(
+  statement: StatementOf<'insertSelect'>,
+  catalog: Catalog,
+  environment: Environment,
+): Promise<StatementPlan> {
+  const { at } = statement.target
+  const clause = new WithClause(statement.properties, ['QUERY_ID'])
+  const target = findWritable(catalog, statement.target)
+  if (target.columns.some(({ role }) => role === 'header')) {
+    throw new SqlError(
+      'INVALID_HEADER_COLUMN',
+      `A query cannot write the header columns of ${target.name}`,
+      { at },
+    )
+  }
+  const plan = analyze(statement.query, catalog, environment)
+  if (target.kind === 'TABLE' || plan.root.isTable) {
+    const subject = target.kind === 'TABLE' ? target.name : 'the result of the query'
+    throw new SqlError(
+      'WRONG_SOURCE_KIND',
+      `INSERT INTO ... SELECT requires streams, but ${subject} is a table`,
+      { at },
+    )
+  }
+  const expected = formatColumns([...keyColumns(target), ...valueColumns(target)])
+  if (expected !== formatColumns(plan.columns)) {
+    const message = `${target.name} has the columns (${expected}), but the query yields (${formatColumns(plan.columns)})`
+    throw new SqlError('SCHEMA_MISMATCH', message, {
+      at,
+      hint: 'Adapt the SELECT list with AS and CAST.',
+    })
+  }
+  if (JSON.stringify(target.window) !== JSON.stringify(plan.root.key.window)) {
+    throw new SqlError(
+      'INVALID_WINDOW',
+      `The keys of the query and of ${target.name} have different windows`,
+      { at },
+    )
+  }
+  // Records keep their timestamps. Readers of the target take theirs from its column.
+  const sink = { ...target, timestamp: undefined }
+  await validate(plan, sink, environment)
+  const query: PersistentQuery = {
+    id: customId(clause, catalog) ?? newQueryId('INSERTQUERY', catalog),
+    statement: statement.text,
+    properties: environment.properties,
+    sources: plan.sources,
+    types: plan.types,
+    sink,
+    isDefining: false,
+    isPaused: false,
+  }
+  return {
+    message: `Created query with ID ${query.id}`,
+    command: { queries: [[query.id, query]] },
+    queryId: query.id,
+    reads: plan.sources.map(({ topic }) => topic),
+    writes: [sink.topic],
+  }
+}
+
+function customId(clause: WithClause, catalog: Catalog): string | undefined {
+  const id = clause.text('QUERY_ID')?.toUpperCase()
+  if (id === undefined) return undefined
+  if (!/^(?!(?:INSERTQUERY|CSAS|CTAS|CST|TRANSIENT)_)\w{1,100}$/.test(id)) {
+    throw clause.invalid(
+      'QUERY_ID',
+      'up to 100 letters, digits and underscores, unlike a generated id',
+    )
+  }
+  if (!catalog.queries.has(id)) return id
+  throw new SqlError('ALREADY_EXISTS', `Query ${id} already exists`, { at: clause.at('QUERY_ID') })
+}

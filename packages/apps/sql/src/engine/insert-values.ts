@@ -1,0 +1,95 @@
+import { check } from '../analyzer/checker.ts'
+import { columnsOf, Scope, type ScopeColumn } from '../analyzer/scope.ts'
+import { describe } from '../analyzer/typed.ts'
+import { assign } from '../analyzer/unify.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import { SqlError } from '../errors.ts'
+import { compile } from '../expressions/compile.ts'
+import { serializeRow } from '../formats/row-serde.ts'
+import type { StatementOf } from '../parser/ast.ts'
+import { checkPlacement } from '../plan/rules.ts'
+import type { QueryRuntime } from './compile-query.ts'
+import { findWritable } from './insert-select.ts'
+
+export interface RecordToProduce {
+  readonly topic: string
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly timestamp: number
+}
+
+/** Evaluates and serializes `INSERT INTO ... VALUES`, which may register the topic's schemas. */
+export async function insertedRecord(
+  statement: StatementOf<'insertValues'>,
+  catalog: Catalog,
+  runtime: Omit<QueryRuntime, 'log'>,
+): Promise<RecordToProduce> {
+  const { at } = statement.target
+  const target = findWritable(catalog, statement.target)
+  if (target.window !== undefined) {
+    throw new SqlError(
+      'INVALID_WINDOW',
+      `Cannot insert values into ${target.name}, which is windowed`,
+      { at },
+    )
+  }
+  const columns = targetColumns(statement, new Scope(columnsOf(target, target.name)))
+  const options = { ...catalog, functions: runtime.functions, scope: new Scope([]) }
+  const entries = statement.values.map((expression, index) => {
+    const { name, type } = columns[index] as ScopeColumn
+    const given = checkPlacement('VALUES', check(expression, options))
+    const converted = assign(given, type)
+    if (converted === undefined) {
+      const message = `Column ${name} is ${type.kind}, got ${describe(given)}`
+      throw new SqlError('TYPE_MISMATCH', message, {
+        at: expression.at,
+        hint: 'Use CAST to convert it.',
+      })
+    }
+    const onError = (error: unknown) => {
+      throw new SqlError('INVALID_VALUE', (error as Error).message, { at: expression.at })
+    }
+    return [name, compile(converted, { ...runtime, onError })([])] as const
+  })
+  const values = new Map(entries)
+  const missing = target.columns.find(
+    ({ name, role }) => role === 'key' && (values.get(name) ?? null) === null,
+  )
+  if (missing !== undefined && target.kind === 'TABLE') {
+    throw new SqlError('INVALID_KEY', `The primary key ${missing.name} requires a value`, { at })
+  }
+  const timestamp = Number(values.get('ROWTIME') ?? runtime.now())
+  if (timestamp < 0)
+    throw new SqlError('INVALID_VALUE', `ROWTIME must be >= 0, got ${timestamp}`, { at })
+  return {
+    ...(await serializeRow(target, values, runtime.registry)),
+    topic: target.topic,
+    timestamp,
+  }
+}
+
+function targetColumns(
+  { columns: names, values, at }: StatementOf<'insertValues'>,
+  scope: Scope,
+): ScopeColumn[] {
+  const named = names.map((name, index) => {
+    const column = scope.find({ ...name, kind: 'column', source: undefined, operands: [] })
+    if (names.findIndex((other) => other.name === name.name) < index) {
+      throw new SqlError('DUPLICATE_NAME', `Duplicate column name ${name.name}`, { at: name.at })
+    }
+    if (column.role === 'header' || (column.role === 'system' && column.name !== 'ROWTIME')) {
+      const code = column.role === 'header' ? 'INVALID_HEADER_COLUMN' : 'RESERVED_NAME'
+      throw new SqlError(code, `Cannot insert into the ${column.role} column ${name.name}`, {
+        at: name.at,
+      })
+    }
+    return column
+  })
+  const columns =
+    named.length > 0
+      ? named
+      : scope.columns.filter(({ role }) => role === 'key' || role === 'value')
+  if (columns.length === values.length) return columns
+  const message = `Expected ${columns.length} values, for ${columns.map(({ name }) => name).join(', ')}, got ${values.length}`
+  throw new SqlError('SCHEMA_MISMATCH', message, { at })
+}

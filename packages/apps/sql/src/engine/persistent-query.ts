@@ -1,0 +1,89 @@
+/** What `CREATE ... AS SELECT` and `INSERT INTO ... SELECT` have in common. */
+import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
+import type { Column, Source } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import type { Query } from '../parser/ast.ts'
+import { stateLayout } from '../plan/explain.ts'
+import { planQuery, type QueryPlan } from '../plan/query-planner.ts'
+import { inputsOf, type Step } from '../plan/steps.ts'
+import { persistentTopology } from '../topology/queries.ts'
+import { replan } from './compile-query.ts'
+import type { Environment, TopicInfo } from './plan.ts'
+
+export interface AnalyzedQuery extends QueryPlan {
+  /** Keys first. */
+  readonly columns: readonly Column[]
+  /** The custom types that it uses. */
+  readonly types: PersistentQuery['types']
+}
+
+export function analyze(query: Query, catalog: Catalog, { functions }: Environment): AnalyzedQuery {
+  const used = new Map<string, PersistentQuery['types'][number][1]>()
+  const types = {
+    keys: () => catalog.types.keys(),
+    get(name: string) {
+      const type = catalog.types.get(name)
+      if (type !== undefined) used.set(name, type)
+      return type
+    },
+  }
+  const plan = planQuery(query, { sources: catalog.sources, functions, types }, true)
+  const columnsOf = (selected: QueryPlan['keyColumns'], role: Column['role']) =>
+    selected.map(({ name, expression }) => ({ name, type: expression.type, role }))
+  const columns = [...columnsOf(plan.keyColumns, 'key'), ...columnsOf(plan.valueColumns, 'value')]
+  return { ...plan, columns, types: [...used] }
+}
+
+/** Checks what only the topology or the topics can tell. Returns the first source's topic. */
+export async function validate(
+  { root, sources }: QueryPlan,
+  sink: Source,
+  environment: Environment,
+): Promise<TopicInfo> {
+  const topics = new Map<string, TopicInfo>()
+  for (const { topic, name } of sources) {
+    const info = await environment.describeTopic(topic)
+    if (info === undefined)
+      throw new SqlError('UNKNOWN_TOPIC', `Topic ${topic} of ${name} does not exist`)
+    topics.set(topic, info)
+  }
+  checkCopartitioned(root, topics)
+  persistentTopology(root, sink, true, { ...environment, now: () => 0, log: () => {} })
+  return topics.get((sources[0] as Source).topic) as TopicInfo
+}
+
+/** Returns a source that dictates the step's partition count. A repartition topic adapts. */
+export function checkCopartitioned(
+  step: Step,
+  topics: ReadonlyMap<string, TopicInfo>,
+): Source | undefined {
+  if (step.kind === 'source') return step.source
+  const [left, right] = inputsOf(step).map((input) => checkCopartitioned(input, topics))
+  if (step.kind === 'repartition') return undefined
+  if (step.kind === 'join' && step.foreignKey !== undefined) return left
+  const [a, b] = [left, right].map((source) => source && topics.get(source.topic)?.partitions)
+  if (left === undefined || right === undefined || a === b) return left ?? right
+  const message = `Cannot join ${left.name}, which has ${a} partitions, with ${right.name}, which has ${b}`
+  const hint = 'Copy one of them with CREATE ... WITH (PARTITIONS = n) AS SELECT.'
+  throw new SqlError('INVALID_JOIN', message, { hint })
+}
+
+/** A replacement continues from the offsets and the state of the running query. */
+export function checkUpgrade(
+  running: PersistentQuery,
+  { root }: QueryPlan,
+  { functions }: Environment,
+): void {
+  const [before, after] = [replan(running, functions), root].map(stateLayout) as [
+    string[],
+    string[],
+  ]
+  if (before.join('\n') === after.join('\n')) return
+  throw new SqlError(
+    'INCOMPATIBLE_UPGRADE',
+    `The new query cannot take over the state of ${running.id}`,
+    {
+      hint: 'Sources, keys, joins, windows and aggregates must stay the same. Otherwise drop it first.',
+    },
+  )
+}

@@ -1,0 +1,48 @@
+import type { Schema, SchemaRegistryClient } from '@naru/serdes'
+import type { Command, Properties } from '../catalog/catalog.ts'
+import type { FunctionRegistry } from '../functions/definition.ts'
+
+export interface TopicInfo {
+  readonly partitions: number
+  readonly replicas: number
+}
+
+/** What planning may look at. It only reads. */
+export interface Environment {
+  readonly functions: FunctionRegistry
+  /** The server's defaults and the request's overrides. They are stored with a persistent query. */
+  readonly properties: Properties
+  readonly registry?: SchemaRegistryClient | undefined
+  /** Undefined if the topic does not exist. */
+  describeTopic(name: string): Promise<TopicInfo | undefined>
+}
+
+export interface NewTopic {
+  readonly name: string
+  readonly partitions: number
+  /** Undefined leaves it to the broker. */
+  readonly replicas: number | undefined
+  readonly configs: Readonly<Record<string, string>>
+}
+
+export interface NewSchema {
+  readonly subject: string
+  readonly schema: Schema
+}
+
+/** The effects of a statement. Create the topic and schemas, apply the command, then delete. */
+export interface StatementPlan {
+  /** For the user, such as `Stream created`. */
+  readonly message: string
+  /** Undefined if `IF EXISTS` or `IF NOT EXISTS` leaves nothing to do. */
+  readonly command: Command | undefined
+  /** The id of the query that the command creates or replaces. */
+  readonly queryId?: string | undefined
+  readonly createTopic?: NewTopic | undefined
+  readonly registerSchemas?: readonly NewSchema[]
+  readonly deleteTopic?: string | undefined
+  readonly deleteSubjects?: readonly string[]
+  /** The topics that the user must be allowed to read and to write. */
+  readonly reads?: readonly string[]
+  readonly writes?: readonly string[]
+}

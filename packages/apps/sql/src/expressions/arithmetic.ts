@@ -1,0 +1,67 @@
+import { EvaluationError } from '../errors.ts'
+import type { ArithmeticOperator } from '../parser/ast.ts'
+import type { SqlType } from '../types/sql-type.ts'
+import { Decimal, fitDecimal, type SqlValue } from '../types/value.ts'
+
+type Binary<T> = (a: T, b: T) => T
+type Operators<T> = Readonly<Record<ArithmeticOperator, Binary<T>>>
+
+function divisionByZero(): never {
+  throw new EvaluationError('Division by zero')
+}
+
+const wrap = (value: bigint) => BigInt.asIntN(64, value)
+
+// Integers wrap around on overflow, as in Java.
+const integers: Operators<number> = {
+  '+': (a, b) => (a + b) | 0,
+  '-': (a, b) => (a - b) | 0,
+  '*': Math.imul,
+  '/': (a, b) => (b === 0 ? divisionByZero() : (a / b) | 0),
+  '%': (a, b) => (b === 0 ? divisionByZero() : (a % b) | 0),
+}
+
+const bigints: Operators<bigint> = {
+  '+': (a, b) => wrap(a + b),
+  '-': (a, b) => wrap(a - b),
+  '*': (a, b) => wrap(a * b),
+  '/': (a, b) => (b === 0n ? divisionByZero() : wrap(a / b)),
+  '%': (a, b) => (b === 0n ? divisionByZero() : a % b),
+}
+
+const doubles: Operators<number> = {
+  '+': (a, b) => a + b,
+  '-': (a, b) => a - b,
+  '*': (a, b) => a * b,
+  '/': (a, b) => a / b,
+  '%': (a, b) => a % b,
+}
+
+function decimals(scale: number): Operators<Decimal> {
+  // One digit more than the scale decides the rounding, so there is no need to compute others.
+  const shift = new Decimal(10).pow(scale + 1)
+  return {
+    '+': (a, b) => Decimal.add(a, b),
+    '-': (a, b) => Decimal.sub(a, b),
+    '*': (a, b) => Decimal.mul(a, b),
+    '/': (a, b) => (b.isZero() ? divisionByZero() : shift.times(a).divToInt(b).div(shift)),
+    '%': (a, b) => (b.isZero() ? divisionByZero() : Decimal.mod(a, b)),
+  }
+}
+
+/** The operator for operands that are not NULL, and a result of `type`. */
+export function arithmeticOf(operator: ArithmeticOperator, type: SqlType): Binary<SqlValue> {
+  if (type.kind === 'DECIMAL') {
+    const apply = decimals(type.scale)[operator]
+    return (a, b) => fitDecimal(apply(a as Decimal, b as Decimal), type)
+  }
+  // Adding doubles and concatenating strings are the same operator.
+  const operators = type.kind === 'INTEGER' ? integers : type.kind === 'BIGINT' ? bigints : doubles
+  return operators[operator] as Binary<unknown> as Binary<SqlValue>
+}
+
+export function negationOf({ kind }: SqlType): (value: SqlValue) => SqlValue {
+  if (kind === 'DECIMAL') return (value) => Decimal.sub(0, value as Decimal)
+  if (kind === 'BIGINT') return (value) => wrap(-(value as bigint))
+  return kind === 'INTEGER' ? (value) => -(value as number) | 0 : (value) => -(value as number)
+}

@@ -1,0 +1,212 @@
+/** Turns typed expressions into closures. No text of a query ever becomes JavaScript. */
+import { callOf, type Typed, type TypedCall, textOf } from '../analyzer/typed.ts'
+import { locate } from '../errors.ts'
+import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
+import type { ComparisonOperator } from '../parser/ast.ts'
+import { pairsOf } from '../parser/expressions.ts'
+import { type Converter, castBetween } from '../types/cast.ts'
+import { type Comparator, comparatorOf, valuesEqual } from '../types/compare.ts'
+import type { SqlType } from '../types/sql-type.ts'
+import type { Row, SqlMap, SqlValue } from '../types/value.ts'
+import { arithmeticOf, negationOf } from './arithmetic.ts'
+import { likeMatcher } from './like.ts'
+
+export type Evaluator<T = SqlValue> = (row: Row) => T
+
+export interface EvaluationContext extends Pick<BoundCall, 'properties' | 'now'> {
+  /** Receives what an expression threw. The expression's result is then NULL. */
+  onError(error: unknown, expression: string): void
+}
+
+/** The current value of a lambda's parameter. Functions cannot recurse, so one cell is enough. */
+interface Cell {
+  value: SqlValue
+}
+
+/** An evaluator that never throws. */
+export function compile(node: Typed, context: EvaluationContext): Evaluator {
+  return guarded(node, context, [])
+}
+
+export function compileRow(nodes: readonly Typed[], context: EvaluationContext): Evaluator<Row> {
+  const evaluators = nodes.map((node) => compile(node, context))
+  return (row) => evaluators.map((evaluate) => evaluate(row))
+}
+
+/** The rows that a table function yields. */
+export function compileTableCall(node: TypedCall, context: EvaluationContext): Evaluator<Row> {
+  const evaluate = compile(node, context)
+  return (row) => (evaluate(row) as Row | null) ?? []
+}
+
+export function bindCall(node: TypedCall, { properties, now }: EvaluationContext): BoundCall {
+  return { ...callOf(node.operands), returnType: node.type, properties, now }
+}
+
+function guarded(node: Typed, context: EvaluationContext, cells: readonly Cell[]): Evaluator {
+  const evaluate = evaluatorOf(node, context, cells)
+  if (node.kind === 'slot' || node.kind === 'constant') return evaluate
+  return (row) => {
+    try {
+      return evaluate(row)
+    } catch (error) {
+      context.onError(error, textOf(node))
+      return null
+    }
+  }
+}
+
+function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Cell[]): Evaluator {
+  switch (node.kind) {
+    case 'constant': {
+      const { value } = node
+      return () => value
+    }
+    case 'slot': {
+      const { index } = node
+      return (row) => row[index] ?? null
+    }
+    case 'variable': {
+      const cell = cells[node.index] as Cell
+      return () => cell.value
+    }
+    case 'lambda': {
+      const own = Array.from({ length: node.arity }, (): Cell => ({ value: null }))
+      const body = evaluatorOf(node.operands[0] as Typed, context, [...cells, ...own])
+      const closureOf =
+        (row: Row) =>
+        (...values: SqlValue[]) => {
+          for (const [index, cell] of own.entries()) cell.value = values[index] ?? null
+          return body(row)
+        }
+      return closureOf as Evaluator<unknown> as Evaluator
+    }
+    case 'array':
+    case 'struct':
+    case 'map': {
+      // An element that fails is NULL, rather than the whole container.
+      const items = node.operands.map((operand) => guarded(operand, context, cells))
+      const evaluate: Evaluator<Row> = (row) => items.map((item) => item(row))
+      return node.kind === 'map' ? (row) => new Map(pairsOf(evaluate(row))) : evaluate
+    }
+    default: {
+      const operands = node.operands.map((operand) => evaluatorOf(operand, context, cells))
+      return node.kind === 'call' ? call(node, operands, context) : operator(node, operands)
+    }
+  }
+}
+
+function call(node: TypedCall, operands: Evaluator[], context: EvaluationContext): Evaluator {
+  const overload = node.definition.overloads[node.overload] as ScalarOverload | TableOverload
+  const implementation = locate(node.syntax.at, () => overload.create(bindCall(node, context)))
+  const apply = implementation as (...values: SqlValue[]) => SqlValue | undefined
+  return (row) => {
+    const values = operands.map((operand) => operand(row))
+    return !overload.acceptsNull && values.includes(null) ? null : (apply(...values) ?? null)
+  }
+}
+
+function unary<T>(operand: Evaluator, apply: (value: T) => SqlValue): Evaluator {
+  return (row) => {
+    const value = operand(row)
+    return value === null ? null : apply(value as T)
+  }
+}
+
+function binary<A, B>(
+  [left, right]: readonly Evaluator[],
+  apply: (a: A, b: B) => SqlValue,
+  ifNull: SqlValue = null,
+): Evaluator {
+  return (row) => {
+    const a = (left as Evaluator)(row)
+    const b = (right as Evaluator)(row)
+    return a === null || b === null ? ifNull : apply(a as A, b as B)
+  }
+}
+
+function operator(node: Typed, operands: Evaluator[]): Evaluator {
+  const [a, b, c] = operands as [Evaluator, Evaluator, Evaluator]
+  const operandType = node.operands[0]?.type as SqlType
+  switch (node.kind) {
+    case 'cast':
+      return unary(a, castBetween(operandType, node.type) as Converter)
+    case 'field':
+      return unary(a, (struct: Row) => struct[node.index] ?? null)
+    case 'subscript':
+      return operandType.kind === 'MAP' ? binary(operands, lookUp) : binary(operands, elementAt)
+    case 'arithmetic':
+      return binary(operands, arithmeticOf(node.operator, node.type))
+    case 'negate':
+      return unary(a, negationOf(node.type))
+    case 'comparison':
+      if (node.operator === 'IS DISTINCT FROM') return (row) => !valuesEqual(a(row), b(row))
+      return binary(operands, comparisonOf(node.operator, operandType), false)
+    case 'between': {
+      const isAtMost = comparisonOf('<=', operandType)
+      return (row) => {
+        const [value, low, high] = [a(row), b(row), c(row)]
+        if (value === null || low === null || high === null) return false
+        return isAtMost(low, value) && isAtMost(value, high)
+      }
+    }
+    case 'in': {
+      const candidates = operands.slice(1)
+      return (row) => {
+        const value = a(row)
+        return value !== null && candidates.some((candidate) => valuesEqual(value, candidate(row)))
+      }
+    }
+    case 'like':
+      return binary(operands, likeMatcher(node.escape))
+    case 'isNull':
+      return (row) => a(row) === null
+    case 'not':
+      return unary(a, (value) => !value)
+    case 'logical':
+      return logical(a, b, node.operator === 'OR')
+    case 'case': {
+      const branches = pairsOf(operands)
+      const otherwise = operands.length % 2 === 1 ? operands.at(-1) : undefined
+      return (row) => (branches.find(([when]) => when(row))?.[1] ?? otherwise)?.(row) ?? null
+    }
+    default:
+      throw new Error(`The planner must replace every ${node.kind}`)
+  }
+}
+
+/** Three-valued logic. `decisive` is the operand value that determines the result. */
+function logical(left: Evaluator, right: Evaluator, decisive: boolean): Evaluator {
+  return (row) => {
+    const a = left(row)
+    if (a === decisive) return a
+    const b = right(row)
+    return b === decisive || a !== null ? b : null
+  }
+}
+
+/** Positions start at 1. Negative ones count from the end. */
+function elementAt(items: Row, position: number | bigint): SqlValue {
+  const index = Number(position)
+  return index === 0 ? null : (items.at(index > 0 ? index - 1 : index) ?? null)
+}
+
+function lookUp(map: SqlMap, key: SqlValue): SqlValue {
+  if (typeof key !== 'object') return map.get(key) ?? null
+  return map.entries().find(([candidate]) => valuesEqual(candidate, key))?.[1] ?? null
+}
+
+function comparisonOf(
+  operator: ComparisonOperator,
+  type: SqlType,
+): (a: SqlValue, b: SqlValue) => boolean {
+  if (operator === '=') return valuesEqual
+  const compare = comparatorOf(type) as Comparator
+  // NaN is neither less than, equal to nor greater than anything.
+  const isOrdered = (a: SqlValue, b: SqlValue) => !Number.isNaN(a) && !Number.isNaN(b)
+  if (operator === '<') return (a, b) => compare(a, b) < 0 && isOrdered(a, b)
+  if (operator === '>') return (a, b) => compare(a, b) > 0 && isOrdered(a, b)
+  if (operator === '<=') return (a, b) => compare(a, b) <= 0 && isOrdered(a, b)
+  if (operator === '>=') return (a, b) => compare(a, b) >= 0 && isOrdered(a, b)
+  return (a, b) => !valuesEqual(a, b)
+}

@@ -1,0 +1,26 @@
+import { RE2JS } from 're2js'
+
+/** Returns a matcher that keeps its last pattern compiled. RE2 bounds the time of a match. */
+export function likeMatcher(escapeCharacter?: string): (text: string, pattern: string) => boolean {
+  let last: { pattern: string; matches(text: string): boolean } | undefined
+  return (text, pattern) => {
+    if (last?.pattern !== pattern) last = { pattern, matches: compile(pattern, escapeCharacter) }
+    return last.matches(text)
+  }
+}
+
+function compile(pattern: string, escapeCharacter: string | undefined): (text: string) => boolean {
+  let source = ''
+  let isEscaped = false
+  for (const character of pattern) {
+    if (!isEscaped && character === escapeCharacter) {
+      isEscaped = true
+      continue
+    }
+    const wildcard = isEscaped ? undefined : { '%': '.*', _: '.' }[character]
+    source += wildcard ?? RE2JS.quote(character)
+    isEscaped = false
+  }
+  const expression = RE2JS.compile(source, RE2JS.DOTALL)
+  return (text) => expression.matches(text)
+}

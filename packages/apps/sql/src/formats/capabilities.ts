@@ -1,0 +1,89 @@
+/** What each format can express. */
+import type { Format, FormatName } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import * as types from '../types/sql-type.ts'
+
+/** The columns of a key or a value, and their format. */
+export interface Payload {
+  readonly columns: readonly types.Field[]
+  readonly format: Format
+  readonly isKey: boolean
+}
+
+interface Capabilities {
+  /** Whether a single column can be a record with one field (true), or a bare value (false). */
+  readonly wrapping: readonly boolean[]
+  readonly schemaType?: 'AVRO' | 'JSON' | 'PROTOBUF'
+  /** Whether it supports a type, whatever the types within it. */
+  supports(type: types.SqlType): boolean
+}
+
+const hasStringKeys = (type: types.SqlType) => type.kind !== 'MAP' || type.key.kind === 'STRING'
+const kafkaKinds = ['INTEGER', 'BIGINT', 'DOUBLE', 'STRING', 'BYTES']
+
+export const formats: Readonly<Record<FormatName, Capabilities>> = {
+  JSON: { wrapping: [true, false], supports: hasStringKeys },
+  JSON_SR: { wrapping: [true, false], supports: hasStringKeys, schemaType: 'JSON' },
+  AVRO: { wrapping: [true, false], supports: hasStringKeys, schemaType: 'AVRO' },
+  PROTOBUF: { wrapping: [true], supports: hasStringKeys, schemaType: 'PROTOBUF' },
+  PROTOBUF_NOSR: { wrapping: [true], supports: hasStringKeys },
+  DELIMITED: { wrapping: [false], supports: (type) => !types.isContainer(type) },
+  KAFKA: { wrapping: [false], supports: ({ kind }) => kafkaKinds.includes(kind) },
+  NONE: { wrapping: [], supports: () => false },
+}
+
+export const usesRegistry = ({ name }: Format) => formats[name].schemaType !== undefined
+
+/** By default a single key column is bare, and a single value column is in a record. */
+export function unwrapsSingles(format: Format, isKey: boolean): boolean {
+  const wraps = format.wrapsSingles ?? !isKey
+  return formats[format.name].wrapping.includes(wraps) ? !wraps : wraps
+}
+
+export function isUnwrapped({ columns, format, isKey }: Payload): boolean {
+  return columns.length === 1 && unwrapsSingles(format, isKey)
+}
+
+/** The type of what is serialized: the only column's, or a struct of the columns. */
+export function payloadType(payload: Payload): types.SqlType {
+  const fields = payload.columns.map(({ name, type }) => ({ name, type }))
+  return isUnwrapped(payload) ? (fields[0] as types.Field).type : types.structOf(fields)
+}
+
+export function checkPayload({ columns, format, isKey }: Payload): void {
+  const side = isKey ? 'key' : 'value'
+  const reject = (message: string) => {
+    const hint = `Use a format that does, such as ${side.toUpperCase()}_FORMAT = 'JSON'.`
+    throw new SqlError('FORMAT_MISMATCH', `The ${side} format ${format.name} ${message}`, { hint })
+  }
+  for (const { name, type } of columns) {
+    const column = `${types.formatName(name)} ${types.formatType(type)}`
+    if (isKey && types.containsType(type, ({ kind }) => kind === 'MAP')) {
+      throw new SqlError('INVALID_KEY', `A key cannot contain a MAP, got ${column}`)
+    }
+    if (types.containsType(type, (part) => !formats[format.name].supports(part))) {
+      reject(`does not support the column ${column}`)
+    }
+  }
+  if (format.name === 'KAFKA' && columns.length > 1) {
+    reject(`does not support more than one column, got ${columns.length}`)
+  }
+}
+
+interface KeyEncoding {
+  readonly columns: readonly types.Field[]
+  readonly format: Format | undefined
+}
+
+/** Whether equal keys have equal bytes. */
+export function hashesAlike(a: KeyEncoding, b: KeyEncoding): boolean {
+  const signatureOf = ({ columns, format }: KeyEncoding) =>
+    format &&
+    JSON.stringify([
+      format.name,
+      format.delimiter,
+      format.nullable,
+      format.name === 'JSON' && payloadType({ columns, format, isKey: true }),
+    ])
+  return signatureOf(a) === signatureOf(b)
+}

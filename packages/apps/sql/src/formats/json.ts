@@ -1,0 +1,61 @@
+import type { Serde } from '@naru/client'
+import { parseJson } from '@naru/data'
+import type { SqlType } from '../types/sql-type.ts'
+import { formatDouble } from '../types/text.ts'
+import type { Decimal, Row, SqlMap, SqlValue } from '../types/value.ts'
+import { readerOf } from './reader.ts'
+
+type Writer = (value: SqlValue) => string
+
+/** The header of Confluent's wire format, which starts with a byte that JSON cannot start with. */
+const registryHeaderSize = 5
+
+export function jsonSerde(type: SqlType): Serde<SqlValue> {
+  const read = readerOf(type)
+  const write = writerOf(type)
+  return {
+    serialize: (value) => Buffer.from(write(value)),
+    deserialize: (data) =>
+      read(parseJson(data.toString('utf8', data[0] === 0 ? registryHeaderSize : 0))),
+  }
+}
+
+function writerOf(type: SqlType): Writer {
+  const write = presentWriterOf(type)
+  return (value) => (value === null ? 'null' : write(value as never))
+}
+
+/** Times are numbers, as in Kafka Connect. */
+function presentWriterOf(type: SqlType): (value: never) => string {
+  switch (type.kind) {
+    case 'STRING':
+      return JSON.stringify
+    case 'BYTES':
+      return (value: Buffer) => `"${value.toString('base64')}"`
+    case 'DOUBLE':
+      return (value: number) => (Number.isFinite(value) ? formatDouble(value) : `"${value}"`)
+    case 'DECIMAL':
+      return (value: Decimal) => value.toFixed(type.scale)
+    case 'ARRAY': {
+      const item = writerOf(type.item)
+      return (items: Row) => `[${items.map(item)}]`
+    }
+    case 'MAP': {
+      const item = writerOf(type.value)
+      return (map: SqlMap) =>
+        `{${[...map].map(([k, v]) => `${JSON.stringify(String(k))}:${item(v)}`)}}`
+    }
+    case 'STRUCT': {
+      const labels = type.fields.map(({ name }, i) => `${i > 0 ? ',' : ''}${JSON.stringify(name)}:`)
+      const writers = type.fields.map((field) => writerOf(field.type))
+      return (struct: Row) => {
+        let text = '{'
+        for (let i = 0; i < writers.length; i++)
+          text += labels[i] + (writers[i] as Writer)(struct[i] ?? null)
+        return `${text}}`
+      }
+    }
+    default:
+      return String
+  }
+}

@@ -1,0 +1,48 @@
+/** The bytes of Kafka's own serializers. */
+import type { Serde } from '@naru/client'
+import { EvaluationError } from '../errors.ts'
+import type { SqlType } from '../types/sql-type.ts'
+import type { SqlValue } from '../types/value.ts'
+
+function fixed<T>(
+  size: number,
+  write: (data: Buffer, value: T) => void,
+  read: (data: Buffer) => T,
+): Serde<T> {
+  return {
+    serialize(value) {
+      const data = Buffer.allocUnsafe(size)
+      write(data, value)
+      return data
+    },
+    deserialize(data) {
+      if (data.length === size) return read(data)
+      throw new EvaluationError(`Expected a number of ${size} bytes, got ${data.length}`)
+    },
+  }
+}
+
+const serdes: Readonly<Record<string, Serde<unknown>>> = {
+  INTEGER: fixed<number>(
+    4,
+    (data, value) => data.writeInt32BE(value),
+    (data) => data.readInt32BE(),
+  ),
+  BIGINT: fixed<bigint>(
+    8,
+    (data, value) => data.writeBigInt64BE(value),
+    (data) => data.readBigInt64BE(),
+  ),
+  DOUBLE: fixed<number>(
+    8,
+    (data, value) => data.writeDoubleBE(value),
+    (data) => data.readDoubleBE(),
+  ),
+  STRING: {
+    serialize: (value: string) => Buffer.from(value),
+    deserialize: (data) => data.toString(),
+  },
+  BYTES: { serialize: (value: Buffer) => value, deserialize: (data) => data },
+}
+
+export const kafkaSerde = ({ kind }: SqlType) => serdes[kind] as Serde<SqlValue>

@@ -1,0 +1,154 @@
+/** Reads what a format decoded as a SQL value. Scalars are converted where nothing is lost. */
+import {
+  Decimal as DataDecimal,
+  stringifyJson,
+  Temporal,
+  toEpochDays,
+  toMillisOfDay,
+} from '@naru/data'
+import { EvaluationError } from '../errors.ts'
+import {
+  type DecimalType,
+  formatType,
+  type PrimitiveKind,
+  type SqlType,
+  type StructType,
+} from '../types/sql-type.ts'
+import * as text from '../types/text.ts'
+import { Decimal, fitDecimal, millisPerDay, type SqlValue } from '../types/value.ts'
+
+export type Reader = (value: unknown) => SqlValue
+/** Returns undefined for a value of the wrong kind. */
+type Attempt = (value: NonNullable<unknown>) => SqlValue | undefined
+
+const isNumber = (value: unknown) =>
+  typeof value === 'number' || typeof value === 'bigint' || DataDecimal.isDecimal(value)
+
+const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && [Object.prototype, null].includes(Object.getPrototypeOf(value))
+
+/** A fraction is cut off. */
+function readBigint(value: unknown): bigint | undefined {
+  if (Number.isSafeInteger(value)) return BigInt(value as number)
+  if (typeof value === 'string') return text.parseBigint(value)
+  if (value instanceof Temporal.Instant) return BigInt(value.epochMilliseconds)
+  return isNumber(value)
+    ? text.parseBigint(new Decimal(String(value)).trunc().toFixed())
+    : undefined
+}
+
+function readInteger(value: unknown): number | undefined {
+  if (typeof value === 'number' && (value | 0) === value) return value | 0
+  if (value instanceof Temporal.PlainDate) return toEpochDays(value)
+  if (value instanceof Temporal.PlainTime) return toMillisOfDay(value)
+  const integer = readBigint(value)
+  return integer !== undefined && BigInt.asIntN(32, integer) === integer
+    ? Number(integer)
+    : undefined
+}
+
+/** Accepts a count of days or milliseconds, or ISO 8601 text. */
+function temporal(parse: (text: string) => number, min: number, max: number): Attempt {
+  return (value) => {
+    if (typeof value === 'string' && !/^-?\d+$/.test(value)) return parse(value)
+    const count = Number.isSafeInteger(value)
+      ? (value as number)
+      : Number(readBigint(value) ?? readInteger(value))
+    return count >= min && count <= max ? count : undefined
+  }
+}
+
+function readString(value: unknown): string {
+  if (typeof value === 'string') return value
+  if (Buffer.isBuffer(value)) return value.toString('base64')
+  return Array.isArray(value) || isObject(value) ? stringifyJson(value) : String(value)
+}
+
+const scalars: Readonly<Record<PrimitiveKind, Attempt>> = {
+  NULL: () => null,
+  BOOLEAN: (value) => {
+    if (typeof value === 'string') return text.parseBoolean(value)
+    return typeof value === 'boolean' ? value : undefined
+  },
+  INTEGER: readInteger,
+  BIGINT: readBigint,
+  DOUBLE: (value) => {
+    if (typeof value !== 'string') return isNumber(value) ? Number(value) : undefined
+    return /^(NaN|-?Infinity)$/.test(value) ? Number(value) : text.parseDouble(value)
+  },
+  STRING: readString,
+  BYTES: (value) => {
+    if (typeof value !== 'string') return Buffer.isBuffer(value) ? value : undefined
+    return /^[\w+/\r\n-]*={0,2}$/.test(value) ? Buffer.from(value, 'base64') : undefined
+  },
+  DATE: temporal(text.parseDate, -1e8, 1e8),
+  TIME: temporal(text.parseTime, 0, millisPerDay - 1),
+  TIMESTAMP: temporal(text.parseTimestamp, -1e8 * millisPerDay, 1e8 * millisPerDay),
+}
+
+function decimalAttempt(type: DecimalType): Attempt {
+  return (value) => {
+    if (typeof value !== 'string' && !isNumber(value)) return undefined
+    const decimal = text.parseDecimal(String(value))
+    return decimal.decimalPlaces() > type.scale ? undefined : fitDecimal(decimal, type)
+  }
+}
+
+/** A field is found by its exact name, or else by a name that equals it in upper case. */
+function structAttempt({ fields }: StructType): Attempt {
+  const readers = fields.map(({ name, type }) => readerOf(type, name))
+  const exact = new Map(fields.map(({ name }, index) => [name, index]))
+  const positions = new Map(exact)
+  const positionOf = (name: string) => {
+    const position = exact.get(name.toUpperCase()) ?? -1
+    if (positions.size < fields.length + 1000 && name.length < 256) positions.set(name, position)
+    return position
+  }
+  const empty = fields.map((): SqlValue => null)
+  return (value) => {
+    if (!isObject(value)) return undefined
+    const struct = empty.slice()
+    for (const name in value) {
+      const index = positions.get(name) ?? positionOf(name)
+      if (index < 0 || (struct[index] !== null && !exact.has(name))) continue
+      struct[index] = (readers[index] as Reader)(value[name])
+    }
+    return struct
+  }
+}
+
+function attemptOf(type: SqlType, subject: string): Attempt {
+  switch (type.kind) {
+    case 'DECIMAL':
+      return decimalAttempt(type)
+    case 'STRUCT':
+      return structAttempt(type)
+    case 'ARRAY': {
+      const item = readerOf(type.item, subject)
+      return (value) => (Array.isArray(value) ? value.map(item) : undefined)
+    }
+    case 'MAP': {
+      const [key, item] = [readerOf(type.key, subject), readerOf(type.value, subject)]
+      return (value) => {
+        if (isObject(value))
+          return new Map(Object.entries(value).map(([k, v]) => [key(k), item(v)]))
+        if (!Array.isArray(value) || !value.every((entry) => isObject(entry) && 'key' in entry))
+          return undefined
+        return new Map(value.map((entry) => [key(entry.key), item(entry.value)]))
+      }
+    }
+    default:
+      return scalars[type.kind]
+  }
+}
+
+/** @param subject Names the value in errors. */
+export function readerOf(type: SqlType, subject = 'the record'): Reader {
+  const attempt = attemptOf(type, subject)
+  return (value) => {
+    const result = value === null || value === undefined ? null : attempt(value)
+    if (result !== undefined) return result
+    const found = readString(value).slice(0, 100)
+    throw new EvaluationError(`Expected ${formatType(type)} for ${subject}, got ${found}`)
+  }
+}

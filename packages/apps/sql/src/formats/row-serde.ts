@@ -1,0 +1,92 @@
+import type { Serde } from '@naru/client'
+import type { SchemaRegistryClient } from '@naru/serdes'
+import { type Windowed, windowedSerdes } from '@naru/streams'
+import { type KeyWindow, keyColumns, type Source, valueColumns } from '../catalog/source.ts'
+import type { Row, SqlValue } from '../types/value.ts'
+import { isUnwrapped, type Payload, payloadType, usesRegistry } from './capabilities.ts'
+import { delimitedSerde } from './delimited.ts'
+import { jsonSerde } from './json.ts'
+import { kafkaSerde } from './kafka.ts'
+import { bareProtobufSerde, mapResult, registrySerde } from './schema-serdes.ts'
+import { requireRegistry } from './schemas.ts'
+
+/** The values of the key columns, and the window if the source has one. */
+export type Key = Row | Windowed<Row>
+
+export const valuesOf = (key: Key): Row => ('window' in key ? key.key : key)
+export const windowOf = (key: Key | null) =>
+  key !== null && 'window' in key ? key.window : undefined
+
+/** Without key columns, the bytes of the key are ignored. */
+const ignored: Serde<Row | null> = { serialize: () => Buffer.alloc(0), deserialize: () => null }
+
+/** Deserializes a bare NULL to null. Pass rows through `nullIfBare` before serializing them. */
+export function rowSerde(
+  payload: Payload,
+  topic = '',
+  registry?: SchemaRegistryClient,
+): Serde<Row> {
+  const { columns, format } = payload
+  if (columns.length === 0) return ignored as Serde<Row>
+  if (format.name === 'DELIMITED') return delimitedSerde(columns, format.delimiter)
+  const serde = valueSerde(payload, topic, registry)
+  if (!isUnwrapped(payload)) return serde as Serde<Row>
+  const wrap = (value: SqlValue) => (value === null ? null : [value]) as Row
+  return {
+    serialize: (row, context) => serde.serialize(row[0] ?? null, context),
+    deserialize: (data, context) => mapResult(serde.deserialize(data, context), wrap),
+  }
+}
+
+function valueSerde(payload: Payload, topic: string, registry: SchemaRegistryClient | undefined) {
+  const { format } = payload
+  if (usesRegistry(format)) return registrySerde(payload, topic, requireRegistry(registry, format))
+  if (format.name === 'PROTOBUF_NOSR') return bareProtobufSerde(payload)
+  return (format.name === 'KAFKA' ? kafkaSerde : jsonSerde)(payloadType(payload))
+}
+
+/** A single NULL that is not wrapped in a record has no bytes. */
+export function nullIfBare(payload: Payload): (row: Row | null) => Row | null {
+  if (payload.columns.length === 0) return () => null
+  const isBare = isUnwrapped(payload) && (payload.isKey || payload.format.name !== 'DELIMITED')
+  return isBare ? (row) => (row?.[0] === null ? null : row) : (row) => row
+}
+
+export function withWindow(serde: Serde<Row>, window: KeyWindow | undefined): Serde<Key> {
+  if (window === undefined) return serde
+  return window.sizeMs === undefined
+    ? windowedSerdes.session(serde)
+    : windowedSerdes.time(serde, window.sizeMs)
+}
+
+type Layout = Pick<Source, 'columns' | 'keyFormat' | 'valueFormat'>
+
+export function payloadsOf(source: Layout): [key: Payload, value: Payload] {
+  return [
+    { columns: keyColumns(source), format: source.keyFormat, isKey: true },
+    { columns: valueColumns(source), format: source.valueFormat, isKey: false },
+  ]
+}
+
+export function sourceSerdes(source: Source, registry: SchemaRegistryClient | undefined) {
+  const [key, value] = payloadsOf(source)
+  return {
+    keySerde: withWindow(rowSerde(key, source.topic, registry), source.window),
+    valueSerde: rowSerde(value, source.topic, registry),
+  }
+}
+
+/** The bytes of a record of a source without windows. Columns that `values` lacks are NULL. */
+export async function serializeRow(
+  source: Source,
+  values: ReadonlyMap<string, SqlValue>,
+  registry: SchemaRegistryClient | undefined,
+): Promise<{ key: Buffer | null; value: Buffer | null }> {
+  const serialize = async (payload: Payload) => {
+    const { topic } = source
+    const row = nullIfBare(payload)(payload.columns.map(({ name }) => values.get(name) ?? null))
+    return row && rowSerde(payload, topic, registry).serialize(row, { topic, isKey: payload.isKey })
+  }
+  const [key, value] = payloadsOf(source)
+  return { key: await serialize(key), value: await serialize(value) }
+}

@@ -1,0 +1,101 @@
+import type { Serde } from '@naru/client'
+import { compileDataCodec, type DataCodec, RegistryConverter } from '@naru/data'
+import type { SchemaRegistryClient } from '@naru/serdes'
+import { EvaluationError } from '../errors.ts'
+import { type SqlType, sameType } from '../types/sql-type.ts'
+import type { SqlValue } from '../types/value.ts'
+import { formats, type Payload, payloadType } from './capabilities.ts'
+import { toSqlType, writerOf } from './data-model.ts'
+import { readerOf } from './reader.ts'
+import { codecOf, findSchema, generateSchema, mappingOptions, subjectOf } from './schemas.ts'
+
+export function mapResult<T, R>(result: T | Promise<T>, map: (value: T) => R): R | Promise<R> {
+  return result instanceof Promise ? result.then(map) : map(result)
+}
+
+/** Loads on first use, and again after a failure. Synchronous once loaded. */
+function lazily<T>(load: () => Promise<T>): () => T | Promise<T> {
+  let state: T | Promise<T> | undefined
+  const start = async () => {
+    try {
+      const loaded = await load()
+      state = loaded
+      return loaded
+    } catch (error) {
+      state = undefined
+      throw error
+    }
+  }
+  return () => {
+    state ??= start()
+    return state
+  }
+}
+
+function serializerOf(type: SqlType, load: () => Promise<DataCodec>): Serde<SqlValue>['serialize'] {
+  const encoder = lazily(async () => {
+    const codec = await load()
+    const write = writerOf(type, codec.schema)
+    return (value: SqlValue) => codec.encode(write(value))
+  })
+  return (value) => mapResult(encoder(), (encode) => encode(value))
+}
+
+/** Protobuf messages without a header, whose schema follows from the columns. */
+export function bareProtobufSerde(payload: Payload): Serde<SqlValue> {
+  const type = payloadType(payload)
+  const { schema } = generateSchema(payload)
+  const codec = lazily(() =>
+    compileDataCodec({ schemaType: 'PROTOBUF', schema }, mappingOptions(payload.format)),
+  )
+  const read = readerOf(type)
+  return {
+    serialize: serializerOf(type, async () => codec()),
+    deserialize: (data) => mapResult(codec(), (loaded) => read(loaded.decode(data))),
+  }
+}
+
+export function registrySerde(
+  payload: Payload,
+  topic: string,
+  registry: SchemaRegistryClient,
+): Serde<SqlValue> {
+  const { format, isKey } = payload
+  const type = payloadType(payload)
+  const schemaType = formats[format.name].schemaType ?? 'AVRO'
+  const converter = new RegistryConverter(registry, {
+    ...mappingOptions(format),
+    schemaType,
+    isKey,
+  })
+  const read = readerOf(type)
+  return {
+    serialize: serializerOf(type, () => writerCodec(payload, subjectOf(topic, isKey), registry)),
+    deserialize: (data) =>
+      mapResult(converter.deserialize(topic, data), ({ value }) => read(value)),
+  }
+}
+
+/**
+ * Prefers the subject's latest schema if it has exactly the columns. Keys then get the schema id
+ * that other producers use, and with it the same partition.
+ */
+async function writerCodec(payload: Payload, subject: string, registry: SchemaRegistryClient) {
+  const { format } = payload
+  const existing = await findSchema(registry, subject, format.schemaId)
+  if (format.schemaId !== undefined) {
+    if (existing !== undefined) return codecOf(registry, existing, format)
+    throw new EvaluationError(`Schema ${format.schemaId} does not exist`)
+  }
+  if (
+    existing !== undefined &&
+    (existing.schemaType ?? 'AVRO') === formats[format.name].schemaType
+  ) {
+    const codec = await codecOf(registry, existing, format)
+    const namings = [(name: string) => name, (name: string) => name.toUpperCase()]
+    const type = payloadType(payload)
+    if (namings.some((nameOf) => sameType(toSqlType(codec.schema, nameOf), type))) return codec
+  }
+  const schema = generateSchema(payload)
+  return codecOf(registry, { ...schema, id: await registry.register(subject, schema) }, format)
+}

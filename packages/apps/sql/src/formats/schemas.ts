@@ -1,0 +1,79 @@
+/** The schemas of Avro, JSON Schema and Protobuf payloads. */
+import {
+  compileDataCodec,
+  type DataCodec,
+  type MappingOptions,
+  SchemaError,
+  toFormatSchema,
+} from '@naru/data'
+import { type Schema, type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import type { Format } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import { formats, type Payload, payloadType } from './capabilities.ts'
+import { toDataSchema } from './data-model.ts'
+
+/** The record name that ksqlDB uses, so that consumers' generated classes keep working. */
+export const avroNamespace = 'io.confluent.ksql.avro_schemas'
+
+export const subjectOf = (topic: string, isKey: boolean) => `${topic}-${isKey ? 'key' : 'value'}`
+
+export function mappingOptions({ nullable }: Format): MappingOptions {
+  return {
+    nullables: nullable && ({ OPTIONAL: 'optional', WRAPPER: 'wrapper' } as const)[nullable],
+  }
+}
+
+/** The schema that the columns translate to. */
+export function generateSchema(payload: Payload): Schema {
+  const { format } = payload
+  const schemaType = formats[format.name].schemaType ?? 'PROTOBUF'
+  const name = format.schemaName ?? `${avroNamespace}.KsqlDataSourceSchema`
+  const type = payloadType(payload)
+  const schema =
+    schemaType === 'AVRO'
+      ? toDataSchema(type, name)
+      : { ...toDataSchema(type, undefined), name: format.schemaName }
+  try {
+    return toFormatSchema(schemaType, schema, { ...mappingOptions(format), connectMetaData: false })
+  } catch (error) {
+    if (!(error instanceof SchemaError)) throw error
+    throw new SqlError(
+      'FORMAT_MISMATCH',
+      `${format.name} cannot express the columns. ${error.message}`,
+    )
+  }
+}
+
+export function requireRegistry(registry: SchemaRegistryClient | undefined, { name }: Format) {
+  if (registry !== undefined) return registry
+  const hint = 'Set ksql.schema.registry.url on the server.'
+  throw new SqlError('FORMAT_MISMATCH', `The format ${name} requires a schema registry`, { hint })
+}
+
+export type RegisteredSchema = Schema & { readonly id: number }
+
+/** The schema with this id, or else the latest one of the subject. */
+export async function findSchema(
+  registry: SchemaRegistryClient,
+  subject: string,
+  id: number | undefined,
+): Promise<RegisteredSchema | undefined> {
+  try {
+    return id === undefined
+      ? await registry.getVersion(subject)
+      : { ...(await registry.getSchema(id)), id }
+  } catch (error) {
+    if (error instanceof SchemaRegistryError && error.status === 404) return undefined
+    throw error
+  }
+}
+
+export async function codecOf(
+  registry: SchemaRegistryClient,
+  schema: RegisteredSchema,
+  format: Format,
+): Promise<DataCodec> {
+  const messageName = schema.schemaType === 'PROTOBUF' ? format.schemaName : undefined
+  const options = { ...mappingOptions(format), schemaId: schema.id, messageName }
+  return compileDataCodec(await registry.resolve(schema), options)
+}

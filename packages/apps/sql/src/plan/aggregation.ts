@@ -1,0 +1,104 @@
+import * as typed from '../analyzer/typed.ts'
+import { SqlError } from '../errors.ts'
+import type { AggregateOverload } from '../functions/definition.ts'
+import type { Query, WindowClause } from '../parser/ast.ts'
+import { BIGINT } from '../types/sql-type.ts'
+import { distinct } from './rules.ts'
+import { type AggregateStep, internalKey, type Keyed } from './steps.ts'
+
+type Typed = typed.Typed
+
+/** Bounds the work per record. */
+const maxOverlappingWindows = 100_000
+
+export interface Aggregation {
+  readonly step: AggregateStep
+  /** Rewrites an expression of the SELECT or HAVING clause to read the aggregated row. */
+  lift(expression: Typed): Typed
+}
+
+/** @param results The expressions of the SELECT and HAVING clauses. */
+export function planAggregation(
+  input: Keyed,
+  keys: readonly Typed[],
+  results: readonly Typed[],
+  { window, emit }: Query,
+): Aggregation {
+  const found = results.flatMap((result) => typed.findAll(result, typed.isCallOf('aggregate')))
+  const calls = distinct(found as typed.TypedCall[])
+  if (calls.length === 0) {
+    throw new SqlError('INVALID_AGGREGATION', 'GROUP BY requires an aggregate function', {
+      at: keys[0]?.syntax.at,
+      hint: 'Add one, such as COUNT(*) or LATEST_BY_OFFSET(column), to SELECT or HAVING.',
+    })
+  }
+  for (const call of calls) checkConstants(call)
+  if (window !== undefined) checkWindow(window, input.step.isTable)
+  const needsRepartition =
+    input.step.isTable ||
+    input.step.key.window !== undefined ||
+    input.keys.length !== keys.length ||
+    keys.some((key, index) => !input.keys[index]?.some((current) => typed.isSame(current, key)))
+  const layout = needsRepartition ? internalKey(keys.map(({ type }) => type)) : input.step.key
+  const columns = [...keys, ...calls]
+  const positions = new Map(columns.map((column, index) => [typed.identityOf(column), index]))
+  const step: AggregateStep = {
+    kind: 'aggregate',
+    input: input.step,
+    keys,
+    needsRepartition,
+    calls,
+    window,
+    emitsFinal: emit === 'FINAL',
+    isTable: true,
+    key: { ...layout, window: window && keyWindowOf(window) },
+    types: [...columns.map(({ type }) => type), BIGINT, BIGINT],
+  }
+  const replace = (node: Typed): Typed | undefined => {
+    if (node.kind === 'constant') return node
+    if (node.kind === 'windowBound') return typed.slot(columns.length + node.index, node)
+    const position = positions.get(typed.identityOf(node))
+    if (position !== undefined) return typed.slot(position, node)
+    if (node.kind !== 'slot') return undefined
+    throw notAggregated(node)
+  }
+  return { step, lift: (expression) => typed.substitute(expression, replace) }
+}
+
+function notAggregated(column: Typed): SqlError {
+  const name = typed.textOf(column)
+  return new SqlError('INVALID_AGGREGATION', `${name} is neither in GROUP BY nor aggregated`, {
+    at: column.syntax.at,
+    hint: `Add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET(${name}).`,
+  })
+}
+
+const keyWindowOf = ({ type, sizeMs }: WindowClause) =>
+  type === 'SESSION' ? { type } : { type, sizeMs }
+
+function checkConstants({ definition, overload, operands }: typed.TypedCall): void {
+  const { constantParameters = 0 } = definition.overloads[overload] as AggregateOverload
+  for (const operand of operands.slice(operands.length - constantParameters)) {
+    if (operand.kind === 'constant') continue
+    const message = `${definition.name} requires a literal here, got ${typed.textOf(operand)}`
+    throw new SqlError('INVALID_ARGUMENT', message, { at: operand.syntax.at })
+  }
+}
+
+function checkWindow(window: WindowClause, isTable: boolean): void {
+  const { sizeMs, advanceMs = sizeMs, retentionMs = Infinity, graceMs = 0, at } = window
+  const reject = (message: string) => {
+    throw new SqlError('INVALID_WINDOW', message, { at })
+  }
+  if (isTable) reject('WINDOW applies only to the aggregation of a stream, got a table')
+  if (sizeMs < 1) reject('The size of a window must be at least 1 ms, got 0')
+  const minAdvanceMs = Math.ceil(sizeMs / maxOverlappingWindows)
+  if (advanceMs < minAdvanceMs || advanceMs > sizeMs) {
+    reject(`ADVANCE BY must be between ${minAdvanceMs} and ${sizeMs} ms, got ${advanceMs} ms`)
+  }
+  if (retentionMs < sizeMs + graceMs) {
+    reject(
+      `RETENTION must be at least size plus grace, ${sizeMs + graceMs} ms, got ${retentionMs} ms`,
+    )
+  }
+}

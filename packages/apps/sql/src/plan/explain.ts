@@ -1,0 +1,65 @@
+import { identityOf, type Typed, textOf } from '../analyzer/typed.ts'
+import { formatName, formatType } from '../types/sql-type.ts'
+import { allSteps, inputsOf, type Step } from './steps.ts'
+
+const list = (nodes: readonly Typed[]) => nodes.map(textOf).join(', ')
+
+function options(entries: Record<string, unknown>): string {
+  return Object.entries(entries)
+    .map(([name, value]) => (value === undefined || value === false ? '' : ` ${name}=${value}`))
+    .join('')
+}
+
+function lineOf(step: Step): string {
+  switch (step.kind) {
+    case 'source': {
+      const { kind, name, topic } = step.source
+      return `SOURCE ${kind} ${formatName(name)}${options({ topic })}`
+    }
+    case 'filter':
+      return `FILTER ${textOf(step.predicate)}`
+    case 'project':
+      return `PROJECT ${list(step.columns)}`
+    case 'explode':
+      return `EXPLODE ${list(step.calls)}`
+    case 'rekey':
+      return `REKEY ${list(step.keys) || 'NULL'}`
+    case 'repartition':
+      return `REPARTITION ${step.name}`
+    case 'join': {
+      const foreignKey = step.foreignKey && textOf(step.foreignKey)
+      return `${step.type} JOIN${options({ ...step.within, foreignKey })}`
+    }
+    case 'aggregate': {
+      const { type: window, at: _, ...durations } = step.window ?? {}
+      const { needsRepartition: repartition, emitsFinal: final } = step
+      const details = options({ window, ...durations, repartition, final })
+      return `AGGREGATE ${list(step.calls)} BY ${list(step.keys)}${details}`
+    }
+  }
+}
+
+/** One line per step, with its inputs indented below it. */
+export function explain(step: Step, indent = ''): string {
+  const inputs = inputsOf(step).map((input) => explain(input, `${indent}  `))
+  return [indent + lineOf(step), ...inputs].join('\n')
+}
+
+/**
+ * What a query's stores, internal topics and keys depend on. A query can take over the state of
+ * another exactly if these are equal.
+ */
+export function stateLayout(root: Step): string[] {
+  const steps = allSteps(root)
+  // A join or a repartition keeps only the columns of a stream that the query uses.
+  const keepsRows = steps.some(({ kind }) => kind === 'join')
+  return steps.flatMap((step) => {
+    if (step.kind === 'source') {
+      const used = step.types.map((type, index) => (step.isUsed(index) ? formatType(type) : '-'))
+      return lineOf(step) + (keepsRows ? ` (${used.join(', ')})` : '')
+    }
+    if (step.kind === 'aggregate')
+      return lineOf(step) + [...step.keys, ...step.calls].map(identityOf)
+    return ['filter', 'project', 'explode'].includes(step.kind) ? [] : lineOf(step)
+  })
+}

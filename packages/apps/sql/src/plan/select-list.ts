@@ -1,0 +1,163 @@
+/** Expands `*` and names the selected columns. */
+import { type CheckerOptions, check, fieldOf } from '../analyzer/checker.ts'
+import { mismatch } from '../analyzer/operators.ts'
+import type { Scope, ScopeColumn } from '../analyzer/scope.ts'
+import { describe, isSame, type Typed, textOf } from '../analyzer/typed.ts'
+import { isSystemColumn, isWindowBound } from '../catalog/source.ts'
+import { type Span, SqlError } from '../errors.ts'
+import type { Expression, SelectItem } from '../parser/ast.ts'
+import type { Keyed } from './steps.ts'
+
+export interface Selected {
+  readonly name: string
+  readonly expression: Typed
+  readonly at: Span
+  /** False for the columns of `*`. */
+  readonly isExplicit: boolean
+}
+
+export interface SelectContext extends CheckerOptions {
+  readonly isJoin: boolean
+  /** Whether the rows go to a topic, whose keys contain the window. */
+  readonly isPersistent: boolean
+  readonly partitionBy: readonly Typed[] | undefined
+}
+
+/** Generates names such as `KSQL_COL_0` that no source column has. */
+export class NameGenerator {
+  readonly #taken: Set<string>
+
+  constructor(columns: readonly { name: string }[]) {
+    this.#taken = new Set(columns.map(({ name }) => name))
+  }
+
+  /** `base`, `base_1`, `base_2` and so on. */
+  next(base: string, first = base): string {
+    let name = first
+    for (let index = 1; this.#taken.has(name); index++) name = `${base}_${index}`
+    this.#taken.add(name)
+    return name
+  }
+
+  nameOf(expression: Expression): string {
+    if (expression.kind !== 'field') return this.next('KSQL_COL', 'KSQL_COL_0')
+    return this.next(expression.name.replace(/(?<=.)_\d+$/, ''), expression.name)
+  }
+}
+
+export function expandSelect(items: readonly SelectItem[], context: SelectContext): Selected[] {
+  const { scope } = context
+  const names = new NameGenerator(scope.columns)
+  const nameOf = (expression: Expression) => {
+    if (expression.kind !== 'column') return names.nameOf(expression)
+    const isShared = scope.named(expression.name).length > 1
+    const isOwnBound = context.isWindowed && isWindowBound(expression.name)
+    return isShared && !isOwnBound ? prefixed(scope.find(expression)) : expression.name
+  }
+  return items.flatMap((item): Selected[] => {
+    const { at } = item
+    if (item.kind === 'all') return expandStar(item.source, at, context, names)
+    if (item.kind === 'single') {
+      const expression = check(item.expression, context)
+      return [{ name: item.alias ?? nameOf(item.expression), expression, at, isExplicit: true }]
+    }
+    const struct = check(item.struct, context)
+    if (struct.type.kind !== 'STRUCT') {
+      throw mismatch(`->* requires a STRUCT, got ${describe(struct)}`, item.struct)
+    }
+    return struct.type.fields.map(({ name }) => {
+      const expression = fieldOf(struct, { kind: 'field', name, operands: [item.struct], at })
+      return { name, expression, at, isExplicit: true }
+    })
+  })
+}
+
+const prefixed = ({ source, name }: ScopeColumn) =>
+  source === undefined ? name : `${source}_${name}`
+
+function expandStar(
+  source: string | undefined,
+  at: Span,
+  context: SelectContext,
+  names: NameGenerator,
+): Selected[] {
+  const { scope, isJoin, partitionBy } = context
+  if (source !== undefined) scope.checkSource(source, at)
+  const select = (column: ScopeColumn): Selected => ({
+    name: isJoin ? prefixed(column) : column.name,
+    expression: scope.read(column, at),
+    at,
+    isExplicit: false,
+  })
+  const columns = starColumns(scope, context)
+    .filter((column) => source === undefined || column.source === source)
+    .map(select)
+  if (partitionBy === undefined) return columns
+  const isKey = ({ expression }: Selected) => partitionBy.some((key) => isSame(key, expression))
+  const keys = partitionBy.flatMap((expression) => {
+    const column = scope.columns.find(
+      ({ index }) => expression.kind === 'slot' && index === expression.index,
+    )
+    if (source !== undefined && column?.source !== source) return []
+    return column
+      ? select(column)
+      : { name: names.nameOf(expression.syntax), expression, at, isExplicit: false }
+  })
+  return [...keys, ...columns.filter((column) => !isKey(column))]
+}
+
+/** The columns that `*` stands for, in ksqlDB's order. */
+function starColumns(scope: Scope, { isJoin, isPersistent, partitionBy }: SelectContext) {
+  const groupOf = ({ role, name }: ScopeColumn) => {
+    if (role === 'system') return isWindowBound(name) ? 'window' : 'system'
+    return role === 'key' ? 'key' : 'value'
+  }
+  const window = isJoin || !isPersistent ? ['window'] : []
+  const order =
+    partitionBy === undefined
+      ? ['key', ...window, 'value']
+      : ['value', ...(isJoin ? ['system'] : []), 'key', ...window]
+  return [...Map.groupBy(scope.columns, ({ source }) => source).values()].flatMap((columns) =>
+    order.flatMap((group) => columns.filter((column) => groupOf(column) === group)),
+  )
+}
+
+/** Divides the columns of a persistent query between the key and the value. */
+export function splitProjection(selected: readonly Selected[], keys: Keyed['keys'], at: Span) {
+  const reserved = selected.find(({ name, isExplicit }) => isExplicit && isSystemColumn(name))
+  if (reserved !== undefined) {
+    const message = `${reserved.name} is reserved, so a stream or table cannot have such a column`
+    const hint = 'Give the column another name with AS.'
+    throw new SqlError('RESERVED_NAME', message, { at: reserved.at, hint })
+  }
+  const keyColumns = keys.map((candidates) => keyColumnOf(selected, candidates, at))
+  const valueColumns = selected.filter((column) => !keyColumns.includes(column))
+  if (valueColumns.length === 0) {
+    const hint = 'Select another column, or copy a key into the value with AS_VALUE.'
+    throw new SqlError('NO_VALUE_COLUMNS', 'The query selects only key columns', { at, hint })
+  }
+  return { keyColumns, valueColumns }
+}
+
+function keyColumnOf(
+  selected: readonly Selected[],
+  candidates: readonly Typed[],
+  at: Span,
+): Selected {
+  for (const candidate of candidates) {
+    const [first, second] = selected.filter(({ expression }) => isSame(expression, candidate))
+    if (second !== undefined) {
+      const key = textOf(candidate)
+      throw new SqlError('INVALID_KEY', `The key ${key} is selected more than once`, {
+        at: second.at,
+        hint: `To copy the key into the value, select AS_VALUE(${key}).`,
+      })
+    }
+    if (first !== undefined) return first
+  }
+  const choices = [...new Set(candidates.map(textOf))].join(' or ')
+  throw new SqlError('KEY_NOT_PROJECTED', `The query must select its key, ${choices}`, {
+    at,
+    hint: `Add ${choices} to the SELECT list.`,
+  })
+}

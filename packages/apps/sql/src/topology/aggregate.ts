@@ -1,0 +1,109 @@
+import type { Serde } from '@naru/client'
+import type { KTable, WindowOptions } from '@naru/streams'
+import { textOf } from '../analyzer/typed.ts'
+import { locate, SqlError } from '../errors.ts'
+import { bindCall, compileRow, type EvaluationContext } from '../expressions/compile.ts'
+import { internalSerde } from '../formats/internal.ts'
+import { type Key, valuesOf, windowOf } from '../formats/row-serde.ts'
+import type { AggregateOverload } from '../functions/definition.ts'
+import type { AggregateStep } from '../plan/steps.ts'
+import { millisPerDay, type Row, type SqlValue } from '../types/value.ts'
+import { bareKeySerde, type Stream, type Table } from './runtime.ts'
+
+export const aggregateStore = 'aggregate'
+
+/** Combines the step's aggregate functions into one fold, whose state is a row of theirs. */
+export function foldOf(step: AggregateStep, context: EvaluationContext) {
+  let width = 0
+  const parts = step.calls.map((call) => {
+    const overload = call.definition.overloads[call.overload] as AggregateOverload
+    const aggregator = locate(call.syntax.at, () => overload.create(bindCall(call, context)))
+    if (step.input.isTable && aggregator.undo === undefined) {
+      const message = `${textOf(call)} cannot aggregate a table, because it cannot retract a row`
+      throw new SqlError('INVALID_AGGREGATION', message, { at: call.syntax.at })
+    }
+    const start = width
+    width += call.operands.length
+    return { aggregator, start, end: width }
+  })
+  const update = (method: 'add' | 'undo') => (_key: Key, values: Row | null, state: Row) =>
+    parts.map(({ aggregator, start, end }, index) => {
+      const own = parts.length === 1 ? values : values?.slice(start, end)
+      return aggregator[method]?.(state[index] ?? null, own as Row) ?? null
+    })
+  return {
+    stateTypes: parts.map(({ aggregator }) => aggregator.stateType),
+    initial: (): Row => parts.map(({ aggregator }) => aggregator.initial()),
+    add: update('add'),
+    undo: update('undo'),
+    merge: (_key: Key, first: Row, second: Row): Row =>
+      parts.map(({ aggregator }, i) => aggregator.merge(first[i] ?? null, second[i] ?? null)),
+    /** The output row of the step. */
+    rowOf(state: Row, key: Key): Row {
+      const row: SqlValue[] = [...valuesOf(key)]
+      for (const [index, { aggregator }] of parts.entries())
+        row.push(aggregator.result(state[index] ?? null))
+      const window = windowOf(key)
+      if (window !== undefined) row.push(BigInt(window.start), BigInt(window.end))
+      return row
+    },
+  }
+}
+
+/** Only the arguments of the aggregate functions are repartitioned, not whole rows. */
+export function buildAggregate(
+  step: AggregateStep,
+  input: Stream | Table,
+  context: EvaluationContext,
+): Table {
+  const fold = foldOf(step, context)
+  const operands = step.calls.flatMap((call) => call.operands)
+  const argumentsOf = compileRow(operands, context)
+  const evaluateKey = compileRow(step.keys, context)
+  const keyOf = (row: Row) => {
+    const key = evaluateKey(row)
+    return key.includes(null) ? null : key
+  }
+  const keySerde: Serde<Key> = bareKeySerde(step.key)
+  const grouped = { keySerde, valueSerde: internalSerde(operands.map(({ type }) => type)) }
+  const stored = {
+    store: aggregateStore,
+    keySerde,
+    valueSerde: internalSerde(fold.stateTypes),
+    immutableValues: true,
+  }
+  if (step.input.isTable) {
+    return (input as Table)
+      .groupBy<Key, Row>((_key, row) => [keyOf(row), argumentsOf(row)], grouped)
+      .aggregate(fold.initial, fold.add, fold.undo, stored)
+      .mapValues(fold.rowOf)
+  }
+  const rows = (input as Stream).filter((_key, row) => row !== null)
+  const keyed = step.needsRepartition
+    ? rows.map<Key | null, Row>((_key, row) => [keyOf(row), argumentsOf(row)])
+    : rows.filter((key) => key !== null && !valuesOf(key).includes(null)).mapValues(argumentsOf)
+  const groups = keyed.groupByKey(grouped)
+  const windows = windowsOf(step)
+  const options = { ...stored, merger: fold.merge }
+  const states = (windows ? groups.windowedBy(windows) : groups).aggregate(
+    fold.initial,
+    fold.add,
+    options,
+  )
+  return (states as KTable<Key, Row>).mapValues(fold.rowOf)
+}
+
+/** Without GRACE PERIOD, a window stays open for a day from its start, unless results are final. */
+function windowsOf({ window, emitsFinal }: AggregateStep): WindowOptions | undefined {
+  if (window === undefined) return undefined
+  const { type, sizeMs, advanceMs = sizeMs, retentionMs = millisPerDay } = window
+  const defaultGraceMs = emitsFinal ? 0 : Math.max(0, Math.min(millisPerDay, retentionMs) - sizeMs)
+  const { graceMs = defaultGraceMs } = window
+  const options = {
+    graceMs,
+    retentionMs: Math.max(retentionMs, sizeMs + graceMs + (emitsFinal ? 1 : 0)),
+    emit: emitsFinal ? 'onWindowClose' : 'onUpdate',
+  } as const
+  if (type === 'SESSION') return { ...options, type: 'session', gapMs: sizeMs }
+  return { ...options, type: 'hopping', sizeMs, advanceMs }
+}

@@ -1,0 +1,129 @@
+/** Complete topologies: a plan, and where its rows go. */
+import { type ProcessingError, StreamsBuilder, type Topology } from '@naru/streams'
+import type { Source } from '../catalog/source.ts'
+import {
+  type Key,
+  nullIfBare,
+  payloadsOf,
+  sourceSerdes,
+  valuesOf,
+  windowOf,
+} from '../formats/row-serde.ts'
+import type { QueryPlan } from '../plan/query-planner.ts'
+import type { ProjectStep } from '../plan/steps.ts'
+import type { Row } from '../types/value.ts'
+import { aggregateStore, foldOf } from './aggregate.ts'
+import { buildStep, mapRecords, toStream } from './build.ts'
+import { composeRowSteps } from './row-steps.ts'
+import { type BuildContext, errorHandler, evaluationContext, type Runtime } from './runtime.ts'
+import { type KeyedRecord, rowBuilder, timestampReader } from './source-rows.ts'
+
+export interface QueryTopology {
+  readonly topology: Topology
+  /** The `onError` option for running the topology. */
+  readonly onError: (error: ProcessingError) => 'continue' | 'fail'
+  /** Undefined unless the query maintains a table. */
+  readonly materialization: Materialization | undefined
+}
+
+/** How pull queries read a table. The keys of the store are `Row`s of the key columns. */
+export interface Materialization {
+  readonly store: string
+  /** If false, a key's partition cannot be computed, so a lookup has to ask every partition. */
+  readonly isRoutable: boolean
+  /**
+   * The row of `systemColumns` and the table's columns for an entry of the store, or null if the
+   * table has no such row. For a windowed table, `key` has the window.
+   */
+  rowOf(key: Key, stored: Row, timestamp: number): Row | null
+}
+
+const resultStore = 'result'
+
+function contextOf(runtime: Runtime): BuildContext {
+  const tasks: BuildContext['tasks'] = new Set()
+  const { registry } = runtime
+  return { ...evaluationContext(runtime, tasks), registry, tasks, builder: new StreamsBuilder() }
+}
+
+/** @param writesTopic False for a source table, whose query only keeps it queryable. */
+export function persistentTopology(
+  root: ProjectStep,
+  target: Source,
+  writesTopic: boolean,
+  runtime: Runtime,
+): QueryTopology {
+  const context = contextOf(runtime)
+  const materialization = root.isTable ? materializationOf(root, target, context) : undefined
+  const store = materialization?.store === resultStore ? resultStore : undefined
+  const built = buildStep(root, context, store)
+  if (writesTopic) {
+    toStream(root, built)
+      .processValues<Row | null>(mapRecords(context, sinkMapper(target)))
+      .to(target.topic, sourceSerdes(target, runtime.registry))
+  }
+  return { topology: context.builder.build(), onError: errorHandler(runtime), materialization }
+}
+
+function sinkMapper(sink: Source): (record: KeyedRecord) => KeyedRecord {
+  const [keyPayload, valuePayload] = payloadsOf(sink)
+  const [toKey, toValue] = [nullIfBare(keyPayload), nullIfBare(valuePayload)]
+  const timestampOf = sink.timestamp && timestampReader(sink.columns, sink.timestamp)
+  return (record) => ({
+    key: record.key && toKey(valuesOf(record.key)) && record.key,
+    value: toValue(record.value),
+    timestamp: timestampOf?.(record) ?? record.timestamp,
+    headers: record.headers,
+  })
+}
+
+/** An aggregate is read from its own store, with HAVING and the projection applied on the way. */
+function materializationOf(
+  root: ProjectStep,
+  table: Source,
+  context: BuildContext,
+): Materialization {
+  const { origin, apply } = composeRowSteps(root, context)
+  const fold = origin.kind === 'aggregate' ? foldOf(origin, context) : undefined
+  const build = rowBuilder(table)
+  return {
+    store: fold === undefined ? resultStore : aggregateStore,
+    isRoutable: !root.key.isOpaque,
+    rowOf(key, stored, timestamp) {
+      const [value] = fold === undefined ? [stored] : apply(fold.rowOf(stored, key))
+      return value === undefined ? null : build({ key, value, timestamp, headers: [] }, {})
+    },
+  }
+}
+
+/** Receives a row of a push query. The tombstone of a table has only its key and window. */
+export type RowListener = (row: Row, isTombstone: boolean) => void
+
+export function transientTopology(
+  plan: QueryPlan,
+  runtime: Runtime,
+  onRow: RowListener,
+): QueryTopology {
+  const { root, valueColumns, keyPositions } = plan
+  const context = contextOf(runtime)
+  const tombstoneOf = (key: Key): Row =>
+    valueColumns.map(({ expression: { syntax } }, index) => {
+      const window = windowOf(key)
+      if (window && syntax.kind === 'column' && syntax.name === 'WINDOWSTART')
+        return BigInt(window.start)
+      if (window && syntax.kind === 'column' && syntax.name === 'WINDOWEND')
+        return BigInt(window.end)
+      return valuesOf(key)[keyPositions[index] as number] ?? null
+    })
+  const deliver = mapRecords(context, ({ key, value }) => {
+    if (value !== null) onRow(value, false)
+    else if (root.isTable && key !== null) onRow(tombstoneOf(key), true)
+    return undefined
+  })
+  toStream(root, buildStep(root, context)).processValues(deliver)
+  return {
+    topology: context.builder.build(),
+    onError: errorHandler(runtime),
+    materialization: undefined,
+  }
+}

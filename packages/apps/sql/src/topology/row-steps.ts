@@ -1,0 +1,53 @@
+/** The steps that map one row to others, without keys or state. */
+import {
+  compile,
+  compileRow,
+  compileTableCall,
+  type EvaluationContext,
+} from '../expressions/compile.ts'
+import type { ExplodeStep, FilterStep, ProjectStep, Step } from '../plan/steps.ts'
+import type { Row } from '../types/value.ts'
+
+export function predicateOf({ predicate }: FilterStep, context: EvaluationContext) {
+  const evaluate = compile(predicate, context)
+  return (row: Row | null) => row !== null && evaluate(row) === true
+}
+
+export function projectionOf({ columns }: ProjectStep, context: EvaluationContext) {
+  const evaluate = compileRow(columns, context)
+  return (row: Row | null) => row && evaluate(row)
+}
+
+export function explosionOf({ calls }: ExplodeStep, context: EvaluationContext) {
+  const evaluators = calls.map((call) => compileTableCall(call, context))
+  return (row: Row | null): Row[] => {
+    if (row === null) return []
+    const results = evaluators.map((evaluate) => evaluate(row))
+    const length = Math.max(...results.map((result) => result.length))
+    return Array.from({ length }, (_, index) => [
+      ...row,
+      ...results.map((result) => result[index] ?? null),
+    ])
+  }
+}
+
+/** Composes the row steps that end in `step`. `origin` is the step whose rows they start from. */
+export function composeRowSteps(
+  step: Step,
+  context: EvaluationContext,
+): { origin: Step; apply(row: Row): Row[] } {
+  if (step.kind !== 'filter' && step.kind !== 'project' && step.kind !== 'explode') {
+    return { origin: step, apply: (row) => [row] }
+  }
+  const { origin, apply } = composeRowSteps(step.input, context)
+  if (step.kind === 'filter') {
+    const matches = predicateOf(step, context)
+    return { origin, apply: (row) => apply(row).filter(matches) }
+  }
+  if (step.kind === 'explode') {
+    const explode = explosionOf(step, context)
+    return { origin, apply: (row) => apply(row).flatMap(explode) }
+  }
+  const project = compileRow(step.columns, context)
+  return { origin, apply: (row) => apply(row).map(project) }
+}

@@ -1,0 +1,81 @@
+import type { Serde } from '@naru/client'
+import { type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import type {
+  KStream,
+  KTable,
+  ProcessingError,
+  ProcessingStage,
+  RecordPosition,
+  StreamsBuilder,
+} from '@naru/streams'
+import type { EvaluationContext } from '../expressions/compile.ts'
+import { internalSerde } from '../formats/internal.ts'
+import { type Key, rowSerde, withWindow } from '../formats/row-serde.ts'
+import type { KeyLayout, Step } from '../plan/steps.ts'
+import type { Row } from '../types/value.ts'
+
+export interface ProcessingLogEntry {
+  /** After `evaluate` the record is processed with a NULL result. Otherwise it is skipped. */
+  readonly stage: ProcessingStage | 'evaluate'
+  readonly message: string
+  /** The record that was being processed. It may be one of a repartition topic. */
+  readonly position: RecordPosition | undefined
+}
+
+export interface Runtime extends Omit<EvaluationContext, 'onError'> {
+  readonly registry?: SchemaRegistryClient | undefined
+  log(entry: ProcessingLogEntry): void
+}
+
+export type Stream = KStream<Key | null, Row | null>
+export type Table = KTable<Key, Row>
+
+interface TaskContext {
+  readonly recordMetadata: RecordPosition | undefined
+}
+
+/** What the steps of one topology share. */
+export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry'> {
+  readonly builder: StreamsBuilder
+  /** Running processors. The one with a current record tells where an expression failed. */
+  readonly tasks: Set<TaskContext>
+}
+
+export function evaluationContext(
+  runtime: Runtime,
+  tasks: Iterable<TaskContext> = [],
+): EvaluationContext {
+  return {
+    properties: runtime.properties,
+    now: runtime.now,
+    onError(error, expression) {
+      const reason = error instanceof Error ? error.message : String(error)
+      const position = [...tasks].find((task) => task.recordMetadata)?.recordMetadata
+      runtime.log({
+        stage: 'evaluate',
+        message: `Failed to compute ${expression}: ${reason}`,
+        position,
+      })
+    },
+  }
+}
+
+/** Skips bad records, but stops on an outage of the registry, which would skip good ones. */
+export function errorHandler({ log }: Runtime): (error: ProcessingError) => 'continue' | 'fail' {
+  return ({ stage, message, cause, topic, partition, offset }) => {
+    if (cause instanceof SchemaRegistryError && cause.status !== 404) return 'fail'
+    log({ stage, message, position: { topic, partition, offset } })
+    return 'continue'
+  }
+}
+
+/** The serde of the key without its window. */
+export function bareKeySerde({ columns, format }: KeyLayout): Serde<Row> {
+  if (format === undefined) return internalSerde(columns.map(({ type }) => type))
+  return rowSerde({ columns, format, isKey: true })
+}
+
+/** The serdes for keeping a step's output in a store or a repartition topic. */
+export function stateSerdes({ key, types }: Step) {
+  return { keySerde: withWindow(bareKeySerde(key), key.window), valueSerde: internalSerde(types) }
+}

@@ -1,0 +1,66 @@
+/** Between the records of a source's topic and its rows. */
+import type { RecordPosition, StreamRecord } from '@naru/streams'
+import { type Column, type Source, systemColumns, type TimestampColumn } from '../catalog/source.ts'
+import { EvaluationError } from '../errors.ts'
+import { type Key, valuesOf, windowOf } from '../formats/row-serde.ts'
+import { compileTimestampParser } from '../functions/time-patterns.ts'
+import type { Row, SqlValue } from '../types/value.ts'
+
+export type KeyedRecord = StreamRecord<Key | null, Row | null>
+
+/** Where a record was read. A row that comes from a state store has no position. */
+export interface Origin {
+  readonly recordMetadata?: Omit<RecordPosition, 'topic'> | undefined
+}
+
+type Getter = (record: KeyedRecord, origin: Origin) => SqlValue
+
+const bigintOf = (value: number | undefined) => (value === undefined ? null : BigInt(value))
+
+const systemGetters: readonly Getter[] = [
+  ({ timestamp }) => BigInt(timestamp),
+  (_, { recordMetadata }) => recordMetadata?.partition ?? null,
+  (_, { recordMetadata }) => recordMetadata?.offset ?? null,
+  ({ key }) => bigintOf(windowOf(key)?.start),
+  ({ key }) => bigintOf(windowOf(key)?.end),
+]
+
+function getterOf(column: Column, columns: readonly Column[]): Getter {
+  const { role, header } = column
+  const index = columns.filter((other) => other.role === role).indexOf(column)
+  if (role === 'key') return ({ key }) => (key && valuesOf(key)[index]) ?? null
+  if (role === 'value') return ({ value }) => value?.[index] ?? null
+  if (header === undefined) return ({ headers }) => headers.map(({ key, value }) => [key, value])
+  return ({ headers }) => headers.findLast(({ key }) => key === header)?.value ?? null
+}
+
+/** Builds rows of `systemColumns` and the source's columns. Unused positions are NULL. */
+export function rowBuilder(
+  { columns }: Pick<Source, 'columns'>,
+  isUsed: (index: number) => boolean = () => true,
+): (record: KeyedRecord, origin: Origin) => Row {
+  const getters = [...systemGetters, ...columns.map((column) => getterOf(column, columns))]
+  const used = getters.flatMap((get, index) => (isUsed(index) ? { get, index } : []))
+  const empty = [...systemColumns, ...columns].map((): SqlValue => null)
+  return (record, origin) => {
+    const row = empty.slice()
+    for (const { get, index } of used) row[index] = get(record, origin)
+    return row
+  }
+}
+
+/** Reads the event time from a column. A tombstone lacks it, and keeps the record's timestamp. */
+export function timestampReader(
+  columns: readonly Column[],
+  { column: name, format }: TimestampColumn,
+): (record: KeyedRecord) => number {
+  const column = columns.find((candidate) => candidate.name === name) as Column
+  const get = getterOf(column, columns)
+  const toMillis = format === undefined ? Number : compileTimestampParser(format)
+  return (record) => {
+    if (record.value === null && column.role === 'value') return record.timestamp
+    const value = get(record, {})
+    if (value === null) throw new EvaluationError(`The timestamp column ${name} is NULL`)
+    return toMillis(value as string)
+  }
+}
