@@ -12,7 +12,7 @@ const timeoutMs = 15 * 60_000
 
 /** Installs conda-forge packages, such as `postgresql=18.6`. The result is their prefix. */
 export function fromConda(...packages: string[]): Promise<string> {
-  const script = `micromamba create -q -y -r "$cache/conda" -p "$target" \
+  const script = `MAMBA_REGISTER_ENVS=false micromamba create -q -y -r "$cache/conda" -p "$target" \
     --override-channels -c conda-forge "$@"`
   return install('micromamba', packages, script, packages)
 }

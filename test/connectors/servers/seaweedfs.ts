@@ -18,6 +18,8 @@ export async function startSeaweedFs() {
       `-ip=${host}`,
       '-master.peers=none',
       '-master.telemetry=false',
+      '-master.electionTimeout=500ms',
+      '-master.heartbeatInterval=100ms',
       '-volume.max=200',
       '-s3',
       '-s3.port.iceberg=0',
@@ -27,7 +29,9 @@ export async function startSeaweedFs() {
     const urls: Record<string, string> = {}
     for (const role of ['master', 'volume', 'filer', 's3']) {
       const port = await server.reservePort()
-      command.push(`-${role}.port=${port}`, `-${role}.port.grpc=${await server.reservePort()}`)
+      const grpcPort = await server.reservePort()
+      command.push(`-${role}.port=${port}`, `-${role}.port.grpc=${grpcPort}`)
+      server.deleteOnDisposal(`/tmp/seaweedfs-${role}-grpc-${grpcPort}.sock`)
       urls[role] = `http://${host}:${port}`
     }
     await server.launch({

@@ -53,6 +53,7 @@ export class Server implements AsyncDisposable {
   readonly directory: string
   readonly #name: string
   readonly #options: ServerOptions
+  readonly #externalFiles: string[] = []
   #launch: Launch | undefined
   #processes: ChildProcess[] = []
 
@@ -84,6 +85,11 @@ export class Server implements AsyncDisposable {
   /** A port that stays free while the server is down. */
   async reservePort(): Promise<number> {
     return (await reservePorts(1))[0] as number
+  }
+
+  /** For a file that the server insists on creating outside of its directory. */
+  deleteOnDisposal(path: string): void {
+    this.#externalFiles.push(path)
   }
 
   /** Runs a setup command, such as `initdb`, to completion. */
@@ -145,7 +151,8 @@ export class Server implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill()
-    await rm(this.directory, { recursive: true, force: true, maxRetries: 5 })
+    for (const path of [this.directory, ...this.#externalFiles])
+      await rm(path, { recursive: true, force: true, maxRetries: 5 })
   }
 
   get #logFile(): string {

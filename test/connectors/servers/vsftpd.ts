@@ -27,6 +27,7 @@ export async function startVsftpd() {
       isolate: 'NO',
       isolate_network: 'NO',
       anonymous_enable: 'YES',
+      ftp_username: server.user,
       anon_root: path('files'),
       secure_email_list_enable: 'YES',
       email_password_file: path('passwords'),
