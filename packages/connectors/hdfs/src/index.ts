@@ -1,0 +1,3 @@
+import { hdfsSink } from './hdfs-sink.ts'
+
+export const connectors = [hdfsSink] as const

@@ -1,0 +1,24 @@
+import { defineSink } from '@naru/connect-api'
+import { storageKeys, storageOptions, validateStorageConfig } from '@naru/storage-sink'
+import { s3Keys, validateS3Config } from './s3-keys.ts'
+import { startS3Task } from './s3-task.ts'
+
+const storageClass = 'io.confluent.connect.s3.storage.S3Storage'
+
+export const s3Sink = defineSink({
+  name: 'S3Sink',
+  aliases: ['io.confluent.connect.s3.S3SinkConnector'],
+  keys: {
+    ...s3Keys,
+    ...storageKeys,
+    'storage.class': {
+      type: 'string',
+      default: storageClass,
+      oneOf: [storageClass],
+      documentation: 'Has one value, which Java configs name.',
+    },
+  },
+  validate: (config) => [...validateS3Config(config), ...validateStorageConfig(config)],
+  start: (context) =>
+    startS3Task(context, storageOptions(context.config, context.clock, { namesLastOffset: false })),
+})

@@ -1,0 +1,8 @@
+export type { FileStore, StagedFile, Upload } from './file-store.ts'
+export { jsonFormat } from './formats/lines.ts'
+export { pathFormat, storageKeys, validateStorageConfig } from './keys.ts'
+export { escapeSegment, joinPath, type Layout } from './layout/layout.ts'
+export { epochMsOf } from './layout/partitioned-layout.ts'
+export { isTimeZone, timeWindows } from './layout/time.ts'
+export { storageOptions } from './options.ts'
+export { StorageTask, type StorageTaskOptions } from './storage-task.ts'

@@ -1,0 +1,247 @@
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { crc32, gunzipSync, inflateRaw, zstdDecompress } from 'node:zlib'
+import { paginateListObjectsV2, S3 } from '@aws-sdk/client-s3'
+import type { RawConfig, SinkConnector } from '@naru/connect-api'
+import { SinkDriver } from '@naru/connect-api/testing'
+import { connectors } from '@naru/connector-s3'
+import { type DataSchema, Decimal, Temporal, type Value } from '@naru/data'
+import avro from 'avsc'
+import { uncompressSync } from 'snappy'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { queryDuckDb } from './duckdb.ts'
+import { startSeaweedFs } from './servers/seaweedfs.ts'
+import { testStorageSink } from './storage-suite.ts'
+
+const [s3Sink, aivenS3Sink] = connectors
+const Bucket = 'lake'
+
+let server: Awaited<ReturnType<typeof startSeaweedFs>>
+let client: S3
+let config: RawConfig
+
+beforeAll(async () => {
+  server = await startSeaweedFs()
+  const { url, credentials } = server
+  client = new S3({
+    endpoint: url,
+    credentials: { ...credentials },
+    region: 'us-east-1',
+    forcePathStyle: true,
+  })
+  await client.createBucket({ Bucket })
+  config = {
+    's3.bucket.name': Bucket,
+    'store.url': url,
+    'aws.access.key.id': credentials.accessKeyId,
+    'aws.secret.access.key': credentials.secretAccessKey,
+  }
+})
+
+afterAll(async () => {
+  client?.destroy()
+  await server?.[Symbol.asyncDispose]()
+})
+
+const contents = new Map<string, Buffer>()
+
+async function files(directory: string): Promise<Map<string, Buffer>> {
+  const found = new Map<string, Buffer>()
+  for await (const page of paginateListObjectsV2({ client }, { Bucket, Prefix: `${directory}/` })) {
+    for (const { Key = '', ETag } of page.Contents ?? []) {
+      if (Key.includes('/_commits/')) continue
+      const version = `${Key} ${ETag}`
+      if (!contents.has(version)) {
+        const { Body } = await client.getObject({ Bucket, Key })
+        contents.set(version, Buffer.from(await Body!.transformToByteArray()))
+      }
+      found.set(Key, contents.get(version)!)
+    }
+  }
+  return found
+}
+
+/** Writes one file, and returns its path and content. */
+async function writeFileOf(name: string, more: RawConfig, schema: DataSchema, values: Value[]) {
+  const options = { 'topics.dir': name, 'flush.size': String(values.length) }
+  await using sink = new SinkDriver(s3Sink, { ...config, ...options, ...more })
+  await sink.put(values.map((value) => ({ value: { schema, value } })))
+  const [file] = await files(name)
+  return file!
+}
+
+async function query([path, content]: [string, Buffer], sql: (file: string) => string) {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'naru-s3-'))
+  const file = join(directory.path, path.split('/').at(-1)!)
+  await writeFile(file, content)
+  return await queryDuckDb(sql(`'${file}'`))
+}
+
+function struct(fields: Record<string, DataSchema>, optional = false): DataSchema {
+  const entries = Object.entries(fields)
+  return { type: 'struct', optional, fields: entries.map(([name, schema]) => ({ name, schema })) }
+}
+
+describe('formats', () => {
+  const text: DataSchema = { type: 'string', optional: true }
+  const row = struct({ id: { type: 'int32' }, text })
+  const rowsOf = (count: number) =>
+    Array.from({ length: count }, (_, id) => ({ id, text: id % 3 ? `${id}`.padEnd(1000) : null }))
+  const summary = (file: string) => `SELECT sum(id) ids, count(text) texts FROM ${file}`
+
+  it('writes every type to Parquet so that DuckDB reads it back', async () => {
+    const int: DataSchema = { type: 'int32', optional: true }
+    const columns: [DataSchema, Value, type: string, text: string][] = [
+      [{ type: 'boolean' }, true, 'BOOLEAN', 'true'],
+      [{ type: 'int8' }, -128, 'TINYINT', '-128'],
+      [{ type: 'int16' }, 32_767, 'SMALLINT', '32767'],
+      [{ type: 'int64' }, -(2n ** 63n), 'BIGINT', '-9223372036854775808'],
+      [{ type: 'float32' }, 1.5, 'FLOAT', '1.5'],
+      [{ type: 'float64' }, Number.NaN, 'DOUBLE', 'nan'],
+      [{ type: 'string' }, 'é😀', 'VARCHAR', 'é😀'],
+      [{ type: 'bytes' }, Buffer.of(0, 255), 'BLOB', '\\x00\\xFF'],
+      [{ type: 'decimal', scale: 2, precision: 4 }, new Decimal('-0.5'), 'DECIMAL(4,2)', '-0.50'],
+      [
+        { type: 'decimal', scale: 3 },
+        new Decimal('12345678901234567890.123'),
+        'DECIMAL(38,3)',
+        '12345678901234567890.123',
+      ],
+      [{ type: 'date' }, Temporal.PlainDate.from('1969-12-31'), 'DATE', '1969-12-31'],
+      [{ type: 'time' }, Temporal.PlainTime.from('23:59:59.999'), 'TIME', '23:59:59.999'],
+      [
+        { type: 'timestamp' },
+        Temporal.Instant.from('2026-01-02T03:04:05.678Z'),
+        'TIMESTAMP WITH TIME ZONE',
+        '2026-01-02 03:04:05.678+00',
+      ],
+      [
+        { type: 'array', items: { type: 'array', optional: true, items: int } },
+        [[1, null], [], null],
+        'INTEGER[][]',
+        '[[1, NULL], [], NULL]',
+      ],
+      [
+        { type: 'array', items: struct({ a: int }, true) },
+        [{ a: null }, null],
+        'STRUCT(a INTEGER)[]',
+        "[{'a': NULL}, NULL]",
+      ],
+      [
+        { type: 'map', keys: text, values: int },
+        { a: 1, b: null },
+        'MAP(VARCHAR, INTEGER)',
+        '{a=1, b=NULL}',
+      ],
+      [
+        { type: 'map', keys: int, values: text },
+        [{ key: 1, value: 'x' }],
+        'MAP(INTEGER, VARCHAR)',
+        '{1=x}',
+      ],
+      [{ type: 'map', keys: text, values: int }, {}, 'MAP(VARCHAR, INTEGER)', '{}'],
+      [
+        struct({ a: struct({ b: int }, true) }),
+        { a: { b: null } },
+        'STRUCT(a STRUCT(b INTEGER))',
+        "{'a': {'b': NULL}}",
+      ],
+    ]
+    const byName = <T>(pick: (column: (typeof columns)[number]) => T) =>
+      Object.fromEntries(columns.map((column, index) => [`c${index}`, pick(column)]))
+    const schema = struct(byName(([type]) => ({ ...type, optional: true })))
+    const values = [byName(([, value]) => value), byName(() => null)]
+    const file = await writeFileOf('types', { 'format.class': 'parquet' }, schema, values)
+    expect(await query(file, (path) => `SELECT typeof(COLUMNS(*)) FROM ${path} LIMIT 1`)).toEqual([
+      byName(([, , type]) => type),
+    ])
+    expect(await query(file, (path) => `SELECT COLUMNS(*)::VARCHAR FROM ${path}`)).toEqual([
+      byName(([, , , text]) => text),
+      byName(() => null),
+    ])
+  })
+
+  it('writes a Parquet file of several row groups and parts', async () => {
+    const more = { 'format.class': 'parquet', 'parquet.codec': 'none' }
+    const file = await writeFileOf('groups', more, row, rowsOf(30_000))
+    expect(await query(file, summary)).toEqual([{ ids: '449985000', texts: '20000' }])
+    const groups = (path: string) => `SELECT num_row_groups FROM parquet_file_metadata(${path})`
+    expect(await query(file, groups)).toEqual([{ num_row_groups: '2' }])
+  })
+
+  it.each([
+    ['.gz.parquet', { 'format.class': 'parquet', 'parquet.codec': 'gzip' }],
+    ['.zstd.parquet', { 'format.class': 'parquet', 'parquet.codec': 'zstd' }],
+    ['.br.parquet', { 'format.class': 'parquet', 'parquet.codec': 'brotli' }],
+    ['.json.gz', { 'format.class': 'json', 's3.compression.type': 'gzip' }],
+    ['.json.zst', { 'format.class': 'json', 's3.compression.type': 'zstd' }],
+  ])('writes %s files that DuckDB reads', async (extension, more) => {
+    const file = await writeFileOf(`x${extension}`, more, row, rowsOf(1500))
+    expect(file[0]).toBe(`x${extension}/test/partition=0/test+0+0000000000${extension}`)
+    expect(await query(file, summary)).toEqual([{ ids: '1124250', texts: '1000' }])
+  })
+
+  it.each(['null', 'deflate', 'snappy', 'zstandard'])(
+    'writes Avro with the codec %s',
+    async (codec) => {
+      const more = {
+        'format.class': 'io.confluent.connect.s3.format.avro.AvroFormat',
+        'avro.codec': codec,
+      }
+      const [, content] = await writeFileOf(`avro-${codec}`, more, row, rowsOf(1500))
+      const codecs: avro.CodecOptions = {
+        ...avro.streams.BlockDecoder.defaultCodecs(),
+        deflate: (block, done) => inflateRaw(block, done as never),
+        zstandard: (block, done) => zstdDecompress(block, done as never),
+        snappy(block, done) {
+          const data = uncompressSync(block.subarray(0, -4)) as Buffer
+          expect(block.readUInt32BE(block.length - 4)).toBe(crc32(data))
+          done(null as never, data)
+        },
+      }
+      const decoded = Readable.from([content]).pipe(new avro.streams.BlockDecoder({ codecs }))
+      expect(await decoded.toArray()).toEqual(rowsOf(1500))
+    },
+  )
+
+  it("follows Aiven's file name template and envelope", async () => {
+    await using sink = new SinkDriver(aivenS3Sink, {
+      ...config,
+      'format.output.type': 'jsonl',
+      'format.output.fields': 'key,value,offset,timestamp',
+      'file.max.records': '1',
+      'file.name.timestamp.source': 'EVENT',
+      'file.name.template':
+        'aiven/{{timestamp:unit=yyyy}}/{{topic}}-{{partition}}-{{start_offset:padding=true}}.gz',
+    })
+    const value = { schema: row, value: { id: 1, text: null } }
+    await sink.put([{ key: { schema: text, value: 'k' }, value, timestamp: 1000 }])
+    const [[path, content]] = [...(await files('aiven'))] as [[string, Buffer]]
+    expect(path).toBe('aiven/1970/test-0-00000000000000000000.gz')
+    expect(gunzipSync(content).toString()).toBe(
+      '{"key":"k","value":{"id":1,"text":null},"offset":0,"timestamp":"1970-01-01T00:00:01Z"}\n',
+    )
+  })
+})
+
+it.each([
+  [{ 'aws.secret.access.key': 'wrong' }, 'SignatureDoesNotMatch', 'Check aws.access.key.id'],
+  [{ 'aws.access.key.id': 'wrong' }, 'InvalidAccessKeyId', 'Check aws.access.key.id'],
+  [{ 's3.bucket.name': 'missing' }, 'NoSuchBucket', 'Create the bucket'],
+])('explains the failure of %o', async (more, message, hint) => {
+  await using sink = new SinkDriver(s3Sink, { ...config, 'flush.size': '1', ...more })
+  await expect(sink.put()).rejects.toMatchObject({
+    name: 'ConnectError',
+    message: expect.stringContaining(message),
+    hint: expect.stringContaining(hint),
+  })
+})
+
+testStorageSink(() => ({
+  connector: s3Sink as SinkConnector,
+  config,
+  files,
+  restartServer: () => server.restart(),
+}))
