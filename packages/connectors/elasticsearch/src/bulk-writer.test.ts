@@ -1,0 +1,54 @@
+import type { SinkRecord } from '@naru/connect-api'
+import { configure } from '@naru/connect-api/testing'
+import { foregroundClock } from '@naru/platform'
+import { expect, it } from 'vitest'
+import { BulkWriter } from './bulk-writer.ts'
+import type { ItemResult } from './cluster.ts'
+import { connectors } from './index.ts'
+import { operationOf } from './operations.ts'
+
+/** Upserts the keys. `resultOf` receives the offset of each operation as it is sent. */
+function write(keys: string[], resultOf: (offset: number) => ItemResult) {
+  const config = configure(connectors[0], {
+    'connection.url': 'http://search',
+    'write.method': 'upsert',
+    'batch.size': '4',
+    'retry.backoff.ms': '0',
+  })
+  const send = async (text: string) =>
+    [...text.matchAll(/"offset":(\d+)/g)].map((match) => resultOf(Number(match[1])))
+  const recordOf = (key: string, offset: number): SinkRecord => ({
+    topic: 't',
+    originalTopic: 't',
+    partition: 0,
+    offset: BigInt(offset),
+    key: { schema: null, value: key },
+    value: { schema: null, value: { offset } },
+  })
+  const { signal } = new AbortController()
+  const writer = new BulkWriter(send, { config, clock: foregroundClock, signal })
+  return writer.write(keys.map((key, offset) => operationOf(recordOf(key, offset), config)!))
+}
+
+const overloaded = { status: 429, error: { type: 'es_rejected_execution_exception' } }
+
+it('ends with the last write of each document when items are rejected with 429', async () => {
+  const keys = Array.from({ length: 60 }, (_, offset) => `k${(offset >> 1) % 7}`)
+  const documents = new Map<string, number>()
+  const failing = new Set(keys.keys().filter((offset) => offset % 2 === 0))
+  await write(keys, (offset) => {
+    if (failing.delete(offset)) return overloaded
+    documents.set(keys[offset]!, offset)
+    return { status: 200 }
+  })
+  expect(documents).toEqual(new Map(keys.map((key, offset) => [key, offset])))
+})
+
+it('restarts the task after max.retries', async () => {
+  await expect(write(['a'], () => overloaded)).rejects.toMatchObject({ name: 'RetriableError' })
+})
+
+it('does not blame a record for the state of its index', async () => {
+  const closed = { status: 400, error: { type: 'index_closed_exception', reason: 'closed' } }
+  await expect(write(['a'], () => closed)).rejects.toMatchObject({ name: 'ConnectError' })
+})

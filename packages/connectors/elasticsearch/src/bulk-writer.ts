@@ -1,0 +1,112 @@
+import { crc32 } from 'node:zlib'
+import { RetriableError, sleep, type TaskContext } from '@naru/connect-api'
+import { failureOf, type ItemResult, type ServerError } from './cluster.ts'
+import type { keys } from './keys.ts'
+import type { Operation } from './operations.ts'
+
+export interface RejectedDocument {
+  readonly operation: Operation
+  readonly error: ServerError
+}
+
+type Context = Pick<TaskContext<typeof keys>, 'config' | 'clock' | 'signal'>
+
+/** Errors of one document. Others, such as a closed index, must not discard records. */
+const documentErrors = new Set([
+  'mapper_parsing_exception',
+  'mapper_exception',
+  'document_parsing_exception',
+  'strict_dynamic_mapping_exception',
+  'illegal_argument_exception',
+  'not_x_content_exception',
+])
+
+const maxBackoffMs = 10_000
+
+/** Sends operations concurrently, in order for each document. */
+export class BulkWriter {
+  readonly #send: (text: string) => Promise<ItemResult[]>
+  readonly #context: Context
+
+  constructor(send: (text: string) => Promise<ItemResult[]>, context: Context) {
+    this.#send = send
+    this.#context = context
+  }
+
+  /** Resolves once every operation is applied, superseded or rejected. */
+  async write(operations: readonly Operation[]): Promise<RejectedDocument[]> {
+    const { config } = this.#context
+    const queueCount = Math.min(
+      config['max.in.flight.requests'],
+      this.#batchesOf(operations).length,
+    )
+    const queues = Map.groupBy(operations, ({ id }) => crc32(id) % queueCount)
+    const rejected = new Map<Operation, ServerError>()
+    const results = await Promise.allSettled(
+      queues.values().map(async (queue) => {
+        for (const batch of this.#batchesOf(queue)) await this.#writeBatch(batch, rejected)
+      }),
+    )
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+    return operations.flatMap((operation) => {
+      const error = rejected.get(operation)
+      return error === undefined ? [] : { operation, error }
+    })
+  }
+
+  /** Repeats `attempt` with exponential backoff while it throws `RetriableError`. */
+  async retrying(attempt: () => Promise<void>): Promise<void> {
+    const { config, clock, signal } = this.#context
+    for (let retries = 0; ; retries++) {
+      try {
+        return await attempt()
+      } catch (error) {
+        const isRetriable = error instanceof RetriableError && !signal.aborted
+        if (!isRetriable || retries >= config['max.retries']) throw error
+      }
+      await sleep(clock, Math.min(config['retry.backoff.ms'] * 2 ** retries, maxBackoffMs), signal)
+    }
+  }
+
+  #writeBatch(batch: readonly Operation[], rejected: Map<Operation, ServerError>): Promise<void> {
+    let pending = batch
+    return this.retrying(async () => {
+      const results = await this.#send(pending.map(({ text }) => text).join(''))
+      if (results.length !== pending.length)
+        throw new RetriableError(`Expected ${pending.length} bulk results, got ${results.length}`)
+      const failures = new Map<string, Error>()
+      for (const [position, { status, error }] of results.entries()) {
+        const operation = pending[position] as Operation
+        rejected.delete(operation)
+        if (error === undefined || (status === 409 && operation.isVersioned)) continue
+        if (status === 404 && operation.record.value.value === null) continue
+        if (status === 400 && documentErrors.has(error.type)) rejected.set(operation, error)
+        else {
+          const failure = failureOf(`Writing to the index ${operation.index}`, { status, error })
+          if (!(failure instanceof RetriableError)) throw failure
+          failures.set(operation.id, failure)
+        }
+      }
+      // A later write to the same document may have succeeded, so all of its writes are repeated.
+      pending = pending.filter(({ id }) => failures.has(id))
+      for (const failure of failures.values()) throw failure
+    })
+  }
+
+  #batchesOf(operations: readonly Operation[]): Operation[][] {
+    const { config } = this.#context
+    const batches: Operation[][] = []
+    let batch: Operation[] = []
+    let size = Infinity
+    for (const operation of operations) {
+      size += operation.text.length
+      if (size > config['bulk.size.bytes'] || batch.length === config['batch.size']) {
+        batch = []
+        batches.push(batch)
+        size = operation.text.length
+      }
+      batch.push(operation)
+    }
+    return batches
+  }
+}
