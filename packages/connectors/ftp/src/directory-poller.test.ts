@@ -1,0 +1,190 @@
+import { basename, dirname } from 'node:path/posix'
+import { defineSource, type RawConfig } from '@naru/connect-api'
+import { type DriverOptions, SourceDriver } from '@naru/connect-api/testing'
+import { describe, expect, it } from 'vitest'
+import { DirectoryPoller } from './directory-poller.ts'
+import { directoryKeys, validateDirectory } from './keys.ts'
+import type { RemoteFiles } from './remote-files.ts'
+
+/** Delivers files in chunks of three bytes, to split every record. */
+class MemoryFiles implements RemoteFiles {
+  readonly files = new Map<string, { content: Buffer; modifiedAt: number }>()
+  onList = () => {}
+  #time = 0
+
+  write(name: string, content: string | Buffer): void {
+    this.files.set(`in/${name}`, { content: Buffer.from(content), modifiedAt: this.#time++ })
+  }
+
+  async list(directory: string, accepts: (name: string) => boolean) {
+    this.onList()
+    return [...this.files]
+      .filter(([path]) => dirname(path) === directory && accepts(basename(path)))
+      .map(([path, file]) => ({ name: basename(path), size: file.content.length, ...file }))
+  }
+
+  async stat(path: string) {
+    const file = this.files.get(path)
+    return file && { size: file.content.length, modifiedAt: file.modifiedAt }
+  }
+
+  async *read(path: string, position: number) {
+    const { content } = this.files.get(path)!
+    for (let at = position; at < content.length; at += 3) yield content.subarray(at, at + 3)
+  }
+
+  async rename(from: string, to: string) {
+    this.files.set(to, this.files.get(from)!).delete(from)
+  }
+
+  async delete(path: string) {
+    this.files.delete(path)
+  }
+
+  [Symbol.dispose]() {}
+}
+
+function setUp(
+  config: RawConfig = {},
+  options: DriverOptions & { ignoresCommitRequests?: boolean } = {},
+  remote = new MemoryFiles(),
+) {
+  const connector = defineSource({
+    name: 'MemorySource',
+    keys: directoryKeys,
+    validate: validateDirectory,
+    read(context) {
+      const requestCommit = () => options.ignoresCommitRequests || context.requestCommit()
+      return new DirectoryPoller({ ...context, requestCommit }, remote).run()
+    },
+  })
+  const base = {
+    topic: 't',
+    'input.path': 'in',
+    'poll.interval.ms': '1',
+    'file.minimum.age.ms': '0',
+  }
+  const source = new SourceDriver(connector, { ...base, ...config }, options)
+  const read = async (count: number) => (await source.read(count)).map(({ value }) => value.value)
+  return { remote, source, read }
+}
+
+describe('formats', () => {
+  it('resumes a CSV file after every record', async () => {
+    const { remote, source, read } = setUp({ 'csv.first.row.as.header': 'true' })
+    remote.write('a.csv', '\ufeffid,text\r\n1,"a,""b""\r\nc"\r\n\r\n2,5" é\n3,')
+    for (const row of [
+      { id: '1', text: 'a,"b"\r\nc' },
+      { id: '2', text: '5" é' },
+      { id: '3', text: '' },
+    ]) {
+      expect(await read(1)).toEqual([row])
+      await source.commit()
+      await source.stop()
+    }
+  })
+
+  it('chooses the format by extension, and reads the oldest file first', async () => {
+    const { remote, read } = setUp()
+    remote.write('c.jsonl', '{"id":9007199254740993}\n\n')
+    remote.write('.partial', 'hidden')
+    remote.write('b.tsv', 'x\ty\n')
+    remote.write('a.log', 'one\ntwo')
+    expect(await read(4)).toEqual([
+      { id: 9007199254740993n },
+      { column01: 'x', column02: 'y' },
+      'one',
+      'two',
+    ])
+  })
+
+  it('reads a binary file as one record', async () => {
+    const { remote, read } = setUp({ 'file.format': 'binary' })
+    remote.write('a', Buffer.of(0xff, 10, 0, 10, 1))
+    expect(await read(1)).toEqual([Buffer.of(0xff, 10, 0, 10, 1)])
+  })
+
+  it('fails at an invalid record without passing it', async () => {
+    const { remote, source, read } = setUp()
+    remote.write('a.json', '12\n{\n')
+    await expect(read(2)).rejects.toThrow('The record at byte 3 of in/a.json is not valid JSON')
+    await source.commit()
+    expect(source.offset({ path: 'in/a.json' })).toMatchObject({ position: 3 })
+  })
+})
+
+describe('changing files', () => {
+  it('waits until a file is stable', async () => {
+    const { remote, read } = setUp({ 'file.minimum.age.ms': '20' })
+    let length = 0
+    remote.onList = () => length < 40 && remote.write('a', 'x'.repeat(++length))
+    expect(await read(1)).toEqual(['x'.repeat(40)])
+  })
+
+  it('reads a replaced file from its start', async () => {
+    const { remote, read } = setUp()
+    remote.write('a', 'one\n')
+    await read(1)
+    remote.write('a', 'two\n')
+    expect(await read(1)).toEqual(['two'])
+  })
+
+  it('tails complete lines, and notices truncation and replacement', async () => {
+    const { remote, read } = setUp({ 'file.tail': 'true' })
+    const steps = [
+      ['one\ntw', ['one']],
+      ['one\ntwo\n', ['two']],
+      ['three\nfour\n', ['three', 'four']],
+      ['five\n', ['five']],
+    ] as const
+    for (const [content, lines] of steps) {
+      remote.write('a', content)
+      expect(await read(lines.length)).toEqual(lines)
+    }
+  })
+
+  it('divides the files among tasks', async () => {
+    const remote = new MemoryFiles()
+    for (const name of 'abcdefgh') remote.write(name, name)
+    const readers = [0, 1].map((taskId) => setUp({}, { taskId, taskCount: 2 }, remote).read(4))
+    expect((await Promise.all(readers)).flat().sort().join('')).toBe('abcdefgh')
+  })
+})
+
+describe('cleanup', () => {
+  it('deletes a file after a restart, without reading it again', async () => {
+    const { remote, source, read } = setUp({ 'cleanup.policy': 'delete' })
+    remote.write('a', 'one\n')
+    await read(1)
+    await source.stop()
+    expect(remote.files.size).toBe(1)
+    expect(await source.next()).toMatchObject({ records: [], offsets: [{ offset: null }] })
+    expect(remote.files.size).toBe(0)
+  })
+
+  it('keeps a file until its records are committed', async () => {
+    const { remote, source } = setUp(
+      { 'cleanup.policy': 'delete' },
+      { ignoresCommitRequests: true },
+    )
+    let listings = 0
+    remote.write('a', 'one\n')
+    remote.onList = () => ++listings === 5 && remote.write('b', 'two\n')
+    await source.read(2)
+    expect([...remote.files.keys()]).toEqual(['in/a', 'in/b'])
+  })
+
+  it('moves files without overwriting, and those with skipped records to error.path', async () => {
+    const config = { 'cleanup.policy': 'move', 'finished.path': 'done', 'error.path': 'bad' }
+    const { remote, source } = setUp({ ...config, 'max.record.bytes': '5' }, { tolerance: 'all' })
+    for (const content of ['one', 'two', 'too long\nok\n\xff']) {
+      remote.write('a', Buffer.from(content, 'latin1'))
+      while (remote.files.has('in/a')) await source.next()
+    }
+    expect([...remote.files.keys()]).toEqual(['done/a', 'done/a.1', 'bad/a'])
+    expect(source.errors.map(({ message }) => message)).toEqual([
+      'The record at byte 0 of in/a exceeds max.record.bytes',
+      'The record at byte 12 of in/a is not valid UTF-8',
+    ])
+  })
+})

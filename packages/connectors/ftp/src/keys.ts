@@ -1,0 +1,214 @@
+import { normalize } from 'node:path/posix'
+import type { ConfigKeys, ConfigOf, ConfigProblem } from '@naru/connect-api'
+import { RE2JS } from 're2js'
+import { parseHostKey } from './host-keys.ts'
+
+export const ftpKeys = {
+  'ftp.host': { type: 'string', aliases: ['ftps.host'], documentation: 'The server.' },
+  'ftp.port': {
+    type: 'int',
+    default: '21',
+    min: 1,
+    max: 65_535,
+    aliases: ['ftps.port'],
+    documentation: 'The control port.',
+  },
+  'ftp.username': {
+    type: 'string',
+    default: 'anonymous',
+    aliases: ['ftps.username'],
+    documentation: 'The user.',
+  },
+  'ftp.password': {
+    type: 'password',
+    default: '',
+    aliases: ['ftps.password'],
+    documentation: "The user's password.",
+  },
+  'ftp.security.mode': {
+    type: 'string',
+    default: 'explicit',
+    oneOf: ['explicit', 'implicit', 'none'],
+    isCaseInsensitive: true,
+    aliases: ['ftps.security.mode'],
+    documentation: 'TLS after AUTH TLS, TLS from the start, or plain FTP.',
+  },
+  'ssl.truststore.certificates': {
+    type: 'string',
+    default: '',
+    documentation: "The trusted certificates as PEM. Default: Node's.",
+  },
+} as const satisfies ConfigKeys
+
+export const sftpKeys = {
+  'sftp.host': { type: 'string', documentation: 'The server.' },
+  'sftp.port': { type: 'int', default: '22', min: 1, max: 65_535, documentation: 'The SSH port.' },
+  'sftp.username': { type: 'string', documentation: 'The user.' },
+  'sftp.password': { type: 'password', default: '', documentation: "The user's password." },
+  'sftp.private.key': {
+    type: 'password',
+    default: '',
+    aliases: ['tls.private.key'],
+    documentation: "The user's private key, in OpenSSH or PEM format.",
+  },
+  'sftp.passphrase': {
+    type: 'password',
+    default: '',
+    aliases: ['tls.passphrase'],
+    documentation: 'Decrypts the private key.',
+  },
+  'sftp.host.key': {
+    type: 'list',
+    default: '',
+    documentation: "The server's public keys, or their SHA256 fingerprints.",
+  },
+  'sftp.host.key.verification': {
+    type: 'boolean',
+    default: 'true',
+    documentation: 'If false, any server that intercepts the connection is trusted.',
+  },
+} as const satisfies ConfigKeys
+
+export const directoryKeys = {
+  'kafka.topic': { type: 'string', aliases: ['topic'], documentation: 'The topic to write to.' },
+  'input.path': {
+    type: 'string',
+    aliases: ['ftps.input.path'],
+    documentation: 'The directory to poll. Subdirectories are not read.',
+  },
+  'input.file.pattern': {
+    type: 'string',
+    default: '[^.].*',
+    aliases: ['ftps.input.file.pattern'],
+    documentation: 'A regular expression that whole file names must match.',
+  },
+  'empty.poll.wait.ms': {
+    type: 'long',
+    default: '1000',
+    min: 1,
+    aliases: ['poll.interval.ms'],
+    documentation: 'The pause between listings.',
+  },
+  'file.minimum.age.ms': {
+    type: 'long',
+    default: '5000',
+    min: 0,
+    documentation: 'How long the size and time of a file must be unchanged before it is read.',
+  },
+  'file.tail': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether files grow, and appended records are read as they appear.',
+  },
+  'file.format': {
+    type: 'string',
+    default: 'auto',
+    oneOf: ['auto', 'lines', 'json', 'csv', 'binary'],
+    isCaseInsensitive: true,
+    documentation: 'How a file is divided into records. auto decides by the extension.',
+  },
+  'max.record.bytes': {
+    type: 'int',
+    default: '1000000',
+    min: 1,
+    max: 256 << 20,
+    documentation: 'A longer line, row or binary file is an invalid record.',
+  },
+  'csv.first.row.as.header': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether the first row names the fields. Otherwise they are column01 and so on.',
+  },
+  'csv.separator.char': {
+    type: 'int',
+    default: '44',
+    min: 1,
+    max: 127,
+    documentation: 'The ASCII code of the separator: 44 is a comma, and 9 a tab.',
+  },
+  'schema.generation.enabled': {
+    type: 'string',
+    default: 'true',
+    oneOf: ['true'],
+    isCaseInsensitive: true,
+    documentation: 'Schemas always follow from the file. Use the Cast transform for other types.',
+  },
+  'cleanup.policy': {
+    type: 'string',
+    default: 'none',
+    oneOf: ['none', 'move', 'delete'],
+    isCaseInsensitive: true,
+    aliases: ['ftps.cleanup.policy'],
+    documentation: 'What happens to a file once all of its records are committed.',
+  },
+  'finished.path': {
+    type: 'string',
+    default: '',
+    aliases: ['ftps.finished.path'],
+    documentation: 'The directory that move moves files to.',
+  },
+  'error.path': {
+    type: 'string',
+    default: '',
+    aliases: ['ftps.error.path'],
+    documentation: 'Receives files with skipped records, unless cleanup.policy is none.',
+  },
+  'behavior.on.error': {
+    type: 'string',
+    default: 'fail',
+    oneOf: ['fail', 'log', 'ignore'],
+    isCaseInsensitive: true,
+    aliases: ['ftps.behavior.on.error'],
+    documentation: 'Unless fail, skips invalid records despite errors.tolerance.',
+  },
+} as const satisfies ConfigKeys
+
+export type DirectoryConfig = ConfigOf<typeof directoryKeys>
+
+export function validateDirectory(config: DirectoryConfig): ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  const check = (key: keyof DirectoryConfig, isValid: boolean, expectation: string) => {
+    if (!isValid)
+      problems.push({ key, message: `${key} must ${expectation}, got '${config[key]}'` })
+  }
+  check('input.file.pattern', isPattern(config['input.file.pattern']), 'be an RE2 expression')
+  check(
+    'csv.separator.char',
+    ![10, 13, 34].includes(config['csv.separator.char']),
+    'be a separator',
+  )
+  if (config['cleanup.policy'] === 'move')
+    check('finished.path', config['finished.path'] !== '', 'be set if cleanup.policy is move')
+  for (const key of ['finished.path', 'error.path'] as const) {
+    const isInput = normalize(`${config[key]}/`) === normalize(`${config['input.path']}/`)
+    check(key, config[key] === '' || !isInput, 'differ from input.path')
+  }
+  if (config['file.tail']) {
+    check('cleanup.policy', config['cleanup.policy'] === 'none', 'be none with file.tail')
+    check('file.format', config['file.format'] !== 'binary', 'have records with file.tail')
+  }
+  return problems
+}
+
+export function validateSftp(config: ConfigOf<typeof sftpKeys>): ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  if (config['sftp.host.key'].some((text) => parseHostKey(text) === undefined)) {
+    const message = 'sftp.host.key must list keys such as ssh-ed25519 AAAA..., or SHA256:...'
+    problems.push({ key: 'sftp.host.key', message })
+  }
+  if (config['sftp.password'] === '' && config['sftp.private.key'] === '')
+    problems.push({
+      key: 'sftp.password',
+      message: 'sftp.password or sftp.private.key is required',
+    })
+  return problems
+}
+
+function isPattern(pattern: string): boolean {
+  try {
+    RE2JS.compile(pattern)
+    return true
+  } catch {
+    return false
+  }
+}
