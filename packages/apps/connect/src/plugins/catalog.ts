@@ -25,4 +25,70 @@ export const catalog: readonly CatalogEntry[] = [
     package: '@naru/connector-file',
     aliases: ['org.apache.kafka.connect.file.FileStreamSinkConnector'],
   },
+  {
+    name: 'S3Sink',
+    type: 'sink',
+    package: '@naru/connector-s3',
+    aliases: ['io.confluent.connect.s3.S3SinkConnector'],
+  },
+  {
+    name: 'AivenS3Sink',
+    type: 'sink',
+    package: '@naru/connector-s3',
+    aliases: ['io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector'],
+  },
+  {
+    name: 'HdfsSink',
+    type: 'sink',
+    package: '@naru/connector-hdfs',
+    aliases: [
+      'io.confluent.connect.hdfs.HdfsSinkConnector',
+      'io.confluent.connect.hdfs3.Hdfs3SinkConnector',
+    ],
+  },
+  {
+    name: 'ElasticsearchSink',
+    type: 'sink',
+    package: '@naru/connector-elasticsearch',
+    aliases: [
+      'OpenSearchSink',
+      'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
+      'io.aiven.connect.elasticsearch.ElasticsearchSinkConnector',
+      'io.aiven.kafka.connect.opensearch.OpensearchSinkConnector',
+      'io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector',
+    ],
+  },
+  {
+    name: 'FtpSource',
+    type: 'source',
+    package: '@naru/connector-ftp',
+    aliases: ['io.confluent.connect.ftps.FtpsSourceConnector'],
+  },
+  {
+    name: 'SftpSource',
+    type: 'source',
+    package: '@naru/connector-ftp',
+    aliases: ['io.confluent.connect.sftp.SftpGenericSourceConnector'],
+  },
+  {
+    name: 'SftpCsvSource',
+    type: 'source',
+    package: '@naru/connector-ftp',
+    aliases: ['io.confluent.connect.sftp.SftpCsvSourceConnector'],
+  },
+  {
+    name: 'SftpJsonSource',
+    type: 'source',
+    package: '@naru/connector-ftp',
+    aliases: [
+      'io.confluent.connect.sftp.SftpJsonSourceConnector',
+      'io.confluent.connect.sftp.SftpSchemaLessJsonSourceConnector',
+    ],
+  },
+  {
+    name: 'SftpBinaryFileSource',
+    type: 'source',
+    package: '@naru/connector-ftp',
+    aliases: ['io.confluent.connect.sftp.SftpBinaryFileSourceConnector'],
+  },
 ]
