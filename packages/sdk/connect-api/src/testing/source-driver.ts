@@ -92,6 +92,7 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
     const context = taskContext(this.#config, stopping.signal, this.#options)
     const batches = this.#connector.read({
       ...context,
+      exactlyOnce: this.#options.exactlyOnce ?? false,
       offset: async (partition) => this.offset(partition),
       requestCommit: () => {
         this.#isCommitRequested = true

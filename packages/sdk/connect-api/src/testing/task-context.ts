@@ -16,6 +16,8 @@ export interface DriverOptions {
   readonly taskCount?: number
   /** `errors.tolerance`. Default: `none`. */
   readonly tolerance?: 'none' | 'all'
+  /** For a source. Default: false. */
+  readonly exactlyOnce?: boolean
   readonly clock?: Clock
   readonly logger?: Logger
 }
