@@ -2,8 +2,10 @@
 import { once } from 'node:events'
 import { startElasticsearch } from './elasticsearch.ts'
 import { startHdfs } from './hdfs.ts'
+import { startMySql } from './mysql.ts'
 import { startOpenSearch } from './opensearch.ts'
 import { startOpenSsh } from './openssh.ts'
+import { startPostgres } from './postgres.ts'
 import { startSeaweedFs } from './seaweedfs.ts'
 import type { Server } from './server.ts'
 import { startVsftpd } from './vsftpd.ts'
@@ -11,8 +13,10 @@ import { startVsftpd } from './vsftpd.ts'
 const servers: Readonly<Record<string, () => Promise<Server>>> = {
   elasticsearch: startElasticsearch,
   hdfs: startHdfs,
+  mysql: startMySql,
   opensearch: startOpenSearch,
   openssh: startOpenSsh,
+  postgres: startPostgres,
   seaweedfs: startSeaweedFs,
   vsftpd: startVsftpd,
 }

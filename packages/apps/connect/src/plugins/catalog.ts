@@ -12,7 +12,32 @@ export interface CatalogEntry {
   matches?(config: RawConfig): boolean
 }
 
+function jdbcSink(scheme: string): Omit<CatalogEntry, 'name' | 'package'> {
+  return {
+    type: 'sink',
+    aliases: [
+      'io.confluent.connect.jdbc.JdbcSinkConnector',
+      'io.debezium.connector.jdbc.JdbcSinkConnector',
+    ],
+    matches: (config) => config['connection.url']?.startsWith(`jdbc:${scheme}:`) ?? false,
+  }
+}
+
 export const catalog: readonly CatalogEntry[] = [
+  {
+    name: 'PostgresSource',
+    type: 'source',
+    package: '@naru/connector-postgres',
+    aliases: ['io.debezium.connector.postgresql.PostgresConnector'],
+  },
+  { name: 'PostgresSink', package: '@naru/connector-postgres', ...jdbcSink('postgresql') },
+  {
+    name: 'MySqlSource',
+    type: 'source',
+    package: '@naru/connector-mysql',
+    aliases: ['io.debezium.connector.mysql.MySqlConnector'],
+  },
+  { name: 'MySqlSink', package: '@naru/connector-mysql', ...jdbcSink('mysql') },
   {
     name: 'FileStreamSource',
     type: 'source',

@@ -1,0 +1,20 @@
+import { defineSource } from '@naru/connect-api'
+import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relational'
+import { explainError } from '../errors.ts'
+import { MySqlDatabase } from './mysql-database.ts'
+import { sourceKeys } from './source-config.ts'
+
+export const mysqlSource = defineSource({
+  name: 'MySqlSource',
+  aliases: ['io.debezium.connector.mysql.MySqlConnector'],
+  keys: sourceKeys,
+  maxTasks: 1,
+  validate: (config) => validateFilters(config, 'database'),
+  supportsExactlyOnce: (config) => isExactlyOnceMode(config),
+  read: (context) =>
+    captureChanges(
+      context,
+      () => MySqlDatabase.connect(context),
+      (error) => explainError(error, 'database.user and database.password'),
+    ),
+})

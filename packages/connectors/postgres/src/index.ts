@@ -1,0 +1,4 @@
+import { postgresSink } from './sink/postgres-sink.ts'
+import { postgresSource } from './source/postgres-source.ts'
+
+export const connectors = [postgresSource, postgresSink]

@@ -1,0 +1,177 @@
+import { ConnectError, RetriableError, type SourcePosition, sleep } from '@naru/connect-api'
+import type { ChangeLog, ChangeSource, LogCursor, Snapshot } from '@naru/relational'
+import pg from 'pg'
+import { connect, disconnect } from '../connection.ts'
+import { lostSlotHint } from '../errors.ts'
+import { Catalog } from './catalog.ts'
+import { changeEvents } from './change-log.ts'
+import { formatLsn, lsnOf, parseLsn } from './lsn.ts'
+import { preparePublication } from './publication.ts'
+import { ReplicationStream } from './replication-stream.ts'
+import type { SourceContext } from './source-config.ts'
+import { snapshotTables } from './table-snapshot.ts'
+
+/** Fixes the text format of values. Row security raises an error instead of hiding rows. */
+const sessionSettings = [
+  'TimeZone=UTC',
+  'DateStyle=ISO',
+  'IntervalStyle=iso_8601',
+  'extra_float_digits=3',
+  'bytea_output=hex',
+  'lc_monetary=C',
+  'row_security=off',
+  'statement_timeout=0',
+  'idle_in_transaction_session_timeout=0',
+]
+
+const slotReleaseTimeoutMs = 10_000
+
+interface Slot {
+  readonly isActive: boolean
+  readonly confirmed: bigint
+  readonly isInvalidated: boolean
+}
+
+/** A position is `{ lsn }`: the transactions that committed before the LSN have been read. */
+export class PostgresDatabase implements ChangeSource<string> {
+  readonly #context: SourceContext
+  readonly #client: pg.Client
+  readonly #catalog: Catalog
+  readonly #slotName: string
+
+  static async connect(context: SourceContext): Promise<PostgresDatabase> {
+    const client = await openSession(context)
+    const [{ wal_level: level }] = (await client.query('SHOW wal_level')).rows
+    if (level !== 'logical') {
+      const hint = 'Set wal_level = logical and restart the server.'
+      throw new ConnectError(`wal_level must be logical, got ${level}`, { hint })
+    }
+    const database = new PostgresDatabase(context, client)
+    if (context.config['snapshot.mode'] !== 'initial_only') {
+      await preparePublication(context, client, await database.#catalog.capturedTables())
+    }
+    return database
+  }
+
+  private constructor(context: SourceContext, client: pg.Client) {
+    this.#context = context
+    this.#client = client
+    this.#catalog = new Catalog(context, client)
+    this.#slotName = context.config['slot.name']
+  }
+
+  async findGap(position: SourcePosition): Promise<ConnectError | undefined> {
+    const slot = await this.#findSlot()
+    const gap = (reason: string) =>
+      new ConnectError(`Replication slot ${this.#slotName} ${reason}`, { hint: lostSlotHint })
+    if (slot === undefined) return gap('no longer exists')
+    if (slot.isInvalidated) return gap('was invalidated by the server; see max_slot_wal_keep_size')
+    const [lsn, end] = [lsnOf(position), await this.#endOfLog()]
+    const stored = `the stored offset ${formatLsn(lsn)}`
+    if (lsn > end) return gap(`belongs to a log that ends at ${formatLsn(end)}, before ${stored}`)
+    if (slot.confirmed <= lsn) return undefined
+    return gap(`was recreated or advanced: it is at ${formatLsn(slot.confirmed)}, after ${stored}`)
+  }
+
+  async initialPosition(): Promise<SourcePosition> {
+    const slot = await this.#usableSlot()
+    if (slot !== undefined) return { lsn: slot.confirmed }
+    const create = "SELECT lsn FROM pg_create_logical_replication_slot($1, 'pgoutput')"
+    return { lsn: parseLsn((await this.#client.query(create, [this.#slotName])).rows[0].lsn) }
+  }
+
+  /** Only a new slot exports a snapshot, so a temporary one stands in if the slot exists. */
+  async snapshot(): Promise<Snapshot<string>> {
+    const isTemporary =
+      this.#context.config['snapshot.mode'] === 'initial_only' ||
+      (await this.#usableSlot()) !== undefined
+    const exporter = await openSession(this.#context, { replication: 'database' })
+    const [{ pid }] = (await exporter.query('SELECT pg_backend_pid() AS pid')).rows
+    const slot = isTemporary ? `naru_snapshot_${pid} TEMPORARY` : `"${this.#slotName}"`
+    const [created] = (
+      await exporter.query(`CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`)
+    ).rows
+    const reader = await openSession(this.#context)
+    await reader.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+    await reader.query(`SET TRANSACTION SNAPSHOT ${pg.escapeLiteral(created.snapshot_name)}`)
+    disconnect(exporter)
+    const lsn = parseLsn(created.consistent_point)
+    const tables = await snapshotTables(this.#context, reader, lsn)
+    return { position: { lsn }, tables, release: async () => disconnect(reader) }
+  }
+
+  async openLog(cursor: LogCursor): Promise<ChangeLog> {
+    const client = await openSession(this.#context, { replication: 'database' })
+    await this.#waitForSlot()
+    // The server would silently start at the slot's position if it has moved during the snapshot.
+    const gap = await this.findGap(cursor.position)
+    if (gap !== undefined) throw gap
+    const stream = new ReplicationStream(this.#context, client, lsnOf(cursor.position))
+    return {
+      batches: changeEvents(stream.batches(), cursor, this.#catalog, this.#context.config),
+      acknowledge: (position) => stream.acknowledge(lsnOf(position)),
+    }
+  }
+
+  execute(statement: string): Promise<unknown> {
+    return this.#client.query(statement)
+  }
+
+  /** The server may not have noticed yet that the previous task has disconnected. */
+  async #waitForSlot(): Promise<void> {
+    const { clock, signal } = this.#context
+    const deadline = clock.monotonic() + slotReleaseTimeoutMs
+    while (!signal.aborted && clock.monotonic() < deadline && (await this.#findSlot())?.isActive) {
+      await sleep(clock, 100, signal)
+    }
+  }
+
+  async #endOfLog(): Promise<bigint> {
+    const { rows } = await this.#client.query(`SELECT CASE WHEN pg_is_in_recovery()
+      THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END AS lsn`)
+    return parseLsn(rows[0].lsn)
+  }
+
+  async #findSlot(): Promise<Slot | undefined> {
+    const select = 'SELECT * FROM pg_replication_slots WHERE slot_name = $1'
+    const [slot] = (await this.#client.query(select, [this.#slotName])).rows
+    if (slot === undefined) return undefined
+    const subject = `Replication slot ${this.#slotName}`
+    if (slot.plugin !== 'pgoutput' || slot.database !== this.#context.config['database.dbname']) {
+      const message = `${subject} has plugin ${slot.plugin} and database ${slot.database}`
+      throw new ConnectError(message, { hint: 'Choose another slot.name.' })
+    }
+    const isInvalidated = slot.wal_status === 'lost'
+    if (slot.confirmed_flush_lsn === null && !isInvalidated) {
+      throw new RetriableError(`${subject} is still being created`)
+    }
+    return {
+      confirmed: parseLsn(slot.confirmed_flush_lsn ?? '0/0'),
+      isActive: slot.active,
+      isInvalidated,
+    }
+  }
+
+  /** An invalidated slot can never be read again, and only blocks its name. */
+  async #usableSlot(): Promise<Slot | undefined> {
+    const slot = await this.#findSlot()
+    if (!slot?.isInvalidated) return slot
+    await this.#client.query('SELECT pg_drop_replication_slot($1)', [this.#slotName])
+    return undefined
+  }
+}
+
+function openSession(context: SourceContext, mode: { replication?: 'database' } = {}) {
+  const { config } = context
+  return connect(context, {
+    host: config['database.hostname'],
+    port: config['database.port'],
+    database: config['database.dbname'],
+    user: config['database.user'],
+    password: config['database.password'],
+    sslMode: config['database.sslmode'],
+    sslRootCert: config['database.sslrootcert'],
+    options: sessionSettings.map((setting) => `-c ${setting}`).join(' '),
+    ...mode,
+  })
+}

@@ -1,0 +1,20 @@
+import { defineSource } from '@naru/connect-api'
+import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relational'
+import { explainError } from '../errors.ts'
+import { PostgresDatabase } from './postgres-database.ts'
+import { sourceKeys } from './source-config.ts'
+
+export const postgresSource = defineSource({
+  name: 'PostgresSource',
+  aliases: ['io.debezium.connector.postgresql.PostgresConnector'],
+  keys: sourceKeys,
+  maxTasks: 1,
+  validate: (config) => validateFilters(config, 'schema'),
+  supportsExactlyOnce: (config) => isExactlyOnceMode(config),
+  read: (context) =>
+    captureChanges(
+      context,
+      () => PostgresDatabase.connect(context),
+      (error) => explainError(error, 'database.user and database.password'),
+    ),
+})

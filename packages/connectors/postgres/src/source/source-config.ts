@@ -1,0 +1,84 @@
+import type { ConfigKeys, ConfigOf, SourceTaskContext } from '@naru/connect-api'
+import { captureKeys, listKey } from '@naru/relational'
+import { sslModes } from '../connection.ts'
+
+const identifier = {
+  pattern: /^[a-z0-9_]{1,63}$/,
+  description: 'up to 63 lowercase letters, digits or underscores',
+}
+
+export const sourceKeys = {
+  ...captureKeys,
+  'database.port': {
+    type: 'int',
+    default: '5432',
+    min: 1,
+    max: 65_535,
+    documentation: 'The port of the database server.',
+  },
+  'database.dbname': { type: 'string', documentation: 'The database to capture.' },
+  'database.sslmode': {
+    type: 'string',
+    default: 'prefer',
+    oneOf: sslModes,
+    documentation: 'Whether to use TLS, and how to verify the server, as in libpq.',
+  },
+  'database.sslrootcert': {
+    type: 'string',
+    default: '',
+    documentation: "A PEM file with the CAs to trust. Default: Node's.",
+  },
+  'schema.include.list': listKey('Patterns of the schemas to capture.'),
+  'schema.exclude.list': listKey('Patterns of the schemas to skip.'),
+  'plugin.name': {
+    type: 'string',
+    default: 'pgoutput',
+    oneOf: ['pgoutput'],
+    documentation: "Only PostgreSQL's built-in output plugin is supported.",
+  },
+  'slot.name': {
+    type: 'string',
+    default: 'debezium',
+    format: identifier,
+    documentation: 'The replication slot, which is created if necessary. Use one per connector.',
+  },
+  'publication.name': {
+    type: 'string',
+    default: 'dbz_publication',
+    format: identifier,
+    documentation: 'The publication whose tables the server streams.',
+  },
+  'publication.autocreate.mode': {
+    type: 'string',
+    default: 'all_tables',
+    oneOf: ['all_tables', 'filtered', 'disabled'],
+    isCaseInsensitive: true,
+    documentation: 'How to create the publication. `filtered` also updates it at each start.',
+  },
+  'publish.via.partition.root': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Captures partitions as their partitioned table. The publication must agree.',
+  },
+  'interval.handling.mode': {
+    type: 'string',
+    default: 'numeric',
+    oneOf: ['numeric', 'string'],
+    isCaseInsensitive: true,
+    documentation: 'Represents intervals as approximate microseconds, or exactly in ISO 8601.',
+  },
+  'include.unknown.datatypes': {
+    type: 'boolean',
+    default: 'false',
+    documentation:
+      'Represents columns of unsupported types as binary text instead of omitting them.',
+  },
+  'unavailable.value.placeholder': {
+    type: 'string',
+    default: '__debezium_unavailable_value',
+    documentation: 'Stands for an unchanged TOAST value, which the log omits.',
+  },
+} as const satisfies ConfigKeys
+
+export type SourceConfig = ConfigOf<typeof sourceKeys>
+export type SourceContext = SourceTaskContext<typeof sourceKeys>

@@ -1,0 +1,57 @@
+/** The time types that only PostgreSQL has. Sessions use UTC and the ISO styles. */
+
+import { type ColumnType, namedString, parseTime, primitiveTypes } from '@naru/relational'
+import type { SourceConfig } from './source-config.ts'
+
+const microsPerDay = 86_400e6
+
+export function formatZonedTimestamp(text: string, precision: number): string {
+  const match = /^(\d+)(-\d\d-\d\d) ([\d:]+)\.?(\d*)\+00( BC)?$/.exec(text)
+  if (match === null) return text
+  const [, digits = '', monthAndDay, time, fraction = '', isBc] = match
+  const number = isBc ? 1 - Number(digits) : Number(digits)
+  const sign = number < 0 ? '-' : number > 9999 ? '+' : ''
+  const year = sign + String(Math.abs(number)).padStart(4, '0')
+  const decimals = precision === 0 ? '' : `.${fraction.padEnd(precision, '0')}`
+  return `${year}${monthAndDay}T${time}${decimals}Z`
+}
+
+/** Normalized to UTC. */
+export const zonedTime = namedString('io.debezium.time.ZonedTime', (text) => {
+  const [time = '', sign, zone] = text.split(/([+-])/)
+  const offset = parseTime(`${zone}:00:00`.slice(0, 8)) * (sign === '-' ? -1 : 1)
+  const micros = (parseTime(time) - offset + microsPerDay) % microsPerDay
+  const parts = [micros / 3600e6, (micros / 60e6) % 60, (micros / 1e6) % 60]
+  const whole = parts.map((part) => String(Math.floor(part)).padStart(2, '0')).join(':')
+  return `${whole}${/\.\d+/.exec(time)?.[0] ?? ''}Z`
+})
+
+const intervalPattern =
+  /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?$/
+/** A year has 365.25 days, and a month is a twelfth of it. */
+const secondsPerUnit = [31_557_600n, 2_629_800n, 86_400n, 3600n, 60n]
+
+export function intervalType(config: SourceConfig): ColumnType {
+  const fieldsOf = (text: string) => {
+    const match = intervalPattern.exec(text)
+    if (match === null) throw new Error(`${text} is not a finite interval`)
+    return match.slice(1).map((field) => field ?? '0')
+  }
+  if (config['interval.handling.mode'] === 'string') {
+    return namedString('io.debezium.time.Interval', (text) => {
+      const [years, months, days, hours, minutes, seconds] = fieldsOf(text)
+      return `P${years}Y${months}M${days}DT${hours}H${minutes}M${seconds}S`
+    })
+  }
+  return {
+    schema: { ...primitiveTypes.int64.schema, name: 'io.debezium.time.MicroDuration', version: 1 },
+    convert(text) {
+      const fields = fieldsOf(text)
+      const whole = secondsPerUnit.reduce(
+        (sum, unit, at) => sum + unit * BigInt(fields[at] ?? 0),
+        0n,
+      )
+      return whole * 1_000_000n + BigInt(Math.round(Number(fields[5]) * 1e6))
+    },
+  }
+}

@@ -1,0 +1,42 @@
+import type { ConnectRecord } from '@naru/connect-api'
+import type { CapturedTable, Row } from './captured-table.ts'
+import type { EventSource } from './envelope.ts'
+
+export interface SnapshotTable<Raw> {
+  readonly table: CapturedTable<Raw>
+  readonly source: EventSource
+  rows(): AsyncIterable<readonly Row<Raw>[]>
+}
+
+/** Yields read events. Each row is held back until the next shows whether it is a last one. */
+export async function* snapshotEvents<Raw>(
+  tables: readonly SnapshotTable<Raw>[],
+): AsyncGenerator<ConnectRecord[]> {
+  let held: { from: SnapshotTable<Raw>; row: Row<Raw>; mark: string } | undefined
+  const release = (out: ConnectRecord[], lastMark?: string) => {
+    if (held === undefined) return
+    const { from, row, mark } = held
+    const snapshot = lastMark ?? mark
+    const isMarked = from.source['snapshot'] === snapshot
+    from.table.read(out, row, isMarked ? from.source : { ...from.source, snapshot })
+  }
+  for (const table of tables) {
+    const from = { ...table, source: { ...table.source, snapshot: 'true' } }
+    for await (const rows of table.rows()) {
+      const records: ConnectRecord[] = []
+      for (const row of rows) {
+        const isSameTable = held?.from === from
+        release(
+          records,
+          isSameTable || held?.mark === 'first' ? undefined : 'last_in_data_collection',
+        )
+        const firstMark = held === undefined ? 'first' : 'first_in_data_collection'
+        held = { from, row, mark: isSameTable ? 'true' : firstMark }
+      }
+      yield records
+    }
+  }
+  const records: ConnectRecord[] = []
+  release(records, 'last')
+  yield records
+}

@@ -1,0 +1,86 @@
+/** Converts SQL's text formats by arithmetic, which is much faster than parsing with `Temporal`. */
+import { DataError } from '@naru/connect-api'
+import { fromEpochDays, fromMillisOfDay, Temporal, toEpochDays, type Value } from '@naru/data'
+import type { CaptureConfig } from './capture-config.ts'
+import type { ColumnType } from './column-types.ts'
+
+const msPerDay = 86_400_000
+const datePattern = /^(\d{4,})-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])(?: (\S+))??( BC)?$/
+const timePattern = /^(-?)(\d+):(\d\d):(\d\d)(?:\.(\d{1,6}))?$/
+
+/** Parses `[-]H:MM:SS[.ffffff]` to microseconds. */
+export function parseTime(text: string): number {
+  const match = timePattern.exec(text)
+  if (match === null) throw new DataError(`${text} is not a time`)
+  const seconds = Number(match[2]) * 3600 + Number(match[3]) * 60 + Number(match[4])
+  const micros = seconds * 1e6 + Number(match[5]?.padEnd(6, '0') ?? 0)
+  return match[1] === '' ? micros : -micros
+}
+
+/** Parses `YYYY-MM-DD[ HH:MM:SS[.ffffff]][ BC]` in the proleptic Gregorian calendar. */
+function parseDateTime(text: string): { days: number; micros: number } {
+  const match = datePattern.exec(text)
+  if (match === null) throw new DataError(`${text} is not a date`)
+  const year = match[5] ? 1 - Number(match[1]) : Number(match[1])
+  const days = toEpochDays({ year, month: Number(match[2]), day: Number(match[3]) })
+  return { days, micros: match[4] === undefined ? 0 : parseTime(match[4]) }
+}
+
+function epochMillis(text: string): number {
+  const { days, micros } = parseDateTime(text)
+  return days * msPerDay + Math.floor(micros / 1000)
+}
+
+function epochMicros(text: string): bigint {
+  const { days, micros } = parseDateTime(text)
+  return BigInt(days) * 86_400_000_000n + BigInt(micros)
+}
+
+/** What stands for PostgreSQL's infinity and -infinity in Debezium's events, by semantic type. */
+export const infinities: Readonly<Record<string, readonly [Value, Value]>> = {
+  Date: [2_146_033_979, -2_147_472_691],
+  Timestamp: [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n],
+  MicroTimestamp: [2n ** 63n - 1n, -(2n ** 63n)],
+}
+
+function semantic(type: 'int32' | 'int64', name: string, parse: ColumnType['convert']): ColumnType {
+  const [positive = null, negative = null] = infinities[name] ?? []
+  return {
+    schema: { type, name: `io.debezium.time.${name}`, version: 1 },
+    convert: (text) =>
+      text === 'infinity' ? positive : text === '-infinity' ? negative : parse(text),
+  }
+}
+
+export function dateType(config: CaptureConfig): ColumnType {
+  const days = (text: string) => parseDateTime(text).days
+  return config['time.precision.mode'] === 'connect'
+    ? { schema: { type: 'date' }, convert: (text) => fromEpochDays(days(text)) }
+    : semantic('int32', 'Date', days)
+}
+
+/** `precision` is the number of fractional digits. */
+export function timeType(config: CaptureConfig, precision: number): ColumnType {
+  const millis = (text: string) => Math.floor(parseTime(text) / 1000)
+  const mode = config['time.precision.mode']
+  if (mode === 'adaptive' && precision <= 3) return semantic('int32', 'Time', millis)
+  if (mode !== 'connect') return semantic('int64', 'MicroTime', (text) => BigInt(parseTime(text)))
+  const convert = (text: string) => {
+    const milliseconds = millis(text)
+    if (milliseconds >= 0 && milliseconds < msPerDay) return fromMillisOfDay(milliseconds)
+    const hint = 'Remove time.precision.mode=connect.'
+    throw new DataError(`${text} is not a time of day`, { hint })
+  }
+  return { schema: { type: 'time' }, convert }
+}
+
+/** A timestamp without a time zone, which is interpreted as UTC. */
+export function timestampType(config: CaptureConfig, precision: number): ColumnType {
+  if (config['time.precision.mode'] === 'connect') {
+    const convert = (text: string) => Temporal.Instant.fromEpochMilliseconds(epochMillis(text))
+    return { schema: { type: 'timestamp' }, convert }
+  }
+  return precision <= 3
+    ? semantic('int64', 'Timestamp', (text) => BigInt(epochMillis(text)))
+    : semantic('int64', 'MicroTimestamp', epochMicros)
+}

@@ -1,0 +1,132 @@
+import type { ConfigKeys, ConfigOf, ConfigProblem } from '@naru/connect-api'
+
+export const jdbcSinkClasses = [
+  'io.confluent.connect.jdbc.JdbcSinkConnector',
+  'io.debezium.connector.jdbc.JdbcSinkConnector',
+]
+
+/** The keys of Confluent's JDBC sink, with those of Debezium's as aliases. */
+export const sinkKeys = {
+  'connection.url': { type: 'string', documentation: 'The JDBC URL of the database.' },
+  'connection.user': {
+    type: 'string',
+    default: '',
+    aliases: ['connection.username'],
+    documentation: 'The user to connect as.',
+  },
+  'connection.password': { type: 'password', default: '', documentation: "The user's password." },
+  'table.name.format': {
+    type: 'string',
+    default: `\${topic}`,
+    aliases: ['collection.name.format'],
+    documentation: 'The table, optionally qualified. Dots in the topic become underscores.',
+  },
+  'insert.mode': {
+    type: 'string',
+    default: 'insert',
+    oneOf: ['insert', 'upsert', 'update'],
+    isCaseInsensitive: true,
+    documentation: 'The statement that writes a row. Only `insert` is not idempotent.',
+  },
+  'pk.mode': {
+    type: 'string',
+    default: 'none',
+    aliases: ['primary.key.mode'],
+    oneOf: ['none', 'kafka', 'record_key', 'record_value'],
+    isCaseInsensitive: true,
+    documentation: 'The origin of the primary key. `kafka` is the topic, partition and offset.',
+  },
+  'pk.fields': {
+    type: 'list',
+    default: '',
+    aliases: ['primary.key.fields'],
+    documentation: 'The key fields, or the column names for a primitive key or `pk.mode=kafka`.',
+  },
+  'fields.whitelist': {
+    type: 'list',
+    default: '',
+    aliases: ['field.include.list'],
+    documentation: 'The value fields to write, each as `FIELD` or `TOPIC:FIELD`. Default: all.',
+  },
+  'field.exclude.list': {
+    type: 'list',
+    default: '',
+    documentation: 'The value fields to omit, each as `FIELD` or `TOPIC:FIELD`.',
+  },
+  'delete.enabled': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether tombstones and delete events delete rows. Otherwise they are skipped.',
+  },
+  'truncate.enabled': {
+    type: 'boolean',
+    default: 'false',
+    documentation: 'Whether truncate events delete all rows. Otherwise they are skipped.',
+  },
+  'auto.create': { type: 'boolean', default: 'false', documentation: 'Creates missing tables.' },
+  'auto.evolve': { type: 'boolean', default: 'false', documentation: 'Adds missing columns.' },
+  'schema.evolution': {
+    type: 'string',
+    default: 'none',
+    oneOf: ['none', 'basic'],
+    isCaseInsensitive: true,
+    documentation: '`basic` enables both `auto.create` and `auto.evolve`.',
+  },
+  'quote.sql.identifiers': {
+    type: 'string',
+    default: 'always',
+    aliases: ['quote.identifiers'],
+    oneOf: ['always', 'never', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation: '`never` or `false` creates tables and columns as if their names were unquoted.',
+  },
+  'db.timezone': {
+    type: 'string',
+    default: 'UTC',
+    aliases: ['use.time.zone', 'database.time_zone'],
+    oneOf: ['UTC'],
+    documentation: 'Timestamps are always written in UTC.',
+  },
+  'unavailable.value.placeholder': {
+    type: 'string',
+    default: '__debezium_unavailable_value',
+    documentation: 'A field with this value leaves its column unchanged.',
+  },
+  'batch.size': {
+    type: 'int',
+    default: '3000',
+    min: 1,
+    documentation: 'The maximum number of rows in one statement.',
+  },
+} as const satisfies ConfigKeys
+
+export type SinkConfig = ConfigOf<typeof sinkKeys>
+
+/** `parseUrl` throws if the dialect cannot use `connection.url`. */
+export function validateSink(
+  config: SinkConfig,
+  parseUrl: (config: SinkConfig) => unknown,
+): ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  const reject = (key: string, message: string) => problems.push({ key, message })
+  try {
+    parseUrl(config)
+  } catch (error) {
+    reject('connection.url', (error as Error).message)
+  }
+  const { 'pk.mode': mode, 'pk.fields': fields, 'table.name.format': format } = config
+  if (config['insert.mode'] !== 'insert' && mode === 'none') {
+    reject('pk.mode', `insert.mode=${config['insert.mode']} requires a pk.mode other than none`)
+  }
+  if (config['delete.enabled'] && mode !== 'record_key') {
+    reject('delete.enabled', `delete.enabled requires pk.mode=record_key, got ${mode}`)
+  }
+  if (mode === 'kafka' && fields.length !== 0 && fields.length !== 3) {
+    reject('pk.fields', `pk.mode=kafka requires 0 or 3 pk.fields, got ${fields.length}`)
+  }
+  if (/\$\{(?!topic\})/.test(format) || format.split('.').length > 2) {
+    const expected = `[SCHEMA.]TABLE with no placeholder other than \${topic}`
+    reject('table.name.format', `table.name.format must be ${expected}, got ${format}`)
+  }
+  return problems
+}

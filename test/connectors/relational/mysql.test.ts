@@ -1,0 +1,222 @@
+import { Decimal, type Value } from '@naru/data'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
+import { startMySql } from '../servers/mysql.ts'
+import { replicaConfig, sinkScenarios } from './sink-scenarios.ts'
+import { sourceScenarios } from './source-scenarios.ts'
+import {
+  createMySqlDatabase,
+  eventOf,
+  insertIds,
+  readSnapshot,
+  summarize,
+  type TestDatabase,
+} from './test-database.ts'
+
+let server: Awaited<ReturnType<typeof startMySql>>
+beforeAll(async () => {
+  server = await startMySql()
+})
+afterAll(() => server?.[Symbol.asyncDispose]())
+
+const createDatabase = () => createMySqlDatabase(server.connection)
+const table = 'CREATE TABLE t (id int PRIMARY KEY, n int)'
+
+/** A column's declaration, an SQL value, and its value in a change event. */
+const types: readonly (readonly [string, string, Value])[] = [
+  ['tinyint', '-128', -128],
+  ['tinyint unsigned', '255', 255],
+  ['smallint unsigned', '65535', 65_535],
+  ['mediumint', '-8388608', -8_388_608],
+  ['int', '-2147483648', -2_147_483_648],
+  ['int unsigned', '4294967295', 4_294_967_295n],
+  ['bigint', '-9223372036854775808', -9_223_372_036_854_775_808n],
+  ['bigint unsigned', '9223372036854775807', 9_223_372_036_854_775_807n],
+  ['float', '1.2345678', 1.2345678],
+  ['float', '0', 0],
+  ['double', '-0.1', -0.1],
+  ['double', '1.7976931348623157e308', Number.MAX_VALUE],
+  [
+    'decimal(30, 10)',
+    '-12345678901234567890.0123456789',
+    new Decimal('-12345678901234567890.0123456789'),
+  ],
+  ['bit(1)', '1', true],
+  ['bit(11)', "b'10000000011'", Buffer.of(3, 4)],
+  ['char(5)', "'ab'", 'ab'],
+  ['varchar(300) CHARACTER SET utf8mb4', "'héllo 🙂'", 'héllo 🙂'],
+  ['varchar(5) CHARACTER SET latin1', "'é€'", 'é€'],
+  ['text', "'text'", 'text'],
+  ['binary(3)', "x'01'", Buffer.of(1, 0, 0)],
+  ['blob', "x'00ff'", Buffer.of(0, 255)],
+  ["enum('a', 'b''s')", "'b''s'", "b's"],
+  ["set('a', 'b', 'c')", "'a,c'", 'a,c'],
+  [
+    'json',
+    `'{"b": 12345678901234567890, "a": [1.5, null]}'`,
+    '{"a": [1.5, null], "b": 12345678901234567890}',
+  ],
+  ['year', '2024', 2024],
+  ['year', '0', 0],
+  ['date', "'1969-12-31'", -1],
+  ['time(6)', "'838:59:58.000001'", 3_020_398_000_001n],
+  ['time', "'-01:00:00'", -3_600_000_000n],
+  ['time(3)', "'-00:01:00.000'", -60_000_000n],
+  ['time(2)', "'-00:00:01.75'", -1_750_000n],
+  ['datetime', "'2024-02-29 12:34:56'", 1_709_210_096_000n],
+  ['datetime(6)', "'2024-02-29 12:34:56.789012'", 1_709_210_096_789_012n],
+  ['timestamp(6)', "'2024-02-29 12:34:56.789010+02:00'", '2024-02-29T10:34:56.789010Z'],
+  ['timestamp', "'2024-02-29 12:34:56+00:00'", '2024-02-29T12:34:56Z'],
+]
+
+const createTypesTable = `CREATE TABLE t (id int PRIMARY KEY, ${types.map(([type], index) => `c${index} ${type}`)})`
+const insertTypes = (id: number) =>
+  `INSERT INTO t VALUES (${id}, ${types.map(([, value]) => value)})`
+
+/** Reads row 1 from a snapshot and row 2 from the binlog. */
+async function readBothWays(db: TestDatabase, insert: (id: number) => string) {
+  await db.sql(insert(1))
+  const source = db.source({ 'table.include.list': '.*\\.t' })
+  const snapshot = await readSnapshot(source)
+  await db.sql(insert(2))
+  return [...snapshot, ...(await source.read(1))]
+}
+
+/** Deletes every binlog file that has a transaction. */
+async function purgeBinlog(db: TestDatabase): Promise<void> {
+  await eventually('the purge', async () => {
+    // The files of a dump thread are kept until it notices that its connection has closed.
+    await db.sql('FLUSH BINARY LOGS')
+    const [status] = await db.sql('SHOW BINARY LOG STATUS')
+    await db.sql(`PURGE BINARY LOGS TO '${status?.['File']}'`)
+    return (await db.sql('SHOW BINARY LOGS')).length === 1 || undefined
+  })
+}
+
+describe('MySqlSource', () => {
+  sourceScenarios(createDatabase)
+
+  it('maps all common types alike in the snapshot and the binlog', async () => {
+    await using db = await createDatabase()
+    await db.sql(createTypesTable)
+    const records = await readBothWays(db, insertTypes)
+    const expected = Object.fromEntries(types.map(([, , value], index) => [`c${index}`, value]))
+    expect(records.map((record) => eventOf(record).after)).toEqual(
+      [1, 2].map((id) => ({ id, ...expected })),
+    )
+    expect(records[1]?.value.schema).toEqual(records[0]?.value.schema)
+  })
+
+  it('maps geometries to WKB, and zero dates to null', async () => {
+    await using db = await createDatabase()
+    await db.sql(
+      'CREATE TABLE t (id int PRIMARY KEY, p point SRID 3857, m multipolygon, d datetime)',
+    )
+    const shapes =
+      "ST_GeomFromText('POINT(1 2)', 3857), ST_GeomFromText('MULTIPOLYGON(((0 0, 1 0, 1 1, 0 0)))')"
+    const records = await readBothWays(
+      db,
+      (id) => `INSERT IGNORE INTO t VALUES (${id}, ${shapes}, '0000-00-00')`,
+    )
+    const [wkb] = await db.sql('SELECT ST_AsBinary(p) AS p, ST_AsBinary(m) AS m FROM t')
+    const after = {
+      p: { x: 1, y: 2, wkb: wkb?.['p'], srid: 3857 },
+      m: { wkb: wkb?.['m'], srid: null },
+      d: null,
+    }
+    expect(records.map(eventOf)).toMatchObject([{ after }, { after }])
+  })
+
+  it.each([
+    'binlog_transaction_compression = ON',
+    'binlog_row_image = MINIMAL',
+    'binlog_format = STATEMENT',
+  ])('stops before a write with %s instead of losing it', async (setting) => {
+    await using db = await createDatabase()
+    await db.sql(`CREATE TABLE t (id int PRIMARY KEY, s text); ${insertIds('t', [1])}`)
+    const source = db.source()
+    await readSnapshot(source)
+    const offset = source.offset({ server: 'cdc' })
+    await (await db.session())(`SET ${setting}; UPDATE t SET s = REPEAT('x', 1000)`)
+    await db.sql(insertIds('t', [2]))
+    await expect(source.read(1)).rejects.toMatchObject({
+      hint: expect.stringContaining(setting.split(' ')[0]!),
+    })
+    await source.commit()
+    expect(source.offset({ server: 'cdc' })).toEqual(offset)
+  })
+
+  it.each(['GTID', 'file position'])(
+    'resumes by %s across a rotation, and fails after a purge',
+    async (mode) => {
+      await using db = await createDatabase()
+      await using cleanup = new AsyncDisposableStack()
+      const setGtidMode = (...modes: string[]) =>
+        db.sql(modes.map((name) => `SET GLOBAL gtid_mode = ${name}`).join(';'))
+      if (mode !== 'GTID') {
+        await setGtidMode('ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF')
+        cleanup.defer(async () => void (await setGtidMode('OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON')))
+      }
+      await db.sql(table)
+      const source = db.source()
+      await readSnapshot(source)
+      for (const id of [1, 2]) {
+        await source.stop()
+        await db.sql(`FLUSH BINARY LOGS; ${insertIds('t', [id])}`)
+        const records = await source.read(1)
+        expect(summarize(records)).toEqual([`c${id}`])
+        const { file, pos } = eventOf(records[0]).source
+        expect(await db.sql(`SHOW BINLOG EVENTS IN '${file}' FROM ${pos} LIMIT 1`)).toMatchObject([
+          { Event_type: 'Write_rows' },
+        ])
+        await source.commit()
+      }
+      await source.stop()
+      await db.sql(insertIds('t', [3]))
+      await purgeBinlog(db)
+      await expect(source.next()).rejects.toMatchObject({
+        name: 'ConnectError',
+        message: expect.stringContaining('has been purged'),
+        hint: expect.stringContaining('reset its offsets'),
+      })
+      const recovering = db.source({ 'snapshot.mode': 'when_needed' })
+      recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
+      expect(summarize(await readSnapshot(recovering))).toEqual(['r1', 'r2', 'r3'])
+    },
+  )
+
+  it('takes the snapshot with table locks if the global lock is denied', async () => {
+    await using db = await createDatabase()
+    await db.sql(`${table}; ${insertIds('t', [1])}; CREATE USER reader IDENTIFIED BY 'secret';
+      GRANT SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader`)
+    const source = db.source({ 'database.user': 'reader', 'database.password': 'secret' })
+    const snapshot = await readSnapshot(source)
+    await db.sql(insertIds('t', [2]))
+    expect(summarize([...snapshot, ...(await source.read(1))])).toEqual(['r1', 'c2'])
+  })
+
+  it('names a server setting that capture requires', async () => {
+    await using db = await createDatabase()
+    await db.sql('SET GLOBAL binlog_row_metadata = MINIMAL')
+    const started = db
+      .source()
+      .next()
+      .finally(() => db.sql('SET GLOBAL binlog_row_metadata = FULL'))
+    await expect(started).rejects.toThrow("binlog_row_metadata must be 'FULL', got 'MINIMAL'")
+  })
+})
+
+describe('MySqlSink', () => {
+  sinkScenarios(createDatabase)
+
+  it('replicates all common types from change events', async () => {
+    await using db = await createDatabase()
+    await db.sql(createTypesTable)
+    const records = await readBothWays(db, insertTypes)
+    await db.sink(replicaConfig).put(records)
+    expect(await db.sql('TABLE replica')).toHaveLength(2)
+    await db.sql('DROP TABLE replica; CREATE TABLE replica LIKE t')
+    await db.sink(replicaConfig).put(records)
+    expect(await db.sql('TABLE replica')).toEqual(await db.sql('TABLE t'))
+  })
+})

@@ -1,0 +1,52 @@
+/** MySQL, with GTIDs and a self-describing binlog. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { createConnection } from 'mysql2/promise'
+import { fromConda } from './install.ts'
+import { host, Server } from './server.ts'
+
+const credentials = { user: 'naru', password: 'naru-mysql-secret' }
+
+export async function startMySql() {
+  const prefix = await fromConda('mysql-server=8.4.2')
+  return Server.create('mysql', { unprivileged: true }, async (server) => {
+    const connection = { host, port: await server.reservePort(), ...credentials }
+    const file = (name: string) => join(server.directory, name)
+    const mysqld = [
+      `${prefix}/bin/mysqld`,
+      '--no-defaults',
+      `--datadir=${file('data')}`,
+      '--performance-schema=OFF',
+      '--innodb-redo-log-capacity=16M',
+      '--innodb-doublewrite=OFF',
+      // The page cache survives a killed process.
+      '--innodb-flush-method=nosync',
+      '--innodb-flush-log-at-trx-commit=2',
+      '--sync-binlog=0',
+    ]
+    const { user, password } = credentials
+    const grant = `GRANT ALL ON *.* TO ${user} WITH GRANT OPTION;`
+    await writeFile(
+      file('init.sql'),
+      `CREATE USER ${user} IDENTIFIED BY '${password}';\n${grant}\n`,
+    )
+    await server.run([...mysqld, '--initialize-insecure', `--init-file=${file('init.sql')}`])
+    const options = [
+      `--bind-address=${host}`,
+      `--port=${connection.port}`,
+      `--socket=${file('socket')}`,
+      '--mysqlx=OFF',
+      '--gtid-mode=ON',
+      '--enforce-gtid-consistency=ON',
+      '--binlog-row-metadata=FULL',
+    ]
+    await server.launch({
+      commands: [[...mysqld, ...options]],
+      async isReady() {
+        await (await createConnection({ ...connection, ssl: { rejectUnauthorized: false } })).end()
+        return true
+      },
+    })
+    return { connection }
+  })
+}

@@ -1,0 +1,37 @@
+/** PostgreSQL, configured for logical replication. */
+import pg from 'pg'
+import { fromConda } from './install.ts'
+import { host, Server } from './server.ts'
+
+const credentials = { user: 'naru', password: 'naru-postgres-secret' }
+
+export async function startPostgres() {
+  const bin = `${await fromConda('postgresql=18.6')}/bin`
+  return Server.create('postgres', { unprivileged: true }, async (server) => {
+    const connection = { host, port: await server.reservePort(), ...credentials }
+    await server.run(['sh', '-c', `echo ${credentials.password} > password`])
+    const initdb = `-D data -U ${credentials.user} --pwfile password -A scram-sha-256 -E UTF8 --no-locale -N`
+    await server.run([`${bin}/initdb`, ...initdb.split(' ')])
+    const settings = [
+      `listen_addresses=${host}`,
+      `port=${connection.port}`,
+      'unix_socket_directories=',
+      'wal_level=logical',
+      'max_replication_slots=50',
+      // The page cache survives a killed process.
+      'fsync=off',
+    ]
+    await server.launch({
+      commands: [[`${bin}/postgres`, '-D', 'data', ...settings.map((entry) => `--${entry}`)]],
+      // An immediate shutdown: the next start runs crash recovery.
+      killSignal: 'SIGQUIT',
+      async isReady() {
+        const client = new pg.Client({ ...connection, database: 'postgres' })
+        await client.connect()
+        await client.end()
+        return true
+      },
+    })
+    return { connection }
+  })
+}
