@@ -28,7 +28,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
-  ['log', 'network', 'rpc'],
+  ['authenticator', 'log', 'network', 'rpc'],
   ['consensus', 'replication', 'coordinator-runtime'],
   ['services'],
   ['kafka-api', 'grpc-api', 'http-api'],

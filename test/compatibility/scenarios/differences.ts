@@ -118,8 +118,12 @@ export const knownDifferences: readonly KnownDifference[] = [
     scenario: 'DescribeConfigs: broker keys',
     path: /^\/(ssl|sasl|security|remote\.log\.storage|authorizer|super\.users|principal|delegation\.token\.secret)\./,
     naru: undefined,
-    reason:
-      'These keys are rejected because they imply security features that are not implemented.',
+    reason: 'These keys configure Java classes or security features that are not implemented.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/sasl\.(enabled\.mechanisms|mechanism\.inter\.broker\.protocol)$/,
+    reason: 'The default of Kafka is Kerberos, which Naru does not support.',
   },
   {
     scenario: 'DescribeConfigs: broker keys',

@@ -11,7 +11,8 @@ const minPartBytes = 1 << 10
  * complete, so a length prefix alone allocates nothing.
  */
 export class FrameSplitter {
-  readonly #maxBytes: number
+  /** Applies to the frames whose header has not been read yet. */
+  maxBytes: number
   readonly #headerBytes: number
   /** Received parts of the incomplete frame. */
   #parts: Buffer[] = []
@@ -22,7 +23,7 @@ export class FrameSplitter {
   #frameBytes: number | undefined
 
   constructor(maxBytes: number, headerBytes = lengthBytes) {
-    this.#maxBytes = maxBytes
+    this.maxBytes = maxBytes
     this.#headerBytes = headerBytes
   }
 
@@ -80,9 +81,9 @@ export class FrameSplitter {
     const bytes =
       this.#pendingBytes === 0 ? chunk : Buffer.concat([...this.#parts, chunk], headerBytes)
     const length = bytes.readInt32BE(position + headerBytes - lengthBytes)
-    if (length < 0 || length > this.#maxBytes) {
+    if (length < 0 || length > this.maxBytes) {
       throw new DecodeError(
-        `Frame length must be between 0 and ${this.#maxBytes} bytes, got ${length}`,
+        `Frame length must be between 0 and ${this.maxBytes} bytes, got ${length}`,
       )
     }
     return headerBytes + length

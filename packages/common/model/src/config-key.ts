@@ -7,7 +7,7 @@ import { parseDuration, parseSize } from './units.ts'
  */
 export interface ConfigKey {
   readonly name: string
-  readonly type: 'boolean' | 'short' | 'int' | 'long' | 'double' | 'string' | 'list'
+  readonly type: 'boolean' | 'short' | 'int' | 'long' | 'double' | 'string' | 'password' | 'list'
   readonly default: string
   readonly min?: number
   readonly max?: number
@@ -58,6 +58,8 @@ export function validateCanonicalValue(key: ConfigKey, value: string): string | 
       return decimalPattern.test(value) ? validateRange(key, value) : 'must be a number'
     case 'string':
       return validateFormat(key, value) ?? validateChoice(key, [value])
+    case 'password':
+      return undefined
     case 'list':
       return (
         validateFormat(key, value) ?? validateChoice(key, value === '' ? [] : elementsOf(value))

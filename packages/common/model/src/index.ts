@@ -22,6 +22,7 @@ export {
   wildcardPrincipal,
 } from './acl.ts'
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
+export { listenerSecurityKeys } from './broker-keys/authentication-keys.ts'
 export { standardAuthorizer } from './broker-keys/authorization-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
 export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'

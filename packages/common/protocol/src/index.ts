@@ -30,6 +30,7 @@ export type { Codec, Shape, Type, ValueOf } from './schema.ts'
 export {
   array,
   boolean,
+  bytes,
   float64,
   int8,
   int16,

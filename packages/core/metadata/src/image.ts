@@ -1,4 +1,5 @@
 import type { Acl, ClientQuota, NodeId, TopicId } from '@naru/model'
+import type { StoredScramCredential } from './access/scram-credentials.ts'
 import type { PartitionImage } from './partition-image.ts'
 import type { RecordOf } from './records/records.ts'
 
@@ -43,6 +44,8 @@ export interface MetadataImage {
   readonly acls: Map<string, Acl>
   /** Keyed by `quotaEntityKey`. */
   readonly clientQuotas: Map<string, ClientQuota>
+  /** Keyed by `scramCredentialKey`. */
+  readonly scramCredentials: Map<string, StoredScramCredential>
 }
 
 export function emptyImage(): MetadataImage {
@@ -58,6 +61,7 @@ export function emptyImage(): MetadataImage {
     features: new Map(),
     acls: new Map(),
     clientQuotas: new Map(),
+    scramCredentials: new Map(),
   }
 }
 
@@ -79,6 +83,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     features: new Map(image.features),
     acls: new Map(image.acls),
     clientQuotas: new Map(image.clientQuotas),
+    scramCredentials: new Map(image.scramCredentials),
   }
 }
 

@@ -1,4 +1,5 @@
 export { validateAcl } from './access/acls.ts'
+export { type StoredScramCredential, scramCredentialKey } from './access/scram-credentials.ts'
 export type { LivenessOutput, LivenessTiming } from './brokers/broker-liveness.ts'
 export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'

@@ -14,6 +14,8 @@ export {
 } from './action.ts'
 export type { AuditCaller, AuditDetails, AuditEvent, AuditLog } from './audit-log.ts'
 export { noAuditLog, RateLimitedAuditLog } from './audit-log.ts'
+export type { Authenticator, Credentials, Identity, Login, LoginStep } from './authenticator.ts'
+export { localBroker } from './authenticator.ts'
 export type { Peer, Principal, PrincipalBuilder, RequestContext } from './request-context.ts'
 export { anonymous } from './request-context.ts'
 export type {

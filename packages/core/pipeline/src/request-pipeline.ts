@@ -64,11 +64,11 @@ export class RequestPipeline {
     this.principalOf = principalBuilder
   }
 
-  /** Identifies the caller of a gRPC call or HTTP request. */
-  contextOf(peer: Required<Peer>): RequestContext {
+  /** Describes the caller of a gRPC call or HTTP request, who may be authenticated already. */
+  contextOf(peer: Required<Peer>, principal = this.principalOf(peer)): RequestContext {
     const clientId = peer.header('naru-client-id') ?? peer.header('user-agent') ?? ''
     return {
-      principal: this.principalOf(peer),
+      principal,
       clientId: clientId.slice(0, maxClientIdLength),
       clientAddress: peer.clientAddress,
       listener: peer.listener,

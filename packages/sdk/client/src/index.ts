@@ -41,6 +41,7 @@ export type {
   TransactionListing,
   TransactionView,
 } from './admin/transaction-admin.ts'
+export type { PasswordOptions, UserAdmin, UserView } from './admin/user-admin.ts'
 export { Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
 export { connect, createClient } from './connect.ts'

@@ -65,6 +65,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {
   const { config, logger } = options
   await using disposables = new AsyncDisposableStack()
+  disposables.use(options.security)
   if (config.ignoredKeys.length > 0) {
     logger.warn('configs-ignored', { keys: config.ignoredKeys })
   }
@@ -75,6 +76,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const hooks = metadataHooks(options, components, history)
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   options.policy.load(metadata.image)
+  options.security.useCredentialsOf(metadata.image)
 
   health.stage = 'recovering'
   const local = await startPartitions(options, metadata, {

@@ -25,6 +25,7 @@ import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { Replication } from './replication.ts'
 import type { Resources } from './resources/resources.ts'
+import type { BrokerSecurity } from './security/security.ts'
 import type { TestHooks } from './test-hooks.ts'
 
 export interface BrokerOptions extends PipelineOptions {
@@ -36,6 +37,8 @@ export interface BrokerOptions extends PipelineOptions {
   readonly transport: ByteTransport
   /** Inter-broker network. Undefined for a standalone broker. */
   readonly network: MessageNetwork | undefined
+  /** Must match the listeners of `config`. The broker disposes of it. */
+  readonly security: BrokerSecurity
   /** The kernel's current boot id. Empty if unknown, which is treated as a reboot. */
   readonly bootId: string
   /** The process's file descriptor limit. */

@@ -1,11 +1,13 @@
 import { BatchExecutor, createRoutes } from '@naru/kafka-api'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
+import { systemCryptography } from '@naru/platform'
 import {
   BrokerConfigs,
   FetchSessions,
   leaderSelector,
   rackAwareSelector,
+  ScramUserAdmin,
   Topics,
 } from '@naru/services'
 import type { BrokerConfig } from './config/config.ts'
@@ -45,6 +47,7 @@ export function createDispatcher(
       metadata,
       describeStatic,
     }),
+    scramUsers: new ScramUserAdmin(metadata, systemCryptography),
     executor: new BatchExecutor(clock),
     defaultPartitions: config.number('num.partitions'),
     autoCreateTopics: config.flag('auto.create.topics.enable'),

@@ -16,6 +16,7 @@ import {
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerContext } from './context.ts'
+import { bootstrapUserRecords } from './security/bootstrap-users.ts'
 import { metadataLogName } from './storage/directory-files.ts'
 import { metadataLogMissing } from './storage/validation.ts'
 
@@ -41,6 +42,7 @@ export async function openMetadata(
   const self = `${nodeId}/${directoryId}`
   const ensureSpace = async () => options.diskReserves.get(metadataDir)?.ensureHeadroom()
   const open = options.testHooks?.openMetadata ?? MetadataRuntime.open
+  const users = await bootstrapUserRecords(config, random)
   return open({
     nodeId,
     directoryId,
@@ -65,6 +67,7 @@ export async function openMetadata(
       { type: 'change', timestampMs: BigInt(clock.now()), cause: 'new cluster' },
       { type: 'cluster', clusterId: randomId(random) },
       ...initialFeatureRecords(options.features),
+      ...users,
     ],
     liveness: {
       ...defaultTiming,

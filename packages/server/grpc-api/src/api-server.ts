@@ -20,6 +20,7 @@ export interface ApiPorts
     LimitedServerOptions,
     Pick<DataPorts, 'localMetadata' | 'acceptKafka' | 'maxStreams'> {
   readonly pipeline: PipelinePorts['pipeline']
+  readonly authenticator?: PipelinePorts['authenticator']
 }
 
 export interface ApiServer {

@@ -1,12 +1,14 @@
 import net from 'node:net'
 import { type Address, admitSocket, type ConnectionQuota, sleep } from '@naru/base'
 import { listenOn } from '@naru/platform'
+import type { TlsAcceptor } from '@naru/platform/tls'
 import type { ApiPorts, ApiServer } from './api-server.ts'
 
 export interface GrpcApiOptions extends ApiPorts {
   /** Port 0 selects an ephemeral port. */
   readonly address: Address
   readonly quota: ConnectionQuota
+  readonly tls?: Pick<TlsAcceptor, 'accept'> | undefined
 }
 
 export interface GrpcApi extends AsyncDisposable {
@@ -26,11 +28,7 @@ const prefaceBytes = 24
 export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   const sockets = new Set<net.Socket>()
   let server: Promise<ApiServer> | undefined
-  const listener = net.createServer({ noDelay: true, keepAlive: true }, (socket) => {
-    socket.on('error', () => {})
-    if (!admitSocket(options.quota, socket, () => socket.bytesRead >= prefaceBytes)) return
-    sockets.add(socket)
-    socket.on('close', () => sockets.delete(socket))
+  const serve = (socket: net.Socket) => {
     server ??= load(options)
     server.then(
       ({ inject }) => {
@@ -42,6 +40,19 @@ export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
         socket.destroy()
       },
     )
+  }
+  const listener = net.createServer({ noDelay: true, keepAlive: true }, (socket) => {
+    const { tls, quota } = options
+    let http2Socket = tls ? undefined : socket
+    socket.on('error', () => {})
+    if (!admitSocket(quota, socket, () => (http2Socket?.bytesRead ?? 0) >= prefaceBytes)) return
+    sockets.add(socket)
+    socket.on('close', () => sockets.delete(socket))
+    if (tls === undefined) serve(socket)
+    tls?.accept(socket, (secure) => {
+      http2Socket = secure
+      serve(secure)
+    })
   })
   const address = await listenOn(listener, options.address)
   return {

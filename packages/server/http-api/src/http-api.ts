@@ -1,9 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createRequire } from 'node:module'
+import type { Socket } from 'node:net'
 import { type Address, admitSocket, type ConnectionQuota, type Logger } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
-import { type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
+import { type Authenticator, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
+import type { TlsAcceptor } from '@naru/platform/tls'
 import { type Health, type HealthRoute, healthPaths } from './health-paths.ts'
 
 /** An ESM import evaluates every lazy export, including WebSocket, which adds 90 ms to startup. */
@@ -15,6 +17,8 @@ export interface HttpApiOptions {
   readonly quota: ConnectionQuota
   readonly health: Health
   readonly pipeline: RequestPipeline
+  readonly tls?: Pick<TlsAcceptor, 'accept'> | undefined
+  readonly authenticator?: Authenticator | undefined
   readonly logger: Logger
 }
 
@@ -29,29 +33,36 @@ const limits = {
   requestTimeoutMs: 5_000,
 }
 
-export async function createHttpApi({
-  address,
-  quota,
-  health,
-  pipeline,
-  logger,
-}: HttpApiOptions): Promise<HttpApi> {
-  const { maxHeaderBytes, requestTimeoutMs } = limits
-  const options = { maxHeaderSize: maxHeaderBytes, requestTimeout: requestTimeoutMs }
-  const server = createServer(options, (request, response) => {
-    handleRequest({ health, pipeline }, request, response).catch((error: unknown) => {
+/** The subjects of verified client certificates. */
+const subjects = new WeakMap<Socket, string | undefined>()
+
+export async function createHttpApi(options: HttpApiOptions): Promise<HttpApi> {
+  const { address, quota, tls, logger } = options
+  const { maxHeaderBytes: maxHeaderSize, requestTimeoutMs: requestTimeout } = limits
+  const server = createServer({ maxHeaderSize, requestTimeout }, (request, response) => {
+    handleRequest(options, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
   })
-  // Every connection may be evicted, or a few keep-alive clients would lock out the probes.
-  server.on('connection', (socket) => admitSocket(quota, socket, () => false))
+  const [serveHttp] = server.listeners('connection') as [(socket: Socket) => void]
+  const sockets = new Set<Socket>()
+  server.removeAllListeners('connection').on('connection', (socket: Socket) => {
+    // Every connection may be evicted, or a few keep-alive clients would lock out the probes.
+    if (!admitSocket(quota, socket, () => false)) return
+    sockets.add(socket.once('close', () => sockets.delete(socket)))
+    if (tls === undefined) serveHttp.call(server, socket)
+    tls?.accept(socket, (secure, subject) => {
+      subjects.set(secure, subject)
+      serveHttp.call(server, secure)
+    })
+  })
   return {
     address: await listenOn(server, address),
     [Symbol.asyncDispose]: () =>
       new Promise((resolve) => {
         server.close(() => resolve())
-        server.closeAllConnections()
+        for (const socket of sockets) socket.destroy()
       }),
   }
 }
@@ -63,18 +74,29 @@ interface Reply {
 }
 
 async function handleRequest(
-  { health, pipeline }: Pick<HttpApiOptions, 'health' | 'pipeline'>,
+  { health, pipeline, authenticator }: HttpApiOptions,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const path = request.url?.split('?', 1)[0] ?? ''
   const route = Object.hasOwn(healthPaths, path) ? healthPaths[path] : undefined
-  const context = pipeline.contextOf({
-    protocol: 'http',
-    listener: 'naru.http',
-    clientAddress: request.socket.remoteAddress ?? '',
-    header: (name) => request.headersDistinct[name]?.[0],
+  const clientAddress = request.socket.remoteAddress ?? ''
+  const isProbe = route?.actions().length === 0
+  const identity = await (isProbe ? undefined : authenticator)?.identifyRequest({
+    clientAddress,
+    certificateSubject: subjects.get(request.socket),
+    authorization: request.headers.authorization,
   })
+  if (isError(identity)) return send(response, unauthenticated(identity))
+  const context = pipeline.contextOf(
+    {
+      protocol: 'http',
+      listener: 'naru.http',
+      clientAddress,
+      header: (name) => request.headersDistinct[name]?.[0],
+    },
+    identity?.principal,
+  )
   const exchange = pipeline.begin({
     protocol: 'http',
     // Clients must not be able to invent API names, which interceptors may use as keys.
@@ -104,6 +126,12 @@ async function serve(
   }
   const { isHealthy, ...body } = await route.check(health)
   return { statusCode: isHealthy ? 200 : 503, body }
+}
+
+function unauthenticated(error: KafkaError): Reply {
+  const { body } = deny(error)
+  if (!isError(error, kafkaErrors.SASL_AUTHENTICATION_FAILED)) return { statusCode: 503, body }
+  return { statusCode: 401, body, headers: { 'www-authenticate': 'Basic realm="naru", Bearer' } }
 }
 
 function deny(error: KafkaError): Reply {

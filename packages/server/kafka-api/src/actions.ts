@@ -167,6 +167,8 @@ const clusterActions = {
   incrementalAlterConfigs: onConfigResources('ALTER_CONFIGS'),
   listConfigResources: () => [onCluster('DESCRIBE_CONFIGS')],
   describeLogDirs: () => [onCluster('DESCRIBE')],
+  describeUserScramCredentials: () => [onCluster('DESCRIBE')],
+  alterUserScramCredentials: () => [onCluster('ALTER')],
   describeQuorum: () => [onCluster('DESCRIBE')],
   listPartitionReassignments: () => [onCluster('DESCRIBE')],
   alterPartitionReassignments: () => [onCluster('ALTER')],

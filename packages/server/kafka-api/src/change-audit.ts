@@ -42,6 +42,10 @@ const changes: { readonly [A in ApiName]?: (request: RequestOf<(typeof apis)[A]>
   createAcls: ({ creations }) =>
     creations.map(parseAcl).map((acl) => (isError(acl) ? acl.message : formatAcl(acl))),
   deleteAcls: ({ filters }) => filters.map((filter) => JSON.stringify(parseAclFilter(filter))),
+  alterUserScramCredentials: ({ deletions, upsertions }) => [
+    ...deletions.map(({ name }) => `delete credential of ${name}`),
+    ...upsertions.map(({ name }) => `set credential of ${name}`),
+  ],
   alterClientQuotas: ({ entries }) => entries.map((entry) => JSON.stringify(entry)),
 }
 

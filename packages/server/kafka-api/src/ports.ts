@@ -13,6 +13,7 @@ import type {
   Partitions,
   ProducerIds,
   ReplicaSelector,
+  ScramUserAdmin,
   TopicConfigs,
   Topics,
   TransactionCoordinators,
@@ -58,6 +59,7 @@ export interface Ports {
   readonly diskSpace: (path: string) => Promise<{ totalBytes: number; usableBytes: number }>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly groupConfigs: Pick<GroupConfigs, 'names' | 'describe' | 'alter'>
+  readonly scramUsers: Pick<ScramUserAdmin, 'names' | 'describe' | 'alter'>
   /** `auto.create.topics.enable` */
   readonly autoCreateTopics: boolean
   /** `num.partitions` */

@@ -40,6 +40,13 @@ export const responseSkeletons: SkeletonTable = {
     })),
   }),
   metadata: ({ topics }) => (topics?.length ? { topics, errorCode: 0 } : closeConnection),
+  describeUserScramCredentials: ({ users }) => ({
+    results: (users ?? []).map(({ name }) => ({ user: name })),
+  }),
+  alterUserScramCredentials: ({ deletions, upsertions }) => {
+    const users = new Set([...deletions, ...upsertions].map(({ name }) => name))
+    return { results: [...users].map((user) => ({ user })) }
+  },
   saslHandshake: topLevel,
   saslAuthenticate: topLevel,
   listOffsets: sameTopics,

@@ -8,9 +8,11 @@ import {
   type MemoryPool,
   type TimeSlicer,
 } from '@naru/base'
+import type { ConnectionLogin } from './connection-login.ts'
 import type { Dispatcher, Outcome, Session } from './dispatcher.ts'
 import { closeConnection } from './handler.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
+import { prepareLogin } from './login-dispatch.ts'
 import { Mute } from './mute.ts'
 import { RequestReader } from './request-reader.ts'
 import { type ResponseResources, ResponseWriter } from './response-writer.ts'
@@ -24,6 +26,8 @@ export interface ConnectionOptions {
   readonly slicer: TimeSlicer
   readonly logger: Logger
   readonly session: Session
+  /** Set if the client has yet to authenticate. */
+  readonly login?: ConnectionLogin | undefined
   readonly maxRequestBytes: number
   /** Bytes of in-flight requests that this connection may hold. */
   readonly maxInFlightBytes: number
@@ -85,9 +89,9 @@ export class Connection implements MemoryHolder<MemoryKind> {
     return this.#reader.receivedBytes + this.#writer.sentBytes
   }
 
-  /** Whether the client has sent a complete request. */
+  /** Whether the client has logged in or, if it need not, has sent a complete request. */
   get isEstablished(): boolean {
-    return this.#hasSentRequest
+    return this.#options.login?.isAuthenticated ?? this.#hasSentRequest
   }
 
   /** Whether the client is waiting for the broker. */
@@ -160,13 +164,15 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #acceptNext(): boolean {
+    const { dispatcher, session, login } = this.#options
+    if (login?.isBlocked) return false
     let next: ReturnType<RequestReader['next']>
     try {
-      next = this.#reader.next()
+      next = this.#reader.next(login?.maxRequestBytes)
       if (next === undefined) return false
       this.#hasSentRequest = true
-      const { dispatcher, session } = this.#options
-      this.#requests.add(dispatcher.prepare(next.frame, session), next.reservation)
+      const sasl = login && prepareLogin(login, next.frame)
+      this.#requests.add(sasl ?? dispatcher.prepare(next.frame, session), next.reservation)
       return true
     } catch (error) {
       next?.reservation.release()
@@ -202,7 +208,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     } else if (!this.#writer.enqueue(outcome, resources)) {
       this.#warn('connection-evicted', 'Unsent responses exceed queued.max.request.bytes')
       this.reset()
-    }
+    } else if (this.#options.login?.isFailed) this.#state = 'closing'
     this.#scheduleFlush()
   }
 
@@ -271,6 +277,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#state = 'closed'
     this.#unwatch()
     this.#mute.cancel()
+    this.#options.login?.close()
     this.#reader.close()
     this.#requests.interrupt()
     this.#requests.abandon({ startWrites: false })

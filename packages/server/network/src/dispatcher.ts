@@ -33,6 +33,8 @@ export interface Session {
   isForwarded: boolean
   /** Stops reading from the connection for this long (KIP-219). Set by the connection. */
   mute?: (timeMs: number) => void
+  /** Whether the connection is a broker's. Undefined if the listener does not authenticate. */
+  readonly isBroker?: (() => boolean) | undefined
 }
 
 export interface Dispatch {
@@ -126,7 +128,13 @@ export class Dispatcher {
     return { isPipelined: false, isUnordered: false, start: (hooks) => this.#start(call, hooks) }
   }
 
-  #validateForwarding({ apiKey }: RequestHeader, { listener }: Session): void {
+  #validateForwarding({ apiKey }: RequestHeader, session: Session): void {
+    const { listener, principal } = session
+    if (session.isBroker?.() === false) {
+      throw new DecodeError(
+        `Only a broker may forward an identity, got ${principal} (naru.broker.principals)`,
+      )
+    }
     if (listener === this.#options.interBrokerListener && apiKey === apis.apiVersions.key) return
     throw new DecodeError(
       `A forwarded identity requires ApiVersions on the inter-broker listener, got API key ${apiKey} on ${listener}`,
@@ -145,7 +153,7 @@ export class Dispatcher {
         handlesDenials: route.handlesDenials === true,
         actions: () =>
           call.forwardedFor
-            ? [onCluster('CLUSTER_ACTION')]
+            ? forwardingActions(call.session)
             : route.actions(request, header.apiVersion),
       })
       return this.#respond(call, context, exchange)
@@ -221,6 +229,11 @@ export class Dispatcher {
     exchange?.complete('failed')
     return closeConnection
   }
+}
+
+/** An authenticated broker needs no ACL. */
+function forwardingActions({ isBroker }: Session) {
+  return isBroker === undefined ? [onCluster('CLUSTER_ACTION')] : []
 }
 
 function invoke(

@@ -11,9 +11,10 @@ import {
   TimeSlicer,
   unlimitedConnections,
 } from '@naru/base'
-import type { Principal } from '@naru/pipeline'
+import type { Authenticator, Principal } from '@naru/pipeline'
 import { Connection } from './connection.ts'
-import type { Dispatcher } from './dispatcher.ts'
+import { ConnectionLogin } from './connection-login.ts'
+import type { Dispatcher, Session } from './dispatcher.ts'
 
 export interface ListenerLimits {
   /** `connections.max.idle.ms` */
@@ -33,6 +34,7 @@ export interface ListenerOptions {
   readonly dispatcher: Dispatcher
   readonly memory: MemoryPool
   readonly limits: ListenerLimits
+  readonly authenticator?: Authenticator | undefined
   /** Omitted for in-process connections, which need no descriptors. */
   readonly quota?: ConnectionQuota | undefined
 }
@@ -96,7 +98,7 @@ export class Listener {
 
   /** Serves a connection. `principal` is given if a tunnel has already identified the client. */
   accept(socket: ByteSocket, principal?: Principal): void {
-    const { limits, logger, dispatcher, name, clock } = this.#options
+    const { limits, logger, dispatcher, clock } = this.#options
     const release = (this.#options.quota ?? unlimitedConnections).admit({
       host: socket.remote.host,
       isEstablished: () => connection.isEstablished,
@@ -114,7 +116,7 @@ export class Listener {
       clock,
       logger,
       slicer: this.#slicer,
-      session: { listener: name, clientAddress: socket.remote.host, principal, isForwarded: false },
+      ...this.#openSession(socket, principal, () => connection.reset()),
       maxRequestBytes: limits.maxRequestBytes,
       maxInFlightBytes: limits.maxInFlightBytes,
       onClose: () => {
@@ -124,6 +126,27 @@ export class Listener {
       },
     })
     this.#connections.set(connection, { activity: 0, sinceMs: clock.monotonic() })
+  }
+
+  #openSession(socket: ByteSocket, principal: Principal | undefined, onTimeout: () => void) {
+    const { name, authenticator, clock } = this.#options
+    let authenticated = principal
+    const session: Session = {
+      listener: name,
+      clientAddress: socket.remote.host,
+      principal,
+      isForwarded: false,
+      isBroker:
+        authenticator &&
+        (() => authenticated !== undefined && authenticator.isBroker(authenticated)),
+    }
+    if (authenticator === undefined || principal !== undefined) return { session }
+    const onAuthenticated = (identified: Principal) => {
+      authenticated = identified
+      session.principal = identified
+    }
+    const login = new ConnectionLogin({ authenticator, socket, clock, onAuthenticated, onTimeout })
+    return { session, login }
   }
 
   /** A single timer closes all idle and stalled connections. */

@@ -72,8 +72,11 @@ export class RequestReader {
   }
 
   /** Undefined while bytes or memory are missing. Throws DecodeError on an invalid frame size. */
-  next(): { frame: Buffer; reservation: Reservation } | undefined {
+  next(
+    maxBytes = this.#options.maxRequestBytes,
+  ): { frame: Buffer; reservation: Reservation } | undefined {
     if (this.isWaitingForMemory) return undefined
+    this.#splitter.maxBytes = maxBytes
     this.#frame ??= this.#split()
     const frame = this.#frame
     if (frame === undefined) {

@@ -1,8 +1,14 @@
 /** All access to private state of grpc-js. The test fails if an upgrade changes that state. */
 
 import type { ServerHttp2Stream } from 'node:http2'
+import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
-import type { ServerInterceptingCallInterface } from '@grpc/grpc-js'
+import {
+  CallCredentials,
+  ChannelCredentials,
+  type experimental,
+  type ServerInterceptingCallInterface,
+} from '@grpc/grpc-js'
 
 /** Private call state of grpc-js. Only an unwrapped call has these fields. */
 interface CallInternals {
@@ -44,4 +50,31 @@ export function readWhenFlowing(call: Pick<Readable, '_read' | 'isPaused' | 'on'
     isReadPending = false
     read(0)
   })
+}
+
+/** Credentials whose TLS handshake is run by the caller, who can thus observe the TLS socket. */
+export class HandshakeCredentials extends ChannelCredentials {
+  readonly #handshake: (socket: Socket) => Promise<Socket>
+
+  constructor(handshake: (socket: Socket) => Promise<Socket>) {
+    super()
+    this.#handshake = handshake
+  }
+
+  _isSecure(): boolean {
+    return true
+  }
+
+  _equals(other: ChannelCredentials): boolean {
+    return other === this
+  }
+
+  _createSecureConnector(): experimental.SecureConnector {
+    return {
+      connect: async (socket) => ({ socket: await this.#handshake(socket), secure: true }),
+      waitForReady: async () => {},
+      getCallCredentials: () => CallCredentials.createEmpty(),
+      destroy() {},
+    }
+  }
 }

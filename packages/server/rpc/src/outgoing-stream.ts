@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import {
+  type ChannelCredentials,
   type ChannelOptions,
   Client,
   type ClientDuplexStream,
@@ -8,9 +10,12 @@ import {
   status as statusCodes,
 } from '@grpc/grpc-js'
 import type { Address, Clock, MessageStream, StreamService } from '@naru/base'
+import { startTls } from '@naru/platform/tls'
 import type { FrameCodecs } from './frame-codec.ts'
+import { HandshakeCredentials } from './grpc-internals.ts'
 import { GrpcStream } from './grpc-stream.ts'
 import { lingerTimeoutMs, maxReceivedBytes, streamLimits } from './limits.ts'
+import type { PeerTls } from './peer-tls.ts'
 import { SocketMonitor } from './socket-monitor.ts'
 
 /** How long the peer may take to accept a stream. */
@@ -34,11 +39,27 @@ export function openStream(
   address: Address,
   service: StreamService,
   codecs: FrameCodecs,
-  clock: Clock,
+  { clock, tls }: { readonly clock: Clock; readonly tls?: PeerTls | undefined },
 ): MessageStream {
   const monitor = new SocketMonitor()
   const limits = streamLimits[service]
-  const { client, call } = monitor.capture(() => connect(address, codecs.path, limits.windowBytes))
+  /** A peer that completes TLS and then closes has rejected our certificate, and is alive. */
+  let isAwaitingAcceptance = false
+  const channelCredentials = tls
+    ? new HandshakeCredentials(async (socket) => {
+        const secure = startTls(socket, { host: address.host, alpn: 'h2' }, tls)
+        monitor.watchTls(secure)
+        await once(secure, 'secureConnect').catch((error: Error) => {
+          tls.onHandshakeFailed?.(address, error)
+          throw error
+        })
+        isAwaitingAcceptance = true
+        return secure
+      })
+    : credentials.createInsecure()
+  const { client, call } = monitor.capture(() =>
+    connect(address, channelCredentials, codecs.path, limits.windowBytes),
+  )
   const deadline = clock.setTimer(connectTimeoutMs, () => stream.reset())
   const stream = new GrpcStream({
     call,
@@ -58,18 +79,27 @@ export function openStream(
       monitor.onClose(() => linger.cancel())
     },
   })
-  call.on('metadata', () => deadline.cancel())
+  call.on('metadata', () => {
+    deadline.cancel()
+    isAwaitingAcceptance = false
+  })
   // The `status` event that follows carries the same error.
   call.on('error', () => {})
   call.on('status', ({ code }: StatusObject) => {
-    stream.close(code === statusCodes.UNAVAILABLE && monitor.isClosedByPeer ? 'refused' : 'lost')
+    const isGone = monitor.isClosedByPeer && !isAwaitingAcceptance
+    stream.close(code === statusCodes.UNAVAILABLE && isGone ? 'refused' : 'lost')
     client.close()
   })
   return stream
 }
 
-function connect(address: Address, path: string, windowBytes: number) {
-  const client = new Client(targetOf(address), credentials.createInsecure(), {
+function connect(
+  address: Address,
+  channelCredentials: ChannelCredentials,
+  path: string,
+  windowBytes: number,
+) {
+  const client = new Client(targetOf(address), channelCredentials, {
     ...options,
     'grpc-node.flow_control_window': windowBytes,
   })

@@ -38,17 +38,17 @@ export class SocketMonitor {
     if (!this.#isCapturing) return
     this.#sockets.add(socket)
     socket.once('connect', () => this.#handleConnect(socket))
-    socket.on('end', () => {
-      this.#isClosedByPeer = true
-    })
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-      this.#isClosedByPeer ||= code === 'ECONNREFUSED' || code === 'ECONNRESET' || code === 'EPIPE'
-    })
+    this.#watchPeer(socket)
     socket.on('close', () => {
       this.#sockets.delete(socket)
       if (this.#sockets.size > 0) return
       for (const callback of this.#closeCallbacks.splice(0)) callback()
     })
+  }
+
+  /** A TLS socket takes over the events of the watched socket that it wraps. */
+  watchTls(secure: Socket): void {
+    this.#watchPeer(secure)
   }
 
   /** Invokes `callback` once no socket is open, synchronously if none is. */
@@ -60,6 +60,15 @@ export class SocketMonitor {
   /** Also aborts a pending connect, which grpc-js would leave to the kernel for minutes. */
   destroy(): void {
     for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #watchPeer(socket: Socket): void {
+    socket.on('end', () => {
+      this.#isClosedByPeer = true
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
+      this.#isClosedByPeer ||= code === 'ECONNREFUSED' || code === 'ECONNRESET' || code === 'EPIPE'
+    })
   }
 
   #handleConnect(socket: Socket): void {

@@ -20,6 +20,7 @@ import {
 import { GrpcStream } from './grpc-stream.ts'
 import { limitInbound } from './inbound-limits.ts'
 import { lingerTimeoutMs, maxReceivedBytes, streamLimits } from './limits.ts'
+import type { PeerTls } from './peer-tls.ts'
 import { withWindow } from './server-window.ts'
 import { SocketMonitor } from './socket-monitor.ts'
 import type { StreamCodecs } from './stream-codecs.ts'
@@ -28,6 +29,14 @@ type Call = ServerDuplexStream<Buffer, Buffer>
 
 /** A peer sends its first message as soon as it has connected. */
 const handshakeTimeoutMs = 10_000
+
+interface StreamServerOptions {
+  readonly codecs: StreamCodecs
+  readonly clock: Clock
+  readonly accept: AcceptStream
+  readonly quota: ConnectionQuota
+  readonly tls: PeerTls | undefined
+}
 
 interface Connection {
   readonly monitor: SocketMonitor
@@ -43,6 +52,7 @@ export class StreamServer implements MessageServer {
   readonly #clock: Clock
   readonly #accept: AcceptStream
   readonly #quota: ConnectionQuota
+  readonly #tls: PeerTls | undefined
   readonly #listener = net.createServer({ noDelay: true }, (socket) =>
     this.#handleConnection(socket),
   )
@@ -62,7 +72,8 @@ export class StreamServer implements MessageServer {
   #address: Address = { host: '', port: 0 }
   #isClosing = false
 
-  constructor(codecs: StreamCodecs, clock: Clock, accept: AcceptStream, quota: ConnectionQuota) {
+  constructor({ codecs, clock, accept, quota, tls }: StreamServerOptions) {
+    this.#tls = tls
     this.#codecs = codecs
     this.#clock = clock
     this.#accept = accept
@@ -110,7 +121,11 @@ export class StreamServer implements MessageServer {
       handshake.cancel()
       this.#connections.delete(peer)
     })
-    this.#injector.injectConnection(socket)
+    if (this.#tls === undefined) this.#injector.injectConnection(socket)
+    this.#tls?.acceptor.accept(socket, (secure) => {
+      monitor.watchTls(secure)
+      this.#injector.injectConnection(secure)
+    })
   }
 
   #handleCall(call: Call, service: StreamService): void {

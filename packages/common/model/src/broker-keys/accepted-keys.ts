@@ -141,10 +141,8 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     },
   },
   {
-    reason: 'Applies only with authentication or authorization, which cannot be enabled.',
+    reason: 'Applies only to delegation tokens, Java login modules or dedicated controllers.',
     keys: {
-      'connection.failed.authentication.delay.ms': ['int', '100'],
-      'connections.max.reauth.ms': ['long', '0'],
       'delegation.token.expiry.check.interval.ms': ['long', '3600000'],
       'delegation.token.expiry.time.ms': ['long', '86400000'],
       'delegation.token.max.lifetime.ms': ['long', '604800000'],

@@ -1,6 +1,7 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 
 import type { ConfigKey } from '../config-key.ts'
+import { authenticationKeys } from './authentication-keys.ts'
 import { authorizationKeys } from './authorization-keys.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
@@ -54,7 +55,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...list,
     default: 'PLAINTEXT:PLAINTEXT',
     documentation:
-      'Security protocol of each listener name. Only PLAINTEXT listeners are supported.',
+      'Security protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. CONTROLLER is the internal listener. GRPC and HTTP default to the first secured listener.',
   },
   {
     name: 'inter.broker.listener.name',
@@ -63,6 +64,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     documentation:
       'Listener through which brokers forward the requests of gRPC clients. Defaults to PLAINTEXT if present, otherwise to the first of `listeners`.',
   },
+  ...authenticationKeys,
   ...quorumKeys,
   {
     name: 'log.dirs',

@@ -1,6 +1,6 @@
 /** Reads Kafka's `ssl.*` settings (KIP-651). Stores are recognized by content, not by type. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { pkcs12ToPem } from './pkcs12.ts'
 
 /** PEM text, as `node:tls` takes it. */
@@ -42,6 +42,19 @@ export function readKeyMaterial(get: SettingLookup): KeyMaterial {
       ca: attempt(truststore.setting, () => certificatesOf(truststore.pem).join('')),
     }),
   }
+}
+
+/** Changes when a store's file is rewritten or replaced, also through a symbolic link. */
+export function keyMaterialVersion(get: SettingLookup): string {
+  const versions = ['keystore', 'truststore'].map((store) => {
+    try {
+      const { ino, size, ctimeMs } = statSync(get(`ssl.${store}.location`) ?? '')
+      return [ino, size, ctimeMs]
+    } catch {
+      return 'unavailable'
+    }
+  })
+  return versions.join()
 }
 
 function readStore(get: SettingLookup, store: string, inlineKeys: readonly string[]) {

@@ -12,6 +12,8 @@ export interface TlsAcceptorOptions {
   /** Restricts the clients further, by the subject of their certificate. */
   readonly acceptsClient?: ((subject: string) => boolean) | undefined
   readonly onRejected: (clientAddress: string, reason: string) => void
+  /** From the connection to the end of its handshake. */
+  readonly timeoutMs: number
   readonly limits?: typeof defaultLimits
 }
 
@@ -19,7 +21,6 @@ export interface TlsAcceptorOptions {
 export type OnSecure = (socket: tls.TLSSocket, subject: string | undefined) => void
 
 const defaultLimits = {
-  timeoutMs: 10_000,
   /** Handshakes run on the event loop, so this bounds how long a burst of them can stall it. */
   maxActive: 64,
   /** After this time, an active handshake is aborted if others are waiting. */
@@ -71,7 +72,7 @@ export class TlsAcceptor {
   /** Calls `onSecure` after a successful handshake, and otherwise destroys the socket. */
   accept(socket: Socket, onSecure: OnSecure): void {
     const key = endpointsOf(socket)
-    const deadline = setTimeout(() => socket.destroy(), this.#limits.timeoutMs).unref()
+    const deadline = setTimeout(() => socket.destroy(), this.#options.timeoutMs).unref()
     const handshake = { socket, onSecure, deadline, startMs: 0 }
     socket.on('error', () => {})
     socket.once('close', () => this.#release(key, handshake))

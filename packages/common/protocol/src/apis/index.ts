@@ -4,6 +4,7 @@ import { addRaftVoterApi } from './add-raft-voter.ts'
 import { alterClientQuotasApi } from './alter-client-quotas.ts'
 import { alterConfigsApi } from './alter-configs.ts'
 import { alterPartitionReassignmentsApi } from './alter-partition-reassignments.ts'
+import { alterUserScramCredentialsApi } from './alter-user-scram-credentials.ts'
 import { apiVersionsApi } from './api-versions.ts'
 import { consumerGroupDescribeApi } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatApi } from './consumer-group-heartbeat.ts'
@@ -24,6 +25,7 @@ import { describeProducersApi } from './describe-producers.ts'
 import { describeQuorumApi } from './describe-quorum.ts'
 import { describeTopicPartitionsApi } from './describe-topic-partitions.ts'
 import { describeTransactionsApi } from './describe-transactions.ts'
+import { describeUserScramCredentialsApi } from './describe-user-scram-credentials.ts'
 import { electLeadersApi } from './elect-leaders.ts'
 import { endTxnApi } from './end-txn.ts'
 import { fetchApi } from './fetch.ts'
@@ -96,6 +98,8 @@ export const apis = {
   listPartitionReassignments: listPartitionReassignmentsApi,
   describeClientQuotas: describeClientQuotasApi,
   alterClientQuotas: alterClientQuotasApi,
+  describeUserScramCredentials: describeUserScramCredentialsApi,
+  alterUserScramCredentials: alterUserScramCredentialsApi,
   describeQuorum: describeQuorumApi,
   updateFeatures: updateFeaturesApi,
   describeCluster: describeClusterApi,

@@ -1,6 +1,7 @@
 import { accessCommands } from './access-commands.ts'
 import { brokerCommands } from './broker-commands.ts'
 import { configCommands } from './config-commands.ts'
+import { credentialCommands } from './credential-commands.ts'
 import { featureCommands } from './feature-commands.ts'
 import { partitionCommands } from './partition-commands.ts'
 import { producerIdCommands } from './producer-id-commands.ts'
@@ -15,4 +16,5 @@ export const definitions = {
   ...partitionCommands,
   ...featureCommands,
   ...accessCommands,
+  ...credentialCommands,
 }

@@ -31,6 +31,9 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
   }
   for (const acl of image.acls.values()) records.push({ type: 'acl', acl })
   for (const quota of image.clientQuotas.values()) records.push(quotaRecord(quota))
+  for (const credential of image.scramCredentials.values()) {
+    records.push({ type: 'scramCredential', ...credential })
+  }
   records.push({ type: 'producerIds', nextProducerId: image.nextProducerId })
   return records
 }
@@ -58,6 +61,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.nextProducerId = 0n
   const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
   const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
-  for (const collection of [...collections, image.acls, image.clientQuotas]) collection.clear()
+  const security = [image.acls, image.clientQuotas, image.scramCredentials]
+  for (const collection of [...collections, ...security]) collection.clear()
   for (const record of records) replay(image, record)
 }

@@ -9,6 +9,7 @@ import {
   boolean,
   type Codec,
   float64,
+  int8,
   int16,
   int32,
   int64,
@@ -21,6 +22,7 @@ import {
   uuid,
   type ValueOf,
 } from '@naru/protocol'
+import { scramCredential } from '../access/scram-credentials.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { acl, quotaEntity } from './access-codecs.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
@@ -111,6 +113,8 @@ const schemas = {
     entity: quotaEntity,
     values: array(struct({ key: string, value: float64 })),
   }),
+  scramCredential,
+  removeScramCredential: struct({ name: string, mechanism: int8 }),
 }
 
 type Schemas = typeof schemas
@@ -138,6 +142,8 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   acl: [4],
   removeAcl: [4],
   clientQuota: [4],
+  scramCredential: [4],
+  removeScramCredential: [4],
 }
 
 /** The newest level of `naru.version` that has records. */

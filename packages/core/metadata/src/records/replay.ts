@@ -8,6 +8,7 @@ import {
   type TopicId,
 } from '@naru/model'
 import { parseQuotaEntity } from '@naru/protocol'
+import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
@@ -108,6 +109,12 @@ const handlers: ReplayHandlers = {
     const values = Object.fromEntries(record.values.map(({ key, value }) => [key, value]))
     if (record.values.length === 0) clientQuotas.delete(quotaEntityKey(entity))
     else clientQuotas.set(quotaEntityKey(entity), { entity, values })
+  },
+  scramCredential({ scramCredentials }, record) {
+    scramCredentials.set(scramCredentialKey(record.name, record.mechanism), copyCredential(record))
+  },
+  removeScramCredential({ scramCredentials }, { name, mechanism }) {
+    scramCredentials.delete(scramCredentialKey(name, mechanism))
   },
   change() {},
   quorumLeader() {},

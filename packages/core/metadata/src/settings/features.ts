@@ -56,7 +56,9 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   if (disablesTransactions && image.topics.has(transactionStateTopic)) {
     return 'transactions have been used, and older brokers would expose aborted records'
   }
-  const hasSecurityRecords = [image.acls, image.clientQuotas].some(({ size }) => size > 0)
+  const hasSecurityRecords = [image.acls, image.clientQuotas, image.scramCredentials].some(
+    ({ size }) => size > 0,
+  )
   if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
   }

@@ -12,6 +12,7 @@ import { GroupAdmin } from './group-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
+import { UserAdmin } from './user-admin.ts'
 
 export interface TopicConfigEntry {
   readonly name: string
@@ -32,6 +33,7 @@ export class Admin {
   readonly transactions: TransactionAdmin
   readonly acls: AclAdmin
   readonly quotas: QuotaAdmin
+  readonly users: UserAdmin
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
@@ -42,6 +44,7 @@ export class Admin {
     this.transactions = new TransactionAdmin(cluster)
     this.acls = new AclAdmin(cluster)
     this.quotas = new QuotaAdmin(cluster)
+    this.users = new UserAdmin(cluster)
   }
 
   listTopics(): Promise<TopicView[]> {

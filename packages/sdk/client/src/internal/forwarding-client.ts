@@ -6,9 +6,11 @@ import { type ConnectOptions, resolveOptions } from '../connect.ts'
 import type { LocalAppend } from '../encoded-batch.ts'
 import { GroupConsumer } from '../groups/group-consumer.ts'
 import type { GroupConsumerOptions, RejoinHook } from '../groups/group-member.ts'
+import type { Security } from '../security/security.ts'
 
 export interface ForwardingOptions extends ConnectOptions {
   readonly forwardedFor: ForwardedIdentity
+  readonly security?: Security | undefined
   readonly appendLocal?: LocalAppend | undefined
 }
 
@@ -16,8 +18,16 @@ export interface ForwardingOptions extends ConnectOptions {
 export class ForwardingClient extends Client {
   readonly #cluster: Cluster
 
-  constructor(broker: Address, { forwardedFor, appendLocal, ...options }: ForwardingOptions) {
-    const cluster = new Cluster({ ...resolveOptions([broker], options), forwardedFor, appendLocal })
+  constructor(
+    broker: Address,
+    { forwardedFor, appendLocal, security, ...options }: ForwardingOptions,
+  ) {
+    const cluster = new Cluster({
+      ...resolveOptions([broker], options),
+      forwardedFor,
+      appendLocal,
+      security,
+    })
     super(cluster)
     this.#cluster = cluster
   }

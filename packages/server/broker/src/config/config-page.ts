@@ -57,7 +57,7 @@ export function configPage(): string {
     '',
     '## Rejected',
     '',
-    'These fail startup unless they are empty or have the value shown. So does a listener with TLS or SASL.',
+    'These fail startup unless they are empty or have the value shown.',
     '',
     ...unsupportedKeys.map(
       ({ names, off, reason }) =>

@@ -94,10 +94,7 @@ describe('resolveConfig()', () => {
   })
 
   it('rejects configs that enable unsupported security features', () => {
-    expect(() => parse('ssl.keystore.location=/x')).toThrow('no TLS')
-    expect(() => parse('listeners=SASL_SSL://:9092')).toThrow('no TLS')
-    const mapped = 'listeners=SECURE://:9092\nlistener.security.protocol.map=SECURE:SSL'
-    expect(() => parse(mapped)).toThrow('Listener SECURE must use PLAINTEXT, got SSL')
+    expect(() => parse('ssl.cipher.suites=TLS_AES_128_GCM_SHA256')).toThrow('cipher suites')
     expect(() => parse('listener.security.protocol.map=A')).toThrow('Cannot parse A')
     expect(() => parse('authorizer.class.name=X')).toThrow('StandardAuthorizer')
   })
@@ -146,9 +143,9 @@ describe('existing Kafka configurations', () => {
   })
 
   it.each([
-    ['security.inter.broker.protocol=SSL', 'no TLS'],
-    ['listener.name.inside.ssl.client.auth=required', 'no TLS'],
-    ['listener.name.inside.plain.sasl.jaas.config=secret', 'no authentication'],
+    ['security.inter.broker.protocol=SSL', 'must name a configured listener'],
+    ['listener.name.inside.ssl.client.auth=required', 'must name a listener with TLS'],
+    ['listener.name.inside.plain.sasl.server.callback.handler.class=X', 'Java plugins'],
     ['remote.log.storage.system.enable=true', 'no tiered storage'],
     ['zookeeper.connect=zk:2181', 'no ZooKeeper'],
     ['controller.quorum.auto.join.enable=true', 'added by an administrator'],
@@ -160,9 +157,9 @@ describe('existing Kafka configurations', () => {
     expect(() => parse(text)).toThrow(reason)
   })
 
-  it('reports an ignored key without exposing its value', () => {
-    const config = parse('ssl.key.password=hunter2')
-    expect(config.ignoredKeys).toEqual(['ssl.key.password'])
+  it('exposes neither passwords nor the values of ignored keys', () => {
+    const config = parse('ssl.key.password=hunter2\nsasl.unknown=hunter2')
+    expect(config.ignoredKeys).toEqual(['sasl.unknown'])
     expect(JSON.stringify(config.describe())).not.toContain('hunter2')
   })
 

@@ -32,6 +32,7 @@ import {
 } from './endpoints.ts'
 import { validateGroupTimeouts } from './group-timeouts.ts'
 import { isKafkaOnlyKey, unsupportedReason } from './kafka-only-keys.ts'
+import { isListenerKey, resolveSecurity, type SecurityConfig } from './listener-security.ts'
 import {
   type QuorumConfig,
   rejectPortConflicts,
@@ -47,6 +48,7 @@ export interface BrokerConfig {
   readonly listeners: readonly Endpoint[]
   readonly advertised: readonly Endpoint[]
   readonly interBrokerListener: string
+  readonly security: SecurityConfig
   readonly quorum: QuorumConfig
   /** Listener for Raft and replication traffic. Undefined for a standalone broker. */
   readonly internal: ListenAddress | undefined
@@ -122,15 +124,19 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     where: values.get(name)?.where ?? 'default',
   })
   const network = resolveNetwork(Number(text('node.id')), getSetting, hostname)
+  const security = resolveSecurity({ ...network, explicit, getSetting })
   const idleMs = Number(text('connections.max.idle.ms'))
   return {
     nodeId: Number(text('node.id')),
     rack: text('broker.rack') || null,
     ...network,
+    security,
     logDirs: [...new Set(logDirs)],
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
-    ignoredKeys: [...explicit.keys()].filter((name) => byName.get(name)?.effect !== 'supported'),
+    ignoredKeys: [...explicit.keys()].filter(
+      (name) => byName.get(name)?.effect !== 'supported' && !isListenerKey(security, name),
+    ),
     topicDefaults: topicDefaultsOf(values),
     text,
     number: (name) => Number(text(name)),
@@ -155,12 +161,13 @@ function resolveNetwork(
   const listenerSettings = {
     listeners: getSetting('listeners'),
     advertised: getSetting('advertised.listeners'),
-    protocols: getSetting('listener.security.protocol.map'),
     controllers: listOf(getSetting('controller.listener.names').text || 'CONTROLLER'),
   }
   const { listeners, advertised: configured } = resolveListeners(listenerSettings)
+  const named = getSetting('inter.broker.listener.name')
+  const byProtocol = getSetting('security.inter.broker.protocol')
   const interBrokerListener = resolveInterBrokerListener(
-    getSetting('inter.broker.listener.name'),
+    named.text === '' && byProtocol.text.toUpperCase() !== 'PLAINTEXT' ? byProtocol : named,
     listeners,
   )
   const controllerListener = () => resolveControllerListener(listenerSettings)
@@ -288,6 +295,10 @@ function describe(
   staticValue: string | undefined,
 ): DescribedConfig & { readonly isSensitive: boolean } {
   const { name, type, documentation } = key
+  if (type === 'password') {
+    const source = staticValue === undefined ? configSources.default : configSources.staticBroker
+    return { name, value: '', source, type, documentation, synonyms: [], isSensitive: true }
+  }
   const isUnset = key.default === '' && key.type !== 'string' && key.type !== 'list'
   const defaultEntry = { name, value: key.default, source: configSources.default }
   const synonyms = [

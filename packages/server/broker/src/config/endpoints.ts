@@ -11,8 +11,6 @@ export interface Endpoint {
 export interface ListenerSettings {
   readonly listeners: SourcedSetting
   readonly advertised: SourcedSetting
-  /** `listener.security.protocol.map` */
-  readonly protocols: SourcedSetting
   /** `controller.listener.names`. These listeners do not serve clients. */
   readonly controllers: readonly string[]
 }
@@ -31,8 +29,6 @@ export function resolveListeners(settings: ListenerSettings): {
       where,
     })
   }
-  const protocols = parseProtocols(settings.protocols)
-  for (const { listener } of listeners) checkProtocol(listener, protocols, where)
   const explicitAdvertised = parseListeners(settings.advertised).filter(isForClients)
   const unmatched = explicitAdvertised.find(
     ({ listener }) => !listeners.some((candidate) => candidate.listener === listener),
@@ -54,14 +50,14 @@ export function resolveListeners(settings: ListenerSettings): {
 
 /** Resolves the listener on which brokers send Kafka requests to each other. */
 export function resolveInterBrokerListener(
-  { text, where }: SourcedSetting,
+  { name: key, text, where }: SourcedSetting,
   listeners: readonly Endpoint[],
 ): string {
   const names = listeners.map(({ listener }) => listener)
   const name =
     text.toUpperCase() || (names.includes('PLAINTEXT') ? 'PLAINTEXT' : (names[0] as string))
   if (names.includes(name)) return name
-  const message = `inter.broker.listener.name must name a configured listener, got ${name}`
+  const message = `${key} must name a configured listener, got ${name}`
   throw new ConfigError('NARU-CFG-003', { message, where, hint: `Use one of ${names.join(', ')}` })
 }
 
@@ -71,7 +67,6 @@ export function resolveControllerListener(settings: ListenerSettings): ListenAdd
   const isForControllers = ({ listener }: Endpoint) => controllers.includes(listener)
   const endpoint = parseListeners(settings.listeners).find(isForControllers)
   if (endpoint === undefined) return undefined
-  checkProtocol(endpoint.listener, parseProtocols(settings.protocols), settings.listeners.where)
   const explicitAdvertised = parseListeners(settings.advertised).find(
     ({ listener }) => listener === endpoint.listener,
   )
@@ -107,30 +102,4 @@ function parseEndpoint(entry: string, where: string): Endpoint {
   }
   const listener = (match[1] as string).toUpperCase()
   return { listener, host: match[2] ?? match[3] ?? '', port }
-}
-
-const knownProtocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
-
-function parseProtocols({ text, where }: SourcedSetting): ReadonlyMap<string, string> {
-  return new Map(
-    listOf(text).map((entry) => {
-      const [name = '', protocol = ''] = entry.toUpperCase().split(':')
-      if (name !== '' && knownProtocols.includes(protocol)) return [name, protocol]
-      const message = `Cannot parse ${entry} in listener.security.protocol.map: expected NAME:PROTOCOL with one of ${knownProtocols.join(', ')}`
-      throw new ConfigError('NARU-CFG-003', { message, where })
-    }),
-  )
-}
-
-/** Rejects TLS and SASL listeners, which would be unprotected. Unmapped names are plaintext. */
-function checkProtocol(
-  listener: string,
-  protocols: ReadonlyMap<string, string>,
-  where: string,
-): void {
-  const isProtocol = knownProtocols.includes(listener)
-  const protocol = protocols.get(listener) ?? (isProtocol ? listener : 'PLAINTEXT')
-  if (protocol === 'PLAINTEXT') return
-  const message = `Listener ${listener} must use PLAINTEXT, got ${protocol}: this version has no TLS and no authentication`
-  throw new ConfigError('NARU-CFG-002', { message, where })
 }

@@ -14,35 +14,34 @@ interface UnsupportedKeyRule extends KeyRule {
   readonly off?: string
 }
 
-const noTls = 'this version has no TLS: connections would not be protected'
-const noAuthentication = 'this version has no authentication: any client could connect'
-
 /** Keys that enable a missing feature. They fail startup unless they leave it off. */
 export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
   {
-    names: [
-      '*ssl.keystore.location',
-      '*ssl.keystore.filename',
-      '*ssl.keystore.key',
-      '*ssl.truststore.location',
-      '*ssl.truststore.certificates',
-    ],
-    reason: noTls,
+    names: ['*ssl.keystore.filename', '*ssl.truststore.filename'],
+    reason: 'use ssl.keystore.location and ssl.truststore.location',
   },
-  { names: ['*ssl.client.auth'], off: 'none', reason: noTls },
   {
-    names: ['security.inter.broker.protocol', 'security.protocol'],
+    names: ['*ssl.cipher.suites', '*ssl.engine.factory.class'],
+    reason: 'TLS uses the cipher suites of Node.js, which --tls-cipher-list configures',
+  },
+  {
+    names: ['security.protocol'],
     off: 'PLAINTEXT',
-    reason: 'this version has no TLS and no authentication',
+    reason: 'it is a client key; use listeners and listener.security.protocol.map',
   },
   {
-    names: ['*sasl.jaas.config', 'delegation.token.secret.key', 'delegation.token.master.key'],
-    reason: noAuthentication,
+    names: ['*sasl.server.callback.handler.class'],
+    off: 'org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler',
+    reason: 'Java plugins cannot be loaded',
+  },
+  {
+    names: ['delegation.token.secret.key', 'delegation.token.master.key'],
+    reason: 'this version has no delegation tokens',
   },
   {
     names: ['*principal.builder.class'],
     off: 'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',
-    reason: noAuthentication,
+    reason: 'Java plugins cannot be loaded; use ssl.principal.mapping.rules',
   },
   {
     names: ['listener.name.*.max.connections', 'listener.name.*.max.connection.creation.rate'],
@@ -94,7 +93,8 @@ export const ignoredKeys: readonly KeyRule[] = [
       'config.providers.*',
       'remote.log.*',
     ],
-    reason: 'Parameters of a feature that is off; enabling the feature is rejected.',
+    reason:
+      'Those not listed above: parameters of Java, or of a feature that is off or rejected. Store types are detected.',
   },
   {
     names: ['zookeeper.*'],

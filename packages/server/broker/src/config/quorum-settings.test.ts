@@ -149,7 +149,7 @@ describe('Kafka configuration for a single combined node', () => {
     const map = 'listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT'
     expect(parse(...listeners, map).internal).toBeUndefined()
     expect(() => parse(...listeners, map, 'controller.quorum.voters=1@host:9093')).toThrow(
-      'Listener CONTROLLER must use PLAINTEXT, got SSL',
+      'Listener CONTROLLER uses SSL, which requires ssl.keystore.location',
     )
   })
 })

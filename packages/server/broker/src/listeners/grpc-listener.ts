@@ -1,7 +1,6 @@
-import type { ByteTransport, ConnectionQuota } from '@naru/base'
-import { createGrpcApi, type GrpcApiOptions, grpcListener } from '@naru/grpc-api'
+import { createGrpcApi, grpcListener } from '@naru/grpc-api'
 import type { MetadataImage } from '@naru/metadata'
-import type { Dispatcher, Listener } from '@naru/network'
+import type { Dispatcher } from '@naru/network'
 import type {
   BrokerHealth,
   ClusterAdmin,
@@ -10,13 +9,12 @@ import type {
   PartitionAdmin,
   Partitions,
 } from '@naru/services'
-import { type ListenAddress, toRoutable } from '../config/addresses.ts'
+import type { ListenAddress } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
+import { grpcListenerName } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
-import { appendLocal } from './append-local.ts'
-import { createListener, type ListenerSpec } from './kafka-listeners.ts'
+import { connectToCluster, listenInProcess } from './cluster-connection.ts'
 import { addressesOf } from './listen-addresses.ts'
-import { loopbackTransport } from './loopback-transport.ts'
 
 /** Starts the gRPC listener, if configured, and returns its bound address. */
 export async function startGrpcListener(
@@ -48,6 +46,7 @@ export async function startGrpcListener(
     disposables,
   })
   const cluster = await connectToCluster(options, { ...services, quota }, disposables)
+  const { tls, authenticator } = options.security.of(grpcListenerName)
   let { port } = listen
   for (const host of addressesOf(listen.host)) {
     const api = await createGrpcApi({
@@ -64,6 +63,8 @@ export async function startGrpcListener(
       cluster,
       acceptKafka,
       pipeline: options.pipeline,
+      tls: tls?.acceptor,
+      authenticator,
       clock,
       random,
       memory: options.memory,
@@ -76,55 +77,4 @@ export async function startGrpcListener(
     listen: { host: listen.host, port },
     advertised: { host: advertised.host, port: advertised.port === 0 ? port : advertised.port },
   }
-}
-
-/** Creates the gRPC API's Kafka client connection to the cluster, on the inter-broker listener. */
-async function connectToCluster(
-  options: BrokerContext,
-  services: {
-    /**
-     * Connections to other brokers are opened on behalf of clients and count against their quota.
-     */
-    readonly quota: ConnectionQuota
-    readonly listeners: readonly Endpoint[]
-    readonly dispatcher: Dispatcher
-    readonly partitions: Partitions
-  },
-  disposables: AsyncDisposableStack,
-): Promise<GrpcApiOptions['cluster']> {
-  const { config, clock } = options
-  const transport: Pick<ByteTransport, 'connect'> = {
-    connect: (address, timeoutMs) => options.transport.connect(address, timeoutMs, services.quota),
-  }
-  const name = config.interBrokerListener
-  const accept = await listenInProcess(options, services.dispatcher, { name, disposables })
-  const isNamed = ({ listener }: Endpoint) => listener === name
-  const local = services.listeners.find(isNamed) as Endpoint
-  const advertised = config.advertised.find(isNamed) as Endpoint
-  const address = toRoutable(local)
-  const localAddresses = [address, { host: advertised.host, port: advertised.port || local.port }]
-  return {
-    address,
-    transport: loopbackTransport({ transport, clock, localAddresses, accept }),
-    appendLocal: (caller) =>
-      appendLocal(options, services.partitions, { ...caller, listener: name, isForwarded: true }),
-  }
-}
-
-/** Starts a Kafka listener for in-process connections. No port is bound. */
-async function listenInProcess(
-  options: BrokerContext,
-  dispatcher: Dispatcher,
-  {
-    name,
-    quota,
-    disposables,
-  }: Pick<ListenerSpec, 'name' | 'quota'> & { readonly disposables: AsyncDisposableStack },
-): Promise<Listener['accept']> {
-  const address = { host: '', port: 0 }
-  const transport = { listen: async () => ({ address, close: async () => {} }) }
-  const listener = createListener(options, dispatcher, { name, address, quota, transport })
-  await listener.start()
-  disposables.defer(() => listener.stop())
-  return (socket, principal) => listener.accept(socket, principal)
 }

@@ -2,12 +2,13 @@ import type { Address } from '@naru/base'
 import { createHttpApi } from '@naru/http-api'
 import type { BrokerHealth } from '@naru/services'
 import type { ListenAddress } from '../config/addresses.ts'
+import { httpListenerName } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
 import { addressesOf } from './listen-addresses.ts'
 
 /** Starts the HTTP listener for health probes, if configured, and returns its bound address. */
 export async function startHttpListener(
-  { config: { http }, logger, pipeline, connectionQuotas }: BrokerContext,
+  { config: { http }, logger, pipeline, connectionQuotas, security }: BrokerContext,
   health: BrokerHealth,
   disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
@@ -15,6 +16,7 @@ export async function startHttpListener(
   const { host } = http.listen
   let { port } = http.listen
   const quota = connectionQuotas.addListener('http', 'probe')
+  const { tls, authenticator } = security.of(httpListenerName)
   for (const bindAddress of addressesOf(host)) {
     const address: Address = { host: bindAddress, port }
     const api = await createHttpApi({
@@ -22,6 +24,8 @@ export async function startHttpListener(
       quota,
       health,
       pipeline,
+      tls: tls?.acceptor,
+      authenticator,
       logger: logger.child('http'),
     })
     disposables.use(api)

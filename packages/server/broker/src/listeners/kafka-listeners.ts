@@ -33,16 +33,18 @@ export async function startKafkaListeners(
   return endpoints
 }
 
-/** `transport` defaults to the broker's transport. */
+/** `transport` defaults to the broker's transport, with TLS if the listener uses it. */
 export function createListener(
   { config, clock, logger, ...options }: BrokerContext,
   dispatcher: Dispatcher,
-  { name, address, quota, transport = options.transport }: ListenerSpec,
+  { name, address, quota, transport }: ListenerSpec,
 ): Listener {
+  const { tls, authenticator } = options.security.of(name)
   return new Listener({
     name,
     address,
-    transport,
+    transport: transport ?? tls?.acceptor.transport ?? options.transport,
+    authenticator,
     clock,
     dispatcher,
     memory: options.memory,

@@ -26,7 +26,7 @@ export function loopbackTransport({
       if (!local.has(formatAddress(address))) return transport.connect(address, timeoutMs)
       const [clientSocket, serverSocket] = socketPair(clock, address)
       accept(serverSocket)
-      return clientSocket
+      return Object.assign(clientSocket, { isAuthenticated: true })
     },
   }
 }

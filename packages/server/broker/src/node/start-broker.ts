@@ -1,5 +1,6 @@
 import type { MessageNetwork } from '@naru/base'
 import { supportedFeatures } from '@naru/metadata'
+import { RateLimitedAuditLog } from '@naru/pipeline'
 import {
   bootId,
   maxDescriptors,
@@ -11,6 +12,7 @@ import {
 import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { BrokerOptions } from '../context.ts'
+import { type BrokerSecurity, noSecurity } from '../security/security.ts'
 import { CompactionThread } from './compaction-thread.ts'
 import { toStartupError } from './startup-error.ts'
 
@@ -32,6 +34,7 @@ export interface NodeBrokerOptions
 export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
   const { config, features = supportedFeatures } = options
   try {
+    const security = await createSecurity(options)
     return await createBroker({
       ...options,
       features,
@@ -39,7 +42,8 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       random: systemRandom,
       fileSystem: nodeFileSystem,
       transport: tcpTransport,
-      network: await createNetwork(config),
+      network: await createNetwork(config, security),
+      security,
       bootId: bootId(),
       maxDescriptors: maxDescriptors(),
       openCompactor: () => new CompactionThread(),
@@ -49,9 +53,19 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
   }
 }
 
+async function createSecurity({ config, logger }: NodeBrokerOptions): Promise<BrokerSecurity> {
+  if (config.security.listeners.size === 0) return noSecurity
+  const { openSecurity } = await import('../security/open-security.ts')
+  const audit = new RateLimitedAuditLog(logger.child('audit'), systemClock)
+  return openSecurity({ config, logger, audit, clock: systemClock, random: systemRandom })
+}
+
 /** Loading gRPC costs memory and startup time, so a standalone broker skips it. */
-async function createNetwork({ internal }: BrokerConfig): Promise<MessageNetwork | undefined> {
-  if (internal === undefined) return undefined
+async function createNetwork(
+  config: BrokerConfig,
+  security: BrokerSecurity,
+): Promise<MessageNetwork | undefined> {
+  if (config.internal === undefined) return undefined
   const { createGrpcNetwork } = await import('@naru/rpc')
-  return createGrpcNetwork(systemClock)
+  return createGrpcNetwork(systemClock, security.of(config.security.controller).tls)
 }

@@ -1,5 +1,6 @@
 import type { Address, ByteTransport, Clock, Random } from '@naru/base'
-import { ForwardingClient, type LocalAppend } from '@naru/client/internal'
+import type { SaslOptions } from '@naru/client'
+import { ForwardingClient, type LocalAppend, Security } from '@naru/client/internal'
 import type { RequestContext } from '@naru/pipeline'
 
 /** Limits on distinct callers. Client ids are arbitrary, so each address gets only a share. */
@@ -15,6 +16,8 @@ export interface CallerPorts {
   readonly cluster: {
     readonly address: Address
     readonly transport: Pick<ByteTransport, 'connect'>
+    /** The broker's own login on other brokers. */
+    readonly sasl?: SaslOptions | undefined
     readonly appendLocal?: (context: RequestContext) => LocalAppend
   }
 }
@@ -29,12 +32,17 @@ export class Caller {
   readonly reader: ForwardingClient
   readonly writer: ForwardingClient
 
-  constructor(context: RequestContext, { cluster, clock, random }: CallerPorts) {
+  constructor(
+    context: RequestContext,
+    { cluster, clock, random }: CallerPorts,
+    security?: Security,
+  ) {
     const options = {
       ...metadataOptions,
       clock,
       random,
       transport: cluster.transport,
+      security,
       clientId: context.clientId,
       forwardedFor: context,
       appendLocal: cluster.appendLocal?.(context),
@@ -53,6 +61,8 @@ export class Caller {
 /** The callers with calls in flight, and the most recent idle ones. */
 export class Callers {
   readonly #ports: CallerPorts
+  /** Shared, so that the broker's password is salted only once. */
+  readonly #security: Security
   readonly #limits: typeof callerLimits
   readonly #active = new Map<string, { readonly caller: Caller; calls: number }>()
   readonly #activeByAddress = new Map<string, number>()
@@ -61,6 +71,7 @@ export class Callers {
 
   constructor(ports: CallerPorts, limits = callerLimits) {
     this.#ports = ports
+    this.#security = new Security({ sasl: ports.cluster.sasl }, ports.random)
     this.#limits = limits
   }
 
@@ -85,7 +96,10 @@ export class Callers {
     const { maxActive, maxActivePerAddress } = this.#limits
     const count = this.#activeByAddress.get(context.clientAddress) ?? 0
     if (this.#active.size >= maxActive || count >= maxActivePerAddress) return undefined
-    const entry = { caller: this.#idle.get(key) ?? new Caller(context, this.#ports), calls: 0 }
+    const entry = {
+      caller: this.#idle.get(key) ?? new Caller(context, this.#ports, this.#security),
+      calls: 0,
+    }
     this.#idle.delete(key)
     this.#active.set(key, entry)
     this.#activeByAddress.set(context.clientAddress, count + 1)

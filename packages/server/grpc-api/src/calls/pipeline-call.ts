@@ -5,11 +5,13 @@ import {
   type ServerInterceptor,
   status,
 } from '@grpc/grpc-js'
-import type { Clock, Logger, Random } from '@naru/base'
+import type { Clock, Logger, Random, Timer } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import {
   type Action,
+  type Authenticator,
   type Exchange,
+  type Principal,
   type RequestContext,
   type RequestPipeline,
   throttleTimeHeader,
@@ -17,13 +19,15 @@ import {
 import { grpcListener } from '../grpc-listener.ts'
 import { statusWithDetails } from './call-status.ts'
 import type { Caller, Callers } from './callers.ts'
+import { identifyCall } from './identify-call.ts'
 import { actionsOf } from './method-actions.ts'
 import { parsePeer } from './peer-address.ts'
 
 export interface PipelinePorts {
   readonly pipeline: RequestPipeline
+  readonly authenticator?: Authenticator | undefined
   readonly callers: Callers
-  readonly clock: Pick<Clock, 'monotonic'>
+  readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
 }
@@ -36,6 +40,9 @@ const tunnelPath = '/naru.v1.KafkaService/Connect'
 const tooManyCallers = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
   'Too many distinct callers (principal, address and client id) have calls in flight',
 ).withDetails({ retryAfterMs: 1_000 })
+const tokenExpired = kafkaErrors.SASL_AUTHENTICATION_FAILED.withMessage('The token has expired')
+/** The longest delay of a timer. */
+const maxLifetimeMs = 2 ** 31 - 1
 
 /** The request metadata is the only object that both an interceptor and a handler see. */
 const callersByMetadata = new WeakMap<Metadata, Caller>()
@@ -61,6 +68,7 @@ class PipelineCall extends ServerInterceptingCall {
   #lease: ReturnType<Callers['acquire']>
   /** Those of the first message, which determines what a stream may send. */
   #firstActions: readonly Action[] | undefined
+  #expiry: Timer | undefined
   #isEnded = false
 
   constructor(ports: PipelinePorts, method: Method, call: Call) {
@@ -73,7 +81,12 @@ class PipelineCall extends ServerInterceptingCall {
     const isTunnel = this.#method.path === tunnelPath
     super.start({
       onReceiveMetadata: (metadata) => {
-        if (this.#passes(() => this.#open(metadata))) listener.onReceiveMetadata(metadata)
+        const open = (principal?: Principal) => {
+          if (this.#passes(() => this.#open(metadata, principal)))
+            listener.onReceiveMetadata(metadata)
+        }
+        if (this.#ports.authenticator === undefined) open()
+        else void this.#authenticate(this.#ports.authenticator, metadata, open)
       },
       onReceiveMessage: (message: object) => {
         if (isTunnel) listener.onReceiveMessage(message)
@@ -87,6 +100,7 @@ class PipelineCall extends ServerInterceptingCall {
       onCancel: () => {
         this.#isEnded = true
         this.#exchange?.complete('cancelled')
+        this.#expiry?.cancel()
         this.#lease?.release()
         this.#lease = undefined
         listener.onCancel()
@@ -109,13 +123,35 @@ class PipelineCall extends ServerInterceptingCall {
     super.sendStatus({ ...result, metadata })
   }
 
-  #open(metadata: Metadata): KafkaError | undefined {
-    this.#context = this.#ports.pipeline.contextOf({
-      protocol: 'grpc',
-      listener: grpcListener,
-      clientAddress: parsePeer(this.getPeer()).host,
-      header: (name) => metadata.get(name)[0]?.toString(),
+  /** No message is read before the call opens. A stream ends when its token expires. */
+  async #authenticate(
+    authenticator: Authenticator,
+    metadata: Metadata,
+    open: (principal: Principal) => void,
+  ): Promise<void> {
+    const { clock, logger } = this.#ports
+    const identity = await identifyCall(authenticator, this, metadata).catch((err: unknown) => {
+      logger.error('call-failed', { method: this.#method.path, err })
+      return kafkaErrors.UNKNOWN_SERVER_ERROR
     })
+    if (isError(identity)) return void this.#passes(() => identity)
+    if (identity.lifetimeMs !== undefined && !this.#isEnded) {
+      const delayMs = Math.min(identity.lifetimeMs, maxLifetimeMs)
+      this.#expiry = clock.setTimer(delayMs, () => this.#passes(() => tokenExpired))
+    }
+    open(identity.principal)
+  }
+
+  #open(metadata: Metadata, principal: Principal | undefined): KafkaError | undefined {
+    this.#context = this.#ports.pipeline.contextOf(
+      {
+        protocol: 'grpc',
+        listener: grpcListener,
+        clientAddress: parsePeer(this.getPeer()).host,
+        header: (name) => metadata.get(name)[0]?.toString(),
+      },
+      principal,
+    )
     this.#lease = this.#ports.callers.acquire(this.#context)
     if (this.#lease === undefined) return tooManyCallers
     callersByMetadata.set(metadata, this.#lease.caller)

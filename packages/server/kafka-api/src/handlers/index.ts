@@ -48,6 +48,10 @@ import { saslAuthenticate, saslHandshake } from './sasl.ts'
 import { syncGroup } from './sync-group.ts'
 import { unregisterBroker } from './unregister-broker.ts'
 import { updateFeatures } from './update-features.ts'
+import {
+  alterUserScramCredentials,
+  describeUserScramCredentials,
+} from './user-scram-credentials.ts'
 import { writeTxnMarkers } from './write-txn-markers.ts'
 
 /** Creates a handler for each API. A missing handler is a compile error. */
@@ -94,6 +98,8 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     listPartitionReassignments: listPartitionReassignments(ports),
     describeClientQuotas: describeClientQuotas(ports),
     alterClientQuotas: alterClientQuotas(ports),
+    describeUserScramCredentials: describeUserScramCredentials(ports),
+    alterUserScramCredentials: alterUserScramCredentials(ports),
     describeQuorum: describeQuorum(ports),
     updateFeatures: updateFeatures(ports),
     describeCluster: describeCluster(ports),

@@ -1,6 +1,6 @@
 /** Runs `createBroker` on a simulated machine, and reports its state changes to the invariants. */
 import type { MessageNetwork } from '@naru/base'
-import { type Broker, createBroker } from '@naru/broker'
+import { type Broker, createBroker, noSecurity } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
@@ -80,6 +80,7 @@ export class SimulatedBroker implements NodeProgram {
       fileSystem,
       transport: cluster.transport.forProcess(node.host, process),
       network,
+      security: noSecurity,
       bootId,
       maxDescriptors: 65_536,
       features: brokerFeatures,

@@ -1,0 +1,188 @@
+/** TLS and SASL. See docs/guides/SECURITY.md. */
+import type { ConfigKey } from '../config-key.ts'
+
+const int = { type: 'int', effect: 'supported' } as const
+const long = { type: 'long', effect: 'supported' } as const
+const list = { type: 'list', effect: 'supported' } as const
+const string = { type: 'string', effect: 'supported', default: '' } as const
+const password = { type: 'password', effect: 'supported', default: '' } as const
+
+/** These may be prefixed with `listener.name.NAME.` or `listener.name.NAME.MECHANISM.`. */
+export const listenerSecurityKeys: readonly ConfigKey[] = [
+  {
+    name: 'ssl.keystore.location',
+    ...string,
+    documentation: 'PEM or PKCS#12 file with the private key and its certificate chain.',
+  },
+  { name: 'ssl.keystore.password', ...password, documentation: 'Password of a PKCS#12 keystore.' },
+  { name: 'ssl.keystore.key', ...password, documentation: 'PEM private key, instead of a file.' },
+  {
+    name: 'ssl.keystore.certificate.chain',
+    ...password,
+    documentation: 'PEM certificates of `ssl.keystore.key`.',
+  },
+  { name: 'ssl.key.password', ...password, documentation: 'Password of an encrypted PEM key.' },
+  {
+    name: 'ssl.truststore.location',
+    ...string,
+    documentation:
+      'PEM or PKCS#12 file with the trusted certificate authorities. Required to verify client certificates.',
+  },
+  {
+    name: 'ssl.truststore.password',
+    ...password,
+    documentation: 'Password of a PKCS#12 truststore.',
+  },
+  {
+    name: 'ssl.truststore.certificates',
+    ...password,
+    documentation: 'Trusted PEM certificates, instead of a file.',
+  },
+  {
+    name: 'ssl.client.auth',
+    ...string,
+    default: 'none',
+    oneOf: ['required', 'requested', 'none'],
+    isCaseInsensitive: true,
+    documentation:
+      'Whether clients present a certificate. A SASL_SSL listener uses only the prefixed key (KIP-684).',
+  },
+  {
+    name: 'ssl.enabled.protocols',
+    ...list,
+    default: 'TLSv1.2,TLSv1.3',
+    documentation: 'TLS versions. Those before TLSv1.2 are never enabled.',
+  },
+  {
+    name: 'ssl.endpoint.identification.algorithm',
+    ...string,
+    default: 'https',
+    isCaseInsensitive: true,
+    format: { pattern: /^(https|)$/, description: 'https or empty' },
+    documentation: 'If empty, the certificate of another broker need not name its host.',
+  },
+  {
+    name: 'ssl.principal.mapping.rules',
+    ...string,
+    default: 'DEFAULT',
+    documentation:
+      'Rules that map the subject of a certificate to a user name: `RULE:pattern/replacement/[LU]` or `DEFAULT`. The first match applies.',
+  },
+  {
+    name: 'sasl.enabled.mechanisms',
+    ...list,
+    default: '',
+    documentation: 'Any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER.',
+  },
+  {
+    name: 'sasl.jaas.config',
+    ...password,
+    documentation:
+      'Options of a mechanism: `user_NAME` defines a PLAIN user; `username` and `password` are the login of this broker on the others.',
+  },
+  {
+    name: 'sasl.server.max.receive.size',
+    ...int,
+    default: '524288',
+    min: 1024,
+    documentation: 'Maximum request size before a login. Values above 64 KiB count as 64 KiB.',
+  },
+  {
+    name: 'connections.max.reauth.ms',
+    ...long,
+    default: '0',
+    min: 0,
+    documentation:
+      'Time after which a SASL connection must re-authenticate (KIP-368); 0 for no limit. The expiry of a token always applies.',
+  },
+  {
+    name: 'sasl.oauthbearer.jwks.endpoint.url',
+    ...string,
+    documentation: 'The `https:`, `http:` or `file:` URL of the keys that sign tokens.',
+  },
+  {
+    name: 'sasl.oauthbearer.jwks.endpoint.refresh.ms',
+    ...long,
+    default: '3600000',
+    min: 1,
+    documentation: 'Age at which the keys are fetched again.',
+  },
+  {
+    name: 'sasl.oauthbearer.expected.issuer',
+    ...string,
+    documentation: 'The `iss` claim of tokens. Required for OAUTHBEARER.',
+  },
+  {
+    name: 'sasl.oauthbearer.expected.audience',
+    ...list,
+    default: '',
+    documentation: 'The accepted `aud` claims. Required for OAUTHBEARER.',
+  },
+  {
+    name: 'sasl.oauthbearer.sub.claim.name',
+    ...string,
+    default: 'sub',
+    documentation: 'The claim that holds the user name.',
+  },
+  {
+    name: 'sasl.oauthbearer.clock.skew.seconds',
+    ...int,
+    default: '30',
+    min: 0,
+    documentation: 'Tolerance for the times in a token.',
+  },
+  {
+    name: 'sasl.oauthbearer.token.endpoint.url',
+    ...string,
+    documentation: 'Where this broker gets its token, if brokers log in with OAUTHBEARER.',
+  },
+]
+
+export const authenticationKeys: readonly ConfigKey[] = [
+  ...listenerSecurityKeys,
+  {
+    name: 'security.inter.broker.protocol',
+    ...string,
+    default: 'PLAINTEXT',
+    documentation: 'Names the inter-broker listener if `inter.broker.listener.name` is not set.',
+  },
+  {
+    name: 'sasl.mechanism.inter.broker.protocol',
+    ...string,
+    documentation:
+      'The mechanism with which brokers log in on the inter-broker listener. Defaults to its first.',
+  },
+  {
+    name: 'connection.failed.authentication.delay.ms',
+    ...int,
+    default: '100',
+    min: 0,
+    documentation: 'Delay of the response to a failed login.',
+  },
+  {
+    name: 'naru.authentication.timeout.ms',
+    ...int,
+    default: '30000',
+    min: 1,
+    documentation: 'Time in which a new connection must complete TLS and SASL.',
+  },
+  {
+    name: 'naru.ssl.reload.interval.ms',
+    ...int,
+    default: '5000',
+    min: 1,
+    documentation: 'Interval at which keystore and truststore files are checked for changes.',
+  },
+  {
+    name: 'naru.broker.principals',
+    ...string,
+    documentation:
+      'Principals of the other brokers, separated by semicolons. Only they, and the principal of this broker, may join the quorum, replicate and forward identities.',
+  },
+  {
+    name: 'naru.bootstrap.users',
+    ...password,
+    documentation:
+      'SCRAM users of a new cluster, as `name:password` entries separated by commas. Has no effect on an existing cluster.',
+  },
+]

@@ -1,0 +1,113 @@
+import { kafkaErrors } from '@naru/model'
+import { systemCryptography as cryptography } from '@naru/platform'
+import { apis, type RequestOf } from '@naru/protocol'
+import {
+  type ScramMechanism,
+  saltBytes,
+  saltPassword,
+  scramIterations,
+  scramMechanismNames,
+  scramMechanismOf,
+  scramMechanisms,
+} from '@naru/sasl'
+import type { Cluster } from '../cluster.ts'
+import { brokerError, checkErrorCode, NaruError } from '../errors.ts'
+import { invalidValue, requireOneOf } from '../validation.ts'
+
+export interface UserView {
+  readonly name: string
+  readonly credentials: readonly { mechanism: ScramMechanism; iterations: number }[]
+}
+
+export interface PasswordOptions {
+  /** Default: both. The user's credential for another mechanism stays as it is. */
+  readonly mechanisms?: readonly ScramMechanism[] | undefined
+  /** From 4,096, the default, to 16,384. */
+  readonly iterations?: number | undefined
+}
+
+/** Manages SCRAM users (KIP-554). Passwords are salted here and never sent. */
+export class UserAdmin {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Sorted by name. */
+  async list(): Promise<UserView[]> {
+    return (await this.#describe(null)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** Resolves with undefined if the user does not exist. */
+  async find(name: string): Promise<UserView | undefined> {
+    return (await this.#describe([{ name }]))[0]
+  }
+
+  /** Creates the user if necessary. */
+  async setPassword(name: string, password: string, options: PasswordOptions = {}): Promise<void> {
+    const { mechanisms = scramMechanismNames, iterations = scramIterations.min } = options
+    const { min, max } = scramIterations
+    if (password === '') throw new NaruError('NARU_INVALID', 'password must not be empty')
+    if (!Number.isInteger(iterations) || iterations < min || iterations > max) {
+      throw invalidValue('iterations', `between ${min} and ${max}`, iterations)
+    }
+    for (const mechanism of mechanisms) requireOneOf('mechanism', mechanism, scramMechanismNames)
+    const upsertions = await Promise.all(
+      mechanisms.map(async (mechanism) => {
+        const parameters = { salt: this.#cluster.random.bytes(saltBytes), iterations }
+        const saltedPassword = await saltPassword({ mechanism, cryptography }, password, parameters)
+        return { name, mechanism: scramMechanisms[mechanism].code, saltedPassword, ...parameters }
+      }),
+    )
+    const requests = upsertions.map((entry) => ({ deletions: [], upsertions: [entry] }))
+    await this.#alter(requests, `set the password of user ${name}`)
+  }
+
+  /** Deletes all credentials of the user. Its ACLs and its open connections remain. */
+  async delete(name: string): Promise<void> {
+    const operation = `delete user ${name}`
+    const user = await this.find(name)
+    if (user === undefined) {
+      const message = `user ${name} does not exist`
+      throw brokerError(kafkaErrors.RESOURCE_NOT_FOUND, operation, { message })
+    }
+    const requests = user.credentials.map(({ mechanism }) => ({
+      deletions: [{ name, mechanism: scramMechanisms[mechanism].code }],
+      upsertions: [],
+    }))
+    await this.#alter(requests, operation)
+  }
+
+  async #describe(users: { name: string }[] | null): Promise<UserView[]> {
+    const api = apis.describeUserScramCredentials
+    const response = await this.#cluster.sendToAnyBroker(api, { users })
+    const results = response.results.filter(
+      ({ errorCode }) => errorCode !== kafkaErrors.RESOURCE_NOT_FOUND.code,
+    )
+    for (const { errorCode, errorMessage: message } of [response, ...results]) {
+      checkErrorCode(errorCode, 'describe users', { message })
+    }
+    return results.map(({ user: name, credentialInfos }) => ({
+      name,
+      credentials: credentialInfos.flatMap(({ mechanism: code, iterations }) => {
+        const mechanism = scramMechanismOf(code)
+        return mechanism === undefined ? [] : [{ mechanism, iterations }]
+      }),
+    }))
+  }
+
+  /** Kafka accepts only one change of a user per request. */
+  async #alter(
+    requests: readonly RequestOf<typeof apis.alterUserScramCredentials>[],
+    operation: string,
+  ): Promise<void> {
+    for (const request of requests) {
+      const { results } = await this.#cluster.sendToAnyBroker(
+        apis.alterUserScramCredentials,
+        request,
+      )
+      checkErrorCode(results[0]?.errorCode ?? -1, operation, { message: results[0]?.errorMessage })
+    }
+  }
+}

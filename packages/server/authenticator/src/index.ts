@@ -1,0 +1,6 @@
+export { FairQueue } from './fair-queue.ts'
+export { ListenerAuthenticator } from './listener-authenticator.ts'
+export { ListenerTls } from './listener-tls.ts'
+export { type NameMapper, parseMappingRules } from './mapping-rules.ts'
+export { PasswordVerifier, ScramUsers } from './passwords.ts'
+export { createTokenVerifier, type TokenVerifier } from './tokens.ts'

@@ -1,0 +1,85 @@
+import type { Clock, Cryptography } from '@naru/base'
+import { isError, type KafkaError } from '@naru/model'
+import {
+  decoyCredential,
+  invalidCredentials,
+  type PasswordCredentials,
+  type ScramCredential,
+  type ScramMechanism,
+  saltPassword,
+  scramCredential,
+  scramMechanismNames,
+} from '@naru/sasl'
+import { ExpiringCache } from './expiring-cache.ts'
+import type { FairQueue } from './fair-queue.ts'
+
+export interface ScramUsersOptions {
+  readonly cryptography: Cryptography
+  /** Random, and known only to this process. */
+  readonly secret: Buffer
+  find(username: string, mechanism: ScramMechanism): ScramCredential | undefined
+}
+
+/** The SCRAM credentials of the cluster. Unknown users get a decoy, so that they look alike. */
+export class ScramUsers {
+  readonly #options: ScramUsersOptions
+
+  constructor(options: ScramUsersOptions) {
+    this.#options = options
+  }
+
+  credentialOf(username: string, mechanism: ScramMechanism): ScramCredential {
+    const { cryptography, secret, find } = this.#options
+    const decoy = decoyCredential({ mechanism, cryptography }, secret, username)
+    return find(username, mechanism) ?? decoy
+  }
+
+  /** The first mechanism for which the user has a credential. */
+  mechanismOf(username: string): ScramMechanism {
+    return scramMechanismNames.find((name) => this.#options.find(username, name)) ?? 'SCRAM-SHA-256'
+  }
+}
+
+export interface PasswordVerifierOptions {
+  readonly cryptography: Cryptography
+  readonly clock: Clock
+  readonly queue: FairQueue
+  readonly scramUsers: ScramUsers
+  /** Passwords by username, from the JAAS configuration of PLAIN. */
+  readonly staticUsers: ReadonlyMap<string, string>
+}
+
+/** Verifies the cleartext passwords of SASL PLAIN and of HTTP Basic authentication. */
+export class PasswordVerifier {
+  readonly #options: PasswordVerifierOptions
+  /** gRPC and HTTP send the password with every call. A changed credential has another key. */
+  readonly #verified: ExpiringCache<true>
+
+  constructor(options: PasswordVerifierOptions) {
+    this.#options = options
+    this.#verified = new ExpiringCache(options.clock)
+  }
+
+  async verify(
+    { username, password }: PasswordCredentials,
+    clientAddress: string,
+  ): Promise<KafkaError | undefined> {
+    const { cryptography, queue, scramUsers, staticUsers } = this.#options
+    const hash = (text: string) => cryptography.hash('sha256', text)
+    const expected = staticUsers.get(username)
+    if (expected && cryptography.equals(hash(expected), hash(password))) return undefined
+
+    const scram = { mechanism: scramUsers.mechanismOf(username), cryptography }
+    const stored = scramUsers.credentialOf(username, scram.mechanism)
+    const key = cryptography.hmac('sha256', stored.storedKey, password).toString('base64')
+    if (this.#verified.get(key)) return undefined
+    const result = await queue.run(clientAddress, async () => {
+      if (this.#verified.get(key)) return true
+      const derived = scramCredential(scram, await saltPassword(scram, password, stored), stored)
+      if (!cryptography.equals(derived.storedKey, stored.storedKey)) return invalidCredentials
+      this.#verified.set(key, true)
+      return true
+    })
+    return isError(result) ? result : undefined
+  }
+}

@@ -1,0 +1,83 @@
+import { readFile } from 'node:fs/promises'
+import type { Clock, Cryptography, Logger } from '@naru/base'
+import { isError, kafkaErrors, type Result } from '@naru/model'
+import { authenticationFailed } from '@naru/sasl'
+import type { JWTVerifyGetKey } from 'jose'
+import { ExpiringCache } from './expiring-cache.ts'
+import type { FairQueue } from './fair-queue.ts'
+
+/** The `sasl.oauthbearer.*` settings (KIP-768). */
+export interface TokenVerifierOptions {
+  readonly jwksUrl: URL
+  readonly jwksRefreshMs: number
+  readonly issuer: string
+  /** A token must have one of these. */
+  readonly audience: string[]
+  readonly subjectClaim: string
+  readonly clockSkewSeconds: number
+  readonly clock: Clock
+  readonly cryptography: Cryptography
+  readonly queue: FairQueue
+  readonly logger: Logger
+}
+
+export interface VerifiedToken {
+  readonly subject: string
+  readonly expiresAtMs: number
+}
+
+export type TokenVerifier = (token: string, clientAddress: string) => Promise<Result<VerifiedToken>>
+
+/** The errors of `jose` that are the token's fault. Any other one concerns the key set. */
+const tokenErrors = /^ERR_(JWT_|JWS_|JOSE_(ALG_NOT_ALLOWED|NOT_SUPPORTED)|JWKS_\w+_MATCHING_KEY)/
+const keysUnavailable = kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
+  'The token cannot be verified, because the JWKS is not available',
+)
+/** Keeps forged tokens from turning into requests to a failing identity provider. */
+const retryBackoffMs = 1_000
+
+/** Accepts only JWTs that are signed with a public key of the set, and that expire. */
+export async function createTokenVerifier(options: TokenVerifierOptions): Promise<TokenVerifier> {
+  const { clock, cryptography, queue, issuer, audience, subjectClaim, clockSkewSeconds } = options
+  const { jwtVerify } = await import('jose')
+  const keys = await keySet(options)
+  const verified = new ExpiringCache<VerifiedToken>(clock)
+  const checks = { issuer, audience, clockTolerance: clockSkewSeconds, requiredClaims: ['exp'] }
+  let retryAtMs = 0
+
+  async function verify(token: string): Promise<Result<VerifiedToken>> {
+    if (clock.monotonic() < retryAtMs) return keysUnavailable
+    try {
+      const { payload } = await jwtVerify(token, keys, checks)
+      const subject = payload[subjectClaim]
+      if (typeof subject !== 'string' || subject === '') {
+        return authenticationFailed(`the token must have the claim ${subjectClaim}`)
+      }
+      return { subject, expiresAtMs: (Number(payload.exp) + clockSkewSeconds) * 1_000 }
+    } catch (error) {
+      const { code = '', message } = error as NodeJS.ErrnoException
+      if (tokenErrors.test(code)) return authenticationFailed(`the token is invalid: ${message}`)
+      retryAtMs = clock.monotonic() + retryBackoffMs
+      options.logger.warn('jwks-unavailable', { reason: message })
+      return keysUnavailable
+    }
+  }
+
+  return async (token, clientAddress) => {
+    const key = cryptography.hash('sha256', token).toString('base64')
+    const result = verified.get(key) ?? (await queue.run(clientAddress, () => verify(token)))
+    if (isError(result)) return result
+    if (verified.get(key) === undefined) verified.set(key, result)
+    return result.expiresAtMs > clock.now() ? result : authenticationFailed('the token has expired')
+  }
+}
+
+/** Refetches the set when it is old, and at most every 30 s for an unknown key id. */
+async function keySet({ jwksUrl, jwksRefreshMs }: TokenVerifierOptions): Promise<JWTVerifyGetKey> {
+  const { createRemoteJWKSet, customFetch } = await import('jose')
+  const readLocal = async () => new Response(await readFile(jwksUrl, 'utf8'))
+  return createRemoteJWKSet(jwksUrl, {
+    cacheMaxAge: jwksRefreshMs,
+    ...(jwksUrl.protocol === 'file:' && { [customFetch]: readLocal }),
+  })
+}

@@ -1,0 +1,27 @@
+import type { ListenerTls } from '@naru/authenticator'
+import type { SaslOptions } from '@naru/client'
+import type { MetadataImage } from '@naru/metadata'
+import type { Authenticator } from '@naru/pipeline'
+
+/** Both are undefined for a PLAINTEXT listener. */
+export interface ListenerSecurity {
+  readonly tls?: ListenerTls | undefined
+  /** Undefined if the listener only encrypts. */
+  readonly authenticator?: Authenticator | undefined
+}
+
+export interface BrokerSecurity extends Disposable {
+  /** By the listener's name in `listener.security.protocol.map`. */
+  of(listener: string): ListenerSecurity
+  /** The login with which this broker forwards requests to the others. */
+  readonly interBrokerSasl: SaslOptions | undefined
+  /** Until this is called, there are no SCRAM users. */
+  useCredentialsOf(image: MetadataImage): void
+}
+
+export const noSecurity: BrokerSecurity = {
+  of: () => ({}),
+  interBrokerSasl: undefined,
+  useCredentialsOf() {},
+  [Symbol.dispose]() {},
+}

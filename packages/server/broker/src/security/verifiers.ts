@@ -1,0 +1,62 @@
+import {
+  createTokenVerifier,
+  type FairQueue,
+  PasswordVerifier,
+  type ScramUsers,
+} from '@naru/authenticator'
+import type { Clock, Cryptography, Logger } from '@naru/base'
+import { listOf } from '@naru/model'
+import { invalidSetting } from '../config/addresses.ts'
+import type { SecuredListener } from '../config/listener-security.ts'
+import { jaasOf } from './listener-settings.ts'
+
+export interface VerifierPorts {
+  readonly clock: Clock
+  readonly cryptography: Cryptography
+  readonly logger: Logger
+  readonly scramUsers: ScramUsers
+  /** Separate, so that a slow identity provider does not delay passwords. */
+  readonly queues: { readonly passwords: FairQueue; readonly tokens: FairQueue }
+}
+
+/** Creates the checks that the listener's mechanisms need. */
+export async function createVerifiers(ports: VerifierPorts, listener: SecuredListener) {
+  const { mechanisms } = listener
+  const hasPasswords = mechanisms.some((mechanism) => mechanism !== 'OAUTHBEARER')
+  const options = mechanisms.includes('PLAIN') ? [...jaasOf(listener, 'PLAIN')] : []
+  const staticUsers = new Map(
+    options.flatMap(([key, password]) =>
+      key.startsWith('user_') ? [[key.slice(5), password]] : [],
+    ),
+  )
+  const queue = ports.queues.passwords
+  return {
+    passwords: hasPasswords ? new PasswordVerifier({ ...ports, queue, staticUsers }) : undefined,
+    verifyToken: mechanisms.includes('OAUTHBEARER') ? await tokens(ports, listener) : undefined,
+  }
+}
+
+function tokens(ports: VerifierPorts, { name, setting }: SecuredListener) {
+  const get = (key: string) => setting(`sasl.oauthbearer.${key}`, 'OAUTHBEARER')
+  const required = (key: string) => {
+    const found = get(key)
+    if (found.text !== '') return found.text
+    throw invalidSetting(found, `Listener ${name} uses OAUTHBEARER, which requires ${found.name}`)
+  }
+  const jwksUrl = URL.parse(required('jwks.endpoint.url'))
+  if (jwksUrl === null || !['https:', 'http:', 'file:'].includes(jwksUrl.protocol)) {
+    const url = get('jwks.endpoint.url')
+    throw invalidSetting(url, `${url.name} must be an https:, http: or file: URL, got ${url.text}`)
+  }
+  return createTokenVerifier({
+    ...ports,
+    logger: ports.logger.child('security'),
+    queue: ports.queues.tokens,
+    jwksUrl,
+    jwksRefreshMs: Number(get('jwks.endpoint.refresh.ms').text),
+    issuer: required('expected.issuer'),
+    audience: listOf(required('expected.audience')),
+    subjectClaim: required('sub.claim.name'),
+    clockSkewSeconds: Number(get('clock.skew.seconds').text),
+  })
+}
