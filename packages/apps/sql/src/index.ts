@@ -1,3 +1,4 @@
+export { resolveType } from './analyzer/type-syntax.ts'
 export {
   applyCommand,
   type Catalog,
@@ -11,6 +12,9 @@ export type { Environment, StatementPlan } from './engine/plan.ts'
 export { changesCatalog, planStatement } from './engine/plan-statement.ts'
 export { compileRowQuery } from './engine/row-query.ts'
 export { type ErrorCode, EvaluationError, SqlError } from './errors.ts'
+export type { Payload } from './formats/capabilities.ts'
+export { payloadsOf } from './formats/row-serde.ts'
+export { generateSchema } from './formats/schemas.ts'
 export { builtInFunctions } from './functions/built-in.ts'
 export type { FunctionDefinition, FunctionRegistry } from './functions/definition.ts'
 export { functionsPage } from './functions/reference.ts'

@@ -31,13 +31,18 @@ export function resolveCall(
   syntax: Expression,
 ): Typed {
   const signatures: readonly Signature[] = definition.overloads
-  const [best] = signatures
+  const [best, runnerUp] = signatures
     .flatMap((signature, overload) => {
       const result = match(signature, args)
       return result === undefined ? [] : { ...result, signature, overload }
     })
     .sort((a, b) => a.cost - b.cost)
   if (best === undefined) throw noMatch(definition, args, syntax)
+  const isUntyped = args.length > 0 && args.every((each) => 'type' in each && isNull(each.type))
+  if (isUntyped && runnerUp?.cost === best.cost) {
+    const message = `${definition.name} has several signatures for arguments that are all NULL`
+    throw new SqlError('NO_MATCHING_SIGNATURE', message, { hint: 'Give one a type with CAST.' })
+  }
   const { signature, overload, bindings } = best
   const operands = best.operands()
   const { returns } = signature
@@ -129,7 +134,7 @@ function instantiate(
     case 'GENERIC':
       return bindings.get(parameter.name) ?? types.NULL
     case 'ANY_DECIMAL':
-      return asDecimalType(actual)
+      return actual.kind === 'NULL' ? types.decimalOf(1, 0) : asDecimalType(actual)
     case 'ARRAY':
       return types.arrayOf(instantiate(parameter.item, bindings, first))
     case 'MAP':

@@ -72,6 +72,7 @@ function typeInContext(item: Typed, context: SqlType): SqlType {
 }
 
 function literalType({ type, value, syntax }: Typed & { kind: 'constant' }, context: SqlType) {
+  if (value === null && context.kind !== 'NULL') return types.NULL
   if (context.kind === 'STRING' && (types.isNumeric(type) || type.kind === 'BOOLEAN'))
     return context
   if (typeof value !== 'string') return type

@@ -69,10 +69,13 @@ export async function insertedRecord(
 }
 
 function targetColumns(
-  { columns: names, values, at }: StatementOf<'insertValues'>,
+  { columns: written, values, at }: StatementOf<'insertValues'>,
   scope: Scope,
 ): ScopeColumn[] {
-  const named = names.map((name, index) => {
+  const all = scope.columns.filter(({ role }) => role !== 'system')
+  const implied = all.length === values.length ? all : all.filter(({ role }) => role !== 'header')
+  const names = written.length > 0 ? written : implied.map(({ name }) => ({ name, at }))
+  const columns = names.map((name, index) => {
     const column = scope.find({ ...name, kind: 'column', source: undefined, operands: [] })
     if (names.findIndex((other) => other.name === name.name) < index) {
       throw new SqlError('DUPLICATE_NAME', `Duplicate column name ${name.name}`, { at: name.at })
@@ -85,10 +88,7 @@ function targetColumns(
     }
     return column
   })
-  const columns =
-    named.length > 0
-      ? named
-      : scope.columns.filter(({ role }) => role === 'key' || role === 'value')
+
   if (columns.length === values.length) return columns
   const message = `Expected ${columns.length} values, for ${columns.map(({ name }) => name).join(', ')}, got ${values.length}`
   throw new SqlError('SCHEMA_MISMATCH', message, { at })

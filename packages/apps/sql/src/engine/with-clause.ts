@@ -63,7 +63,8 @@ export class WithClause {
 
   text(name: string): string | undefined {
     const value = this.#entries.get(name)?.value.value
-    if (value === null || value === '') throw this.invalid(name, 'a value that is not empty')
+    if (value === null || (String(value).trim() === '' && !name.endsWith('DELIMITER')))
+      throw this.invalid(name, 'a value that is not empty')
     return value === undefined ? undefined : String(value)
   }
 

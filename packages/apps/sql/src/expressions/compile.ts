@@ -1,6 +1,6 @@
 /** Turns typed expressions into closures. No text of a query ever becomes JavaScript. */
 import { callOf, type Typed, type TypedCall, textOf } from '../analyzer/typed.ts'
-import { locate } from '../errors.ts'
+import { EvaluationError, locate } from '../errors.ts'
 import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
 import type { ComparisonOperator } from '../parser/ast.ts'
 import { pairsOf } from '../parser/expressions.ts'
@@ -84,15 +84,31 @@ function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Ce
     case 'array':
     case 'struct':
     case 'map': {
-      // An element that fails is NULL, rather than the whole container.
+      // An element that fails is NULL, rather than the whole container. So is an argument.
       const items = node.operands.map((operand) => guarded(operand, context, cells))
       const evaluate: Evaluator<Row> = (row) => items.map((item) => item(row))
       return node.kind === 'map' ? (row) => new Map(pairsOf(evaluate(row))) : evaluate
     }
+    case 'call':
+      return call(
+        node,
+        node.operands.map((operand) => guarded(operand, context, cells)),
+        context,
+      )
     default: {
       const operands = node.operands.map((operand) => evaluatorOf(operand, context, cells))
-      return node.kind === 'call' ? call(node, operands, context) : operator(node, operands)
+      const isStrict = node.kind === 'arithmetic' && cells.length > 0
+      return operator(node, isStrict ? operands.map(rejectingNull) : operands)
     }
+  }
+}
+
+/** In ksqlDB, arithmetic on NULL within a lambda fails the call that the lambda is passed to. */
+function rejectingNull(operand: Evaluator): Evaluator {
+  return (row) => {
+    const value = operand(row)
+    if (value === null) throw new EvaluationError('An operand in the lambda is NULL')
+    return value
   }
 }
 

@@ -30,10 +30,11 @@ export function delimitedSerde(columns: readonly Field[], delimiter = ','): Serd
   }
 }
 
-/** As in Apache Commons CSV, so that keys have the same bytes as those that ksqlDB writes. */
+/** As in Apache Commons CSV 1.4, so that keys have the same bytes as those that ksqlDB writes. */
 function needsQuotes(text: string, delimiter: string, index: number): boolean {
   if (text === '') return index === 0
   const [first, last] = [text.charAt(0), text.charAt(text.length - 1)]
+  if (index === 0 && /[^0-9A-Za-z]/.test(first)) return true
   return first <= '#' || last <= ' ' || text.includes(delimiter) || /["\r\n]/.test(text)
 }
 

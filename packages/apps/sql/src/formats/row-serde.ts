@@ -17,8 +17,10 @@ export const valuesOf = (key: Key): Row => ('window' in key ? key.key : key)
 export const windowOf = (key: Key | null) =>
   key !== null && 'window' in key ? key.window : undefined
 
-/** Without key columns, the bytes of the key are ignored. */
-const ignored: Serde<Row | null> = { serialize: () => Buffer.alloc(0), deserialize: () => null }
+/** Without columns, the bytes are ignored. */
+function ignoring(result: Row | null): Serde<Row> {
+  return { serialize: () => Buffer.alloc(0), deserialize: () => result as Row }
+}
 
 /** Deserializes a bare NULL to null. Pass rows through `nullIfBare` before serializing them. */
 export function rowSerde(
@@ -27,7 +29,7 @@ export function rowSerde(
   registry?: SchemaRegistryClient,
 ): Serde<Row> {
   const { columns, format } = payload
-  if (columns.length === 0) return ignored as Serde<Row>
+  if (columns.length === 0) return ignoring(payload.isKey ? null : [])
   if (format.name === 'DELIMITED') return delimitedSerde(columns, format.delimiter)
   const serde = valueSerde(payload, topic, registry)
   if (!isUnwrapped(payload)) return serde as Serde<Row>

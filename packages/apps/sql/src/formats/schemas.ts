@@ -9,7 +9,7 @@ import {
 import { type Schema, type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import type { Format } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
-import { formats, type Payload, payloadType } from './capabilities.ts'
+import { formats, isUnwrapped, type Payload, payloadType } from './capabilities.ts'
 import { toDataSchema } from './data-model.ts'
 
 /** The record name that ksqlDB uses, so that consumers' generated classes keep working. */
@@ -32,9 +32,13 @@ export function generateSchema(payload: Payload): Schema {
   const schema =
     schemaType === 'AVRO'
       ? toDataSchema(type, name)
-      : { ...toDataSchema(type, undefined), name: format.schemaName }
+      : {
+          ...toDataSchema(type, undefined),
+          name: format.schemaName,
+          optional: isUnwrapped(payload),
+        }
   try {
-    return toFormatSchema(schemaType, schema, { ...mappingOptions(format), connectMetaData: false })
+    return toFormatSchema(schemaType, schema, mappingOptions(format))
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
     throw new SqlError(

@@ -101,8 +101,11 @@ function checkClauses(query: Query, input: Step, isPersistent: boolean): void {
   const reject = (message: string, { at }: { at: Query['at'] }) => {
     throw new SqlError('INVALID_QUERY', message, { at })
   }
-  if (groupBy.length === 0 && window) reject('WINDOW requires GROUP BY', window)
-  if (groupBy.length === 0 && having) reject('HAVING requires GROUP BY', having)
+  const grouped = window ?? having
+  if (groupBy.length === 0 && grouped) {
+    const message = `${window ? 'WINDOW' : 'HAVING'} requires GROUP BY`
+    throw new SqlError('INVALID_AGGREGATION', message, { at: grouped.at })
+  }
   if (query.emit === 'FINAL' && !window) reject('EMIT FINAL requires a windowed aggregation', query)
   if (partitionBy[0] && groupBy[0])
     reject('A query cannot have both GROUP BY and PARTITION BY', partitionBy[0])

@@ -96,12 +96,14 @@ export function buildAggregate(
 /** Without GRACE PERIOD, a window stays open for a day from its start, unless results are final. */
 function windowsOf({ window, emitsFinal }: AggregateStep): WindowOptions | undefined {
   if (window === undefined) return undefined
-  const { type, sizeMs, advanceMs = sizeMs, retentionMs = millisPerDay } = window
-  const defaultGraceMs = emitsFinal ? 0 : Math.max(0, Math.min(millisPerDay, retentionMs) - sizeMs)
+  const { type, sizeMs, advanceMs = sizeMs, retentionMs } = window
+  const defaultGraceMs = emitsFinal
+    ? 0
+    : Math.max(0, Math.min(millisPerDay, retentionMs ?? Infinity) - sizeMs)
   const { graceMs = defaultGraceMs } = window
   const options = {
     graceMs,
-    retentionMs: Math.max(retentionMs, sizeMs + graceMs + (emitsFinal ? 1 : 0)),
+    retentionMs: Math.max(retentionMs ?? 0, sizeMs + graceMs + (emitsFinal ? 1 : 0)),
     emit: emitsFinal ? 'onWindowClose' : 'onUpdate',
   } as const
   if (type === 'SESSION') return { ...options, type: 'session', gapMs: sizeMs }

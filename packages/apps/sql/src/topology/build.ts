@@ -1,9 +1,9 @@
 /** Translates each step of a plan to operators of the Streams DSL. */
 import type { ProcessorSupplier } from '@naru/streams'
-import { findAll } from '../analyzer/typed.ts'
+import { findAll, type Typed } from '../analyzer/typed.ts'
 import { systemColumns } from '../catalog/source.ts'
-import { compileRow } from '../expressions/compile.ts'
-import { type Key, sourceSerdes, valuesOf, windowOf } from '../formats/row-serde.ts'
+import { compile, compileRow } from '../expressions/compile.ts'
+import { type Key, sourceSerdes, windowOf } from '../formats/row-serde.ts'
 import type { RekeyStep, RepartitionStep, SourceStep, Step } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
@@ -85,11 +85,10 @@ function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
 
 function buildRekey(step: RekeyStep, context: BuildContext): Stream {
   const evaluate = compileRow(step.keys, context)
-  const rowOfKey = keyOnlyRow(step)
+  const withoutValue = keysWithoutValue(step, context)
   const keyOf = (key: Key | null, value: Row | null): Key | null => {
-    const row = value ?? rowOfKey?.(key)
-    const values = row && evaluate(row)
-    if (!values || values.length === 0 || (values.length === 1 && values[0] === null)) return null
+    const values = value === null ? withoutValue(key) : evaluate(value)
+    if (values.length === 0 || (values.length === 1 && values[0] === null)) return null
     const window = windowOf(key)
     return window === undefined ? values : { key: values, window }
   }
@@ -100,24 +99,22 @@ function buildRekey(step: RekeyStep, context: BuildContext): Stream {
   return (buildStep(step.input, context) as Stream).processValues<Row | null>(rekey)
 }
 
-/** A record without a value still gets a new key if that is computed from its old key alone. */
-function keyOnlyRow({
-  input,
-  keys,
-}: RekeyStep): ((key: Key | null) => Row | undefined) | undefined {
-  if (input.kind !== 'source') return undefined
-  const { columns } = input.source
-  const usesOnlyKeys = keys
-    .flatMap((key) => findAll(key, ({ kind }) => kind === 'slot'))
-    .every(
-      (node) => node.kind === 'slot' && columns[node.index - systemColumns.length]?.role === 'key',
-    )
-  const rowOf = rowBuilder(input.source)
-  if (!usesOnlyKeys) return undefined
-  return (key) =>
-    key === null
-      ? undefined
-      : rowOf({ key: valuesOf(key), value: null, timestamp: 0, headers: [] }, {})
+/** For a record without a value, only the expressions over its old key can be computed. */
+function keysWithoutValue(
+  { input, keys }: RekeyStep,
+  context: BuildContext,
+): (key: Key | null) => Row {
+  const columns = input.kind === 'source' ? input.source.columns : []
+  const isValue = (node: Typed) =>
+    node.kind === 'slot' && columns[node.index - systemColumns.length]?.role !== 'key'
+  const evaluators = keys.map((key) =>
+    findAll(key, isValue).length > 0 ? undefined : compile(key, context),
+  )
+  const rowOf = rowBuilder({ columns })
+  return (key) => {
+    const row = rowOf({ key, value: null, timestamp: 0, headers: [] }, {})
+    return evaluators.map((evaluate) => evaluate?.(row) ?? null)
+  }
 }
 
 function buildRepartition(step: RepartitionStep, input: Stream | Table): Stream | Table {
