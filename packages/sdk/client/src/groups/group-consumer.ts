@@ -134,9 +134,10 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     }
   }
 
-  /** Commits the processed offsets of all assigned partitions. */
-  async commit(): Promise<void> {
-    await this.#subscribed.owned.commit()
+  /** Commits `offsets`, or else the processed offsets, of the assigned partitions. */
+  async commit(offsets?: readonly (TopicPartition & { readonly offset: bigint })[]): Promise<void> {
+    const { owned } = this.#subscribed
+    await (offsets === undefined ? owned.commit() : owned.commitOffsets(offsets))
   }
 
   /** Seeks an assigned partition. Resolves with the new offset. */

@@ -185,6 +185,17 @@ export class OwnedPartitions {
     })
   }
 
+  /** Commits explicit offsets, and skips the partitions that are no longer assigned. */
+  commitOffsets(offsets: readonly (TopicPartition & { readonly offset: bigint })[]): Promise<void> {
+    return this.#commit(() =>
+      offsets.flatMap(({ offset, ...partition }) =>
+        this.assignment
+          .select([partition])
+          .map((cursor): [Cursor, CommitPoint] => [cursor, { offset, leaderEpoch: -1 }]),
+      ),
+    )
+  }
+
   /** Commits one partition up to this offset. */
   commitUpTo(cursor: Cursor, offset: bigint, leaderEpoch = -1): Promise<void> {
     return this.#commit(() => {
