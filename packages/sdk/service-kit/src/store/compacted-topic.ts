@@ -1,5 +1,11 @@
 import { sleep } from '@naru/base'
-import { type Client, type ConsumedBatch, NaruError, type PartitionConsumer } from '@naru/client'
+import {
+  type Client,
+  type ConsumedBatch,
+  type IsolationLevel,
+  NaruError,
+  type PartitionConsumer,
+} from '@naru/client'
 import { ConfigError, isError, kafkaErrors } from '@naru/model'
 import type { ServiceContext } from '../service.ts'
 import { abortable } from './abortable.ts'
@@ -14,16 +20,21 @@ export interface CompactedTopicOptions {
   readonly name: string
   /** Used to create the topic. Limited to the number of brokers. */
   readonly replicationFactor: number
+  /** Used to create the topic. Without it, the topic must have one partition: a total order. */
+  readonly partitions?: number
   /** Receives each committed record in order. If it throws, the record is logged and skipped. */
-  apply(record: StoreRecord): void
+  apply(record: StoreRecord, offset: bigint): void
 }
+
+/** By partition. */
+type Offsets = ReadonlyMap<number, bigint>
 
 type Context = Pick<ServiceContext, 'client' | 'clock' | 'logger'>
 
 const isolationLevel = 'read_committed'
 const retryBackoffMs = 1000
 
-/** Replays a compacted topic of one partition into the caller's state, and keeps following it. */
+/** Replays a compacted topic into the caller's state, and keeps following it. */
 export class CompactedTopic implements AsyncDisposable {
   readonly name: string
   readonly #context: Context
@@ -35,10 +46,10 @@ export class CompactedTopic implements AsyncDisposable {
   #polled: Promise<void> = Promise.resolve()
   /** Polled, but not yet known to be from the original topic. */
   #unapplied: readonly ConsumedBatch[] | undefined
-  #position = 0n
+  readonly #positions = new Map<number, bigint>()
   #isReadable = true
   #lastLookup: Promise<unknown> = Promise.resolve()
-  #nextLookup: Promise<bigint> | undefined
+  #nextLookup: Promise<Offsets> | undefined
 
   private constructor(context: Context, options: CompactedTopicOptions, topicId: string) {
     this.name = options.name
@@ -57,19 +68,22 @@ export class CompactedTopic implements AsyncDisposable {
       await ensureTopic(context.client, options)
     })
     // The client's cache may still hold a deleted topic of the same name.
-    const { topicId } = await context.client.admin.describeTopic(options.name)
+    const { topicId, partitions } = await context.client.admin.describeTopic(options.name)
     await using onFailure = new AsyncDisposableStack()
     const topic = onFailure.use(new CompactedTopic(context, options, topicId))
-    await topic.#consumer.assign([{ topic: options.name, partition: 0, offset: 'earliest' }])
+    for (const { partition } of partitions) topic.#positions.set(partition, 0n)
+    await topic.#consumer.assign(
+      partitions.map(({ partition }) => ({ topic: options.name, partition, offset: 'earliest' })),
+    )
     void topic.#follow()
     await topic.catchUp()
     onFailure.move()
     return topic
   }
 
-  /** The offset of the next record to apply. */
+  /** The offset of the next record to apply from partition 0. */
   get position(): bigint {
-    return this.#position
+    return this.#positions.get(0) as bigint
   }
 
   /** False after a failed read, until the next successful one. */
@@ -80,18 +94,25 @@ export class CompactedTopic implements AsyncDisposable {
   /** Applies every record that any reader of the topic had seen at the time of the call. */
   catchUp(signal?: AbortSignal): Promise<void> {
     return abortable(
-      this.#lastStableOffset().then((offset) => this.waitFor(offset)),
+      this.#lastStableOffsets().then((offsets) => this.#waitForAll(offsets)),
+      signal,
+    )
+  }
+
+  /**
+   * Like `catchUp`, but also waits for the open transactions. They hide later records, even
+   * committed ones, which matters if the topic has several transactional writers.
+   */
+  awaitTransactions(signal?: AbortSignal): Promise<void> {
+    return abortable(
+      this.#endOffsets('read_uncommitted').then((offsets) => this.#waitForAll(offsets)),
       signal,
     )
   }
 
   /** Rejects if a read fails before `position` is reached. */
-  async waitFor(position: bigint): Promise<void> {
-    while (this.#position < position) {
-      if (this.#closing.signal.aborted)
-        throw new NaruError('NARU_CLOSED', `The reader of ${this.name} is closed`)
-      await this.#polled
-    }
+  waitFor(position: bigint): Promise<void> {
+    return this.#waitForAll(new Map([[0, position]]))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -99,14 +120,31 @@ export class CompactedTopic implements AsyncDisposable {
     await this.#consumer.close()
   }
 
+  async #waitForAll(offsets: Offsets): Promise<void> {
+    while (!this.#hasReached(offsets)) {
+      if (this.#closing.signal.aborted)
+        throw new NaruError('NARU_CLOSED', `The reader of ${this.name} is closed`)
+      await this.#polled
+    }
+  }
+
+  #hasReached(offsets: Offsets): boolean {
+    return [...offsets].every(([partition, end]) => (this.#positions.get(partition) ?? 0n) >= end)
+  }
+
+  async #endOffsets(isolation: IsolationLevel): Promise<Offsets> {
+    const partitions = [...this.#positions.keys()]
+    const offsets = await this.#context.client.offsets(this.name, 'latest', partitions, isolation)
+    await this.#checkTopicId()
+    return offsets
+  }
+
   /** Callers share the next lookup. The one in flight may predate a write that they know of. */
-  #lastStableOffset(): Promise<bigint> {
+  #lastStableOffsets(): Promise<Offsets> {
     if (this.#nextLookup !== undefined) return this.#nextLookup
-    this.#nextLookup = this.#lastLookup.then(async () => {
+    this.#nextLookup = this.#lastLookup.then(() => {
       this.#nextLookup = undefined
-      const offsets = await this.#context.client.offsets(this.name, 'latest', [0], isolationLevel)
-      await this.#checkTopicId()
-      return offsets.get(0) as bigint
+      return this.#endOffsets(isolationLevel)
     })
     this.#lastLookup = this.#nextLookup.catch(() => {})
     return this.#nextLookup
@@ -139,24 +177,25 @@ export class CompactedTopic implements AsyncDisposable {
   async #poll(signal: AbortSignal): Promise<void> {
     if (!this.#isReadable) {
       // On an idle topic, a poll that has recovered would not return.
-      this.#isReadable = (await this.#lastStableOffset()) === this.#position
+      const offsets = [...(await this.#lastStableOffsets())]
+      this.#isReadable = offsets.every(([partition, end]) => this.#positions.get(partition) === end)
     }
     this.#unapplied ??= await this.#consumer.poll({ signal })
     if (signal.aborted) return
     await this.#checkTopicId()
     for (const batch of this.#unapplied) this.#apply(batch)
     this.#unapplied = undefined
-    this.#position = this.#consumer.position({ topic: this.name, partition: 0 })
+    for (const partition of this.#positions.keys()) {
+      this.#positions.set(partition, this.#consumer.position({ topic: this.name, partition }))
+    }
     this.#isReadable = true
   }
 
   #apply({ records }: ConsumedBatch): void {
     for (const { key, value, offset } of records) {
       try {
-        this.#options.apply({
-          key: String(key ?? ''),
-          value: value === null ? null : String(value),
-        })
+        const record = { key: String(key ?? ''), value: value === null ? null : String(value) }
+        this.#options.apply(record, offset)
       } catch (error) {
         this.#context.logger.warn('store-record-skipped', {
           topic: this.name,
@@ -170,26 +209,27 @@ export class CompactedTopic implements AsyncDisposable {
 
 async function ensureTopic(
   { admin }: Client,
-  { name, replicationFactor }: CompactedTopicOptions,
+  { name, replicationFactor, partitions }: CompactedTopicOptions,
 ): Promise<void> {
   const configs = { 'cleanup.policy': 'compact', 'unclean.leader.election.enable': 'false' }
   if ((await admin.findTopic(name)) === undefined) {
     const replicas = Math.min(replicationFactor, (await admin.cluster.describe()).brokers.length)
     try {
-      await admin.createTopic(name, { partitions: 1, replicas, configs })
+      await admin.createTopic(name, { partitions: partitions ?? 1, replicas, configs })
       return
     } catch (error) {
       if (!NaruError.is(error) || !isError(error.kafka, kafkaErrors.TOPIC_ALREADY_EXISTS))
         throw error
     }
   }
-  const { length: partitions } = (await admin.describeTopic(name)).partitions
+  const { length: count } = (await admin.describeTopic(name)).partitions
   const policy = (await admin.describeTopicConfigs(name)).find(
     (config) => config.name === 'cleanup.policy',
   )?.value
-  if (partitions === 1 && policy === 'compact') return
+  if ((count === 1 || partitions !== undefined) && policy === 'compact') return
+  const layout = partitions === undefined ? '1 partition' : 'any number of partitions'
   throw new ConfigError('NARU-CFG-002', {
-    message: `The store topic must have 1 partition and cleanup.policy=compact, got ${partitions} and ${policy}`,
+    message: `The store topic must have ${layout} and cleanup.policy=compact, got ${count} and ${policy}`,
     where: `topic ${name}`,
     hint: 'Correct the topic or configure another one; otherwise state would be lost or reordered',
   })
