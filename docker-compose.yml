@@ -70,7 +70,7 @@ services:
 
   registry:
     <<: *service
-    profiles: [registry, rest, all]
+    profiles: [registry, rest, connect, all]
     command: [registry, start, --host, 0.0.0.0]
     ports: ['127.0.0.1:8081:8081']
     healthcheck:
@@ -83,6 +83,14 @@ services:
     ports: ['127.0.0.1:8082:8082']
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8082']
+
+  connect:
+    <<: *service
+    profiles: [connect, all]
+    command: [connect, start, --host, 0.0.0.0, --set, 'schema.registry.url=http://registry:8081']
+    ports: ['127.0.0.1:8083:8083']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8083']
 
 volumes:
   broker-1:

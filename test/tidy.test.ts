@@ -20,7 +20,7 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'registry', 'rest-proxy'],
+  cli: ['broker', 'connect', 'registry', 'rest-proxy'],
   broker: ['client'],
   'grpc-api': ['client'],
   // Its brokers are `naru start` processes.

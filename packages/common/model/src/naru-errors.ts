@@ -209,6 +209,26 @@ const table = {
     'The TLS handshake failed',
     'Check that the port uses TLS, and that the certificate is trusted, current and names the host',
   ],
+  CONNECT_UNAVAILABLE: [
+    'NARU-CON-001',
+    'The Connect worker cannot be reached',
+    'Start it with `naru connect start`, or set --url or CONNECT_URL',
+  ],
+  CONNECT_REJECTED: [
+    'NARU-CON-002',
+    'The Connect worker rejected the request (for example, an unknown or existing connector)',
+    '`naru connect list` lists the connectors',
+  ],
+  INVALID_CONNECTOR: [
+    'NARU-CON-003',
+    'The config of a connector is invalid',
+    'Correct the config: docs/guides/CONNECT.md links to the keys of each connector',
+  ],
+  CONNECTOR_FAILED: [
+    'NARU-CON-004',
+    'A task of the connector failed, and will not restart by itself',
+    'Remove the cause and run the connector again; it resumes from its committed offsets',
+  ],
   REGISTRY_UNAVAILABLE: [
     'NARU-SCH-001',
     'The schema registry cannot be reached, or cannot serve requests',

@@ -1,7 +1,9 @@
 import { constants, type FileHandle, open } from 'node:fs/promises'
 import { ConnectError, defineSink, type SinkRecord } from '@naru/connect-api'
+import { jsonWriter } from '@naru/data'
 
 const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_RDWR } = constants
+const jsonOptions = { decimalFormat: 'numeric', replaceNullWithDefault: false } as const
 
 export const fileSink = defineSink({
   name: 'FileStreamSink',
@@ -42,7 +44,7 @@ async function endLastLine(file: FileHandle): Promise<void> {
   if (buffer.toString() !== '\n') await file.appendFile('\n')
 }
 
-function lineOf({ value: { value } }: SinkRecord): string {
+function lineOf({ value: { schema, value } }: SinkRecord): string {
   const isText = typeof value === 'string' || Buffer.isBuffer(value)
-  return `${isText ? value : JSON.stringify(value, (_, item) => (typeof item === 'bigint' ? String(item) : item))}\n`
+  return `${isText ? value : jsonWriter(schema, jsonOptions)(value)}\n`
 }

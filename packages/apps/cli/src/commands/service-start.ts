@@ -38,9 +38,9 @@ async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<v
   logger.info('service-stopping', { reason: await stop.reason })
 }
 
-function startupFailure(
+export function startupFailure(
   error: unknown,
-  { description }: ServiceEntry,
+  { description }: Pick<ServiceEntry, 'description'>,
   config: ServiceConfig,
 ): unknown {
   const { code, syscall } = error as NodeJS.ErrnoException

@@ -4,6 +4,7 @@ import { version } from '../version.ts'
 import { addAclCommands, addQuotaCommands } from './access-commands.ts'
 import { addBrokerCommands } from './broker-commands.ts'
 import { addBrokerViews, addClusterCommands } from './cluster-commands.ts'
+import { addConnectCommands } from './connect-commands.ts'
 import { addDemos } from './demo-commands.ts'
 import { addEvents, addTop } from './event-commands.ts'
 import { addGroupCommands } from './group-commands.ts'
@@ -28,6 +29,7 @@ export function program(): Command {
   addDemos(naru)
   naru.commandsGroup('Run services:')
   addServiceCommands(naru)
+  addConnectCommands(naru)
   naru.commandsGroup('Produce and consume:')
   addProduce(naru)
   addConsume(naru)

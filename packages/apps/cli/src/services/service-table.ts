@@ -25,4 +25,11 @@ export const services: readonly ServiceEntry[] = [
     links: { registry: 'schema.registry.url' },
     load: async () => (await import('@naru/rest-proxy')).restProxy,
   },
+  {
+    name: 'connect',
+    description: 'Connect worker',
+    defaultPort: 8083,
+    links: { registry: 'schema.registry.url' },
+    load: async () => (await import('@naru/connect')).connectWorker,
+  },
 ]

@@ -51,6 +51,18 @@ export const catalog: readonly CatalogEntry[] = [
     aliases: ['org.apache.kafka.connect.file.FileStreamSinkConnector'],
   },
   {
+    name: 'HttpSource',
+    type: 'source',
+    package: '@naru/connector-http',
+    aliases: ['io.confluent.connect.http.HttpSourceConnector'],
+  },
+  {
+    name: 'HttpSink',
+    type: 'sink',
+    package: '@naru/connector-http',
+    aliases: ['io.confluent.connect.http.HttpSinkConnector'],
+  },
+  {
     name: 'S3Sink',
     type: 'sink',
     package: '@naru/connector-s3',

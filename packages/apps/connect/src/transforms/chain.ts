@@ -12,6 +12,7 @@ import {
   unknownKeys,
 } from '@naru/connect-api'
 import { listOf, nearestName } from '@naru/model'
+import { withPrefix } from '../config/connector-keys.ts'
 import {
   OptionError,
   type Plugin,
@@ -105,7 +106,7 @@ class ChainReader {
 
   /** Returns undefined if a value is invalid. */
   parse<Keys extends ConfigKeys>(prefix: string, keys: Keys) {
-    const { config, problems } = parseConfig(prefixed(prefix, keys), this.#config)
+    const { config, problems } = parseConfig(withPrefix(prefix, keys), this.#config)
     this.problems.push(...problems)
     const entries = Object.entries(config).map(([key, value]) => [key.slice(prefix.length), value])
     return problems.length > 0 ? undefined : (Object.fromEntries(entries) as ConfigOf<Keys>)
@@ -117,7 +118,7 @@ class ChainReader {
     const given = Object.keys(this.#config).filter(
       (key) => key.startsWith(prefix) && key !== `${prefix}type`,
     )
-    this.problems.push(...unknownKeys(prefixed(prefix, { ...plugin.keys, ...sharedKeys }), given))
+    this.problems.push(...unknownKeys(withPrefix(prefix, { ...plugin.keys, ...sharedKeys }), given))
     const config = this.parse(prefix, plugin.keys)
     try {
       return config && { name: plugin.name, instance: plugin.create(config, this.#context) }
@@ -142,13 +143,3 @@ class ChainReader {
 }
 
 const simpleName = (name: string) => name.slice(name.lastIndexOf('.') + 1)
-
-/** With their full names, keys appear in messages as the user wrote them. */
-function prefixed(prefix: string, keys: ConfigKeys): ConfigKeys {
-  return Object.fromEntries(
-    Object.entries(keys).map(([name, key]) => [
-      prefix + name,
-      { ...key, aliases: key.aliases?.map((alias) => prefix + alias) ?? [] },
-    ]),
-  )
-}

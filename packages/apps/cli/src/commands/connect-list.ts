@@ -1,0 +1,18 @@
+import { type ConnectorStatus, connectorView } from '../connect/connector-view.ts'
+import { type ConnectCommandOptions, callWorker } from '../connect/worker-connection.ts'
+import { printRows } from '../output/output.ts'
+
+export const view = connectorView
+
+export async function run(options: ConnectCommandOptions): Promise<void> {
+  const connectors = await callWorker<Record<string, { status: ConnectorStatus }>>(
+    options,
+    'list connectors',
+    { path: '/connectors?expand=status' },
+  )
+  await printRows(
+    view,
+    Object.values(connectors).map(({ status }) => status),
+    options,
+  )
+}

@@ -1,0 +1,29 @@
+import { fetchStatus, type TaskStatus } from '../connect/connector-view.ts'
+import type { ConnectCommandOptions } from '../connect/worker-connection.ts'
+import { exitCodes } from '../exit-codes.ts'
+import { printRows, table, type View } from '../output/output.ts'
+
+export const view: View<TaskStatus> = {
+  kind: 'ConnectorTaskList',
+  name: ({ id }) => String(id),
+  fields: [
+    { name: 'task', type: 'int32', value: ({ id }) => id },
+    { name: 'state', type: 'string', value: ({ state }) => state },
+    { name: 'worker', type: 'string', value: ({ worker_id }) => worker_id },
+    { name: 'trace', type: 'string', in: 'json', value: ({ trace }) => trace },
+  ],
+}
+
+export async function run(name: string, options: ConnectCommandOptions): Promise<void> {
+  const { format } = options
+  const { type, connector, tasks } = await fetchStatus(name, options)
+  // A trace can quote a record, whose control characters must not reach the terminal.
+  const traces = tasks.flatMap(({ id, trace }) =>
+    trace === undefined ? [] : `\nTask ${id}: ${trace.replace(/[^\P{Cc}\n\t]/gu, '?')}\n`,
+  )
+  const text = () =>
+    `${name} (${type}): ${connector.state}\n\n${table(view, tasks, format)}${traces.join('')}`
+  const healthy = tasks.every(({ state }) => state !== 'FAILED')
+  await printRows(view, tasks, { format, text, document: { healthy } })
+  if (!healthy) process.exitCode = exitCodes.unhealthy
+}

@@ -1,0 +1,55 @@
+import { printRows, type View } from '../output/output.ts'
+import { successLine } from '../output/style.ts'
+import { type ConnectCommandOptions, callWorker, connectorPath } from './worker-connection.ts'
+
+export interface TaskStatus {
+  readonly id: number
+  readonly state: string
+  readonly worker_id: string | null
+  readonly trace?: string
+}
+
+export interface ConnectorStatus {
+  readonly name: string
+  readonly type: string
+  readonly connector: { readonly state: string }
+  readonly tasks: readonly TaskStatus[]
+}
+
+const count = (state: string) => (row: ConnectorStatus) =>
+  row.tasks.filter((task) => task.state === state).length
+
+export const connectorView: View<ConnectorStatus> = {
+  kind: 'ConnectorList',
+  name: ({ name }) => name,
+  fields: [
+    { name: 'name', type: 'string', value: ({ name }) => name },
+    { name: 'type', type: 'string', value: ({ type }) => type },
+    { name: 'state', type: 'string', value: ({ connector }) => connector.state },
+    { name: 'tasks', type: 'int32', value: ({ tasks }) => tasks.length },
+    { name: 'running', type: 'int32', value: count('RUNNING') },
+    { name: 'restarting', type: 'int32', value: count('RESTARTING') },
+    { name: 'failed', type: 'int32', value: count('FAILED') },
+  ],
+}
+
+export function fetchStatus(
+  name: string,
+  options: ConnectCommandOptions,
+): Promise<ConnectorStatus> {
+  return callWorker(options, `describe connector ${name}`, { path: connectorPath(name, '/status') })
+}
+
+/** Prints the result of a change that was applied. */
+export async function printChange(
+  name: string,
+  verb: string,
+  options: ConnectCommandOptions,
+): Promise<void> {
+  const text = () => successLine(`${verb} connector ${name}`)
+  await printRows(connectorView, [await fetchStatus(name, options)], {
+    format: options.format,
+    text,
+    document: { applied: true },
+  })
+}

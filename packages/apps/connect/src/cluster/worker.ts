@@ -1,0 +1,178 @@
+import { isDeepStrictEqual } from 'node:util'
+import { sleep } from '@naru/base'
+import type { Planner } from '../config/planner.ts'
+import type { WorkerContext } from '../config/worker-keys.ts'
+import type { RestartRequest } from '../storage/config-state.ts'
+import type { ConfigStore } from '../storage/config-store.ts'
+import type { OffsetStore } from '../storage/offset-store.ts'
+import type { StatusStore } from '../storage/status-store.ts'
+import { Supervisor } from '../tasks/supervisor.ts'
+import type { TaskHost, TaskSpec, TaskStatus } from '../tasks/task.ts'
+import { SerialQueue, settlesWithin } from '../tasks/waiting.ts'
+import { WorkerGroup } from './worker-group.ts'
+
+export interface WorkerDependencies {
+  readonly planner: Planner
+  readonly configs: ConfigStore
+  readonly offsets: OffsetStore
+  readonly statuses: StatusStore
+  readonly fenceZombies: TaskHost['fenceZombies']
+}
+
+interface DesiredTask {
+  readonly spec: TaskSpec
+  readonly isPaused: boolean
+}
+
+interface LocalTask extends DesiredTask {
+  /** A paused task is not running, and holds no connections. */
+  supervisor?: Supervisor
+  status?: TaskStatus
+  mustRestart?: boolean
+}
+
+const statusRepairIntervalMs = 2000
+const statusTimeoutMs = 1000
+
+/** Runs the tasks that the group assigns to this worker, in their current version and state. */
+export class Worker implements AsyncDisposable {
+  readonly group: WorkerGroup
+  readonly counters = { records: 0, skipped: 0 }
+  readonly #context: WorkerContext
+  readonly #dependencies: WorkerDependencies
+  readonly #host: TaskHost
+  readonly #tasks = new Map<string, LocalTask>()
+  readonly #reconciliations = new SerialQueue()
+  #owned = new Set<string>()
+
+  constructor(context: WorkerContext, dependencies: WorkerDependencies) {
+    const { configs, statuses } = dependencies
+    this.#context = context
+    this.#dependencies = dependencies
+    this.#host = {
+      ...context,
+      ...dependencies,
+      onRecords: ({ connector, id }, topic, count) => {
+        this.counters.records += count
+        if (context.config['topic.tracking.enable']) statuses.trackTopic(connector, id, topic)
+      },
+      onSkipped: () => void this.counters.skipped++,
+    }
+    this.group = new WorkerGroup(context, {
+      tasks: () => [...this.#allTasks().keys()],
+      catchUp: () => configs.topic.catchUp(),
+      onAssigned: (owned) => {
+        this.#owned = new Set(owned)
+        return this.#reconcile()
+      },
+      onLost: () => {
+        this.#owned.clear()
+        for (const { supervisor } of this.#tasks.values()) supervisor?.abandon()
+        this.#tasks.clear()
+      },
+    })
+    configs.events.setMaxListeners(0)
+    configs.events.on(
+      'change',
+      () => void this.#reconcile().then(() => this.group.onConfigChanged()),
+    )
+    configs.events.on('restart', (request) => this.#restart(request))
+    void this.#repairStatuses()
+  }
+
+  countTasks(state: TaskStatus['state']): number {
+    return [...this.#tasks.values()].filter(({ status }) => status?.state === state).length
+  }
+
+  /** The tasks commit and stop before the worker leaves the group. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#reconcile()
+    await this.group.leave()
+  }
+
+  /** Ordered by task id first, so that a rebalance takes tasks from all connectors alike. */
+  #allTasks(): Map<string, DesiredTask> {
+    const tasks = this.#dependencies.configs.state.connectors.flatMap(
+      ({ name: connector, config, taskCount, version, targetState }) =>
+        Array.from({ length: taskCount }, (_, id) => ({
+          spec: { connector, id, taskCount, version, config },
+          isPaused: targetState !== 'STARTED',
+        })),
+    )
+    tasks.sort((a, b) => a.spec.id - b.spec.id)
+    return new Map(tasks.map((task) => [`${task.spec.connector}-${task.spec.id}`, task]))
+  }
+
+  #desiredTasks(): Map<string, DesiredTask> {
+    const isStopping = this.#context.signal.aborted
+    return new Map([...this.#allTasks()].filter(([name]) => !isStopping && this.#owned.has(name)))
+  }
+
+  #reconcile(): Promise<void> {
+    return this.#reconciliations.run(async () => {
+      const desired = this.#desiredTasks()
+      const outdated = [...this.#tasks].filter(([name, { spec, isPaused, mustRestart }]) => {
+        const target = desired.get(name)
+        return mustRestart || target?.spec.version !== spec.version || target.isPaused !== isPaused
+      })
+      await Promise.all(outdated.map(([name, task]) => this.#stop(name, task)))
+      for (const [name, task] of this.#desiredTasks()) {
+        if (!this.#tasks.has(name)) this.#start(name, { ...task })
+      }
+    })
+  }
+
+  #start(name: string, task: LocalTask): void {
+    const onStatus = (status: TaskStatus) => {
+      task.status = status
+      if (this.#tasks.get(name) === task) void this.#publish(task)
+    }
+    this.#tasks.set(name, task)
+    if (task.isPaused) onStatus({ state: 'PAUSED' })
+    else task.supervisor = new Supervisor(this.#host, task.spec, onStatus)
+  }
+
+  async #stop(name: string, { spec, supervisor }: LocalTask): Promise<void> {
+    await supervisor?.stop()
+    if (!this.#tasks.delete(name) || this.#desiredTasks().has(name)) return
+    const unassigned = this.#dependencies.statuses.publish(spec.connector, spec.id, null)
+    await settlesWithin(this.#context.clock, statusTimeoutMs, unassigned)
+  }
+
+  #restart({ connector, onlyFailed, task: id }: RestartRequest): void {
+    for (const task of this.#tasks.values()) {
+      const isSelected = task.spec.connector === connector && (id ?? task.spec.id) === task.spec.id
+      if (!isSelected || task.isPaused || (onlyFailed && task.status?.state !== 'FAILED')) continue
+      task.mustRestart = true
+      task.status = { state: 'RESTARTING' }
+      void this.#publish(task)
+    }
+    void this.#reconcile()
+  }
+
+  async #publish({ spec, status }: LocalTask, { onlyIfChanged = false } = {}): Promise<void> {
+    if (status === undefined) return
+    const { statuses } = this.#dependencies
+    const record = {
+      state: status.state,
+      trace: status.trace ?? null,
+      worker_id: this.group.workerId,
+      generation: this.group.assignment?.generation ?? -1,
+      version: spec.version,
+    }
+    const stored = { ...statuses.tasks(spec.connector).get(spec.id), generation: record.generation }
+    if (onlyIfChanged && isDeepStrictEqual(stored, record)) return
+    await statuses.publish(spec.connector, spec.id, record)
+  }
+
+  /** A write may have failed, or a former owner may have overwritten it. */
+  async #repairStatuses(): Promise<void> {
+    const { clock, signal } = this.#context
+    while (!signal.aborted) {
+      await Promise.all(
+        [...this.#tasks.values()].map((task) => this.#publish(task, { onlyIfChanged: true })),
+      )
+      await sleep(clock, statusRepairIntervalMs, signal)
+    }
+  }
+}

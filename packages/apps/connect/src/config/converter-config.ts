@@ -1,0 +1,45 @@
+import { type ConfigKeys, type ConfigProblem, parseConfig, type RawConfig } from '@naru/connect-api'
+import type { Converter } from '@naru/data'
+import { converters } from '../plugins/converters.ts'
+import { hasName } from '../plugins/plugins.ts'
+import { entriesUnder, withPrefix } from './connector-keys.ts'
+import type { WorkerConfig } from './worker-keys.ts'
+
+export type RecordPart = 'key' | 'value' | 'header'
+
+export interface ConverterConfig {
+  readonly className: string
+  /** With their prefix, such as `value.converter.schemas.enable`. */
+  readonly keys: ConfigKeys
+  readonly problems: readonly ConfigProblem[]
+  /** Undefined if the class is unknown. */
+  readonly create: (() => Converter) | undefined
+}
+
+/** As in Kafka, a connector that names a converter does not inherit the worker's options for it. */
+export function parseConverter(
+  part: RecordPart,
+  raw: RawConfig,
+  worker: WorkerConfig,
+): ConverterConfig {
+  const key = `${part}.converter` as const
+  const className = raw[key]?.trim() || worker[key]
+  const plugin = converters.find((converter) => hasName(converter, className))
+  if (plugin === undefined) {
+    const names = converters.map(({ name }) => name).join(', ')
+    const message = `Invalid value ${className} for ${key}: it must be one of ${names}`
+    return { className, keys: {}, problems: [{ key, message }], create: undefined }
+  }
+  const prefix = `${key}.`
+  const inherited = Object.entries(raw[key] ? {} : worker).filter(
+    ([name, value]) => name.startsWith(prefix) && value !== '',
+  )
+  const keys = withPrefix(prefix, plugin.keys)
+  const { config, problems } = parseConfig(keys, {
+    [`${prefix}schema.registry.url`]: worker['schema.registry.url'],
+    ...Object.fromEntries(inherited.map(([name, value]) => [name, String(value)])),
+    ...raw,
+  })
+  const create = () => plugin.create(entriesUnder(prefix, config), part === 'key')
+  return { className: plugin.aliases[0] ?? plugin.name, keys, problems, create }
+}

@@ -1,0 +1,225 @@
+/** Turns the config that a user wrote into what a task needs, or into the reasons why it cannot. */
+import {
+  type ConfigKeys,
+  type ConfigOf,
+  type ConfigProblem,
+  ConnectError,
+  parseConfig,
+  type RawConfig,
+  type SinkConnector,
+  type SourceConnector,
+  unknownKeys,
+} from '@naru/connect-api'
+import type { Connector, Plugins } from '../plugins/plugins.ts'
+import { buildTransforms } from '../transforms/index.ts'
+import {
+  commonKeys,
+  type SinkSettings,
+  type SourceSettings,
+  sinkKeys,
+  sourceKeys,
+} from './connector-keys.ts'
+import { type ConverterConfig, parseConverter, type RecordPart } from './converter-config.ts'
+import { type Environment, resolvePlaceholders } from './providers.ts'
+import { createRedactor, hidden, type Redact, redactConfig } from './secrets.ts'
+import { parseTopicCreation, type TopicCreation, topicCreationPrefix } from './topic-creation.ts'
+import { fullMatch, type WorkerConfig } from './worker-keys.ts'
+
+interface PlanBase {
+  /** The values of the connector's own keys. */
+  readonly config: ConfigOf<ConfigKeys>
+  /** With the placeholders replaced. */
+  readonly resolved: RawConfig
+  readonly taskCount: number
+  readonly converters: Readonly<Record<RecordPart, ConverterConfig>>
+  readonly redact: Redact
+}
+
+export interface SourcePlan extends PlanBase {
+  readonly type: 'source'
+  readonly connector: SourceConnector
+  readonly settings: SourceSettings
+  readonly exactlyOnce: boolean
+  readonly topicCreation: TopicCreation
+}
+
+export interface SinkPlan extends PlanBase {
+  readonly type: 'sink'
+  readonly connector: SinkConnector
+  readonly settings: SinkSettings
+}
+
+export type ConnectorPlan = SourcePlan | SinkPlan
+
+export interface Validation {
+  /** Undefined if the class cannot be loaded. */
+  readonly connector: Connector | undefined
+  /** The keys that apply to this config. */
+  readonly keys: ConfigKeys
+  /** Their messages are redacted. */
+  readonly problems: readonly ConfigProblem[]
+  /** Undefined if there are problems. */
+  readonly plan: ConnectorPlan | undefined
+}
+
+export class InvalidConfigError extends ConnectError {
+  override readonly name = 'InvalidConfigError'
+
+  constructor(problems: readonly ConfigProblem[]) {
+    const heading = `Connector configuration is invalid and contains the following ${problems.length} error(s):`
+    super([heading, ...problems.map(({ message }) => message)].join('\n'))
+  }
+}
+
+export class Planner {
+  readonly plugins: Plugins
+  readonly #worker: WorkerConfig
+  readonly #environment: Environment
+
+  constructor(plugins: Plugins, worker: WorkerConfig, environment: Environment) {
+    this.plugins = plugins
+    this.#worker = worker
+    this.#environment = environment
+  }
+
+  /** @throws InvalidConfigError */
+  async plan(raw: RawConfig): Promise<ConnectorPlan> {
+    const { plan, problems } = await this.validate(raw)
+    if (plan === undefined) throw new InvalidConfigError(problems)
+    return plan
+  }
+
+  async validate(raw: RawConfig): Promise<Validation> {
+    const resolution = await resolvePlaceholders(raw, this.#worker, this.#environment)
+    const { config: resolved, secrets } = resolution
+    const loaded = await this.#load(resolved)
+    const { connector } = loaded
+    const converters = {
+      key: parseConverter('key', resolved, this.#worker),
+      value: parseConverter('value', resolved, this.#worker),
+      header: parseConverter('header', resolved, this.#worker),
+    }
+    const workerKeys = { ...commonKeys, ...(connector && keysByType[connector.type]) }
+    const keys: ConfigKeys = {
+      ...workerKeys,
+      ...converters.key.keys,
+      ...converters.value.keys,
+      ...converters.header.keys,
+      ...connector?.keys,
+    }
+    const redact = createRedactor(resolved, keys, secrets)
+    const settings = parseConfig(workerKeys, resolved)
+    const own = parseConfig(connector?.keys ?? {}, resolved)
+    const found = [
+      ...loaded.problems,
+      ...settings.problems,
+      ...own.problems,
+      ...Object.values(converters).flatMap(({ problems }) => problems),
+      ...(connector === undefined ? [] : this.#checkEntries(connector, keys, resolved)),
+    ]
+    // An unresolved placeholder is also an invalid value, which adds nothing.
+    const isUnresolved = ({ key }: ConfigProblem) =>
+      resolution.problems.some((each) => each.key === key)
+    const problems = [...resolution.problems, ...found.filter((problem) => !isUnresolved(problem))]
+    let plan: ConnectorPlan | undefined
+    if (connector !== undefined && problems.length === 0) {
+      const taskCount = Math.min(settings.config['tasks.max'], connector.maxTasks ?? Infinity)
+      const base = { config: own.config, resolved, taskCount, converters, redact }
+      plan =
+        connector.type === 'source'
+          ? this.#planSource(base, connector, settings.config as SourceSettings)
+          : { ...base, type: 'sink', connector, settings: settings.config as SinkSettings }
+      problems.push(...(connector.validate?.(own.config) ?? []))
+      problems.push(
+        ...(plan.type === 'source' ? this.#checkSource(plan) : checkSink(plan.settings)),
+      )
+    }
+    return {
+      connector,
+      keys,
+      problems: problems.map(({ key, message }) => ({ key, message: redact(message) })),
+      plan: problems.length === 0 ? plan : undefined,
+    }
+  }
+
+  /** What responses may show of a config, even of one that is no longer valid. */
+  async describe(raw: RawConfig) {
+    const { connector } = await this.#load(raw)
+    const keys = connector?.keys ?? {}
+    return { type: connector?.type ?? 'unknown', keys, config: redactConfig(raw, keys) } as const
+  }
+
+  async #load(config: RawConfig): Promise<{ connector?: Connector; problems: ConfigProblem[] }> {
+    const className = config['connector.class']?.trim()
+    if (!className) return { problems: [] }
+    try {
+      return { connector: await this.plugins.load(className, config), problems: [] }
+    } catch (error) {
+      const { message, hint } = error as ConnectError
+      return {
+        problems: [{ key: 'connector.class', message: hint ? `${message}. ${hint}` : message }],
+      }
+    }
+  }
+
+  #checkEntries({ type }: Connector, keys: ConfigKeys, config: RawConfig): ConfigProblem[] {
+    const isOpenEnded = (name: string) =>
+      /^(transforms|predicates)\./.test(name) ||
+      (type === 'source' && name.startsWith(topicCreationPrefix))
+    const problems = unknownKeys(
+      keys,
+      Object.keys(config).filter((name) => !isOpenEnded(name)),
+    )
+    problems.push(...buildTransforms(config, type).problems)
+    const policy = 'connector.client.config.override.policy'
+    for (const [key, value] of Object.entries(config)) {
+      if (value.includes(hidden)) {
+        problems.push({
+          key,
+          message: `${key} is redacted; set the secret itself or a placeholder`,
+        })
+      }
+      if (this.#worker[policy] === 'none' && /^(producer|consumer)\.override\./.test(key)) {
+        problems.push({ key, message: `${key} is not allowed by the worker's ${policy}` })
+      }
+    }
+    return problems
+  }
+
+  #planSource(base: PlanBase, connector: SourceConnector, settings: SourceSettings): SourcePlan {
+    const isEnabled = this.#worker['exactly.once.source.support'] === 'enabled'
+    const exactlyOnce = isEnabled && connector.supportsExactlyOnce?.(base.config) === true
+    const topicCreation = parseTopicCreation(base.resolved, this.#worker['topic.creation.enable'])
+    return { ...base, type: 'source', connector, settings, exactlyOnce, topicCreation }
+  }
+
+  #checkSource({
+    connector,
+    settings,
+    exactlyOnce,
+    topicCreation,
+  }: SourcePlan): readonly ConfigProblem[] {
+    if (exactlyOnce || settings['exactly.once.support'] !== 'required')
+      return topicCreation.problems
+    const message =
+      this.#worker['exactly.once.source.support'] === 'enabled'
+        ? `${connector.name} does not support exactly-once delivery with this config`
+        : 'exactly.once.support=required needs workers with exactly.once.source.support=enabled'
+    return [...topicCreation.problems, { key: 'exactly.once.support', message }]
+  }
+}
+
+export const keysByType = { source: sourceKeys, sink: sinkKeys }
+
+function checkSink(settings: SinkSettings): ConfigProblem[] {
+  const { topics, 'topics.regex': pattern } = settings
+  if (topics.length > 0 === (pattern !== '')) {
+    return [{ key: 'topics', message: 'Exactly one of topics and topics.regex must be set' }]
+  }
+  const key = 'errors.deadletterqueue.topic.name'
+  const topic = settings[key]
+  const isConsumed = topic !== '' && (topics.includes(topic) || fullMatch(pattern).test(topic))
+  return isConsumed
+    ? [{ key, message: `The connector must not consume its dead-letter topic ${topic}` }]
+    : []
+}

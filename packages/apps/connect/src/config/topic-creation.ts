@@ -1,0 +1,75 @@
+/** The settings with which a source creates its topics (KIP-158). */
+import { type ConfigKeys, type ConfigProblem, parseConfig, type RawConfig } from '@naru/connect-api'
+import { listOf } from '@naru/model'
+import { entriesUnder, withPrefix } from './connector-keys.ts'
+import { fullMatch, isRegularExpression } from './worker-keys.ts'
+
+export interface TopicSettings {
+  readonly partitions: number
+  readonly replicas: number
+  readonly configs: Readonly<Record<string, string>>
+}
+
+export interface TopicCreation {
+  readonly problems: readonly ConfigProblem[]
+  /** Undefined if topics are left to the brokers' `auto.create.topics.enable`. */
+  readonly settingsOf: ((topic: string) => TopicSettings) | undefined
+}
+
+export const topicCreationPrefix = 'topic.creation.'
+
+const count = {
+  type: 'int',
+  default: '-1',
+  min: -1,
+  supported: {
+    values: "positive, or -1 for the brokers' default",
+    test: (text: string) => text !== '0',
+  },
+  documentation: '',
+} as const
+const patterns = {
+  type: 'list',
+  default: '',
+  supported: {
+    values: 'a list of regular expressions',
+    test: (text: string) => listOf(text).every(isRegularExpression),
+  },
+  documentation: '',
+} as const
+const groupKeys = {
+  partitions: count,
+  'replication.factor': count,
+  include: patterns,
+  exclude: patterns,
+} satisfies ConfigKeys
+
+export function parseTopicCreation(raw: RawConfig, isEnabled: boolean): TopicCreation {
+  const { groups: groupList = '', ...entries } = entriesUnder(topicCreationPrefix, raw)
+  const groups = [...listOf(groupList).filter((group) => group !== 'default'), 'default']
+  const problems = groups.flatMap(
+    (group) => parseConfig(withPrefix(`${topicCreationPrefix}${group}.`, groupKeys), raw).problems,
+  )
+  for (const name of Object.keys(entries)) {
+    const key = topicCreationPrefix + name
+    if (!isEnabled) {
+      problems.push({ key, message: `${key} requires a worker with topic.creation.enable=true` })
+    } else if (!groups.some((group) => name.startsWith(`${group}.`))) {
+      problems.push({ key, message: `The group of ${key} is not in topic.creation.groups` })
+    }
+  }
+  const settingsOf = (topic: string) => {
+    const matches = (list = '') => listOf(list).some((pattern) => fullMatch(pattern).test(topic))
+    const group = groups.find(
+      (name) => matches(entries[`${name}.include`]) && !matches(entries[`${name}.exclude`]),
+    )
+    const merged = {
+      ...entriesUnder('default.', entries),
+      ...entriesUnder(`${group ?? 'default'}.`, entries),
+    }
+    const configs = Object.entries(merged).filter(([name]) => !Object.hasOwn(groupKeys, name))
+    const { partitions, 'replication.factor': replicas } = parseConfig(groupKeys, merged).config
+    return { partitions, replicas, configs: Object.fromEntries(configs) }
+  }
+  return { problems, settingsOf: Object.keys(entries).length > 0 ? settingsOf : undefined }
+}

@@ -1,0 +1,125 @@
+import {
+  type ConfigKeys,
+  type ConnectError,
+  type ConnectorKey,
+  namesOf,
+  type RawConfig,
+} from '@naru/connect-api'
+import { type HttpApp, HttpError, Type } from '@naru/service-kit'
+import type { Validation } from '../config/planner.ts'
+import { redactConfig } from '../config/secrets.ts'
+import { converters } from '../plugins/converters.ts'
+import { hasName } from '../plugins/plugins.ts'
+import { predicates, transformations } from '../transforms/index.ts'
+import { version } from '../version.ts'
+import { type Api, configBody, query, route, toConfig } from './requests.ts'
+
+const params = Type.Object({ plugin: Type.String() })
+const otherPlugins = [
+  ...converters.map((plugin) => ({ ...plugin, type: 'converter' })),
+  ...transformations.map((plugin) => ({ ...plugin, aliases: [], type: 'transformation' })),
+  ...predicates.map((plugin) => ({ ...plugin, aliases: [], type: 'predicate' })),
+]
+
+export function addPluginRoutes(app: HttpApp, { planner }: Api): void {
+  const { plugins } = planner
+  const load = (className: string, statusCode: number, config?: RawConfig) =>
+    plugins.load(className, config).catch(({ message, hint }: ConnectError) => {
+      throw new HttpError(statusCode, hint === undefined ? message : `${message}. ${hint}`)
+    })
+
+  const querystring = query({ connectorsOnly: Type.Boolean() })
+  app.get('/connector-plugins', route('describe', 'List plugins', { querystring }), (request) => [
+    ...plugins.all.map((plugin) => ({
+      class: plugin.name,
+      type: plugin.type,
+      version: plugin.version ?? version,
+    })),
+    ...(request.query.connectorsOnly === false ? otherPlugins : []).map(({ name, type }) => ({
+      class: name,
+      type,
+      version,
+    })),
+  ])
+
+  const path = '/connector-plugins/:plugin/config'
+  app.get(path, route('describe', 'List the keys of a plugin', { params }), async (request) => {
+    const { plugin } = request.params
+    const { keys } = otherPlugins.find((each) => hasName(each, plugin)) ?? (await load(plugin, 404))
+    return Object.entries(keys).map(([name, key], index) => definitionOf(name, key, null, index))
+  })
+
+  app.put(
+    `${path}/validate`,
+    route('alter', 'Validate a config', { params, body: configBody }),
+    async (request) => {
+      const { plugin } = request.params
+      const config = toConfig(request.body, { 'connector.class': plugin })
+      const className = config['connector.class'] ?? plugin
+      const connector = await load(plugin, 400, config)
+      if (connector !== (await load(className, 400, config))) {
+        throw new HttpError(
+          400,
+          `The connector.class ${className} does not match the plugin ${plugin} in the path`,
+        )
+      }
+      return configInfos(className, config, await planner.validate(config))
+    },
+  )
+}
+
+function configInfos(className: string, raw: RawConfig, { connector, keys, problems }: Validation) {
+  const shown = redactConfig(raw, keys)
+  const errorsOf = (name: string) =>
+    problems.filter(({ key }) => key === name).map(({ message }) => message)
+  const undefinedKeys = new Set(
+    problems.map(({ key }) => key).filter((key) => !Object.hasOwn(keys, key)),
+  )
+  const configs = [
+    ...Object.entries(keys).map(([name, key], index) => {
+      const value = namesOf(name, key)
+        .map((each) => shown[each])
+        .find((text) => text !== undefined)
+      return {
+        definition: definitionOf(name, key, groupOf(name, connector?.keys ?? {}), index),
+        value: {
+          name,
+          value: value ?? key.default ?? null,
+          recommended_values: key.oneOf ?? [],
+          errors: errorsOf(name),
+          visible: true,
+        },
+      }
+    }),
+    // The value of an unknown key may be a secret under a misspelled name.
+    ...[...undefinedKeys].map((name) => ({
+      definition: null,
+      value: { name, value: null, recommended_values: [], errors: errorsOf(name), visible: true },
+    })),
+  ]
+  const groups = [...new Set(configs.flatMap(({ definition }) => definition?.group ?? []))]
+  return { name: className, error_count: problems.length, groups, configs }
+}
+
+function groupOf(name: string, ownKeys: ConfigKeys): string {
+  if (Object.hasOwn(ownKeys, name)) return 'Connector'
+  if (name.startsWith('errors.')) return 'Error Handling'
+  return name.includes('.override.') ? 'Client' : 'Common'
+}
+
+function definitionOf(name: string, key: ConnectorKey, group: string | null, order: number) {
+  const required = key.default === undefined
+  return {
+    name,
+    type: key.type.toUpperCase(),
+    required,
+    default_value: key.default ?? null,
+    importance: required ? 'HIGH' : 'MEDIUM',
+    documentation: key.documentation,
+    group,
+    width: 'NONE',
+    display_name: name,
+    dependents: [],
+    order,
+  }
+}

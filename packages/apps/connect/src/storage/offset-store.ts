@@ -1,0 +1,148 @@
+/** Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. */
+import type { Producer, ProducerRecord } from '@naru/client'
+import {
+  parsePositions,
+  type SourceOffset,
+  type SourcePosition,
+  stringifyPositions,
+} from '@naru/connect-api'
+import { CompactedTopic, type StoreRecord } from '@naru/service-kit'
+import type { WorkerContext } from '../config/worker-keys.ts'
+
+interface StoredOffset extends SourceOffset {
+  /** Java orders the fields of a partition differently, and a key must keep its exact text. */
+  readonly key: string
+}
+
+interface OffsetTopic {
+  readonly topic: CompactedTopic
+  /** By connector, then by the canonical text of the partition. */
+  readonly offsets: Map<string, Map<string, StoredOffset>>
+}
+
+/** The worker's offsets topic, and those of individual connectors. */
+export class OffsetStore {
+  readonly #context: WorkerContext
+  readonly #producer: Producer
+  readonly #topics = new Map<string, Promise<OffsetTopic>>()
+  readonly #readers = new AsyncDisposableStack()
+
+  private constructor(context: WorkerContext) {
+    this.#context = context
+    this.#producer = context.client.producer()
+    context.resources.use(this.#readers)
+  }
+
+  static async open(context: WorkerContext): Promise<OffsetStore> {
+    const store = new OffsetStore(context)
+    await store.#topic(context.config['offset.storage.topic'])
+    return store
+  }
+
+  /** @param ownTopic The connector's `offsets.storage.topic`, or empty. */
+  async of(connector: string, ownTopic: string): Promise<ConnectorOffsets> {
+    const shared = this.#context.config['offset.storage.topic']
+    const names = new Set([ownTopic || shared, shared])
+    const topics = await Promise.all([...names].map((name) => this.#topic(name)))
+    return new ConnectorOffsets(connector, topics, this.#producer)
+  }
+
+  #topic(name: string): Promise<OffsetTopic> {
+    const topic = this.#topics.get(name) ?? this.#load(name)
+    this.#topics.set(name, topic)
+    return topic
+  }
+
+  async #load(name: string): Promise<OffsetTopic> {
+    const { config } = this.#context
+    const offsets: OffsetTopic['offsets'] = new Map()
+    try {
+      const topic = await CompactedTopic.open(this.#context, {
+        name,
+        partitions: config['offset.storage.partitions'],
+        replicationFactor: config['offset.storage.replication.factor'],
+        apply: (record) => apply(offsets, record),
+      })
+      return { topic: this.#readers.use(topic), offsets }
+    } catch (error) {
+      this.#topics.delete(name)
+      throw error
+    }
+  }
+}
+
+function apply(offsets: OffsetTopic['offsets'], { key, value }: StoreRecord): void {
+  const [connector, partition] = parsePositions(key) as [string, SourcePosition]
+  const offset = parsePositions(value ?? 'null') as SourcePosition | null
+  const partitions = offsets.get(connector) ?? new Map<string, StoredOffset>()
+  offsets.set(connector, partitions)
+  if (offset === null) partitions.delete(stringifyPositions(partition))
+  else partitions.set(stringifyPositions(partition), { key, partition, offset })
+}
+
+/**
+ * The offsets of one connector. If it has its own topic, that takes precedence, and the worker's
+ * topic holds a copy that may lag (KIP-618).
+ */
+export class ConnectorOffsets {
+  readonly #connector: string
+  readonly #topics: readonly OffsetTopic[]
+  readonly #producer: Producer
+
+  constructor(connector: string, topics: readonly OffsetTopic[], producer: Producer) {
+    this.#connector = connector
+    this.#topics = topics
+    this.#producer = producer
+  }
+
+  /** Makes every earlier commit visible. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const [primary, ...copies] = this.#topics.map(({ topic }) => topic)
+    await Promise.all([
+      primary?.awaitTransactions(signal),
+      ...copies.map((copy) => copy.catchUp(signal)),
+    ])
+  }
+
+  get(partition: SourcePosition): SourcePosition | undefined {
+    const stored = this.#topics.map((topic) => this.#find(topic, partition))
+    return stored.find((entry) => entry !== undefined)?.offset ?? undefined
+  }
+
+  list(): SourceOffset[] {
+    const entries = this.#topics.flatMap(({ offsets }) => [...(offsets.get(this.#connector) ?? [])])
+    return [...new Map(entries.reverse()).values()].map(({ partition, offset }) => ({
+      partition,
+      offset,
+    }))
+  }
+
+  /** The records that commit `offsets`. Call `copy` once they are durable. */
+  records(offsets: readonly SourceOffset[]): ProducerRecord[] {
+    return this.#records(this.#topics.slice(0, 1), offsets)
+  }
+
+  async copy(offsets: readonly SourceOffset[]): Promise<void> {
+    await this.#producer.sendAll(this.#records(this.#topics.slice(1), offsets))
+  }
+
+  /** For a connector whose tasks have stopped. */
+  async write(offsets: readonly SourceOffset[]): Promise<void> {
+    await this.copy(offsets)
+    await this.#producer.sendAll(this.records(offsets))
+  }
+
+  #find({ offsets }: OffsetTopic, partition: SourcePosition): StoredOffset | undefined {
+    return offsets.get(this.#connector)?.get(stringifyPositions(partition))
+  }
+
+  #records(topics: readonly OffsetTopic[], offsets: readonly SourceOffset[]): ProducerRecord[] {
+    return topics.flatMap((target) =>
+      offsets.map(({ partition, offset }) => ({
+        topic: target.topic.name,
+        key: this.#find(target, partition)?.key ?? stringifyPositions([this.#connector, partition]),
+        value: offset && stringifyPositions(offset),
+      })),
+    )
+  }
+}

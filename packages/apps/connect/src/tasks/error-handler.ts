@@ -1,0 +1,136 @@
+/** Retries, tolerance and the dead-letter topic (KIP-298). */
+import { sleep } from '@naru/base'
+import { type ConsumedRecord, formatPartition, type Producer } from '@naru/client'
+import { ConnectError, DataError, type PartitionOffset, RetriableError } from '@naru/connect-api'
+import { SchemaRegistryError } from '@naru/serdes'
+import { isTransient, messageOf, traceOf } from './failures.ts'
+import type { TaskRun } from './task.ts'
+import { createTopicIfAbsent } from './topics.ts'
+
+/** Where a record failed. The names are Kafka's. */
+export interface Stage {
+  readonly name:
+    | `${'KEY' | 'VALUE' | 'HEADER'}_CONVERTER`
+    | 'TRANSFORMATION'
+    | 'TASK_POLL'
+    | 'TASK_PUT'
+  readonly className: string
+}
+
+const firstRetryDelayMs = 300
+
+export class ErrorHandler {
+  readonly #run: TaskRun
+  #deadLetters: Promise<Producer> | undefined
+
+  constructor(run: TaskRun) {
+    this.#run = run
+  }
+
+  /**
+   * Resolves with true after a backoff if a failed conversion should be repeated, and with false if
+   * the record itself is at fault. An outage is never blamed on a record: it fails the task.
+   */
+  async shouldRetry(error: unknown, firstFailureMs: number): Promise<boolean> {
+    const { clock, signal, plan } = this.#run
+    const isRegistryError = error instanceof SchemaRegistryError
+    if (isRegistryError && (error.status === 401 || error.status === 403)) {
+      throw new ConnectError(`The schema registry denied access: ${error.message}`, {
+        hint: "Check the converter's basic.auth.user.info and the rights of that user",
+      })
+    }
+    if (error instanceof ConnectError && error.name === 'ConnectError') throw error
+    if (!(isRegistryError ? error.retriable : isTransient(error))) return false
+    const { 'errors.retry.timeout': timeoutMs, 'errors.retry.delay.max.ms': maxDelayMs } =
+      plan.settings
+    const elapsedMs = clock.monotonic() - firstFailureMs
+    if (timeoutMs >= 0 && elapsedMs >= timeoutMs)
+      throw new RetriableError(messageOf(error), { cause: error })
+    await sleep(clock, Math.min(maxDelayMs, firstRetryDelayMs + elapsedMs), signal)
+    signal.throwIfAborted()
+    return true
+  }
+
+  /**
+   * Skips an invalid record. For a sink, also call `sendDeadLetter`.
+   * @param subject Names the record, without its contents.
+   * @throws DataError unless `errors.tolerance` is `all`.
+   */
+  tolerate(error: unknown, stage: Stage, subject: string): void {
+    const { host, spec, plan, logger } = this.#run
+    const { settings } = plan
+    if (settings['errors.tolerance'] !== 'all') {
+      const where = `${stage.name} (${stage.className})`
+      const deadLetters =
+        plan.type === 'sink' ? ', and errors.deadletterqueue.topic.name to keep them' : ''
+      const advice = `Set errors.tolerance=all to skip invalid records${deadLetters}`
+      const { hint } = (error ?? {}) as Partial<ConnectError>
+      throw new DataError(`Cannot process ${subject} in ${where}: ${messageOf(error)}`, {
+        cause: error,
+        hint: hint === undefined ? advice : `${hint}. ${advice}`,
+      })
+    }
+    host.onSkipped(spec)
+    if (!settings['errors.log.enable']) return
+    const record = settings['errors.log.include.messages'] ? subject : undefined
+    logger.warn('record-skipped', { stage: stage.name, record, reason: messageOf(error) })
+  }
+
+  /** Resolves when the record is durable in the dead-letter topic, if there is one. */
+  async sendDeadLetter(
+    error: unknown,
+    stage: Stage,
+    load: () => ConsumedRecord | Promise<ConsumedRecord>,
+  ): Promise<void> {
+    const { plan, spec } = this.#run
+    if (plan.type !== 'sink' || plan.settings['errors.deadletterqueue.topic.name'] === '') return
+    const { settings, redact } = plan
+    const record = await load()
+    const topic = settings['errors.deadletterqueue.topic.name']
+    const context = {
+      topic: record.topic,
+      partition: record.partition,
+      offset: record.offset,
+      'connector.name': spec.connector,
+      'task.id': spec.id,
+      stage: stage.name,
+      'class.name': stage.className,
+      'exception.class.name': error instanceof Error ? error.name : 'Error',
+      'exception.message': redact(messageOf(error)),
+      'exception.stacktrace': traceOf(error, redact),
+    }
+    const headers = Object.entries(
+      settings['errors.deadletterqueue.context.headers.enable'] ? context : {},
+    ).map(([name, value]) => ({
+      key: `__connect.errors.${name}`,
+      value: Buffer.from(String(value)),
+    }))
+    this.#deadLetters ??= this.#openTopic(
+      topic,
+      settings['errors.deadletterqueue.topic.replication.factor'],
+    )
+    const { key, value } = record
+    const timestamp = record.timestamp < 0n ? undefined : record.timestamp
+    await (await this.#deadLetters).send({
+      topic,
+      key,
+      value,
+      timestamp,
+      headers: [...record.headers, ...headers],
+    })
+  }
+
+  async #openTopic(topic: string, replicationFactor: number): Promise<Producer> {
+    const { client } = this.#run
+    const replicas = Math.min(
+      replicationFactor,
+      (await client.admin.cluster.describe()).brokers.length,
+    )
+    await createTopicIfAbsent(client, topic, { partitions: 1, replicas, configs: {} })
+    return client.producer()
+  }
+}
+
+export function describeRecord(record: PartitionOffset): string {
+  return `the record at offset ${record.offset} of ${formatPartition(record)}`
+}

@@ -1,0 +1,137 @@
+/** The converters and transforms between a connector's records and Kafka's. */
+import type { ConsumedRecord, ProducerRecord } from '@naru/client'
+import type { ConnectHeader, ConnectRecord, SinkRecord } from '@naru/connect-api'
+import type { Converter } from '@naru/data'
+import type { RecordPart } from '../config/converter-config.ts'
+import { buildTransforms, type TransformStep } from '../transforms/index.ts'
+import { describeRecord, type ErrorHandler, type Stage } from './error-handler.ts'
+import type { TaskRun } from './task.ts'
+
+type ConverterStage = Stage & { readonly converter: Converter }
+
+/** Converts one batch at a time. */
+export class RecordPipeline {
+  readonly #run: TaskRun
+  readonly #errors: ErrorHandler
+  readonly #stages: Readonly<Record<RecordPart, ConverterStage>>
+  readonly #transforms: readonly (Stage & TransformStep)[]
+  /** The stage of the record that is being converted. */
+  #stage: Stage
+
+  constructor(run: TaskRun, errors: ErrorHandler) {
+    const stageOf = (part: RecordPart, name: Stage['name']) => {
+      const { className, create } = run.plan.converters[part]
+      return { name, className, converter: create?.() as Converter }
+    }
+    this.#run = run
+    this.#errors = errors
+    this.#stages = {
+      key: stageOf('key', 'KEY_CONVERTER'),
+      value: stageOf('value', 'VALUE_CONVERTER'),
+      header: stageOf('header', 'HEADER_CONVERTER'),
+    }
+    const { steps } = buildTransforms(run.plan.resolved, run.plan.type, run.logger)
+    this.#transforms = steps.map((step) => ({ ...step, name: 'TRANSFORMATION' }))
+    this.#stage = this.#stages.key
+  }
+
+  /** Omits the records that a transform drops, and the invalid ones that are tolerated. */
+  encode(records: readonly ConnectRecord[]): Promise<ProducerRecord[]> {
+    return this.#convertAll(records, this.#encode, (error, { topic }) =>
+      this.#errors.tolerate(error, this.#stage, `a record for topic ${topic}`),
+    )
+  }
+
+  /** Like `encode`. Resolves when the invalid records are in the dead-letter topic. */
+  async decode(records: readonly ConsumedRecord[]): Promise<SinkRecord[]> {
+    const deadLetters: Promise<void>[] = []
+    const decoded = await this.#convertAll(records, this.#decode, (error, record) => {
+      this.#errors.tolerate(error, this.#stage, describeRecord(record))
+      const sent = this.#errors.sendDeadLetter(error, this.#stage, () => record)
+      sent.catch(() => {})
+      deadLetters.push(sent)
+    })
+    await Promise.all(deadLetters)
+    return decoded
+  }
+
+  async #convertAll<In, Out>(
+    inputs: readonly In[],
+    convert: (input: In) => Promise<Out | null>,
+    onInvalid: (error: unknown, input: In) => void,
+  ): Promise<Out[]> {
+    const outputs: Out[] = []
+    for (const input of inputs) {
+      for (let firstFailureMs: number | undefined; ; ) {
+        try {
+          const output = await convert(input)
+          if (output !== null) outputs.push(output)
+        } catch (error) {
+          firstFailureMs ??= this.#run.clock.monotonic()
+          if (await this.#errors.shouldRetry(error, firstFailureMs)) continue
+          onInvalid(error, input)
+        }
+        break
+      }
+    }
+    return outputs
+  }
+
+  // Converters rarely return a promise, and an `await` for each part would slow down every record.
+  readonly #encode = async (original: ConnectRecord): Promise<ProducerRecord | null> => {
+    const record = this.#transform(original)
+    if (record === null) return null
+    const { topic, partition } = record
+    let key = this.#enter('key').serialize(topic, record.key)
+    if (key instanceof Promise) key = await key
+    let value = this.#enter('value').serialize(topic, record.value)
+    if (value instanceof Promise) value = await value
+    const headers = []
+    for (const header of record.headers ?? []) {
+      headers.push({ key: header.key, value: await this.#enter('header').serialize(topic, header) })
+    }
+    const timestamp = record.timestamp === undefined ? undefined : BigInt(record.timestamp)
+    return { topic, partition, key, value, headers, timestamp }
+  }
+
+  readonly #decode = async (record: ConsumedRecord): Promise<SinkRecord | null> => {
+    const { topic, partition, offset } = record
+    let key = this.#enter('key').deserialize(topic, record.key)
+    if (key instanceof Promise) key = await key
+    let value = this.#enter('value').deserialize(topic, record.value)
+    if (value instanceof Promise) value = await value
+    const headers: ConnectHeader[] = []
+    for (const header of record.headers) {
+      headers.push({
+        key: header.key,
+        ...(await this.#enter('header').deserialize(topic, header.value)),
+      })
+    }
+    const timestamp = record.timestamp < 0n ? undefined : Number(record.timestamp)
+    return this.#transform({
+      topic,
+      originalTopic: topic,
+      partition,
+      offset,
+      key,
+      value,
+      headers,
+      timestamp,
+    })
+  }
+
+  #enter(part: RecordPart): Converter {
+    this.#stage = this.#stages[part]
+    return this.#stages[part].converter
+  }
+
+  #transform<R extends ConnectRecord>(original: R): R | null {
+    let record: R | null = original
+    for (const step of this.#transforms) {
+      this.#stage = step
+      record = step.apply(record)
+      if (record === null) break
+    }
+    return record
+  }
+}

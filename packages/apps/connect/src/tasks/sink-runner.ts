@@ -1,0 +1,237 @@
+import { sleep } from '@naru/base'
+import {
+  type AssignedPartition,
+  type ConsumedRecord,
+  formatPartition,
+  type GroupBatch,
+  type GroupConsumer,
+  type TopicPartition,
+} from '@naru/client'
+import type { DataError, PartitionOffset, SinkRecord, SinkTask } from '@naru/connect-api'
+import type { SinkPlan } from '../config/planner.ts'
+import { fullMatch } from '../config/worker-keys.ts'
+import { describeRecord, ErrorHandler } from './error-handler.ts'
+import { isTransient } from './failures.ts'
+import { RecordPipeline } from './record-pipeline.ts'
+import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
+import { SerialQueue } from './waiting.ts'
+
+type SinkRun = TaskRun<SinkPlan>
+
+const idleIntervalMs = 1000
+
+/** Resolves when the task has stopped. Rejects if it fails. */
+export async function runSink(run: SinkRun): Promise<void> {
+  const { host, clock, signal } = run
+  // A stopping task gets some time to finish its writes, which then need not be repeated.
+  const interruption = new AbortController()
+  const graceMs = host.config['task.shutdown.graceful.timeout.ms'] / 2
+  const interrupt = () => clock.setTimer(graceMs, () => interruption.abort())
+  signal.addEventListener('abort', interrupt, { once: true })
+  try {
+    await new SinkRunner(run).run(interruption.signal)
+  } finally {
+    signal.removeEventListener('abort', interrupt)
+    interruption.abort()
+  }
+}
+
+class SinkRunner {
+  readonly #run: SinkRun
+  readonly #errors: ErrorHandler
+  readonly #pipeline: RecordPipeline
+  readonly #consumer: GroupConsumer
+  /** Every call of the task goes through this queue. */
+  readonly #calls = new SerialQueue()
+  readonly #failure = new AbortController()
+  /** For each open partition, the position after the last successful `put`. */
+  readonly #consumed = new Map<string, PartitionOffset>()
+  /** Fetched during a `put`. They are delivered together by the next one. */
+  #pending: GroupBatch[] = []
+  /** The undecoded records of the current `put`. */
+  #delivering: readonly ConsumedRecord[] = []
+  #task: SinkTask | undefined
+  #lastPutMs = 0
+
+  constructor(run: SinkRun) {
+    const { settings } = run.plan
+    this.#run = run
+    this.#errors = new ErrorHandler(run)
+    this.#pipeline = new RecordPipeline(run, this.#errors)
+    this.#consumer = run.client.consumer({
+      ...sessionOptions(run.host.config),
+      groupId: sinkGroupOf(run.plan.resolved),
+      commit: 'manual',
+      strategies: ['cooperative-sticky'],
+      isolationLevel: settings['consumer.override.isolation.level'],
+      maxPollIntervalMs: settings['consumer.override.max.poll.interval.ms'],
+      fetchMaxBytes: settings['consumer.override.fetch.max.bytes'],
+      maxPartitionFetchBytes: settings['consumer.override.max.partition.fetch.bytes'],
+      topicRefreshIntervalMs: settings['consumer.override.metadata.max.age.ms'],
+      onAssigned: (partitions) => this.#call((task) => this.#open(task, partitions)),
+      onRevoked: async (partitions) => {
+        await this.#call((task) => this.#commit(task))
+        await this.#close(partitions)
+      },
+      onLost: (partitions) => this.#close(partitions),
+    })
+  }
+
+  async run(interruption: AbortSignal): Promise<void> {
+    const { plan, context } = this.#run
+    const { settings } = plan
+    this.#task = await plan.connector.start({
+      ...context,
+      signal: interruption,
+      reportError: (record, error) => this.#reportError(record, error),
+    })
+    const ended = new AbortController()
+    const signal = AbortSignal.any([this.#run.signal, this.#failure.signal, ended.signal])
+    const topics =
+      settings.topics.length > 0 ? settings.topics : fullMatch(settings['topics.regex'])
+    const autoOffsetReset = settings['consumer.override.auto.offset.reset']
+    const ticking = this.#tick(signal)
+    try {
+      let pendingRecords = 0
+      for await (const batch of this.#consumer.batches(topics, { signal, autoOffsetReset })) {
+        pendingRecords = (this.#pending.length === 0 ? 0 : pendingRecords) + batch.records.length
+        this.#pending.push(batch)
+        const delivered = this.#call((task) => this.#deliver(task))
+        if (pendingRecords >= settings['consumer.override.max.poll.records']) await delivered
+      }
+    } finally {
+      ended.abort()
+      await ticking
+      await this.#close([...this.#consumed.values()].map(partitionOf))
+    }
+    this.#failure.signal.throwIfAborted()
+  }
+
+  /** Never rejects: the first failure ends the run, and later calls are skipped. */
+  #call(operation: (task: SinkTask) => Promise<void>): Promise<void> {
+    return this.#calls.run(async () => {
+      if (this.#failure.signal.aborted) return
+      await operation(this.#task as SinkTask).catch((error) => this.#failure.abort(error))
+    })
+  }
+
+  /** Commits periodically, and lets an idle task act on time. */
+  async #tick(signal: AbortSignal): Promise<void> {
+    const { host, clock } = this.#run
+    const commitIntervalMs = host.config['offset.flush.interval.ms']
+    for (let lastCommitMs = clock.monotonic(); ; ) {
+      await sleep(clock, Math.min(commitIntervalMs, idleIntervalMs), signal)
+      if (signal.aborted) return
+      await this.#call(async (task) => {
+        if (clock.monotonic() - this.#lastPutMs >= idleIntervalMs / 2) await task.put([])
+        if (clock.monotonic() - lastCommitMs < commitIntervalMs) return
+        lastCommitMs = clock.monotonic()
+        await this.#commit(task)
+      })
+    }
+  }
+
+  async #open(task: SinkTask, partitions: readonly AssignedPartition[]): Promise<void> {
+    for (const partition of partitions) this.#consumed.set(formatPartition(partition), partition)
+    for (const start of (await task.open?.(partitions.map(partitionOf))) ?? []) {
+      await this.#consumer.seek(start, start.offset)
+      this.#consumed.set(formatPartition(start), start)
+    }
+  }
+
+  /** Unlike other calls, this one also reaches a task that has failed. */
+  #close(partitions: readonly TopicPartition[]): Promise<void> {
+    const names = new Set(partitions.map(formatPartition))
+    this.#pending = this.#pending.filter((batch) => !names.has(formatPartition(batch)))
+    return this.#calls.run(async () => {
+      const open = partitions.filter((partition) =>
+        this.#consumed.delete(formatPartition(partition)),
+      )
+      try {
+        if (open.length > 0) await this.#task?.close?.(open)
+      } catch (error) {
+        this.#failure.abort(error)
+      }
+    })
+  }
+
+  async #deliver(task: SinkTask): Promise<void> {
+    const { host, spec, plan, clock, signal } = this.#run
+    const batches = this.#pending.splice(0)
+    const all = batches.flatMap(({ topic, partition, records }) =>
+      records.map(({ offset, timestamp, key, value, headers }) => ({
+        topic,
+        partition,
+        offset,
+        timestamp,
+        key,
+        value,
+        headers,
+      })),
+    )
+    const maxRecords = plan.settings['consumer.override.max.poll.records']
+    for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
+      this.#delivering = all.slice(start, start + maxRecords)
+      await task.put(await this.#pipeline.decode(this.#delivering))
+      this.#lastPutMs = clock.monotonic()
+      for (const run of partitionRuns(this.#delivering)) {
+        this.#consumed.set(formatPartition(run.next), run.next)
+        host.onRecords(spec, run.next.topic, run.count)
+      }
+    }
+    this.#delivering = []
+    for (const batch of batches) batch.processed()
+  }
+
+  async #commit(task: SinkTask): Promise<void> {
+    const consumed = [...this.#consumed.values()]
+    if (consumed.length === 0) return
+    const allowed = (await task.preCommit?.(consumed)) ?? consumed
+    const offsets = allowed.filter(
+      (entry) => entry.offset <= (this.#consumed.get(formatPartition(entry))?.offset ?? -1n),
+    )
+    await this.#consumer.commit(offsets).catch((err) => {
+      // The next commit, or the next owner, makes up for it.
+      if (!isTransient(err)) throw err
+      this.#run.logger.warn('commit-failed', { err })
+    })
+  }
+
+  async #reportError(record: SinkRecord, error: DataError): Promise<void> {
+    const stage = { name: 'TASK_PUT', className: this.#run.plan.connector.name } as const
+    const position = {
+      topic: record.originalTopic,
+      partition: record.partition,
+      offset: record.offset,
+    }
+    this.#errors.tolerate(error, stage, describeRecord(position))
+    await this.#errors.sendDeadLetter(error, stage, () => this.#original(position))
+  }
+
+  /** A task that buffers may report a record of an earlier `put`, which is then fetched again. */
+  async #original({ topic, partition, offset }: PartitionOffset): Promise<ConsumedRecord> {
+    const recent = this.#delivering.find(
+      (record) =>
+        record.offset === offset && record.partition === partition && record.topic === topic,
+    )
+    if (recent !== undefined) return recent
+    const options = { partitions: [partition], from: offset, until: offset + 1n }
+    for await (const record of this.#run.client.consume(topic, options)) return record
+    return { topic, partition, offset, timestamp: -1n, key: null, value: null, headers: [] }
+  }
+}
+
+function partitionOf({ topic, partition }: TopicPartition): TopicPartition {
+  return { topic, partition }
+}
+
+/** For each run of consecutive records of one partition, its length and the position after it. */
+function* partitionRuns(records: readonly ConsumedRecord[]) {
+  let start = 0
+  for (const [index, { topic, partition, offset }] of records.entries()) {
+    const following = records[index + 1]
+    if (following?.partition === partition && following.topic === topic) continue
+    yield { next: { topic, partition, offset: offset + 1n }, count: index + 1 - start }
+    start = index + 1
+  }
+}

@@ -1,0 +1,165 @@
+import type { Producer, ProducerRecord } from '@naru/client'
+import type { SourceBatch } from '@naru/connect-api'
+import { abortable } from '@naru/service-kit'
+import type { SourcePlan } from '../config/planner.ts'
+import type { ConnectorOffsets } from '../storage/offset-store.ts'
+import { ErrorHandler } from './error-handler.ts'
+import { RecordPipeline } from './record-pipeline.ts'
+import { SourceWriter } from './source-writer.ts'
+import { type TaskRun, transactionalIdOf } from './task.ts'
+import { createTopicIfAbsent } from './topics.ts'
+import { settlesWithin } from './waiting.ts'
+
+type SourceRun = TaskRun<SourcePlan>
+
+/** Resolves when the task has stopped or its source is exhausted. Rejects if it fails. */
+export async function runSource(run: SourceRun): Promise<void> {
+  const { host, spec, plan, signal } = run
+  // Closing the producer aborts a transaction that did not reach an offset.
+  await using producer = createProducer(run)
+  if (plan.exactlyOnce) {
+    await host.fenceZombies(spec, signal)
+    await abortable(producer.initTransactions(), signal)
+    // A fencing round for a newer generation may have run just before this producer got its epoch.
+    await host.fenceZombies(spec, signal)
+  }
+  const offsets = await host.offsets.of(spec.connector, plan.settings['offsets.storage.topic'])
+  await new SourceRunner(run, producer, offsets).run()
+}
+
+function createProducer({ host, spec, plan, client }: SourceRun): Producer {
+  const { settings, exactlyOnce } = plan
+  return client.producer({
+    transactionalId: exactlyOnce
+      ? transactionalIdOf(host.config, spec.connector, spec.id)
+      : undefined,
+    transactionTimeoutMs: settings['producer.override.transaction.timeout.ms'],
+    compression: settings['producer.override.compression.type'],
+    lingerMs: settings['producer.override.linger.ms'],
+    batchSize: settings['producer.override.batch.size'],
+    bufferMemory: settings['producer.override.buffer.memory'],
+  })
+}
+
+function commitIntervalMs({ host, plan: { settings, exactlyOnce } }: SourceRun): number {
+  if (exactlyOnce && settings['transaction.boundary'] !== 'interval') return 0
+  const intervalMs = exactlyOnce ? settings['transaction.boundary.interval.ms'] : -1
+  return intervalMs < 0 ? host.config['offset.flush.interval.ms'] : intervalMs
+}
+
+class SourceRunner {
+  readonly #run: SourceRun
+  readonly #offsets: ConnectorOffsets
+  readonly #writer: SourceWriter
+  readonly #errors: ErrorHandler
+  readonly #pipeline: RecordPipeline
+  readonly #knownTopics = new Set<string>()
+  /** Reset by each commit, so that the connector reads what it has committed. */
+  #caughtUp: Promise<void> | undefined
+  #isCommitRequested = false
+  #commitDueMs: number
+
+  constructor(run: SourceRun, producer: Producer, offsets: ConnectorOffsets) {
+    this.#run = run
+    this.#offsets = offsets
+    const store = {
+      records: offsets.records.bind(offsets),
+      copy: (committed: Parameters<typeof offsets.copy>[0]) => {
+        this.#caughtUp = undefined
+        return offsets.copy(committed)
+      },
+    }
+    this.#writer = new SourceWriter(producer, store, run.plan.exactlyOnce)
+    this.#errors = new ErrorHandler(run)
+    this.#pipeline = new RecordPipeline(run, this.#errors)
+    this.#commitDueMs = run.clock.monotonic() + commitIntervalMs(run)
+  }
+
+  async run(): Promise<void> {
+    const { host, clock, logger } = this.#run
+    const ended = new AbortController()
+    const batches = this.#read(AbortSignal.any([this.#run.signal, ended.signal]))
+    try {
+      await this.#forward(batches)
+      await this.#commit()
+    } catch (error) {
+      // What was written before a stop or a failure need not be repeated.
+      if (this.#writer.canCommit) {
+        await this.#commit().catch(
+          (err) => err !== error && logger.warn('last-commit-failed', { err }),
+        )
+      }
+      throw error
+    } finally {
+      ended.abort()
+      // A connector that ignores its signal is unblocked when its resources are disposed of.
+      const timeoutMs = host.config['task.shutdown.graceful.timeout.ms'] / 2
+      await settlesWithin(clock, timeoutMs, Promise.resolve(batches.return?.()))
+    }
+  }
+
+  #read(signal: AbortSignal): AsyncIterator<SourceBatch> {
+    const { plan, context } = this.#run
+    const stage = { name: 'TASK_POLL', className: plan.connector.name } as const
+    const batches = plan.connector.read({
+      ...context,
+      signal,
+      exactlyOnce: plan.exactlyOnce,
+      offset: async (partition) => {
+        this.#caughtUp ??= this.#offsets.catchUp(signal)
+        await this.#caughtUp
+        return this.#offsets.get(partition)
+      },
+      requestCommit: () => {
+        this.#isCommitRequested = true
+      },
+      reportError: (error) => this.#errors.tolerate(error, stage, 'the input'),
+    })
+    return batches[Symbol.asyncIterator]()
+  }
+
+  /** Resolves when the source is exhausted. Rejects on a failure, and when the task must stop. */
+  async #forward(batches: AsyncIterator<SourceBatch>): Promise<void> {
+    const { clock, signal } = this.#run
+    for (let isCommitDue = false; ; ) {
+      // The connector reads its next batch during a commit.
+      const next = abortable(batches.next(), signal)
+      next.catch(() => {})
+      if (this.#writer.canCommit) {
+        const remainingMs = this.#commitDueMs - clock.monotonic()
+        if (isCommitDue || remainingMs <= 0 || !(await settlesWithin(clock, remainingMs, next))) {
+          isCommitDue = false
+          await this.#commit()
+        }
+      }
+      const { done, value: batch } = await next
+      signal.throwIfAborted()
+      if (done) return
+      isCommitDue ||= this.#isCommitRequested
+      this.#isCommitRequested = false
+      const records = await this.#pipeline.encode(batch.records)
+      await this.#send(records, batch)
+      // A source that never waits must not starve the heartbeats or the other tasks.
+      await new Promise<void>((resolve) => clock.setImmediate(resolve))
+    }
+  }
+
+  async #send(records: readonly ProducerRecord[], batch: SourceBatch): Promise<void> {
+    const { host, spec, plan, client } = this.#run
+    const counts = new Map<string, number>()
+    for (const { topic } of records) counts.set(topic, (counts.get(topic) ?? 0) + 1)
+    const { settingsOf } = plan.topicCreation
+    for (const topic of counts.keys()) {
+      if (settingsOf === undefined || this.#knownTopics.has(topic)) continue
+      await createTopicIfAbsent(client, topic, settingsOf(topic))
+      this.#knownTopics.add(topic)
+    }
+    await this.#writer.write(records, batch)
+    for (const [topic, count] of counts) host.onRecords(spec, topic, count)
+  }
+
+  async #commit(): Promise<void> {
+    await this.#writer.commit()
+    this.#commitDueMs = this.#run.clock.monotonic() + commitIntervalMs(this.#run)
+  }
+}

@@ -1,0 +1,144 @@
+import { isDeepStrictEqual } from 'node:util'
+import { type Logger, sleep } from '@naru/base'
+import { confine } from '../config/allowed-paths.ts'
+import type { CommonSettings } from '../config/connector-keys.ts'
+import type { ConnectorPlan } from '../config/planner.ts'
+import { redactingLogger } from '../config/secrets.ts'
+import { isTransient, traceOf } from './failures.ts'
+import { runSink } from './sink-runner.ts'
+import { runSource } from './source-runner.ts'
+import type { TaskHost, TaskSpec, TaskStatus } from './task.ts'
+import { settlesWithin } from './waiting.ts'
+
+/** The delay before the given consecutive restart, from 0. Undefined if the task must fail. */
+export function restartDelayMs(
+  settings: CommonSettings,
+  error: unknown,
+  attempt: number,
+): number | undefined {
+  const policy = settings['errors.task.restart.policy']
+  const maxAttempts = settings['errors.task.restart.max.attempts']
+  const isEligible = policy === 'always' || (policy === 'retriable' && isTransient(error))
+  if (!isEligible || (maxAttempts >= 0 && attempt >= maxAttempts)) return undefined
+  const delayMs = settings['errors.task.restart.backoff.ms'] * 2 ** attempt
+  return Math.min(delayMs, settings['errors.task.restart.backoff.max.ms'])
+}
+
+/** Runs one task, and restarts it after transient failures and when its secrets change. */
+export class Supervisor {
+  /** Resolves when the task has stopped, has failed for good, or has exhausted its source. */
+  readonly done: Promise<void>
+  readonly #host: TaskHost
+  readonly #spec: TaskSpec
+  readonly #onStatus: (status: TaskStatus) => void
+  readonly #stopping = new AbortController()
+  readonly #abandoning = new AbortController()
+
+  constructor(host: TaskHost, spec: TaskSpec, onStatus: (status: TaskStatus) => void) {
+    this.#host = host
+    this.#spec = spec
+    this.#onStatus = onStatus
+    this.done = this.#supervise()
+  }
+
+  /** Lets the task commit and clean up, and abandons it if that takes too long. */
+  async stop(): Promise<void> {
+    const { clock, config, logger } = this.#host
+    this.#stopping.abort()
+    if (await settlesWithin(clock, config['task.shutdown.graceful.timeout.ms'], this.done)) return
+    logger.warn('task-abandoned', this.#logFields)
+    this.abandon()
+  }
+
+  /** Cuts the task off from the brokers at once, so that it commits nothing more. */
+  abandon(): void {
+    this.#abandoning.abort()
+    this.#stopping.abort()
+  }
+
+  get #logFields() {
+    return { connector: this.#spec.connector, task: this.#spec.id }
+  }
+
+  async #supervise(): Promise<void> {
+    const { clock, planner } = this.#host
+    const { signal } = this.#stopping
+    let plan: ConnectorPlan | undefined
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      const startMs = clock.monotonic()
+      try {
+        plan = await planner.plan(this.#spec.config)
+        if ((await this.#runOnce(plan)) === 'ended') return
+      } catch (error) {
+        if (signal.aborted) return
+        const stableMs = plan?.settings['errors.task.restart.backoff.max.ms'] ?? Infinity
+        if (clock.monotonic() - startMs > stableMs) attempt = 0
+        const delayMs = plan && restartDelayMs(plan.settings, error, attempt)
+        const trace = traceOf(error, plan?.redact ?? String)
+        if (delayMs === undefined) {
+          this.#host.logger.error('task-failed', { ...this.#logFields, trace })
+          return this.#onStatus({ state: 'FAILED', trace })
+        }
+        this.#host.logger.warn('task-restarting', { ...this.#logFields, delayMs, trace })
+        this.#onStatus({ state: 'RESTARTING', trace })
+        await sleep(clock, delayMs, signal)
+      }
+    }
+  }
+
+  async #runOnce(plan: ConnectorPlan): Promise<'ended' | 'reloaded'> {
+    const [host, spec] = [this.#host, this.#spec]
+    const { clock } = host
+    const logger = redactingLogger(host.logger, plan.redact, this.#logFields)
+    await using cleanup = new AsyncDisposableStack()
+    const client = await host.openClient(`connector-${spec.connector}-${spec.id}`)
+    const ended = cleanup.adopt(new AbortController(), (controller) => controller.abort())
+    cleanup.defer(() => client.destroy())
+    this.#abandoning.signal.addEventListener('abort', () => void client.destroy(), ended)
+    this.#stopping.signal.throwIfAborted()
+    const resources = new AsyncDisposableStack()
+    cleanup.defer(() =>
+      resources.disposeAsync().catch((err) => logger.warn('task-cleanup-failed', { err })),
+    )
+
+    const reload = new AbortController()
+    void this.#watchSecrets(plan, logger, ended.signal).then(() => reload.abort())
+    const context = {
+      connectorName: spec.connector,
+      taskId: spec.id,
+      taskCount: spec.taskCount,
+      config: plan.config,
+      clock,
+      logger,
+      resources,
+      resolvePath: (path: string) =>
+        confine(path, host.config['file.allowed.paths'], 'file.allowed.paths'),
+    }
+    const signal = AbortSignal.any([this.#stopping.signal, reload.signal])
+    const run = { host, spec, client, clock, logger, signal, context }
+    logger.info('task-started')
+    this.#onStatus({ state: 'RUNNING' })
+    try {
+      await (plan.type === 'source' ? runSource({ ...run, plan }) : runSink({ ...run, plan }))
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+    logger.info(signal.aborted ? 'task-stopped' : 'source-exhausted')
+    return reload.signal.aborted ? 'reloaded' : 'ended'
+  }
+
+  /** Resolves when a provider returns another value, or `signal` aborts. */
+  async #watchSecrets(plan: ConnectorPlan, logger: Logger, signal: AbortSignal): Promise<void> {
+    const { clock, config, planner } = this.#host
+    const isWatched =
+      plan.settings['config.action.reload'] === 'restart' &&
+      !isDeepStrictEqual(plan.resolved, this.#spec.config)
+    for (;;) {
+      await sleep(clock, config['config.providers.reload.interval.ms'], signal)
+      if (signal.aborted) return
+      // A secret that is unreadable for the moment is no reason to stop a working task.
+      const latest = isWatched ? await planner.plan(this.#spec.config).catch(() => plan) : plan
+      if (!isDeepStrictEqual(latest.resolved, plan.resolved)) return logger.info('secrets-changed')
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/** What a task is, and what it needs from its worker. */
+import type { Clock, Logger } from '@naru/base'
+import type { Client } from '@naru/client'
+import type { ConfigKeys, RawConfig, TaskContext } from '@naru/connect-api'
+import type { ConnectorPlan, Planner } from '../config/planner.ts'
+import type { WorkerConfig, WorkerContext } from '../config/worker-keys.ts'
+import type { OffsetStore } from '../storage/offset-store.ts'
+
+export interface TaskSpec {
+  readonly connector: string
+  readonly id: number
+  readonly taskCount: number
+  /** Identifies the generation of the connector's tasks. */
+  readonly version: number
+  readonly config: RawConfig
+}
+
+export interface TaskStatus {
+  readonly state: 'RUNNING' | 'PAUSED' | 'RESTARTING' | 'FAILED'
+  /** Why the task failed or restarts. Redacted. */
+  readonly trace?: string
+}
+
+export interface TaskHost
+  extends Pick<WorkerContext, 'clock' | 'logger' | 'config' | 'openClient'> {
+  readonly planner: Planner
+  readonly offsets: OffsetStore
+  /** Resolves when no task of another generation can commit. Rejects if this one is outdated. */
+  fenceZombies(spec: TaskSpec, signal: AbortSignal): Promise<void>
+  /** A source has sent records, or a sink has accepted them. */
+  onRecords(spec: TaskSpec, topic: string, count: number): void
+  /** An invalid record was skipped. */
+  onSkipped(spec: TaskSpec): void
+}
+
+/** One run of a task, from its start to its stop or failure. */
+export interface TaskRun<Plan extends ConnectorPlan = ConnectorPlan> {
+  readonly host: TaskHost
+  readonly spec: TaskSpec
+  readonly plan: Plan
+  /** The task's own client, so that an abandoned task can be cut off. */
+  readonly client: Client
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborted when the task must stop. */
+  readonly signal: AbortSignal
+  /** What the connector receives, except for its signal. */
+  readonly context: Omit<TaskContext<ConfigKeys>, 'signal'>
+}
+
+export function transactionalIdOf(worker: WorkerConfig, connector: string, taskId: number): string {
+  return `${worker['group.id']}-${connector}-${taskId}`
+}
+
+export function sinkGroupOf(config: RawConfig): string {
+  return config['consumer.override.group.id']?.trim() || `connect-${config['name']}`
+}
+
+export function sessionOptions(worker: WorkerConfig) {
+  const sessionTimeoutMs = worker['session.timeout.ms']
+  const heartbeatIntervalMs = Math.min(worker['heartbeat.interval.ms'], sessionTimeoutMs / 3)
+  return { sessionTimeoutMs, heartbeatIntervalMs }
+}
