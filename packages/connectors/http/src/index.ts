@@ -1,0 +1,4 @@
+import { httpSink } from './sink.ts'
+import { httpSource } from './source.ts'
+
+export const connectors = [httpSource, httpSink]

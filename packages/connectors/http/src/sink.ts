@@ -1,0 +1,175 @@
+import {
+  type ConfigKeys,
+  type ConfigOf,
+  DataError,
+  defineSink,
+  type SinkRecord,
+  type SinkTaskContext,
+} from '@naru/connect-api'
+import { jsonWriter, type SchemaAndValue } from '@naru/data'
+import { Endpoint, endpointKeys, expandUrl, type Request, validateEndpoint } from './endpoint.ts'
+
+const keys = {
+  ...endpointKeys,
+  'request.method': {
+    type: 'string',
+    default: 'post',
+    oneOf: ['post', 'put', 'patch'],
+    isCaseInsensitive: true,
+    documentation: 'The method of the requests.',
+  },
+  'request.body.format': {
+    type: 'string',
+    default: 'string',
+    oneOf: ['string', 'json'],
+    isCaseInsensitive: true,
+    documentation: 'With `string`, strings and bytes are sent as they are. All else is JSON.',
+  },
+  'batch.max.size': { type: 'int', default: '1', min: 1, documentation: 'Records per request.' },
+  'batch.json.as.array': {
+    type: 'boolean',
+    default: 'true',
+    documentation: 'Whether a request in the `json` format is an array.',
+  },
+  'batch.prefix': { type: 'string', default: '', documentation: 'Precedes any other batch.' },
+  'batch.separator': {
+    type: 'string',
+    default: ',',
+    documentation: 'Separates its records. `\\n` is a newline.',
+  },
+  'batch.suffix': { type: 'string', default: '', documentation: 'Follows it.' },
+  'behavior.on.null.values': {
+    type: 'string',
+    default: 'ignore',
+    oneOf: ['ignore', 'delete', 'fail'],
+    isCaseInsensitive: true,
+    documentation: 'What to do with a tombstone. `delete` sends a DELETE request.',
+  },
+} as const satisfies ConfigKeys
+
+type Config = ConfigOf<typeof keys>
+
+/** A record that is ready to send. Its content is null if it is a deletion. */
+interface Item {
+  readonly record: SinkRecord
+  readonly url: string
+  readonly content: Buffer | null
+}
+
+const jsonOptions = { decimalFormat: 'numeric', replaceNullWithDefault: false } as const
+
+export const httpSink = defineSink({
+  name: 'HttpSink',
+  aliases: ['io.confluent.connect.http.HttpSinkConnector'],
+  keys,
+  validate(config) {
+    const key = 'behavior.on.null.values'
+    const deletesAll = config[key] === 'delete' && !/\$\{key\}/.test(config.url)
+    const problems = deletesAll
+      ? [{ key, message: `${key}=delete requires the placeholder \${key} in url` }]
+      : []
+    return [...validateEndpoint(config), ...problems]
+  },
+
+  async start(context) {
+    const endpoint = new Endpoint(context)
+    return {
+      async put(records) {
+        for (const batch of batchesOf(await itemsOf(records, context), context.config)) {
+          await deliver(batch, endpoint, context)
+        }
+      },
+    }
+  },
+})
+
+async function itemsOf(
+  records: readonly SinkRecord[],
+  { config, reportError }: SinkTaskContext<typeof keys>,
+): Promise<Item[]> {
+  const items: Item[] = []
+  for (const record of records) {
+    const isTombstone = record.value.value === null
+    if (isTombstone && config['behavior.on.null.values'] === 'ignore') continue
+    try {
+      if (isTombstone && config['behavior.on.null.values'] === 'fail')
+        throw new DataError('The record is a tombstone')
+      const url = expandUrl(config.url, { topic: () => record.topic, key: () => keyOf(record) })
+      items.push({
+        record,
+        url,
+        content: isTombstone ? null : encode(record.value, config['request.body.format']),
+      })
+    } catch (error) {
+      await reportError(record, error instanceof DataError ? error : new DataError(String(error)))
+    }
+  }
+  return items
+}
+
+/** Groups consecutive records with the same URL, which keeps their order. */
+function batchesOf(items: readonly Item[], config: Config): Item[][] {
+  const batches: Item[][] = []
+  for (const item of items) {
+    const last = batches.at(-1) ?? []
+    const fits = last[0]?.url === item.url && last.length < config['batch.max.size']
+    if (fits && item.content !== null && last[0]?.content !== null) last.push(item)
+    else batches.push([item])
+  }
+  return batches
+}
+
+/** A rejected batch is sent again record by record, to find the ones at fault. */
+async function deliver(
+  batch: readonly Item[],
+  endpoint: Endpoint,
+  context: SinkTaskContext<typeof keys>,
+): Promise<void> {
+  const [first] = batch as [Item]
+  try {
+    await endpoint.send(requestOf(batch, context.config))
+  } catch (error) {
+    if (!(error instanceof DataError)) throw error
+    if (batch.length === 1) return context.reportError(first.record, error)
+    for (const item of batch) await deliver([item], endpoint, context)
+  }
+}
+
+function requestOf(batch: readonly Item[], config: Config): Request {
+  const [{ url, content: first, record }] = batch as [Item]
+  // A deletion is repeated after a crash, when its target is already gone.
+  if (first === null) return { method: 'DELETE', url, acceptedStatuses: [404, 410] }
+  const isJson = config['request.body.format'] === 'json'
+  const [prefix, separator, suffix] = (
+    isJson && config['batch.json.as.array']
+      ? ['[', ',', ']']
+      : [config['batch.prefix'], config['batch.separator'], config['batch.suffix']]
+  ).map((text) => Buffer.from(text.replaceAll('\\n', '\n'))) as [Buffer, Buffer, Buffer]
+  const parts = batch.flatMap(({ content }, index) => [
+    index === 0 ? prefix : separator,
+    content as Buffer,
+  ])
+  const type =
+    isJson || !isVerbatim(record.value.value) ? 'application/json' : 'text/plain; charset=utf-8'
+  return {
+    method: config['request.method'].toUpperCase(),
+    url,
+    body: { content: Buffer.concat([...parts, suffix]), type },
+  }
+}
+
+function keyOf({ key }: SinkRecord): string {
+  const text = key.value === null ? '' : String(encode(key, 'string'))
+  if (text === '') throw new DataError('The URL needs a key, but the record has none')
+  return text
+}
+
+function encode({ schema, value }: SchemaAndValue, format: Config['request.body.format']): Buffer {
+  return Buffer.from(
+    format === 'string' && isVerbatim(value) ? value : jsonWriter(schema, jsonOptions)(value),
+  )
+}
+
+function isVerbatim(value: unknown): value is string | Buffer {
+  return typeof value === 'string' || Buffer.isBuffer(value)
+}
