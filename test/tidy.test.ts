@@ -20,12 +20,14 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'connect', 'registry', 'rest-proxy'],
+  cli: ['broker', 'connect', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
   broker: ['client'],
   'grpc-api': ['client'],
   // Its brokers are `naru start` processes.
   testing: ['cli'],
 }
+/** Imported on demand and not declared, because npm would then always install them. */
+const optionalImports = ['@naru/sql-batch']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
@@ -75,7 +77,8 @@ function offenders(pattern: RegExp, isExempt: (workspace: Workspace) => boolean)
 
 describe('layers', () => {
   it.each(packages)('$name imports only declared packages that its group allows', (source) => {
-    const { name, dependencies: declared } = source
+    const { name } = source
+    const declared = [...source.dependencies, ...optionalImports]
     const allowed = packages.filter((target) => mayImport(source, target)).map(({ name }) => name)
     for (const file of production.filter((entry) => entry.packageName === name)) {
       for (const target of importsOf(file.text).filter((entry) => entry.startsWith('@naru/'))) {
@@ -87,7 +90,7 @@ describe('layers', () => {
   })
 
   it.each(packages)('$name and its tests import other packages only by declared name', (source) => {
-    const declared = [...source.dependencies, ...source.devDependencies]
+    const declared = [...source.dependencies, ...source.devDependencies, ...optionalImports]
     const isAllowed = (path: string, target: string) =>
       target.startsWith('.')
         ? !join(dirname(path.slice(source.path.length + 1)), target).startsWith('..')

@@ -1,10 +1,9 @@
-import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { SchemaRegistryClient } from '@naru/serdes'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { runConsoleExamples } from '../support/guide-examples.ts'
 import { naru } from '../support/naru.ts'
 import { run } from '../support/run.ts'
 import { ServiceProcess } from '../support/service-process.ts'
@@ -46,14 +45,7 @@ describe('the serdes guide', () => {
 
   it('has commands that print what it shows', async () => {
     save('order.avsc', blocks('json')[0]!)
-    const session = blocks('console')[0]!
-    const alias = `naru() { '${process.execPath}' '${root}/packages/apps/cli/bin/naru.js' "$@"; }`
-    const script = [alias, ...session.match(/(?<=^\$ ).*/gm)!].join('\n')
-    const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script], {
-      env,
-      cwd: env.INIT_CWD,
-    })
-    expect(stdout).toBe(session.replace(/^\$ .*\n/gm, ''))
+    await runConsoleExamples('docs/guides/SERDES.md', env)
   })
 
   it.each(blocks('ts'))('has a program %# that prints what its comments show', async (source) => {

@@ -28,3 +28,19 @@ export async function runCurlExamples(
     expect(stripWhitespace(stdout), `${command}\n${stdout}`).toMatch(new RegExp(`^${pattern}$`))
   }
 }
+
+/** Runs the `$` lines of a page's first console block, which must print exactly its other lines. */
+export async function runConsoleExamples(
+  page: string,
+  env: NodeJS.ProcessEnv & { readonly INIT_CWD: string },
+): Promise<void> {
+  const [, session = ''] =
+    /^```console\n(.*?)^```/ms.exec(readFileSync(join(root, page), 'utf8')) ?? []
+  const alias = `naru() { '${process.execPath}' '${root}/packages/apps/cli/bin/naru.js' "$@"; }`
+  const script = [alias, ...(session.match(/(?<=^\$ ).*/gm) ?? ['false'])].join('\n')
+  const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script], {
+    env,
+    cwd: env.INIT_CWD,
+  })
+  expect(stdout).toBe(session.replace(/^\$ .*\n/gm, ''))
+}

@@ -249,6 +249,16 @@ const table = {
     "A schema violates its subject's compatibility level",
     'Change the schema as described, or use a new subject',
   ],
+  SQL_SERVER_UNAVAILABLE: [
+    'NARU-SQL-001',
+    'The SQL server cannot be reached, or has closed the connection',
+    'Start it with `naru sql start`, or set --server or NARU_SQL_URL; --batch needs no server',
+  ],
+  SQL_REJECTED: [
+    'NARU-SQL-002',
+    'A SQL statement is invalid or has failed',
+    'The server speaks the SQL of ksqlDB, and --batch that of DuckDB',
+  ],
   UNSUPPORTED_API: [
     'NARU-API-001',
     'The broker does not support an API that the command requires',

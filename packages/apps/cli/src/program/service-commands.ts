@@ -3,6 +3,7 @@ import { usageError } from '../failure.ts'
 import { type ServiceEntry, services } from '../services/service-table.ts'
 import { examples } from './command-views.ts'
 import { collect, integer } from './options.ts'
+import { addSqlShell } from './sql-commands.ts'
 
 export function addServiceCommands(naru: Command): void {
   for (const service of services) {
@@ -29,6 +30,7 @@ export function addServiceCommands(naru: Command): void {
         (await import('../commands/service-start.ts')).serviceStart(service, options),
       )
   }
+  addSqlShell(naru.commands.find((command) => command.name() === 'sql') ?? naru.command('sql'))
 }
 
 export const serviceChoices = [...services.map(({ name }) => name), 'all']

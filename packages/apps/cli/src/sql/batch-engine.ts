@@ -1,0 +1,84 @@
+import { extname } from 'node:path'
+import { SqlError } from '@naru/sql/errors'
+import type { LoadProgress } from '@naru/sql-batch'
+import { type ConnectionOptions, withClient } from '../connection.ts'
+import { Failure, usageError } from '../failure.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
+import { pluralize, warn } from '../output/style.ts'
+import {
+  connectRegistry,
+  hasRegistry,
+  type RegistryOptions,
+} from '../schemas/registry-connection.ts'
+import { resolveUserPath } from '../working-directory.ts'
+import type { ResultPrinter, SqlEngine } from './engine.ts'
+
+export interface BatchEngineOptions extends ConnectionOptions, RegistryOptions {
+  /** In MiB. */
+  readonly memory: number
+  /** Receives the result of the last statement. */
+  readonly output?: string
+}
+
+/** Runs `use` with an engine that executes statements on DuckDB, in this process. */
+export async function withBatchEngine(
+  options: BatchEngineOptions,
+  printer: ResultPrinter,
+  use: (engine: SqlEngine) => Promise<void>,
+): Promise<void> {
+  const target = options.output === undefined ? undefined : exportTarget(options.output)
+  const { BatchError, BatchSession } = await loadBatchPackage()
+  await withClient(options, 'run the batch query', async (client, asFailure) => {
+    await using session = await BatchSession.open({
+      client,
+      registry: hasRegistry(options) ? connectRegistry(options) : undefined,
+      maxMemoryBytes: options.memory * 2 ** 20,
+      onProgress: showProgress,
+      onWarning: warn,
+    })
+    await use({
+      async execute({ text, start, isLast }, script, signal) {
+        try {
+          if (target === undefined || !isLast)
+            return await session.execute(text, signal, printer.rows)
+          const rows = await session.export(text, signal, target)
+          await printer.message(`wrote ${pluralize(rows, 'row')} to ${options.output}`)
+        } catch (error) {
+          if (!(error instanceof BatchError)) throw asFailure(error)
+          const [message = '', ...hints] = error.message.split('\n')
+          const index = error.position === undefined ? undefined : start + error.position
+          const at = index === undefined ? undefined : { start: index, end: index + 1 }
+          const hint = hints.join('\n').trim() || undefined
+          const description = new SqlError('INVALID_QUERY', message, { at, hint }).describe(script)
+          throw new Failure('SQL_REJECTED', description, { cause: error })
+        }
+      },
+      names: async () => (await client.admin.listTopics()).map(({ name }) => name),
+    })
+  })
+}
+
+async function loadBatchPackage() {
+  installOptionalPackages()
+  try {
+    return await import('@naru/sql-batch')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error
+    throw usageError('--batch requires the package @naru/sql-batch', 'See docs/guides/INSTALL.md')
+  }
+}
+
+function exportTarget(path: string): { path: string; format: 'parquet' | 'csv' } {
+  const format = extname(path).slice(1).toLowerCase()
+  if (format === 'parquet' || format === 'csv') return { path: resolveUserPath(path), format }
+  throw usageError(`--output must end in .parquet or .csv, got "${path}"`)
+}
+
+function showProgress({ topic, records, fraction }: LoadProgress): void {
+  const { stderr } = process
+  if (stderr.isTTY !== true) return
+  const count = `${records.toLocaleString('en')} records`
+  stderr.cursorTo(0)
+  if (fraction < 1) stderr.write(`reading ${topic} · ${Math.floor(fraction * 100)}% · ${count}`)
+  stderr.clearLine(1)
+}

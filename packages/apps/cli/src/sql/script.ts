@@ -1,0 +1,34 @@
+import { readFile } from 'node:fs/promises'
+import { text } from 'node:stream/consumers'
+import { exitCodes } from '../exit-codes.ts'
+import { messageOf, usageError } from '../failure.ts'
+import { interruptSignal } from '../terminal/interruption.ts'
+import { resolveUserPath } from '../working-directory.ts'
+import type { SqlEngine } from './engine.ts'
+import { scriptStatements } from './statements.ts'
+
+export interface ScriptOptions {
+  readonly execute?: string
+  readonly file?: string
+}
+
+/** Undefined if the statements come from a terminal. */
+export async function readScript({ execute, file }: ScriptOptions): Promise<string | undefined> {
+  if (execute !== undefined) return execute
+  if (file === undefined) return process.stdin.isTTY ? undefined : text(process.stdin)
+  return readFile(resolveUserPath(file), 'utf8').catch((error: unknown) => {
+    throw usageError(`Cannot read ${file}: ${messageOf(error)}`)
+  })
+}
+
+/** Stops at the first statement that fails. */
+export async function runScript(engine: SqlEngine, script: string): Promise<void> {
+  const signal = interruptSignal()
+  try {
+    for (const statement of scriptStatements(script))
+      await engine.execute(statement, script, signal)
+  } catch (error) {
+    if (!signal.aborted) throw error
+    process.exitCode = exitCodes.interrupted
+  }
+}

@@ -1,0 +1,3 @@
+export { type BatchOptions, BatchSession } from './batch-session.ts'
+export { BatchError } from './errors.ts'
+export type { LoadProgress } from './topic-snapshot.ts'

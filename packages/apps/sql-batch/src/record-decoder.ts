@@ -1,0 +1,88 @@
+import { isUtf8 } from 'node:buffer'
+import {
+  type DataSchema,
+  RegistryConverter,
+  type SchemaAndValue,
+  SerializationError,
+} from '@naru/data'
+import { type SchemaRegistryClient, SchemaRegistryError, schemaIdOf } from '@naru/serdes'
+import { blobText, toJson } from './column-types.ts'
+
+/** How the type of a value is found: from its schema, or by inference over all similar values. */
+export type Shape = DataSchema | 'json-object' | 'json-value' | 'undecodable' | 'empty'
+
+export interface Decoded {
+  readonly shape: Shape
+  /** One line of JSON. */
+  readonly json: string
+}
+
+const schemaNotFound = 40403
+const empty: Decoded = { shape: 'empty', json: 'null' }
+
+/** Detects the format of each key and value. Returns a promise only until a schema is cached. */
+export class RecordDecoder {
+  readonly #converter: RegistryConverter | undefined
+
+  constructor(registry: SchemaRegistryClient | undefined) {
+    this.#converter =
+      registry && new RegistryConverter(registry, { schemaType: 'AVRO', isKey: false })
+  }
+
+  /** Throws if the registry is unavailable, or if a schema is unusable. */
+  value(bytes: Buffer | null): Decoded | Promise<Decoded> {
+    if (bytes === null) return empty
+    return this.#decodeWithSchema(bytes) ?? decodeJson(bytes)
+  }
+
+  /** A JSON string: the text of the key, or its JSON if it has a schema. */
+  key(bytes: Buffer | null): string | Promise<string> {
+    if (bytes === null) return 'null'
+    const decoded = this.#decodeWithSchema(bytes) ?? undecodable(bytes)
+    return decoded instanceof Promise ? decoded.then(asText) : asText(decoded)
+  }
+
+  #decodeWithSchema(bytes: Buffer): Decoded | Promise<Decoded> | undefined {
+    // Registries start at id 1, whereas every small int64 looks like id 0.
+    if (this.#converter === undefined || !schemaIdOf(bytes)) return undefined
+    const recover = (error: unknown) => {
+      const isUnknown = error instanceof SchemaRegistryError && error.errorCode === schemaNotFound
+      if (isUnknown || error instanceof SerializationError) return undecodable(bytes)
+      throw error
+    }
+    try {
+      const data = this.#converter.deserialize('', bytes)
+      return data instanceof Promise ? data.then(withShape).catch(recover) : withShape(data)
+    } catch (error) {
+      return recover(error)
+    }
+  }
+}
+
+function withShape({ schema, value }: SchemaAndValue): Decoded {
+  return { shape: schema ?? 'json-value', json: toJson(value) }
+}
+
+function asText({ json }: Decoded): string {
+  return json.startsWith('"') ? json : JSON.stringify(json)
+}
+
+/** Keeps the original text, so that numbers stay exact. */
+function decodeJson(bytes: Buffer): Decoded {
+  if (!isUtf8(bytes)) return undecodable(bytes)
+  const text = bytes.toString()
+  try {
+    const value = JSON.parse(text)
+    if (value === null || /^\s*\{\s*\}/.test(text)) return empty
+    const shape = typeof value === 'object' && !Array.isArray(value) ? 'json-object' : 'json-value'
+    // In valid JSON, a line break can only be whitespace.
+    return { shape, json: text.replaceAll('\n', ' ') }
+  } catch {
+    return undecodable(bytes)
+  }
+}
+
+function undecodable(bytes: Buffer): Decoded {
+  const text = isUtf8(bytes) && !bytes.includes(0) ? bytes.toString() : blobText(bytes)
+  return { shape: 'undecodable', json: JSON.stringify(text) }
+}

@@ -1,0 +1,146 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Client, connect } from '@naru/client'
+import { Decimal, SchemaRegistryClient, schemaSerde } from '@naru/serdes'
+import { startCluster } from '@naru/testing'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { runConsoleExamples } from '../support/guide-examples.ts'
+import { naru, startNaruOnTerminal } from '../support/naru.ts'
+import { ServiceProcess } from '../support/service-process.ts'
+
+const resources = new AsyncDisposableStack()
+const env = { NARU_BOOTSTRAP: '', SCHEMA_REGISTRY_URL: '', INIT_CWD: '', TMPDIR: '' }
+let client: Client
+
+const batch = (sql: string, ...flags: string[]) =>
+  naru(['sql', '--batch', '-e', sql, ...flags], { env, timeoutMs: 60_000 })
+
+async function csvOf(sql: string): Promise<string[]> {
+  const { code, stdout, stderr } = await batch(sql, '--format', 'csv')
+  expect(code, stderr).toBe(0)
+  return stdout.trimEnd().split('\n')
+}
+
+async function write(topic: string, values: readonly (string | Buffer | null)[]): Promise<void> {
+  await using producer = client.producer()
+  await Promise.all(
+    values.map((value, n) => producer.send({ topic, partition: 0, key: `k${n}`, value })),
+  )
+}
+
+beforeAll(async () => {
+  const { bootstrap, directory } = resources.use(
+    await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }),
+  )
+  const { url } = resources.use(await ServiceProcess.start('registry', bootstrap))
+  client = resources.use(await connect(bootstrap))
+  Object.assign(env, {
+    NARU_BOOTSTRAP: bootstrap,
+    SCHEMA_REGISTRY_URL: url,
+    INIT_CWD: directory,
+    TMPDIR: directory,
+  })
+})
+afterAll(() => resources.disposeAsync())
+
+it('the guide has commands that print what it shows', async () => {
+  await runConsoleExamples('docs/guides/SQL-SHELL.md', env)
+  expect(readdirSync(env.TMPDIR).filter((name) => name.startsWith('naru-sql-'))).toEqual([])
+})
+
+it('infers the columns of JSON, and keeps records that are not JSON', async () => {
+  const values = ['{"id":\n9007199254740993}', '{"id":2,"rowkey":"a,b"}', null, '{}', '1},"k":"x']
+  await write('mixed.values', values)
+  const { stdout, stderr } = await batch(
+    'SELECT * EXCLUDE (ROWTIME, ROWPARTITION) FROM "mixed.values" ORDER BY ROWOFFSET',
+    '--format=csv',
+  )
+  expect(stdout.split('\n')).toEqual([
+    'ROWKEY,ROWOFFSET,id,rowkey_1,ROWVAL',
+    'k0,0,9007199254740993,,',
+    'k1,1,2,"a,b",',
+    'k2,2,,,',
+    'k3,3,,,',
+    'k4,4,,,"1},""k"":""x"',
+    '',
+  ])
+  expect(stderr).toContain('first at mixed.values:0@4')
+})
+
+it('takes exact types from every version of a schema, and joins topics', async () => {
+  const registry = new SchemaRegistryClient({ urls: env.SCHEMA_REGISTRY_URL })
+  const amount = { type: 'bytes', logicalType: 'decimal', precision: 30, scale: 2 }
+  const fields = [
+    { name: 'id', type: 'long' },
+    { name: 'amount', type: amount },
+  ]
+  const send = async (extra: object[], value: object) => {
+    const schema = JSON.stringify({
+      type: 'record',
+      name: 'Payment',
+      fields: [...fields, ...extra],
+    })
+    const valueSerializer = schemaSerde<object>(registry, {
+      schema: { schemaType: 'AVRO', schema },
+    })
+    await using producer = client.producer({ valueSerializer })
+    await producer.send({ topic: 'Payments', value })
+  }
+  await send([], { id: 1n, amount: new Decimal('12345678901234567890.10') })
+  const receipt = { name: 'receipt', type: ['null', 'bytes'], default: null }
+  await send([receipt], { id: 1n, amount: new Decimal('0.20'), receipt: Buffer.from([0, 255]) })
+  await write('customers', ['{"id":1,"name":"Ada"}'])
+  expect(
+    await csvOf(`SELECT name, sum(amount) AS total, hex(max(receipt)) AS receipt
+      FROM payments JOIN customers USING (id) GROUP BY ALL`),
+  ).toEqual(['name,total,receipt', 'Ada,12345678901234567890.30,00FF'])
+})
+
+it('reads only committed records, and does not wait for an open transaction', async () => {
+  const topic = 'ledger'
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await client.admin.createTopic('empty', { partitions: 2 })
+  await using producer = client.producer({ transactionalId: 'ledger' })
+  await producer.transaction((tx) => tx.send({ topic, value: '1' }))
+  const aborted = producer.transaction(async (tx) => {
+    await tx.send({ topic, value: '10' })
+    throw new Error('abort')
+  })
+  await expect(aborted).rejects.toThrow('abort')
+  await producer.transaction(async (tx) => {
+    await tx.send({ topic, value: '100' })
+    const sql = 'SELECT sum(ROWVAL) AS n FROM ledger; SELECT count(*) AS n FROM empty'
+    expect(await csvOf(sql)).toEqual(['n', '1', 'n', '0'])
+  })
+})
+
+it('reports the position of an error in the script, with a suggestion', async () => {
+  await write('invoices', ['{"total":1}'])
+  const { code, stderr } = await batch("SELECT 1;\nSELECT 'é'\n  FROM invoises")
+  expect(code).toBe(1)
+  expect(stderr).toContain('line 3:8: Topic invoises does not exist\n    FROM invoises\n         ^')
+  expect(stderr).toContain('Did you mean "invoices"?')
+})
+
+it('the shell survives errors and keeps a history of statements', async () => {
+  await write('visitors', ['{"n":41}'])
+  const history = join(env.TMPDIR, 'history')
+  const { child, until, exited } = startNaruOnTerminal(['sql', '--batch'], {
+    env: { ...env, NARU_SQL_HISTORY: history },
+    timeoutMs: 60_000,
+  })
+  await until('sql>')
+  child.stdin.write('SELECT missing FROM visitors;\r')
+  await until('NARU-SQL-002')
+  child.stdin.write('SELECT n + 1 AS "password" FROM visitors;\r')
+  await until('1 row')
+  child.stdin.write('SELECT n * 100 -- scaled\rFROM visitors;\r')
+  await until('4100')
+  child.stdin.write('exit\r')
+  expect((await exited).code).toBe(0)
+  expect(readFileSync(history, 'utf8').split('\n')).toEqual([
+    'SELECT missing FROM visitors;',
+    'SELECT n * 100 FROM visitors;',
+    '',
+  ])
+})
