@@ -45,7 +45,22 @@ export function workspaceNamed(name: string): Workspace {
 
 /** The public packages and all workspaces that they depend on. */
 export function releasedPackages(): Workspace[] {
-  const released = new Set(publicPackages.map(workspaceNamed))
+  return withDependencies(publicPackages)
+}
+
+/** The packages with large dependencies, and the workspaces that only they depend on. */
+export function optionalPackages(): Workspace[] {
+  const names = [...workspaces.values()]
+    .filter(
+      ({ name, path }) => name === '@naru/sql-batch' || path.startsWith('packages/connectors/'),
+    )
+    .map(({ name }) => name)
+  const released = releasedPackages()
+  return withDependencies(names).filter((workspace) => !released.includes(workspace))
+}
+
+function withDependencies(names: readonly string[]): Workspace[] {
+  const released = new Set(names.map(workspaceNamed))
   for (const { dependencies = {} } of released) {
     for (const name of Object.keys(dependencies)) {
       if (name.startsWith('@naru/')) released.add(workspaceNamed(name))

@@ -5,7 +5,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, relative } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { releasedPackages, workspaceNamed } from '../../dev/release.ts'
+import { optionalPackages, releasedPackages, workspaceNamed } from '../../dev/release.ts'
 import { root } from '../support/sources.ts'
 
 const project = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru-packaging-')))
@@ -26,13 +26,17 @@ function run(program: string, args: readonly string[], { cwd = project, status =
 const read = (...path: string[]) => fs.readFileSync(join(...path), 'utf8')
 const write = (file: string, text: string) => fs.writeFileSync(join(project, file), text)
 
+function install(directory: string): void {
+  const tarballs = fs.globSync(join(directory, '*.tgz'))
+  run('npm', ['install', '--prefer-offline', '--ignore-scripts', '--no-audit', ...tarballs])
+}
+
 beforeAll(() => {
   run('node', [join(root, 'dev/pack.ts'), '--destination', vendor])
   write('package.json', '{ "type": "module" }')
   write('.npmrc', '@naru:registry=unpublished\n')
   write('main.ts', read(import.meta.dirname, 'consumer/main.ts'))
-  const tarballs = fs.readdirSync(vendor).map((file) => join(vendor, file))
-  run('npm', ['install', '--prefer-offline', '--ignore-scripts', '--no-audit', ...tarballs])
+  install(vendor)
 })
 
 afterAll(() => fs.rmSync(project, { recursive: true, force: true }))
@@ -98,4 +102,13 @@ it('CLI rejects an unsupported Node version', () => {
   write('node22.js', `Object.defineProperty(process.versions, 'node', { value: '22.1.0' })`)
   const output = run('node', ['--import=./node22.js', 'node_modules/.bin/naru'], { status: 1 })
   expect(output).toBe('✗ naru requires Node.js 24 or later, got 22.1.0\n')
+})
+
+// Runs last, so that the other tests show that they need no optional package.
+it('optional packages are named when they are missing, and load once installed', () => {
+  const query = ['--no', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
+  expect(run('npx', query, { status: 2 })).toContain('requires the package @naru/sql-batch')
+  install(join(vendor, 'optional'))
+  const imports = optionalPackages().map(({ name }) => `await import('${name}')`)
+  run('node', ['--input-type=module', '-e', imports.join('\n')])
 })
