@@ -90,6 +90,7 @@ function nameOf<Name extends string>(
 
 function firstError<T extends object>(fields: T) {
   return (
-    Object.values(fields).find(isError) ?? (fields as { [F in keyof T]: Exclude<T[F], KafkaError> })
+    Object.values(fields).find((field) => isError(field)) ??
+    (fields as { [F in keyof T]: Exclude<T[F], KafkaError> })
   )
 }

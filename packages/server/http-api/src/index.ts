@@ -1,1 +1,2 @@
+export { healthPaths } from './health-paths.ts'
 export { createHttpApi } from './http-api.ts'

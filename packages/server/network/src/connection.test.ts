@@ -94,6 +94,7 @@ function connect({
   maxRequestBytes = 10_000,
   responseKiB = 0,
   requestMs = 0,
+  throttleMs = 0,
 } = {}) {
   const contexts: HandlerContext[] = []
   const topics = Array.from({ length: responseKiB }, () => ({
@@ -126,9 +127,12 @@ function connect({
   ]
   const dispatcher = new Dispatcher({
     routes: handlers.map(toRoute),
-    pipeline: new RequestPipeline(),
+    pipeline: new RequestPipeline({
+      interceptors: [(_, exchange) => void exchange.throttle(throttleMs)],
+    }),
     logger: silentLogger,
   })
+  const timers: (() => void)[] = []
   const socket = new FakeSocket()
   /** Whether the socket was paused each time work was deferred to the next event-loop tick. */
   const pausedBetweenTicks: boolean[] = []
@@ -140,7 +144,10 @@ function connect({
     memory,
     clock: {
       monotonic: () => 0,
-      setTimer: () => ({ cancel() {} }),
+      setTimer(_, callback) {
+        timers.push(callback)
+        return { cancel() {} }
+      },
       setImmediate(callback) {
         pausedBetweenTicks.push(socket.isPaused)
         queueMicrotask(callback)
@@ -166,6 +173,7 @@ function connect({
     contexts,
     sent,
     pausedBetweenTicks,
+    timers,
     complete,
     nextTick() {
       for (const callback of immediates.splice(0)) callback()
@@ -178,6 +186,16 @@ function connect({
 }
 
 describe('Connection', () => {
+  it('responds to a throttled request at once, and reads no more until the time is over', async () => {
+    const { socket, started, timers, send, complete } = connect({ throttleMs: 100 })
+    send(request(1, { pipelined: true }))
+    await complete(0)
+    send(request(2, { pipelined: true }))
+    expect([socket.responseIds, started, socket.isPaused]).toEqual([[1], [0], true])
+    timers[0]?.()
+    expect([started, socket.isPaused]).toEqual([[0, 1], false])
+  })
+
   it('spreads slow pipelined requests over event-loop ticks', () => {
     const { started, send, nextTick } = connect({ requestMs: 15 })
     send(Buffer.concat([1, 2, 3, 4, 5].map((id) => request(id, { pipelined: true }))))

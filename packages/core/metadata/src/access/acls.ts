@@ -51,7 +51,7 @@ export function decideCreateAcls(
   )
   const rejection =
     validateSecurityEnabled(image, 'ACLs') ??
-    acls.map(validateAcl).find(isError) ??
+    acls.map(validateAcl).find((error) => error !== undefined) ??
     validateLimit('ACL changes per request', created.length, maxChangesPerRequest) ??
     validateLimit('ACLs', image.acls.size + created.length, maxAcls)
   if (rejection !== undefined) return rejectCommand(rejection)
