@@ -9,6 +9,7 @@ import {
   typedValue,
   validateConfigValue,
 } from '@naru/model'
+import { clientSecurityKeys, securityKeys } from './security/keys.ts'
 
 export type ServiceKeys = Readonly<Record<string, Omit<ConfigKey, 'name' | 'effect'>>>
 
@@ -33,10 +34,10 @@ export const commonKeys = {
     type: 'string',
     default: 'http://127.0.0.1:0',
     supported: {
-      values: 'one URL of the form http://host:port',
-      test: (value) => /^http:\/\/[^/,@?#]+:\d+\/?$/.test(value) && URL.canParse(value),
+      values: 'one URL of the form http://host:port or https://host:port',
+      test: (value) => /^https?:\/\/[^/,@?#]+:\d+\/?$/.test(value) && URL.canParse(value),
     },
-    documentation: 'The address to listen on. Port 0 picks a free port. TLS is not supported.',
+    documentation: 'The address to listen on. Port 0 picks a free port.',
   },
   'host.name': {
     type: 'string',
@@ -94,7 +95,13 @@ export const commonKeys = {
     oneOf: ['auto', 'json', 'pretty'],
     documentation: 'Log output format; `auto` selects `pretty` on a terminal.',
   },
+  ...securityKeys,
 } as const satisfies ServiceKeys
+
+/** The client's security keys with the prefix of Confluent's service, such as `client.`. */
+export function securityAliases(prefix: string): Record<string, string> {
+  return Object.fromEntries(Object.keys(clientSecurityKeys).map((name) => [prefix + name, name]))
+}
 
 /** Later settings win. Throws `ConfigError` for an unknown key or an invalid value. */
 export function resolveConfig<Keys extends ServiceKeys>(

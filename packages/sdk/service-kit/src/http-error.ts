@@ -32,6 +32,9 @@ export function toHttpError(error: Error & { readonly statusCode?: number }): Ht
     return new HttpError(415, `${message}; set Content-Type to a type such as application/json`)
   }
   if (statusCode >= 400 && statusCode < 500) return new HttpError(statusCode, message)
+  if (NaruError.is(error) && error.kafka?.name.endsWith('_AUTHORIZATION_FAILED')) {
+    return new HttpError(40301, message)
+  }
   if (NaruError.is(error) && error.isRetriable) return new HttpError(503, message)
   return new HttpError(500, 'Internal Server Error')
 }

@@ -1,10 +1,12 @@
 import net from 'node:net'
 import { silentLogger } from '@naru/base'
+import type { Client } from '@naru/client'
 import { systemClock } from '@naru/platform'
 import { Type } from '@sinclair/typebox'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { resolveConfig, type ServiceConfig } from './config.ts'
 import { createHttpServer } from './http-server.ts'
+import { anonymousCaller } from './security/caller.ts'
 
 vi.setConfig({ testTimeout: 30_000 })
 
@@ -17,6 +19,7 @@ function create(overrides: Partial<ServiceConfig> = {}) {
     clock: systemClock,
     logger: silentLogger,
     isReady: () => false,
+    access: { anonymous: anonymousCaller({} as Client) },
   })
 }
 

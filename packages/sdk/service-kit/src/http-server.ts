@@ -1,4 +1,4 @@
-import { maxHeaderSize } from 'node:http'
+import { maxHeaderSize, type ServerOptions } from 'node:http'
 import { fastifySwagger } from '@fastify/swagger'
 import { assert, type Clock, type Logger } from '@naru/base'
 import { fastify } from 'fastify'
@@ -13,6 +13,8 @@ import {
   type HttpRequest,
   type TypeBoxProvider,
 } from './routes.ts'
+import { type AccessOptions, enforceAccess } from './security/access.ts'
+import { challenge } from './security/service-fetch.ts'
 
 export interface HttpServerOptions {
   readonly title: string
@@ -20,6 +22,9 @@ export interface HttpServerOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly isReady: () => boolean
+  readonly access: AccessOptions
+  /** The PEM key and certificate chain. Undefined for plain HTTP. */
+  readonly tls?: { readonly key?: string; readonly cert?: string } | undefined
 }
 
 const operational = { config: { access: 'public' }, schema: { hide: true } } as const
@@ -33,6 +38,7 @@ export async function createHttpServer(
     const { statusCode, errorCode, message } = toHttpError(error)
     if (statusCode >= 500) logger.error('request-failed', { method, url, err: error })
     if (statusCode === 429 || statusCode === 503) void reply.header('retry-after', 1)
+    if (statusCode === 401) void reply.header('www-authenticate', challenge)
     // The handler may have set a serializer for the response that this error replaces.
     void reply.type('application/json').serializer(JSON.stringify)
     void reply.code(statusCode).send({ error_code: errorCode, message })
@@ -41,7 +47,7 @@ export async function createHttpServer(
     bodyLimit: config['max.request.bytes'],
     connectionTimeout: config['idle.timeout.ms'],
     keepAliveTimeout: config['idle.timeout.ms'],
-    http: { connectionsCheckingInterval: Math.ceil(config['request.timeout.ms'] / 4) },
+    ...serverOptions(options),
     exposeHeadRoutes: false,
     frameworkErrors: sendError,
     routerOptions: {
@@ -63,6 +69,7 @@ export async function createHttpServer(
     const response = { default: errorResponse, ...(route.schema?.response as object) }
     route.schema = { ...route.schema, response }
   })
+  enforceAccess(app, options.access)
   limitRequests(app, config, clock)
   await app.register(fastifySwagger, {
     openapi: { openapi: '3.1.0', info: { title, version: '1' } },
@@ -73,6 +80,13 @@ export async function createHttpServer(
     void (isReady() ? reply.send({ status: 'ready' }) : reply.code(503).send({ status: 'unready' }))
   })
   return { app, metrics: addMetrics(app) }
+}
+
+/** Routes see the same interface over HTTPS, so the server keeps the type of an HTTP server. */
+function serverOptions({ config, tls }: HttpServerOptions): { http: ServerOptions } {
+  const timeoutMs = config['request.timeout.ms']
+  const http = { connectionsCheckingInterval: Math.ceil(timeoutMs / 4) }
+  return { http, ...(tls && { https: { ...http, ...tls, handshakeTimeout: timeoutMs } }) }
 }
 
 function addMetrics(app: HttpApp): Registry {

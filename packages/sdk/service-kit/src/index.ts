@@ -1,13 +1,20 @@
 export { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox'
 export type { ServiceConfig, ServiceKeys } from './config.ts'
-export { commonKeys, environmentSettings, resolveConfig } from './config.ts'
+export { commonKeys, environmentSettings, resolveConfig, securityAliases } from './config.ts'
 export { addGauge } from './gauge.ts'
 export { errorResponse, HttpError } from './http-error.ts'
 export { createHttpServer } from './http-server.ts'
 export { compileParser } from './parser.ts'
 export type { Access, HttpApp, HttpReply, HttpRequest } from './routes.ts'
+export {
+  type AccessRules,
+  anonymousCaller,
+  type Caller,
+  forbidden,
+  topicOfSubject,
+} from './security/index.ts'
 export type { RunningService, ServiceContext, ServiceDefinition, ServiceHooks } from './service.ts'
-export { defineService, startService } from './service.ts'
+export { defineService, listenerPort, startService } from './service.ts'
 export { abortable } from './store/abortable.ts'
 export { CompactedTopic, type StoreRecord } from './store/compacted-topic.ts'
 export { FencedWriter } from './store/fenced-writer.ts'

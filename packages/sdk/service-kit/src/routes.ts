@@ -13,6 +13,7 @@ import type {
 } from 'fastify'
 import { HttpError } from './http-error.ts'
 import { firstProblem } from './parser.ts'
+import type { Caller } from './security/caller.ts'
 
 /** What a route does, in the terms of Kafka's ACLs. */
 export interface Access {
@@ -25,11 +26,15 @@ export interface Access {
     | 'describe'
     | 'describe-configs'
     | 'alter-configs'
-  /** `param` is the path parameter that names the resource, if there is one. */
+  /** `param` is the path parameter that names the resource. An empty list admits any user. */
   readonly resources: readonly { readonly type: string; readonly param?: string }[]
 }
 
 declare module 'fastify' {
+  interface FastifyRequest {
+    /** Not available to public routes. */
+    caller: Caller
+  }
   interface FastifyContextConfig {
     access?: Access | 'public'
     /** The route reads an unbounded body incrementally, and limits its own buffering. */

@@ -1,5 +1,6 @@
 import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
+import type { Server as TlsServer } from 'node:tls'
 import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
 import { type Client, type ConnectOptions, connect } from '@naru/client'
 import { systemClock, systemRandom } from '@naru/platform'
@@ -12,6 +13,16 @@ import {
 } from './config.ts'
 import { createHttpServer } from './http-server.ts'
 import type { HttpApp } from './routes.ts'
+import {
+  type AccessRules,
+  anonymousCaller,
+  clusterSecurity,
+  fetchWith,
+  formatAuthorization,
+  ListenerTls,
+  type ServiceFetch,
+  Sessions,
+} from './security/index.ts'
 
 export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
   extends ConfigDefinition<Keys> {
@@ -19,6 +30,8 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
   /** The title of the OpenAPI document. */
   readonly title: string
   readonly clientOptions?: ConnectOptions
+  /** A resource type without a rule, except `topic` and `cluster`, needs ALTER on the cluster. */
+  readonly accessRules?: AccessRules
   /** Loads state and adds routes. The port stays closed until this resolves. */
   start(context: ServiceContext<Keys>): Promise<ServiceHooks>
 }
@@ -26,9 +39,14 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
 export interface ServiceContext<Keys = unknown> {
   readonly app: HttpApp
   readonly config: ServiceConfig<Keys>
+  /** Has the service's own permissions, unlike the client of `request.caller`. */
   readonly client: Client
   /** Opens another client with the same settings, which the caller must close. */
   openClient(clientId: string): Promise<Client>
+  /** Identify the service itself in a request to another instance. */
+  ownHeaders(): Promise<Record<string, string>>
+  /** Calls another service as this one. Suits the `fetch` option of `SchemaRegistryClient`. */
+  readonly fetch: ServiceFetch
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -56,7 +74,7 @@ export interface ServiceOptions<Keys> {
 
 /** Disposal shuts the service down gracefully. */
 export interface RunningService extends AsyncDisposable {
-  /** The advertised address, as `http://host:port`. */
+  /** The advertised address, such as `https://host:port`. */
   readonly url: string
 }
 
@@ -82,24 +100,65 @@ export async function startService<Keys extends ServiceKeys>(
   }
   await using stack = new AsyncDisposableStack()
   const resources = new AsyncDisposableStack()
-  const bootstrap = config['bootstrap.servers'].replaceAll('PLAINTEXT://', '')
-  const openClient = (clientId: string) =>
-    connect(bootstrap, { ...definition.clientOptions, clientId, clock, random })
+  const tls = new ListenerTls(config)
+  const { openClient, ownHeaders, sessions } = clusterAccess(definition, config, {
+    clock,
+    random,
+    logger,
+  })
   const client = resources.use(await openClient(`naru-${name}`))
+  if (sessions !== undefined) resources.use(sessions)
   stack.defer(() => withDeadline(resources.disposeAsync(), () => void client.destroy()))
 
   let started: ServiceHooks | undefined
   const isReady = () => started !== undefined && (started.isReady?.() ?? true)
-  const { app, metrics } = await createHttpServer({ title, config, clock, logger, isReady })
+  const access = { anonymous: anonymousCaller(client), sessions, rules: definition.accessRules }
+  const server = { title, config, clock, logger, isReady, access, tls: tls.identity }
+  const { app, metrics } = await createHttpServer(server)
   stack.defer(() => withDeadline(drain(app), () => app.server.closeAllConnections()))
   const { signal } = stack.adopt(new AbortController(), (shutdown) => shutdown.abort())
 
   const context = { app, config, client, clock, random, logger, metrics, signal, resources }
-  const hooks = await definition.start({ ...context, openClient })
+  const hooks = await definition.start({
+    ...context,
+    openClient,
+    ownHeaders,
+    fetch: fetchWith(ownHeaders),
+  })
   const url = await listen(app, config)
+  if (tls.identity) void tls.watch(app.server as unknown as TlsServer, context)
   await hooks.onListening?.(url)
   started = hooks
   return Object.assign(stack.move(), { url })
+}
+
+/** How the service and its callers reach the cluster. */
+function clusterAccess(
+  { name, clientOptions }: Pick<ServiceDefinition, 'name' | 'clientOptions'>,
+  config: ServiceConfig,
+  { clock, random, logger }: Pick<ServiceContext, 'clock' | 'random' | 'logger'>,
+) {
+  const { own, callers } = clusterSecurity(config)
+  const open = (servers: string, options: ConnectOptions) =>
+    connect(servers.replaceAll(/\w+:\/\//g, ''), { ...clientOptions, ...options, clock, random })
+  const servers = config['bootstrap.servers']
+  const callerServers = config['authentication.bootstrap.servers'] || servers
+  return {
+    openClient: (clientId: string) => open(servers, { ...own, clientId }),
+    ownHeaders: async (): Promise<Record<string, string>> =>
+      callers && own.sasl ? { authorization: await formatAuthorization(own.sasl) } : {},
+    sessions:
+      callers &&
+      new Sessions({
+        clock,
+        logger,
+        mechanism: callers.mechanism,
+        cacheMs: config['authentication.cache.ms'],
+        maxSessions: config['authentication.max.callers'],
+        connect: (sasl) =>
+          open(callerServers, { ssl: callers.ssl, sasl, clientId: `naru-${name}` }),
+      }),
+  }
 }
 
 /** Returns the advertised URL. */
@@ -107,10 +166,15 @@ async function listen(app: HttpApp, config: ServiceConfig): Promise<string> {
   const listener = new URL(config.listeners)
   // For `localhost` Fastify would start a second server, which the limits do not cover.
   const host = listener.hostname.replace(/^localhost$/, '127.0.0.1').replace(/^\[|\]$/g, '')
-  await app.listen({ host, port: Number(listener.port || 80) })
+  await app.listen({ host, port: listenerPort(listener) })
   const { port } = app.server.address() as AddressInfo
   const isWildcard = host === '0.0.0.0' || host === '::'
-  return `http://${config['host.name'] || (isWildcard ? hostname() : listener.hostname)}:${port}`
+  return `${listener.protocol}//${config['host.name'] || (isWildcard ? hostname() : listener.hostname)}:${port}`
+}
+
+/** A URL omits the default port of its scheme. */
+export function listenerPort({ port, protocol }: URL): number {
+  return Number(port || (protocol === 'https:' ? 443 : 80))
 }
 
 function drain(app: HttpApp): Promise<unknown> {

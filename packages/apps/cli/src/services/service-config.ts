@@ -1,7 +1,12 @@
 /** Loads the configuration of a service. Precedence: flags, then environment, then file. */
 import { isIPv6 } from 'node:net'
 import type { Setting } from '@naru/model'
-import { environmentSettings, resolveConfig, type ServiceDefinition } from '@naru/service-kit'
+import {
+  environmentSettings,
+  listenerPort,
+  resolveConfig,
+  type ServiceDefinition,
+} from '@naru/service-kit'
 import { bootstrapOf } from '../connection.ts'
 import { flagSetting, readProperties, type StartOptions } from '../settings.ts'
 
@@ -24,8 +29,8 @@ export function readServiceConfig(
     ...options.set.map(flagSetting),
   ]
   const listener = new URL(resolveConfig(definition, settings).listeners)
-  const { bootstrap, host = listener.hostname, port = listener.port || 80 } = options
-  const value = `http://${isIPv6(host) ? `[${host}]` : host}:${port}`
+  const { bootstrap, host = listener.hostname, port = listenerPort(listener) } = options
+  const value = `${listener.protocol}//${isIPv6(host) ? `[${host}]` : host}:${port}`
   settings.push({ name: 'listeners', value, where: '--host' })
   if (bootstrap !== undefined) {
     settings.push({ name: 'bootstrap.servers', value: bootstrap, where: '--bootstrap' })

@@ -1,0 +1,52 @@
+/** Derives from the config how the service, and how its callers, connect to the cluster. */
+import { NaruError, type SecurityOptions, securityOptions } from '@naru/client'
+import { ConfigError } from '@naru/model'
+import type { ServiceConfig } from '../config.ts'
+import type { PasswordMechanism } from './credentials.ts'
+import { clientSecurityKeys } from './keys.ts'
+
+export interface ClusterSecurity {
+  readonly own: SecurityOptions
+  /** Undefined if callers are not authenticated. */
+  readonly callers: CallerSecurity | undefined
+}
+
+interface CallerSecurity {
+  readonly ssl: SecurityOptions['ssl']
+  readonly mechanism: PasswordMechanism
+}
+
+export function clusterSecurity(config: ServiceConfig): ClusterSecurity {
+  const own = ownSecurity(config)
+  // Callers must not present the service's certificate.
+  const { key, cert, ...trust } = typeof own.ssl === 'object' ? own.ssl : {}
+  const method = config['authentication.method']
+  if (method === 'auto' && own.sasl === undefined && key !== undefined) {
+    throw invalid('With a client certificate, authentication.method must be sasl or none, got auto')
+  }
+  if (method === 'none' || (method === 'auto' && own.sasl === undefined)) {
+    return { own, callers: undefined }
+  }
+  return { own, callers: { ssl: own.ssl && trust, mechanism: mechanismOf(config, own) } }
+}
+
+function ownSecurity(config: ServiceConfig): SecurityOptions {
+  const names = Object.keys(clientSecurityKeys) as (keyof typeof clientSecurityKeys)[]
+  const changed = names.filter((name) => config[name] !== clientSecurityKeys[name].default)
+  try {
+    return securityOptions(Object.fromEntries(changed.map((name) => [name, config[name]])))
+  } catch (error) {
+    throw NaruError.is(error) ? invalid(error.message) : error
+  }
+}
+
+function mechanismOf(config: ServiceConfig, { sasl }: SecurityOptions): PasswordMechanism {
+  const configured = config['authentication.sasl.mechanism']
+  if (configured !== 'auto') return configured
+  return sasl === undefined || sasl.mechanism === 'OAUTHBEARER' ? 'SCRAM-SHA-256' : sasl.mechanism
+}
+
+export function invalid(message: string): ConfigError {
+  const hint = 'docs/guides/SECURITY.md describes the settings of services'
+  return new ConfigError('NARU-CFG-003', { message, where: 'security settings', hint })
+}
