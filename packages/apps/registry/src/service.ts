@@ -1,6 +1,12 @@
 import { Sandbox } from '@naru/platform/isolation'
 import type { CompatibilityLevel } from '@naru/schemas'
-import { addGauge, CompactedTopic, defineService, FencedWriter } from '@naru/service-kit'
+import {
+  addGauge,
+  CompactedTopic,
+  defineService,
+  FencedWriter,
+  securityAliases,
+} from '@naru/service-kit'
 import { Election } from './cluster/election.ts'
 import { Registry } from './cluster/registry.ts'
 import { type RegistryContext, registryKeys } from './config.ts'
@@ -9,13 +15,18 @@ import { noopRecord, RecordCodec } from './core/record-codec.ts'
 import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
 import { RegistryState } from './core/state.ts'
 import { addApi } from './http/api.ts'
+import { accessRules } from './http/authorization.ts'
 
 export const schemaRegistry = defineService({
   name: 'registry',
   title: 'Naru Schema Registry',
   environmentPrefix: 'SCHEMA_REGISTRY',
   keys: registryKeys,
-  aliases: { 'kafkastore.bootstrap.servers': 'bootstrap.servers' },
+  aliases: {
+    'kafkastore.bootstrap.servers': 'bootstrap.servers',
+    ...securityAliases('kafkastore.'),
+  },
+  accessRules,
   async start(context) {
     const { app, client, clock, config, logger, resources } = context
     const codec = new RecordCodec()

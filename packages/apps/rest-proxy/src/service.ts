@@ -1,10 +1,11 @@
 import { MemoryPool, TimeSlicer } from '@naru/base'
-import { addGauge, defineService, type HttpApp } from '@naru/service-kit'
+import { addGauge, defineService, type HttpApp, securityAliases } from '@naru/service-kit'
 import { proxyKeys } from './config.ts'
 import { addEventStream } from './consume/event-stream.ts'
 import type { ProxyContext } from './context.ts'
 import { allowGetBodies } from './http/json-api.ts'
-import { RecordWriter } from './produce/record-writer.ts'
+import { KeyClaims } from './produce/key-claims.ts'
+import { RecordWriters } from './produce/record-writer.ts'
 import { Schemas } from './schemas/schemas.ts'
 import { addV2 } from './v2/index.ts'
 import { addV3 } from './v3/index.ts'
@@ -14,6 +15,15 @@ export const restProxy = defineService({
   title: 'Naru REST Proxy',
   environmentPrefix: 'KAFKA_REST',
   keys: proxyKeys,
+  aliases: securityAliases('client.'),
+  // The proxy acts as the caller, so the brokers authorize. A write is also checked in advance,
+  // because it may first register a schema or claim an idempotency key.
+  accessRules: {
+    cluster: () => undefined,
+    group: () => undefined,
+    topic: (caller, operation, name = '') =>
+      operation === 'write' ? caller.requireTopics('WRITE', [name]) : undefined,
+  },
   // Long enough for a topic to be created automatically, and short enough for a 404.
   clientOptions: { unknownTopicTimeoutMs: 3000 },
   async start(service) {
@@ -22,7 +32,7 @@ export const restProxy = defineService({
     const context: ProxyContext = {
       ...service,
       clusterId: (await client.admin.cluster.describe()).clusterId,
-      schemas: service.resources.use(new Schemas(config['schema.registry.url'], clock)),
+      schemas: service.resources.use(new Schemas(config['schema.registry.url'], service)),
       memory: new MemoryPool(config['max.in.flight.bytes'], clock),
       slicer: new TimeSlicer(clock),
       baseUrl: ({ host }) => advertisedUrl || `http://${host.slice(0, 260)}`,
@@ -34,10 +44,10 @@ export const restProxy = defineService({
       () => context.memory.usedBytes,
     )
     allowGetBodies(service.app)
-    const writer = new RecordWriter(context)
+    const writers = new RecordWriters(context, new KeyClaims(service))
     // Each API has its own scope, and thus its own media types and error codes.
     for (const addApi of [addV2, addV3, addEventStream])
-      await service.app.register(async (app: HttpApp) => addApi({ ...context, app }, writer))
+      await service.app.register(async (app: HttpApp) => addApi({ ...context, app }, writers))
     return {
       async onListening(url) {
         if (config['host.name'] !== '') advertisedUrl ||= url

@@ -1,6 +1,7 @@
-import { type IncomingMessage, request } from 'node:http'
+import http, { type IncomingMessage } from 'node:http'
+import https from 'node:https'
 import { json } from 'node:stream/consumers'
-import { compileParser, errorResponse, HttpError } from '@naru/service-kit'
+import { type Caller, compileParser, errorResponse, HttpError } from '@naru/service-kit'
 import { errors } from '../core/errors.ts'
 
 /** Marks a forwarded request, which is never forwarded again. */
@@ -12,17 +13,20 @@ export interface RawRequest {
   readonly url: string
   readonly headers: Readonly<Record<string, unknown>>
   readonly rawBody: string
+  readonly caller: Pick<Caller, 'headers'>
 }
 
 const parseError = compileParser(errorResponse)
 
-/** Repeats a request on the leader. Returns the body of its response, or throws its error. */
+/** Repeats a request on the leader, as its caller. Returns the body, or throws the error. */
 export async function forward(
   leaderUrl: string,
-  { method, url, rawBody }: RawRequest,
+  { method, url, rawBody, caller }: RawRequest,
   signal: AbortSignal,
 ): Promise<unknown> {
+  const { request } = leaderUrl.startsWith('https:') ? https : http
   const headers = {
+    ...caller.headers,
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(rawBody),
     [forwardedHeader]: 'true',

@@ -1,12 +1,13 @@
 /** The routes that take a schema: registration, lookup and compatibility checks. */
 import { schemaLimits, schemaTypes } from '@naru/schemas'
-import { type HttpApp, type Static, Type } from '@naru/service-kit'
+import { type HttpApp, type HttpRequest, type Static, Type } from '@naru/service-kit'
 import type { Registry } from '../cluster/registry.ts'
 import { Candidate, type SchemaRequest } from '../core/candidate.ts'
 import { errors } from '../core/errors.ts'
 import { findVersion, latestVersion, requireSubject } from '../core/queries.ts'
 import { findRegistered, register } from '../core/register.ts'
 import { int32, nullable, referenceShape, versionShape } from '../core/shapes.ts'
+import { requireReadable } from './authorization.ts'
 import {
   access,
   deleted,
@@ -36,6 +37,7 @@ export function addRegistrationRoutes(app: HttpApp, registry: Registry): void {
 
   app.post('/subjects/:subject/versions', {
     config: access('write', 'subject'),
+    preHandler: checkReferences,
     schema: {
       summary: 'Register a schema',
       querystring: Type.Object({ normalize, format }),
@@ -65,6 +67,7 @@ export function addRegistrationRoutes(app: HttpApp, registry: Registry): void {
 
   app.post('/subjects/:subject', {
     config: access('read', 'subject'),
+    preHandler: checkReferences,
     schema: {
       summary: 'Find the version that has a schema',
       querystring: Type.Object({ normalize, format, deleted }),
@@ -101,6 +104,7 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
 
   app.post('/compatibility/subjects/:subject/versions', {
     config: access('read', 'subject'),
+    preHandler: checkReferences,
     schema: { summary: 'Check a schema as registration would', params: subjectParams, ...check },
     handler: (request) =>
       registry.readLatest(request, (state, analyze) => {
@@ -113,6 +117,7 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
 
   app.post('/compatibility/subjects/:subject/versions/:version', {
     config: access('read', 'subject'),
+    preHandler: checkReferences,
     schema: { summary: 'Check a schema against one version', params: versionParams, ...check },
     handler: (request) =>
       registry.readLatest(request, (state, analyze) => {
@@ -125,6 +130,10 @@ export function addCompatibilityRoutes(app: HttpApp, registry: Registry): void {
         return verdict(candidate.incompatibilities(entry ? [entry] : []), request.query)
       }),
   })
+}
+
+function checkReferences(request: Pick<HttpRequest, 'caller' | 'body'>): Promise<void> {
+  return requireReadable(request.caller, (request.body as Static<typeof body>).references ?? [])
 }
 
 function parseSchemaRequest(request: {

@@ -6,6 +6,7 @@ import { contentFields, type SchemaVersion } from '../core/model.ts'
 import { listSubjects, requireId, type Visibility, visible } from '../core/queries.ts'
 import { contentShape, subjectVersionShape, versionShape } from '../core/shapes.ts'
 import type { RegistryState } from '../core/state.ts'
+import { readableSubjects } from './authorization.ts'
 import { access, deleted, flag, format, paging, subjectPrefix } from './requests.ts'
 import { formatted, page, versionResponse } from './responses.ts'
 
@@ -66,50 +67,64 @@ const routes = {
 export function addSchemaRoutes(app: HttpApp, registry: Registry): void {
   app.get('/schemas/types', routes.types, () => [...schemaTypes])
 
-  app.get('/schemas', routes.list, (request) =>
-    registry.scan(request, (state) => {
+  app.get('/schemas', routes.list, async (request) => {
+    const isReadable = await readableSubjects(registry, request)
+    return registry.scan(request, (state) => {
       const { query } = request
-      const matches = listSubjects(state, query).flatMap((subject) =>
-        visible(state.versions(subject), query).slice(query.latestOnly ? -1 : 0),
-      )
+      const matches = listSubjects(state, query)
+        .filter(isReadable)
+        .flatMap((subject) =>
+          visible(state.versions(subject), query).slice(query.latestOnly ? -1 : 0),
+        )
       const entries = page(matches, query)
       if (entries.reduce((bytes, { schema }) => bytes + schema.length, 0) > maxListedBytes) {
         throw errors.tooLarge(`The schemas exceed ${maxListedBytes} bytes; use offset and limit`)
       }
       return entries.map(versionResponse)
-    }),
-  )
+    })
+  })
+  addLookupRoutes(app, registry)
+}
 
-  app.get('/schemas/ids/:id', routes.get, (request, reply) =>
-    registry.read(request, (state, analyze) => {
-      const { params, query } = request
+function addLookupRoutes(app: HttpApp, registry: Registry): void {
+  app.get('/schemas/ids/:id', routes.get, async (request, reply) => {
+    const { params, query } = request
+    await readableSubjects(registry, request, params.id)
+    return registry.read(request, (state, analyze) => {
       const entry = requireId(state, params.id)
       if (!query.format && !query.fetchMaxId) void reply.serializer(() => serialized(entry))
       const content = contentFields(formatted(state, analyze, entry, query))
       return query.fetchMaxId ? { ...content, maxId: state.maxId } : content
-    }),
-  )
+    })
+  })
 
-  app.get('/schemas/ids/:id/schema', routes.text, (request) =>
-    registry.read(
+  app.get('/schemas/ids/:id/schema', routes.text, async (request) => {
+    const { params, query } = request
+    await readableSubjects(registry, request, params.id)
+    return registry.read(
       request,
-      (state, analyze) =>
-        formatted(state, analyze, requireId(state, request.params.id), request.query).schema,
-    ),
-  )
+      (state, analyze) => formatted(state, analyze, requireId(state, params.id), query).schema,
+    )
+  })
 
-  app.get('/schemas/ids/:id/subjects', routes.subjects, (request) =>
-    registry.read(request, (state) => {
+  app.get('/schemas/ids/:id/subjects', routes.subjects, async (request) => {
+    const isReadable = await readableSubjects(registry, request, request.params.id)
+    return registry.read(request, (state) => {
       const subjects = usesOf(state, request.params.id, request.query).map(({ subject }) => subject)
-      return page([...new Set(subjects)], request.query)
-    }),
-  )
+      return page([...new Set(subjects)].filter(isReadable), request.query)
+    })
+  })
 
-  app.get('/schemas/ids/:id/versions', routes.versions, (request) =>
-    registry.read(request, (state) =>
-      page(usesOf(state, request.params.id, request.query), request.query),
-    ),
-  )
+  app.get('/schemas/ids/:id/versions', routes.versions, async (request) => {
+    const isReadable = await readableSubjects(registry, request, request.params.id)
+    return registry.read(request, (state) => {
+      const uses = usesOf(state, request.params.id, request.query)
+      return page(
+        uses.filter(({ subject }) => isReadable(subject)),
+        request.query,
+      )
+    })
+  })
 }
 
 /** Escaping the schema text is the largest avoidable cost of a lookup. */

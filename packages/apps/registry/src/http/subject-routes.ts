@@ -9,6 +9,7 @@ import {
   visible,
 } from '../core/queries.ts'
 import { versionShape } from '../core/shapes.ts'
+import { readableSubjects } from './authorization.ts'
 import {
   access,
   deleted,
@@ -35,8 +36,13 @@ export function addSubjectRoutes(app: HttpApp, registry: Registry): void {
       querystring: Type.Object({ subjectPrefix, ...listing }),
       response: { 200: Type.Array(Type.String()) },
     },
-    handler: (request) =>
-      registry.scan(request, (state) => page(listSubjects(state, request.query), request.query)),
+    async handler(request) {
+      const { query } = request
+      const isReadable = await readableSubjects(registry, request)
+      return registry.scan(request, (state) =>
+        page(listSubjects(state, query).filter(isReadable), query),
+      )
+    },
   })
 
   app.get('/subjects/:subject/versions', {

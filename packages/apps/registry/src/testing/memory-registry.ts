@@ -1,6 +1,12 @@
 import { silentLogger } from '@naru/base'
 import { systemClock as clock } from '@naru/platform'
-import { createHttpServer, resolveConfig, type StoreRecord } from '@naru/service-kit'
+import {
+  anonymousCaller,
+  type Caller,
+  createHttpServer,
+  resolveConfig,
+  type StoreRecord,
+} from '@naru/service-kit'
 import type { SchemaSandbox } from '../cluster/analysis.ts'
 import type { Leader } from '../cluster/election.ts'
 import { Registry } from '../cluster/registry.ts'
@@ -57,6 +63,7 @@ export async function memoryRegistry(
     clock,
     logger: silentLogger,
     isReady: () => true,
+    access: { anonymous: anonymousCaller({} as Caller['client']) },
   })
   await addApi(app, registry, { config, clusterId: 'test' })
 

@@ -8,7 +8,7 @@ import {
   type TopicPartition,
 } from '@naru/client'
 import { HttpError } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import type { CallerContext } from '../context.ts'
 import { codes } from '../errors.ts'
 import { requirePartitions } from '../topics.ts'
 import { type ReaderOptions, type ReadLimits, RecordReader } from './record-reader.ts'
@@ -23,20 +23,22 @@ export interface InstanceOptions extends ReaderOptions {
 /** A v2 consumer, either subscribed or manually assigned. One call at a time. */
 export class ConsumerInstance {
   readonly options: InstanceOptions
-  readonly #context: ProxyContext
+  readonly #context: CallerContext
+  readonly #lease: Disposable
   readonly #reader: RecordReader
   /** Looks up and commits offsets. It never fetches. */
   readonly #offsets: PartitionConsumer
   #subscription: Subscription | undefined
   #autoCommitted = ''
 
-  constructor(context: ProxyContext, options: InstanceOptions) {
+  constructor(context: CallerContext, options: InstanceOptions) {
     this.options = options
     this.#context = context
     this.#reader = new RecordReader(context, options)
     const { groupId, autoOffsetReset } = options
     const isolationLevel = context.config['consumer.isolation.level']
     this.#offsets = context.client.partitionConsumer({ groupId, autoOffsetReset, isolationLevel })
+    this.#lease = context.caller.retain()
   }
 
   get topics(): string[] {
@@ -121,6 +123,7 @@ export class ConsumerInstance {
 
   /** Commits nothing. */
   async close(): Promise<void> {
+    using _ = this.#lease
     await this.#subscription?.close()
     this.#reader[Symbol.dispose]()
     await this.#offsets.close()

@@ -1,12 +1,13 @@
 import type { Timer } from '@naru/base'
-import { addGauge, HttpError } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import { addGauge, type Caller, HttpError } from '@naru/service-kit'
+import { forCaller, type ProxyContext } from '../context.ts'
 import { codes } from '../errors.ts'
 import { ConsumerInstance, type InstanceOptions } from './consumer-instance.ts'
 
+/** Each principal has its own instances, and cannot reach those of others. */
 export interface InstanceId {
-  readonly group: string
-  readonly instance: string
+  readonly caller: Caller
+  readonly params: { readonly group: string; readonly instance: string }
 }
 
 interface Entry {
@@ -38,10 +39,13 @@ export class ConsumerInstances implements AsyncDisposable {
 
   create(id: InstanceId, options: InstanceOptions): void {
     if (this.#entries.has(keyOf(id)))
-      throw new HttpError(codes.consumerExists, `Consumer instance ${id.instance} already exists`)
+      throw new HttpError(
+        codes.consumerExists,
+        `Consumer instance ${id.params.instance} already exists`,
+      )
     if (this.#entries.size >= this.#context.config['max.consumers'])
       throw new HttpError(429, 'Too many consumer instances exist (max.consumers)')
-    const consumer = new ConsumerInstance(this.#context, options)
+    const consumer = new ConsumerInstance(forCaller(this.#context, id), options)
     const entry = {
       id,
       consumer,
@@ -60,7 +64,10 @@ export class ConsumerInstances implements AsyncDisposable {
   ): Promise<T> {
     const entry = this.#require(id)
     if (entry.queueLength >= maxQueueLength)
-      throw new HttpError(429, `Consumer instance ${id.instance} has too many requests in flight`)
+      throw new HttpError(
+        429,
+        `Consumer instance ${id.params.instance} has too many requests in flight`,
+      )
     entry.queueLength++
     entry.expiry?.cancel()
     const { signal } = entry.deletion
@@ -95,7 +102,7 @@ export class ConsumerInstances implements AsyncDisposable {
   #scheduleExpiry(entry: Entry): void {
     const { clock, config, logger } = this.#context
     entry.expiry = clock.setTimer(config['consumer.instance.timeout.ms'], () => {
-      logger.info('consumer-expired', { ...entry.id })
+      logger.info('consumer-expired', { ...entry.id.params })
       void this.#close(entry)
     })
   }
@@ -109,6 +116,6 @@ export class ConsumerInstances implements AsyncDisposable {
   }
 }
 
-function keyOf({ group, instance }: InstanceId): string {
-  return JSON.stringify([group, instance])
+function keyOf({ caller, params: { group, instance } }: InstanceId): string {
+  return JSON.stringify([caller.principal, group, instance])
 }

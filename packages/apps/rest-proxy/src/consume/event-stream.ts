@@ -1,7 +1,7 @@
 /** A topic as Server-Sent Events. The proxy keeps no state between connections. */
 import type { Position, TopicView } from '@naru/client'
 import { addGauge, HttpError, type Static, Type } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import { type CallerContext, forCaller, type ProxyContext } from '../context.ts'
 import { codes, errorBody, toProxyError } from '../errors.ts'
 import { formats } from '../formats.ts'
 import { ResponseStream } from '../http/response-stream.ts'
@@ -31,17 +31,20 @@ const schema = {
 type Query = Static<typeof schema.querystring>
 
 export function addEventStream(context: ProxyContext): void {
-  const { app, client, config } = context
+  const { app, config } = context
   let streamCount = 0
   addGauge(context.metrics, 'naru_rest_streams', 'Open event streams.', () => streamCount)
   const route = { config: acts('read', 'topic', 'topic'), schema }
-  app.get('/topics/:topic/events', route, async ({ params, query, headers }, reply) => {
+  app.get('/topics/:topic/events', route, async (request, reply) => {
+    const { params, query, headers, caller } = request
     if (streamCount >= config['max.streams'])
       throw new HttpError(429, 'Too many event streams are open (max.streams)')
     streamCount++
     try {
       using response = new ResponseStream(context, reply)
-      using stream = new EventStream(context, await requireTopic(client, params.topic), query)
+      await caller.requireTopics('READ', [params.topic])
+      const topic = await requireTopic(caller.client, params.topic)
+      using stream = new EventStream(forCaller(context, request), topic, query)
       const lastEventId = headers['last-event-id'] || query.last_event_id
       await (lastEventId ? stream.resume(lastEventId) : stream.start())
       await stream.sendTo(response)
@@ -54,12 +57,12 @@ export function addEventStream(context: ProxyContext): void {
 }
 
 class EventStream implements Disposable {
-  readonly #context: ProxyContext
+  readonly #context: CallerContext
   readonly #query: Query
   readonly #reader: RecordReader
   #topic: TopicView
 
-  constructor(context: ProxyContext, topic: TopicView, query: Query) {
+  constructor(context: CallerContext, topic: TopicView, query: Query) {
     this.#context = context
     this.#topic = topic
     this.#query = query

@@ -6,7 +6,7 @@ import {
   type PartitionConsumer,
   type TopicPartition,
 } from '@naru/client'
-import { type ProxyContext, stages } from '../context.ts'
+import { type CallerContext, stages } from '../context.ts'
 import { type Format, schemaTypes } from '../formats.ts'
 import { renderRecord } from './render.ts'
 import { SheddingBudget } from './shedding-budget.ts'
@@ -49,14 +49,14 @@ const memoryBackoffMs = 250
  */
 export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   transferredBytes = 0
-  readonly #context: ProxyContext
+  readonly #context: CallerContext
   readonly #options: ReaderOptions
   readonly #positions = new Map<string, ReadPosition>()
   readonly #unwatch: () => void
   #ahead: ReadAhead | undefined
   #isReading = false
 
-  constructor(context: ProxyContext, options: ReaderOptions) {
+  constructor(context: CallerContext, options: ReaderOptions) {
     if (schemaTypes[options.format] !== undefined) context.schemas.requireRegistry()
     this.#context = context
     this.#options = options

@@ -1,7 +1,7 @@
 import { sleep } from '@naru/base'
 import type { ConsumerGroupMetadata, GroupConsumer } from '@naru/client'
 import { HttpError } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import type { CallerContext } from '../context.ts'
 import type { ReaderOptions, RecordReader } from './record-reader.ts'
 
 export interface SubscriptionOptions extends ReaderOptions {
@@ -14,7 +14,7 @@ const maxPatternInstructions = 1000
 
 /** Keeps a reader assigned to its share of a group's partitions, also between requests. */
 export class Subscription {
-  readonly #context: ProxyContext
+  readonly #context: CallerContext
   readonly #reader: RecordReader
   readonly #options: SubscriptionOptions
   readonly #closing = new AbortController()
@@ -22,7 +22,7 @@ export class Subscription {
   #member: GroupConsumer | undefined
   #failure: unknown
 
-  constructor(context: ProxyContext, reader: RecordReader, options: SubscriptionOptions) {
+  constructor(context: CallerContext, reader: RecordReader, options: SubscriptionOptions) {
     this.#context = context
     this.#reader = reader
     this.#options = options

@@ -6,8 +6,15 @@
 import { crc32 } from 'node:zlib'
 import { IdempotencyKey, NaruError } from '@naru/client'
 import { isError, kafkaErrors } from '@naru/model'
-import { compileParser, HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import {
+  compileParser,
+  HttpError,
+  type HttpRequest,
+  type ServiceContext,
+  type Static,
+  Type,
+} from '@naru/service-kit'
+import type { proxyKeys } from '../config.ts'
 import { codes } from '../errors.ts'
 
 export interface KeyedRequest {
@@ -27,15 +34,16 @@ export const idempotencyHeader = Type.Object({
 
 /** Undefined without an Idempotency-Key header. `index` is the position within a stream. */
 export function keyedRequestOf(
-  { headers }: Pick<HttpRequest, 'headers'>,
+  { headers, caller }: Pick<HttpRequest, 'headers' | 'caller'>,
   topic: string,
   payload: unknown,
   index = 0,
 ): KeyedRequest | undefined {
   const key = headers['idempotency-key']
   if (typeof key !== 'string') return undefined
+  const owner = caller.isAuthenticated ? ` ${caller.principal}` : ''
   return {
-    key: new IdempotencyKey(key, `rest ${topic} ${index}`),
+    key: new IdempotencyKey(key, `rest ${topic} ${index}${owner}`),
     fingerprint: crc32(JSON.stringify(payload)) >>> 1,
   }
 }
@@ -45,11 +53,14 @@ export function keyReused(): HttpError {
   return new HttpError(codes.idempotencyKeyReused, message)
 }
 
+type Context = Pick<ServiceContext<typeof proxyKeys>, 'client' | 'config'>
+
+/** Uses the proxy's own client: callers have no access to the topic of the claims. */
 export class KeyClaims {
-  readonly #context: ProxyContext
+  readonly #context: Context
   #preparation: Promise<void> | undefined
 
-  constructor(context: ProxyContext) {
+  constructor(context: Context) {
     this.#context = context
   }
 

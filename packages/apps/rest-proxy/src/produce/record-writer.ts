@@ -1,8 +1,9 @@
 import { type Producer, partitionForKey, type TopicView } from '@naru/client'
 import type { Record } from '@naru/records'
-import type { ProxyContext } from '../context.ts'
+import type { Caller, HttpRequest } from '@naru/service-kit'
+import { type CallerContext, forCaller, type ProxyContext } from '../context.ts'
 import { requirePartition, requireTopic } from '../topics.ts'
-import { KeyClaims, type KeyedRequest, keyReused } from './key-claims.ts'
+import { type KeyClaims, type KeyedRequest, keyReused } from './key-claims.ts'
 
 export interface OutgoingRecord extends Omit<Record, 'timestamp'> {
   readonly partition: number | undefined
@@ -15,15 +16,35 @@ export interface WrittenRecord {
   readonly timestamp: bigint
 }
 
-/** Writes records with acks=all. All requests without a key share one idempotent producer. */
-export class RecordWriter {
+/** The writer of each caller. Its producer closes with the caller's client. */
+export class RecordWriters {
   readonly #context: ProxyContext
+  readonly #claims: KeyClaims
+  readonly #writers = new WeakMap<Caller, RecordWriter>()
+
+  constructor(context: ProxyContext, claims: KeyClaims) {
+    this.#context = context
+    this.#claims = claims
+  }
+
+  of(request: Pick<HttpRequest, 'caller'>): RecordWriter {
+    const writer =
+      this.#writers.get(request.caller) ??
+      new RecordWriter(forCaller(this.#context, request), this.#claims)
+    this.#writers.set(request.caller, writer)
+    return writer
+  }
+}
+
+/** Writes one caller's records with acks=all. Requests without a key share a producer. */
+export class RecordWriter {
+  readonly context: CallerContext
   readonly #producer: Producer
   readonly #claims: KeyClaims
 
-  constructor(context: ProxyContext) {
-    this.#context = context
-    this.#claims = new KeyClaims(context)
+  constructor(context: CallerContext, claims: KeyClaims) {
+    this.context = context
+    this.#claims = claims
     // Requests are charged before they get here, so the producer needs no limit of its own.
     this.#producer = context.client.producer({ acks: 'all', bufferMemory: Infinity })
   }
@@ -39,7 +60,7 @@ export class RecordWriter {
   ): Promise<Promise<WrittenRecord>[]> {
     const topic = await this.topic(name, records)
     if (keyed !== undefined) return this.#writeOnce(topic, records, keyed)
-    const now = BigInt(this.#context.clock.now())
+    const now = BigInt(this.context.clock.now())
     return records.map(async (record) => {
       if (record.partition !== undefined) requirePartition(topic, record.partition)
       const { timestamp = now } = record
@@ -53,14 +74,14 @@ export class RecordWriter {
     name: string,
     records: readonly Pick<OutgoingRecord, 'partition'>[],
   ): Promise<TopicView> {
-    const { client } = this.#context
+    const { client } = this.context
     const cached = await client.topic(name)
     const isSufficient = records.every(({ partition = 0 }) => partition < cached.partitions.length)
     return isSufficient ? cached : requireTopic(client, name)
   }
 
   async #writeOnce(topic: TopicView, records: readonly OutgoingRecord[], keyed: KeyedRequest) {
-    const { client, clock, random } = this.#context
+    const { client, clock, random } = this.context
     const count = topic.partitions.length
     const keyless = random.uint32() % count
     const plan = await this.#claims.claim(keyed, {

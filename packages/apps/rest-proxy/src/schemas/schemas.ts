@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto'
-import type { Clock } from '@naru/base'
 import { NaruError } from '@naru/client'
 import {
   LoadingCache,
@@ -8,6 +7,7 @@ import {
   type SchemaType,
   subjectName,
 } from '@naru/serdes'
+import { type Caller, type ServiceContext, topicOfSubject } from '@naru/service-kit'
 import { type Codec, CodecCompiler } from './codec-compiler.ts'
 
 /** Selects the schema of a key or value: by `id`, by text, by `version`, or else the latest. */
@@ -55,8 +55,8 @@ export class Schemas implements Disposable {
   readonly #codecs: LoadingCache<Codec>
   readonly #compiler: CodecCompiler
 
-  constructor(urls: string, clock: Clock) {
-    if (urls !== '') this.#registry = new SchemaRegistryClient({ urls, clock, retries: 3 })
+  constructor(urls: string, { clock, fetch }: Pick<ServiceContext, 'clock' | 'fetch'>) {
+    if (urls !== '') this.#registry = new SchemaRegistryClient({ urls, clock, fetch, retries: 3 })
     this.#selections = new SheddingCache(clock, cacheCapacity, refreshIntervalMs)
     this.#codecs = new SheddingCache(clock, cacheCapacity)
     this.#compiler = new CodecCompiler(clock)
@@ -76,9 +76,10 @@ export class Schemas implements Disposable {
   }
 
   /** Registers a schema that is given as text. An id must be registered under the subject. */
-  async select(selector: SchemaSelector): Promise<SelectedSchema> {
-    return this.#selections.get(hash('sha256', JSON.stringify(selector)), async () => {
-      const { id, subject, version } = await this.#findVersion(selector)
+  async select(caller: Caller, selector: SchemaSelector): Promise<SelectedSchema> {
+    const key = hash('sha256', JSON.stringify([caller.principal, selector]))
+    return this.#selections.get(key, async () => {
+      const { id, subject, version } = await this.#findVersion(caller, selector)
       const codec = await this.codec(selector.id ?? id)
       const { schemaType = codec.schemaType } = selector
       if (schemaType !== codec.schemaType)
@@ -91,19 +92,26 @@ export class Schemas implements Disposable {
     this.#compiler[Symbol.dispose]()
   }
 
-  async #findVersion(selector: SchemaSelector) {
+  /** The proxy calls the registry as itself, so it applies the registry's rules to the caller. */
+  async #findVersion(caller: Caller, selector: SchemaSelector) {
     const registry = this.requireRegistry()
     const { id, schemaType, strategy = 'topic' } = selector
-    const subjectOf = (recordName?: string) =>
-      (selector.subject ?? subjectName(strategy, selector, recordName)).toWellFormed()
+    const subjectOf = async (operation: 'DESCRIBE' | 'WRITE', recordName?: string) => {
+      const subject = (
+        selector.subject ?? subjectName(strategy, selector, recordName)
+      ).toWellFormed()
+      await caller.requireTopics(operation, [topicOfSubject(subject)])
+      return subject
+    }
     if (id !== undefined) {
       const { schema, schemaType, references } = await registry.getSchema(id)
-      const subject = subjectOf((await this.codec(id)).name)
+      const subject = await subjectOf('DESCRIBE', (await this.codec(id)).name)
       return registry.lookup(subject, { schema, schemaType, references })
     }
-    if (selector.schema === undefined) return registry.getVersion(subjectOf(), selector.version)
+    if (selector.schema === undefined)
+      return registry.getVersion(await subjectOf('DESCRIBE'), selector.version)
     const schema = { schemaType, schema: selector.schema }
-    const subject = subjectOf(await this.#compiler.nameOf(schema))
+    const subject = await subjectOf('WRITE', await this.#compiler.nameOf(schema))
     await registry.register(subject, schema)
     return registry.lookup(subject, schema)
   }

@@ -45,84 +45,99 @@ function addLifecycleRoutes(context: ProxyContext, instances: ConsumerInstances)
     const body = request.body ?? {}
     const instance = (body.id ?? body.name ?? `rest-consumer-${randomId(random)}`).toWellFormed()
     const timeoutMs = context.config['consumer.request.timeout.ms']
-    instances.create({ group, instance }, instanceOptionsOf(group, body, timeoutMs))
+    instances.create(
+      { caller: request.caller, params: { group, instance } },
+      instanceOptionsOf(group, body, timeoutMs),
+    )
     const path = ['consumers', group, 'instances', instance].map(encodeURIComponent).join('/')
     return { instance_id: instance, base_uri: `${context.baseUrl(request)}/${path}` }
   })
-  app.delete(base, deletion, async ({ params }, reply) => {
-    await instances.delete(params)
+  app.delete(base, deletion, async ({ caller, params }, reply) => {
+    await instances.delete({ caller, params })
     void reply.code(204)
   })
 }
 
 function addAssignmentRoutes({ app }: ProxyContext, instances: ConsumerInstances): void {
-  app.post(`${base}/subscription`, update(shapes.subscription), async ({ params, body }, reply) => {
-    const { topics, topic_pattern: pattern } = body
-    if (!topics === !pattern) throw mutuallyExclusive()
-    const subscription = topics ?? (await compileTopicPattern(pattern as string))
-    await instances.use(params, (consumer) => consumer.subscribe(subscription))
-    void reply.code(204)
-  })
-  app.get(`${base}/subscription`, lookup(shapes.subscription), ({ params }) =>
-    instances.use(params, ({ topics }) => ({ topics })),
+  app.post(
+    `${base}/subscription`,
+    update(shapes.subscription),
+    async ({ caller, params, body }, reply) => {
+      const { topics, topic_pattern: pattern } = body
+      if (!topics === !pattern) throw mutuallyExclusive()
+      const subscription = topics ?? (await compileTopicPattern(pattern as string))
+      await instances.use({ caller, params }, (consumer) => consumer.subscribe(subscription))
+      void reply.code(204)
+    },
   )
-  app.delete(`${base}/subscription`, deletion, async ({ params }, reply) => {
-    await instances.use(params, (consumer) => consumer.unsubscribe())
+  app.get(`${base}/subscription`, lookup(shapes.subscription), ({ caller, params }) =>
+    instances.use({ caller, params }, ({ topics }) => ({ topics })),
+  )
+  app.delete(`${base}/subscription`, deletion, async ({ caller, params }, reply) => {
+    await instances.use({ caller, params }, (consumer) => consumer.unsubscribe())
     void reply.code(204)
   })
-  app.post(`${base}/assignments`, update(shapes.partitions), async ({ params, body }, reply) => {
-    await instances.use(params, (consumer) => consumer.assign(body.partitions))
-    void reply.code(204)
-  })
-  app.get(`${base}/assignments`, lookup(shapes.partitions), ({ params }) =>
-    instances.use(params, ({ assignment }) => ({ partitions: assignment })),
+  app.post(
+    `${base}/assignments`,
+    update(shapes.partitions),
+    async ({ caller, params, body }, reply) => {
+      await instances.use({ caller, params }, (consumer) => consumer.assign(body.partitions))
+      void reply.code(204)
+    },
+  )
+  app.get(`${base}/assignments`, lookup(shapes.partitions), ({ caller, params }) =>
+    instances.use({ caller, params }, ({ assignment }) => ({ partitions: assignment })),
   )
 }
 
-function addOffsetRoutes({ app, client }: ProxyContext, instances: ConsumerInstances): void {
+function addOffsetRoutes({ app }: ProxyContext, instances: ConsumerInstances): void {
   app.post(
     `${base}/offsets`,
     { config, schema: { params, body: shapes.offsets } },
-    async ({ params, body }) => {
+    async ({ caller, params, body }) => {
       // A request names the last processed record, whereas Kafka stores the next offset.
       const offsets = body?.offsets?.map((entry) => ({
         ...entry,
         offset: toInt64('offset', entry.offset) + 1n,
         metadata: entry.metadata ?? '',
       }))
-      await instances.use(params, async (consumer) => {
-        await requirePartitions(client, offsets ?? [])
+      await instances.use({ caller, params }, async (consumer) => {
+        await requirePartitions(caller.client, offsets ?? [])
         await consumer.commit(offsets)
       })
       return []
     },
   )
   // This GET has a body, which OpenAPI cannot describe. Without one, it covers the assignment.
-  app.get(`${base}/offsets`, lookup(shapes.offsets), ({ params, body }) =>
-    instances.use(params, async (consumer) => {
+  app.get(`${base}/offsets`, lookup(shapes.offsets), ({ caller, params, body }) =>
+    instances.use({ caller, params }, async (consumer) => {
       const partitions = body === undefined ? consumer.assignment : parsePartitions(body).partitions
       const committed = await consumer.committed(partitions)
       return { offsets: committed.map(({ leaderEpoch, ...offset }) => offset) }
     }),
   )
-  app.post(`${base}/positions`, update(shapes.positions), async ({ params, body }, reply) => {
-    const byOffset = (body.offsets ?? []).map((entry) => ({
-      ...entry,
-      offset: toInt64('offset', entry.offset),
-    }))
-    const byTime = (body.timestamps ?? []).map((entry) => ({
-      ...entry,
-      offset: { timestamp: toTimestamp('timestamp', entry.timestamp) },
-    }))
-    await instances.use(params, (consumer) => consumer.seek([...byOffset, ...byTime]))
-    void reply.code(204)
-  })
+  app.post(
+    `${base}/positions`,
+    update(shapes.positions),
+    async ({ caller, params, body }, reply) => {
+      const byOffset = (body.offsets ?? []).map((entry) => ({
+        ...entry,
+        offset: toInt64('offset', entry.offset),
+      }))
+      const byTime = (body.timestamps ?? []).map((entry) => ({
+        ...entry,
+        offset: { timestamp: toTimestamp('timestamp', entry.timestamp) },
+      }))
+      await instances.use({ caller, params }, (consumer) => consumer.seek([...byOffset, ...byTime]))
+      void reply.code(204)
+    },
+  )
   for (const [path, offset] of Object.entries({ beginning: 'earliest', end: 'latest' } as const)) {
     app.post(
       `${base}/positions/${path}`,
       update(shapes.partitions),
-      async ({ params, body }, reply) => {
-        await instances.use(params, (consumer) => {
+      async ({ caller, params, body }, reply) => {
+        await instances.use({ caller, params }, (consumer) => {
           const partitions = body.partitions.length > 0 ? body.partitions : consumer.assignment
           return consumer.seek(partitions.map((partition) => ({ ...partition, offset })))
         })
@@ -146,7 +161,7 @@ function addRecordsRoute(context: ProxyContext, instances: ConsumerInstances): v
         `timeout must be <= ${maxTimeoutMs} (80% of idle.timeout.ms), got ${timeout}`,
       )
     using response = new ResponseStream(context, reply)
-    const text = await instances.use(request.params, async (consumer, deleted) => {
+    const text = await instances.use(request, async (consumer, deleted) => {
       const { format, requestTimeoutMs } = consumer.options
       const accepted = formatsIn(request.headers.accept)
       if (accepted.length > 0 && !accepted.includes(format))

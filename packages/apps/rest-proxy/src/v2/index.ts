@@ -1,13 +1,13 @@
 import type { ProxyContext } from '../context.ts'
 import { toProxyError } from '../errors.ts'
 import { useJsonApi } from '../http/json-api.ts'
-import type { RecordWriter } from '../produce/record-writer.ts'
+import type { RecordWriters } from '../produce/record-writer.ts'
 import { addConsumerRoutes } from './consumer-routes.ts'
 import { embeddedTypes, genericType } from './media-types.ts'
 import { addMetadataRoutes } from './metadata-routes.ts'
 import { addProduceRoutes } from './produce-routes.ts'
 
-export function addV2(context: ProxyContext, writer: RecordWriter): void {
+export function addV2(context: ProxyContext, writers: RecordWriters): void {
   const mediaTypes = [
     genericType,
     ...embeddedTypes,
@@ -20,6 +20,6 @@ export function addV2(context: ProxyContext, writer: RecordWriter): void {
     done()
   })
   addMetadataRoutes(context)
-  addProduceRoutes(context, writer)
+  addProduceRoutes(context, writers)
   addConsumerRoutes(context)
 }

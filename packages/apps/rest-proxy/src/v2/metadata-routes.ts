@@ -23,23 +23,24 @@ const topicShape = Type.Object({
 const offsetsShape = Type.Object({ beginning_offset: int64, end_offset: int64 })
 const brokersShape = Type.Object({ brokers: Type.Array(int32) })
 
-export function addMetadataRoutes({ app, client }: ProxyContext): void {
-  const { admin } = client
+export function addMetadataRoutes({ app }: ProxyContext): void {
   const config = acts('describe', 'topic', 'topic')
   app.get('/', { config: { access: 'public' } }, () => ({}))
   app.get(
     '/brokers',
     { config: acts('describe', 'cluster'), schema: { response: { 200: brokersShape } } },
-    async () => {
-      const { brokers } = await admin.cluster.describe()
+    async ({ caller: { client } }) => {
+      const { brokers } = await client.admin.cluster.describe()
       return { brokers: brokers.filter(({ isFenced }) => !isFenced).map(({ nodeId }) => nodeId) }
     },
   )
   app.get(
     '/topics',
     { config: acts('describe', 'topic'), schema: { response: { 200: Type.Array(name) } } },
-    async () =>
-      (await admin.listTopics()).map(({ name }) => name).filter((name) => !isInternalTopic(name)),
+    async ({ caller: { client } }) =>
+      (await client.admin.listTopics())
+        .map(({ name }) => name)
+        .filter((name) => !isInternalTopic(name)),
   )
   app.get(
     '/topics/:topic',
@@ -47,9 +48,9 @@ export function addMetadataRoutes({ app, client }: ProxyContext): void {
       config: acts('describe-configs', 'topic', 'topic'),
       schema: { params: topicParams, response: { 200: topicShape } },
     },
-    async ({ params }) => {
+    async ({ caller: { client }, params }) => {
       const { name, partitions } = await requireTopic(client, params.topic)
-      const entries = await admin.describeTopicConfigs(name)
+      const entries = await client.admin.describeTopicConfigs(name)
       const configs = Object.fromEntries(entries.map(({ name, value }) => [name, value]))
       return { name, configs, partitions: partitions.map(partitionBody) }
     },
@@ -57,18 +58,19 @@ export function addMetadataRoutes({ app, client }: ProxyContext): void {
   app.get(
     '/topics/:topic/partitions',
     { config, schema: { params: topicParams, response: { 200: Type.Array(partitionShape) } } },
-    async ({ params }) => (await requireTopic(client, params.topic)).partitions.map(partitionBody),
+    async ({ caller: { client }, params }) =>
+      (await requireTopic(client, params.topic)).partitions.map(partitionBody),
   )
   app.get(
     '/topics/:topic/partitions/:partition',
     { config, schema: { params: partitionParams, response: { 200: partitionShape } } },
-    async ({ params }) =>
+    async ({ caller: { client }, params }) =>
       partitionBody(requirePartition(await requireTopic(client, params.topic), params.partition)),
   )
   app.get(
     '/topics/:topic/partitions/:partition/offsets',
     { config, schema: { params: partitionParams, response: { 200: offsetsShape } } },
-    async ({ params: { topic, partition } }) => {
+    async ({ caller: { client }, params: { topic, partition } }) => {
       requirePartition(await requireTopic(client, topic), partition)
       const offsetAt = async (position: 'earliest' | 'latest') =>
         (await client.offsets(topic, position, [partition])).get(partition)

@@ -1,6 +1,6 @@
 import { NaruError } from '@naru/client'
 import { HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import type { CallerContext, ProxyContext } from '../context.ts'
 import { codes, toProxyError } from '../errors.ts'
 import { encode, encodeWithSchema, type Format, schemaTypes } from '../formats.ts'
 import {
@@ -17,7 +17,12 @@ import {
 } from '../http/shapes.ts'
 import { Expansion } from '../produce/expansion.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
-import type { OutgoingRecord, RecordWriter, WrittenRecord } from '../produce/record-writer.ts'
+import type {
+  OutgoingRecord,
+  RecordWriter,
+  RecordWriters,
+  WrittenRecord,
+} from '../produce/record-writer.ts'
 import { requirePartition } from '../topics.ts'
 import { embeddedTypes, formatsIn } from './media-types.ts'
 import { partitionParams, topicParams } from './metadata-routes.ts'
@@ -55,26 +60,27 @@ const schema = {
   },
 }
 
-interface ProduceRequest extends Pick<HttpRequest, 'headers'> {
+interface ProduceRequest extends Pick<HttpRequest, 'headers' | 'caller'> {
   readonly params: { readonly topic: string; readonly partition?: number }
   readonly body: Static<typeof schema.body>
 }
 
-export function addProduceRoutes(context: ProxyContext, writer: RecordWriter): void {
+export function addProduceRoutes(context: ProxyContext, writers: RecordWriters): void {
   const { app } = context
   const config = acts('write', 'topic', 'topic')
   app.post('/topics/:topic', { config, schema: { ...schema, params: topicParams } }, (request) =>
-    produce(context, writer, request),
+    produce(writers.of(request), request),
   )
   app.post(
     '/topics/:topic/partitions/:partition',
     { config, schema: { ...schema, params: partitionParams } },
-    (request) => produce(context, writer, request),
+    (request) => produce(writers.of(request), request),
   )
 }
 
 /** Writes nothing unless every record can be encoded. */
-async function produce(context: ProxyContext, writer: RecordWriter, request: ProduceRequest) {
+async function produce(writer: RecordWriter, request: ProduceRequest) {
+  const { context } = writer
   const {
     params: { topic, partition },
     body,
@@ -114,7 +120,7 @@ async function produce(context: ProxyContext, writer: RecordWriter, request: Pro
 }
 
 async function selectCodec(
-  { schemas }: ProxyContext,
+  { schemas, caller }: CallerContext,
   { params: { topic }, body }: ProduceRequest,
   format: Format,
   part: 'key' | 'value',
@@ -129,7 +135,8 @@ async function selectCodec(
     throw new HttpError(codes[`${part}SchemaMissing`], message)
   }
   if (!schemaType) throw new HttpError(codes.invalidPayload, `The ${format} format takes no schema`)
-  return (await schemas.select({ topic, isKey: part === 'key', schemaType, id, schema })).codec
+  return (await schemas.select(caller, { topic, isKey: part === 'key', schemaType, id, schema }))
+    .codec
 }
 
 function statusOf(result: PromiseSettledResult<WrittenRecord>): Static<typeof statusShape> {

@@ -6,21 +6,22 @@ import { addCollection, clusterRoute, pathOf, type Resource } from './resources.
 import { replicaResources } from './topic-resources.ts'
 
 export function addClusterRoutes(context: ProxyContext): void {
-  const { client } = context
   const config = acts('describe', 'cluster')
   const route = `${clusterRoute}/brokers`
   addCollection(
     context,
     { kind: 'KafkaCluster', route: '/v3/clusters', item: '/:cluster_id', config },
-    async () => [clusterResource(await client.admin.cluster.describe())],
+    async (_, client) => [clusterResource(await client.admin.cluster.describe())],
   )
-  addCollection(context, { kind: 'KafkaBroker', route, item: '/:broker_id', config }, async () =>
-    (await liveBrokers(client)).map(brokerResource),
+  addCollection(
+    context,
+    { kind: 'KafkaBroker', route, item: '/:broker_id', config },
+    async (_, client) => (await liveBrokers(client)).map(brokerResource),
   )
   addCollection(
     context,
     { kind: 'KafkaReplica', route: `${route}/:broker_id/partition-replicas`, config },
-    async ({ broker_id }) => {
+    async ({ broker_id }, client) => {
       await requireBroker(client, broker_id)
       return (await client.admin.listTopics())
         .flatMap(({ name, partitions }) =>

@@ -1,4 +1,4 @@
-import type { ConfigResource, ConfigView } from '@naru/client'
+import type { Client, ConfigResource, ConfigView } from '@naru/client'
 import { HttpError, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { acts, listOf, name, noContent, oneOf, optional, strict } from '../http/shapes.ts'
@@ -36,16 +36,15 @@ interface Owner {
   readonly route: string
   readonly access: readonly [type: 'topic' | 'cluster', param?: string]
   /** Returns the path of the configs and their common fields. Rejects for an unknown owner. */
-  locate(params: Params): Promise<Resource & { readonly target: ConfigResource }>
+  locate(params: Params, client: Client): Promise<Resource & { readonly target: ConfigResource }>
 }
 
 export function addConfigRoutes(context: ProxyContext): void {
-  const { client } = context
   addOwner(context, {
     kind: 'KafkaTopicConfig',
     route: `${clusterRoute}/topics/:topic_name/configs`,
     access: ['topic', 'topic_name'],
-    async locate({ topic_name }) {
+    async locate({ topic_name }, client) {
       await requireTopic(client, topic_name)
       const path = pathOf('topics', topic_name, 'configs')
       return { path, fields: { topic_name }, target: { kind: 'topic', name: topic_name } }
@@ -55,7 +54,7 @@ export function addConfigRoutes(context: ProxyContext): void {
     kind: 'KafkaBrokerConfig',
     route: `${clusterRoute}/brokers/:broker_id/configs`,
     access: ['cluster'],
-    async locate({ broker_id }) {
+    async locate({ broker_id }, client) {
       await requireBroker(client, broker_id)
       const path = pathOf('brokers', broker_id, 'configs')
       return { path, fields: { broker_id }, target: { kind: 'broker', name: `${broker_id}` } }
@@ -74,12 +73,12 @@ export function addConfigRoutes(context: ProxyContext): void {
 }
 
 function addOwner(context: ProxyContext, { kind, route, access, locate }: Owner): void {
-  const { app, client } = context
+  const { app } = context
   addCollection(
     context,
     { kind, route, item: '/:name', config: acts('describe-configs', ...access) },
-    async (params) => {
-      const { path, fields, target } = await locate(params)
+    async (params, client) => {
+      const { path, fields, target } = await locate(params, client)
       return (await client.admin.configs.describe(target)).map((view) => ({
         path: path + pathOf(view.name),
         fields: { ...fields, ...configFields(view) },
@@ -87,8 +86,12 @@ function addOwner(context: ProxyContext, { kind, route, access, locate }: Owner)
     },
   )
 
-  const alter = async (params: Params, { data, validate_only }: typeof alteration.static) => {
-    const { target } = await locate(params)
+  const alter = async (
+    client: Client,
+    params: Params,
+    { data, validate_only }: typeof alteration.static,
+  ) => {
+    const { target } = await locate(params, client)
     const changes = data.map(({ name, value = null, operation }) => {
       if (operation === 'DELETE') return [name, undefined]
       if (value === null) throw new HttpError(422, `Setting ${name} requires a value`)
@@ -103,20 +106,20 @@ function addOwner(context: ProxyContext, { kind, route, access, locate }: Owner)
   app.put(
     itemRoute,
     { config, schema: { ...schema, body: strict({ value: configValue }) } },
-    async ({ params, body }, reply) => {
-      await alter(params, { data: [{ name: params.name, ...body }] })
+    async ({ caller, params, body }, reply) => {
+      await alter(caller.client, params, { data: [{ name: params.name, ...body }] })
       void reply.code(204)
     },
   )
-  app.delete(itemRoute, { config, schema }, async ({ params }, reply) => {
-    await alter(params, { data: [{ name: params.name, operation: 'DELETE' }] })
+  app.delete(itemRoute, { config, schema }, async ({ caller, params }, reply) => {
+    await alter(caller.client, params, { data: [{ name: params.name, operation: 'DELETE' }] })
     void reply.code(204)
   })
   app.post(
     `${route}::alter`,
     { config, schema: { params: paramsOf(route), body: alteration, response: noContent } },
-    async ({ params, body }, reply) => {
-      await alter(params, body)
+    async ({ caller, params, body }, reply) => {
+      await alter(caller.client, params, body)
       void reply.code(204)
     },
   )

@@ -20,18 +20,22 @@ const config = acts('describe', 'group', 'consumer_group_id')
 type Lag = Awaited<ReturnType<typeof lagsOf>>[number]
 
 export function addGroupRoutes(context: ProxyContext): void {
-  const { groups } = context.client.admin
   const kind = 'KafkaConsumerGroup'
-  addCollection(context, { kind, route: groupsRoute, config: acts('describe', 'group') }, () =>
-    listGroups(groups),
+  addCollection(
+    context,
+    { kind, route: groupsRoute, config: acts('describe', 'group') },
+    (_, { admin: { groups } }) => listGroups(groups),
   )
-  addResource(context, { kind, route, config }, async ({ consumer_group_id: id }) =>
-    groupResource(await groups.describe(id)),
+  addResource(
+    context,
+    { kind, route, config },
+    async ({ consumer_group_id: id }, { admin: { groups } }) =>
+      groupResource(await groups.describe(id)),
   )
   addCollection(
     context,
     { kind: 'KafkaConsumer', route: `${route}/consumers`, item: '/:consumer_id', config },
-    async ({ consumer_group_id: id }) =>
+    async ({ consumer_group_id: id }, { admin: { groups } }) =>
       (await groups.describe(id)).members.map((member) => ({
         path: memberPath(id, member),
         fields: { consumer_group_id: id, ...memberFields(member) },
@@ -46,7 +50,7 @@ export function addGroupRoutes(context: ProxyContext): void {
       item,
       config,
     },
-    async ({ consumer_group_id: id, consumer_id }) => {
+    async ({ consumer_group_id: id, consumer_id }, { admin: { groups } }) => {
       const member = (await groups.describe(id)).members.find(
         ({ memberId }) => memberId === consumer_id,
       )
@@ -57,13 +61,14 @@ export function addGroupRoutes(context: ProxyContext): void {
   addCollection(
     context,
     { kind: 'KafkaConsumerLag', route: `${route}/lags`, item, config },
-    async ({ consumer_group_id: id }) =>
+    async ({ consumer_group_id: id }, { admin: { groups } }) =>
       (await lagsOf(groups, id)).map((lag) => lagResource(id, lag)),
   )
   addResource(
     context,
     { kind: 'KafkaConsumerGroupLagSummary', route: `${route}/lag-summary`, config },
-    async ({ consumer_group_id: id }) => summaryResource(id, await lagsOf(groups, id)),
+    async ({ consumer_group_id: id }, { admin: { groups } }) =>
+      summaryResource(id, await lagsOf(groups, id)),
   )
 }
 

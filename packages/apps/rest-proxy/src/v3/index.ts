@@ -2,7 +2,7 @@ import { HttpError } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { toV3Error } from '../errors.ts'
 import { useJsonApi } from '../http/json-api.ts'
-import type { RecordWriter } from '../produce/record-writer.ts'
+import type { RecordWriters } from '../produce/record-writer.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
 import { addConfigRoutes } from './config-routes.ts'
 import { addGroupRoutes } from './group-routes.ts'
@@ -10,7 +10,7 @@ import { addBatchRoute } from './produce-batch.ts'
 import { addStreamingRoute } from './produce-stream.ts'
 import { addTopicRoutes } from './topic-routes.ts'
 
-export async function addV3(context: ProxyContext, writer: RecordWriter): Promise<void> {
+export async function addV3(context: ProxyContext, writers: RecordWriters): Promise<void> {
   const { app, clusterId } = context
   useJsonApi(context, ['application/json'], toV3Error)
   app.addHook('onRequest', ({ params }, _, done) => {
@@ -21,9 +21,9 @@ export async function addV3(context: ProxyContext, writer: RecordWriter): Promis
   addTopicRoutes(context)
   addConfigRoutes(context)
   addGroupRoutes(context)
-  addBatchRoute(context, writer)
+  addBatchRoute(context, writers)
   await app.register((scope: typeof app, _, done) => {
-    addStreamingRoute({ ...context, app: scope }, writer)
+    addStreamingRoute({ ...context, app: scope }, writers)
     done()
   })
 }

@@ -4,7 +4,7 @@ import { codes } from '../errors.ts'
 import { acts, listOf, strict } from '../http/shapes.ts'
 import { Expansion } from '../produce/expansion.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
-import type { RecordWriter } from '../produce/record-writer.ts'
+import type { RecordWriters } from '../produce/record-writer.ts'
 import {
   failureOf,
   type PreparedRecord,
@@ -30,10 +30,11 @@ const schema = {
 
 type Entry = PreparedRecord & { readonly id: string }
 
-export function addBatchRoute(context: ProxyContext, writer: RecordWriter): void {
+export function addBatchRoute(context: ProxyContext, writers: RecordWriters): void {
   const config = acts('write', 'topic', 'topic_name')
   context.app.post(route, { config, schema }, async (request, reply) => {
     const { entries } = request.body
+    const writer = writers.of(request)
     if (entries.length === 0 || new Set(entries.map(({ id }) => id)).size < entries.length)
       throw new HttpError(
         codes.invalidBatch,
@@ -46,7 +47,10 @@ export function addBatchRoute(context: ProxyContext, writer: RecordWriter): void
     const records: Entry[] = []
     for (const { id, ...record } of entries) {
       try {
-        records.push({ id, ...(await prepareRecord(context, topic, record, expansion.charge)) })
+        records.push({
+          id,
+          ...(await prepareRecord(writer.context, topic, record, expansion.charge)),
+        })
       } catch (error) {
         const failure = failureOf(context, error)
         // A retry is recognized only if it writes the same records as the original.

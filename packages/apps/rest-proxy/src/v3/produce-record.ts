@@ -1,6 +1,6 @@
 /** A record in a v3 request, and its receipt. */
 import { HttpError, type Static, Type } from '@naru/service-kit'
-import type { ProxyContext } from '../context.ts'
+import type { CallerContext, ProxyContext } from '../context.ts'
 import { errorBody, toV3Error } from '../errors.ts'
 import {
   type ChargeExpansion,
@@ -65,7 +65,7 @@ export interface PreparedRecord extends OutgoingRecord {
 }
 
 export async function prepareRecord(
-  context: ProxyContext,
+  context: CallerContext,
   topic: string,
   record: Static<typeof recordShape>,
   charge: ChargeExpansion,
@@ -100,7 +100,7 @@ export function failureOf({ logger }: ProxyContext, cause: unknown) {
 }
 
 async function encodeData(
-  { schemas }: ProxyContext,
+  { schemas, caller }: CallerContext,
   topic: string,
   isKey: boolean,
   input: Static<typeof dataShape>,
@@ -131,7 +131,7 @@ async function encodeData(
   if (subjects > 1)
     throw new HttpError(400, 'subject and subject_name_strategy are mutually exclusive')
   if (schema && !type) throw new HttpError(400, 'schema requires a type')
-  const selected = await schemas.select({
+  const selected = await schemas.select(caller, {
     topic,
     isKey,
     schemaType,

@@ -8,7 +8,7 @@ import { type JsonDocument, JsonSplitter, parseDocument } from '../http/json-spl
 import { ResponseStream } from '../http/response-stream.ts'
 import { acts, bodyParser, int32 } from '../http/shapes.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
-import type { RecordWriter, WrittenRecord } from '../produce/record-writer.ts'
+import type { RecordWriter, RecordWriters, WrittenRecord } from '../produce/record-writer.ts'
 import { failureOf, prepareRecord, receiptShape, recordShape } from './produce-record.ts'
 import { clusterRoute, paramsOf } from './resources.ts'
 
@@ -26,13 +26,14 @@ const maxInFlightBytes = 4 << 20
 /** An incomplete record beyond this size reserves memory for the largest possible one. */
 const smallRecordBytes = 64 << 10
 
-export function addStreamingRoute(context: ProxyContext, writer: RecordWriter): void {
+export function addStreamingRoute(context: ProxyContext, writers: RecordWriters): void {
   const { app } = context
   app.removeAllContentTypeParsers()
   // The handler reads and validates the records. The empty one satisfies the route's schema.
   app.addContentTypeParser(['application/json', 'application/x-ndjson'], async () => ({}))
   const config = { ...acts('write', 'topic', 'topic_name'), isStreaming: true }
   app.post(route, { config, schema }, async (request, reply) => {
+    const writer = writers.of(request)
     const { name: topic } = await writer.topic(request.params.topic_name, [])
     using response = new ResponseStream(context, reply)
     response.begin('application/json')
@@ -117,7 +118,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
     const index = this.#recordCount++
     try {
       const input = parseRecord(parseDocument(document))
-      const record = await prepareRecord(context, topic, input, (bytes) =>
+      const record = await prepareRecord(writer.context, topic, input, (bytes) =>
         lease.resize(lease.bytes + bytes),
       )
       const keyed = keyedRequestOf(request, topic, input, index)

@@ -1,4 +1,5 @@
 /** The envelope of v3: each resource has a kind, a URL, a resource name and links to others. */
+import type { Client } from '@naru/client'
 import { HttpError, type HttpRequest, Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
 import { type acts, int32, name } from '../http/shapes.ts'
@@ -81,11 +82,11 @@ export function resourceBody(
 export function addResource(
   context: ProxyContext,
   { kind, route, config }: Endpoint,
-  find: (params: Params) => Promise<Resource | undefined>,
+  find: (params: Params, client: Client) => Promise<Resource | undefined>,
 ): void {
   const schema = { params: paramsOf(route), response: { 200: resourceShape } }
   context.app.get(route, { config, schema }, async (request) => {
-    const resource = await find(request.params)
+    const resource = await find(request.params, request.caller.client)
     if (resource === undefined) throw new HttpError(404, `No ${kind} exists at ${request.url}`)
     return resourceBody(context, request, kind, resource)
   })
@@ -95,17 +96,21 @@ export function addResource(
 export function addCollection(
   context: ProxyContext,
   { kind, route, config, item }: Endpoint & { readonly item?: string },
-  list: (params: Params) => Promise<Resource[]>,
+  list: (params: Params, client: Client) => Promise<Resource[]>,
 ): void {
   const schema = { params: paramsOf(route), response: { 200: listShape } }
   context.app.get(route, { config, schema }, async (request) => ({
     kind: `${kind}List`,
     metadata: { self: context.baseUrl(request) + request.url.split('?')[0], next: null },
-    data: (await list(request.params)).map((entry) => resourceBody(context, request, kind, entry)),
+    data: (await list(request.params, request.caller.client)).map((entry) =>
+      resourceBody(context, request, kind, entry),
+    ),
   }))
   if (item === undefined) return
   const keys = item.match(/(?<=:)\w+/g) as (keyof Params)[]
-  addResource(context, { kind, route: route + item, config }, async (params) =>
-    (await list(params)).find(({ fields }) => keys.every((key) => fields[key] === params[key])),
+  addResource(context, { kind, route: route + item, config }, async (params, client) =>
+    (await list(params, client)).find(({ fields }) =>
+      keys.every((key) => fields[key] === params[key]),
+    ),
   )
 }

@@ -1,3 +1,4 @@
+import type { Client } from '@naru/client'
 import { isInternalTopic } from '@naru/model'
 import { Type } from '@naru/service-kit'
 import type { ProxyContext } from '../context.ts'
@@ -39,16 +40,15 @@ const creation = strict({
 })
 
 export function addTopicRoutes(context: ProxyContext): void {
-  const { client } = context
   addCollection(
     context,
     { kind, route: topicsRoute, config: acts('describe', 'topic') },
-    async () =>
+    async (_, client) =>
       (await client.admin.listTopics())
         .filter(({ name }) => !isInternalTopic(name))
         .map((topic) => topicResource(topic.name, sizeOf(topic))),
   )
-  addResource(context, { kind, route: topicRoute, config }, async ({ topic_name }) =>
+  addResource(context, { kind, route: topicRoute, config }, async ({ topic_name }, client) =>
     topicResource(topic_name, sizeOf(await requireTopic(client, topic_name))),
   )
   addTopicUpdates(context)
@@ -56,13 +56,14 @@ export function addTopicRoutes(context: ProxyContext): void {
 }
 
 function addTopicUpdates(context: ProxyContext): void {
-  const { app, client } = context
+  const { app } = context
   const params = paramsOf(topicRoute)
   app.post(
     topicsRoute,
     { config: acts('create', 'topic'), schema: { params: paramsOf(topicsRoute), body: creation } },
     async (request, reply) => {
       const { body } = request
+      const { client } = request.caller
       const configs = (body.configs ?? []).flatMap(({ name, value = null }) =>
         value === null ? [] : [[name, String(value)]],
       )
@@ -90,6 +91,7 @@ function addTopicUpdates(context: ProxyContext): void {
       schema: { params, body: strict({ partitions_count: int32 }) },
     },
     async (request) => {
+      const { client } = request.caller
       const topic = await requireTopic(client, request.params.topic_name)
       const size = { ...sizeOf(topic), partitions: request.body.partitions_count }
       await client.admin.createPartitions(topic.name, size.partitions)
@@ -99,20 +101,19 @@ function addTopicUpdates(context: ProxyContext): void {
   app.delete(
     topicRoute,
     { config: acts('delete', 'topic', 'topic_name'), schema: { params, response: noContent } },
-    async ({ params }, reply) => {
-      await client.admin.deleteTopic(params.topic_name)
+    async ({ caller, params }, reply) => {
+      await caller.client.admin.deleteTopic(params.topic_name)
       void reply.code(204)
     },
   )
 }
 
 function addPartitionRoutes(context: ProxyContext): void {
-  const { client } = context
   const route = `${topicRoute}/partitions`
   addCollection(
     context,
     { kind: 'KafkaPartition', route, item: '/:partition_id', config },
-    async ({ topic_name }) => {
+    async ({ topic_name }, client) => {
       const { partitions } = await requireTopic(client, topic_name)
       return partitions.map((partition) => partitionResource(topic_name, partition))
     },
@@ -120,12 +121,12 @@ function addPartitionRoutes(context: ProxyContext): void {
   addCollection(
     context,
     { kind: 'KafkaReplica', route: `${route}/:partition_id/replicas`, item: '/:broker_id', config },
-    async ({ topic_name, partition_id }) => {
+    async ({ topic_name, partition_id }, client) => {
       const topic = await requireTopic(client, topic_name)
       return replicaResources(topic_name, requirePartition(topic, partition_id))
     },
   )
-  const reassignments = async ({ topic_name }: Params) => {
+  const reassignments = async ({ topic_name }: Params, client: Client) => {
     const topics = topic_name === '-' ? null : [(await requireTopic(client, topic_name)).name]
     return reassignmentResources(await client.admin.partitions.list(topics))
   }
@@ -134,8 +135,8 @@ function addPartitionRoutes(context: ProxyContext): void {
   addResource(
     context,
     { ...endpoint, route: `${route}/:partition_id/reassignment` },
-    async (params) =>
-      (await reassignments(params)).find(
+    async (params, client) =>
+      (await reassignments(params, client)).find(
         ({ fields }) => fields['partition_id'] === params.partition_id,
       ),
   )
