@@ -41,15 +41,21 @@ class Checker {
 
   check(syntax: Expression): Typed {
     return locate(syntax.at, () => {
-      if (syntax.kind === 'literal') return constant(syntax.type, syntax.value, syntax)
-      if (syntax.kind === 'column') return this.#column(syntax)
-      if (syntax.kind === 'call') return this.#call(syntax)
-      if (syntax.kind === 'lambda') throw new Error('The grammar allows lambdas only as arguments')
-      const written: readonly Expression[] = syntax.operands
-      const operands = written.map((operand) => this.check(operand))
-      if (syntax.kind !== 'cast') return operation(syntax, operands)
-      return cast(operands[0] as Typed, resolveType(syntax.type, this.#options.types), syntax)
+      const typed = this.#infer(syntax)
+      types.checkTypeSize(typed.type)
+      return typed
     })
+  }
+
+  #infer(syntax: Expression): Typed {
+    if (syntax.kind === 'literal') return constant(syntax.type, syntax.value, syntax)
+    if (syntax.kind === 'column') return this.#column(syntax)
+    if (syntax.kind === 'call') return this.#call(syntax)
+    if (syntax.kind === 'lambda') throw new Error('The grammar allows lambdas only as arguments')
+    const written: readonly Expression[] = syntax.operands
+    const operands = written.map((operand) => this.check(operand))
+    if (syntax.kind !== 'cast') return operation(syntax, operands)
+    return cast(operands[0] as Typed, resolveType(syntax.type, this.#options.types), syntax)
   }
 
   #column(syntax: ColumnReference): Typed {

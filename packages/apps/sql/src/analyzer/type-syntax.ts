@@ -12,27 +12,20 @@ const primitives: ReadonlyMap<string, types.SqlType> = new Map([
   ['VARCHAR', types.STRING],
 ])
 
-/** Custom types can refer to each other, so a short statement can describe a huge type. */
-const maxTypeLength = 1 << 17
-
 export const isBuiltInType = (name: string) => primitives.has(name) || name === 'DECIMAL'
 
 export function resolveType(syntax: TypeSyntax, custom: CustomTypes): types.SqlType {
-  let length = 0
   const resolve = (node: TypeSyntax): types.SqlType => {
     if (node.kind === 'array') return types.arrayOf(resolve(node.item))
     if (node.kind === 'map') return types.mapOf(resolve(node.key), resolve(node.value))
-    if (node.kind === 'struct') {
-      checkUnique('field', node.fields)
-      return types.structOf(node.fields.map(({ name, type }) => ({ name, type: resolve(type) })))
-    }
-    const type = locate(node.at, () => namedType(node.name, node.parameters, custom))
-    length += types.formatType(type).length
-    if (length <= maxTypeLength) return type
-    const message = `A type must have at most ${maxTypeLength} characters when written out`
-    throw new SqlError('LIMIT_EXCEEDED', message, { at: syntax.at })
+    if (node.kind === 'named')
+      return locate(node.at, () => namedType(node.name, node.parameters, custom))
+    checkUnique('field', node.fields)
+    return types.structOf(node.fields.map(({ name, type }) => ({ name, type: resolve(type) })))
   }
-  return resolve(syntax)
+  const type = resolve(syntax)
+  locate(syntax.at, () => types.checkTypeSize(type))
+  return type
 }
 
 function namedType(name: string, parameters: readonly number[], custom: CustomTypes) {

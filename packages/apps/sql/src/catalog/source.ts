@@ -1,3 +1,4 @@
+import { type Span, SqlError } from '../errors.ts'
 import type { SourceKind, WindowType } from '../parser/ast.ts'
 import { BIGINT, type Field, formatName, formatType, INTEGER } from '../types/sql-type.ts'
 
@@ -72,6 +73,13 @@ export const systemColumns: readonly Field[] = [
   { name: 'WINDOWSTART', type: BIGINT },
   { name: 'WINDOWEND', type: BIGINT },
 ]
+
+const maxColumns = 4096
+
+export function checkColumnCount(count: number, at: Span): void {
+  if (count <= maxColumns) return
+  throw new SqlError('LIMIT_EXCEEDED', `There can be at most ${maxColumns} columns`, { at })
+}
 
 export const isSystemColumn = (name: string) => systemColumns.some((column) => column.name === name)
 export const isWindowBound = (name: string) => name === 'WINDOWSTART' || name === 'WINDOWEND'

@@ -8,6 +8,7 @@ import {
 } from '../catalog/catalog.ts'
 import {
   type Column,
+  checkColumnCount,
   type Format,
   isSystemColumn,
   keyColumns,
@@ -141,6 +142,7 @@ function checkColumns(
   written: readonly ColumnDefinition[],
   at: Span,
 ): void {
+  checkColumnCount(columns.length, at)
   const positions = new Map(written.map((column) => [column.name, column.at]))
   const names = columns.map(({ name }) => ({ name, at: positions.get(name) ?? at }))
   checkUnique('column', names)

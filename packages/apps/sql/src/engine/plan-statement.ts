@@ -135,5 +135,9 @@ function planControlQuery(
         ] as const,
     )
   const outcome = { TERMINATE: 'terminated', PAUSE: 'paused', RESUME: 'resumed' }[action]
-  return { message: `${named ? 'Query' : 'Queries'} ${outcome}.`, command: { queries } }
+  return {
+    message: `${named ? 'Query' : 'Queries'} ${outcome}.`,
+    command: { queries },
+    queryId: named?.id,
+  }
 }

@@ -36,7 +36,7 @@ export interface StatementPlan {
   readonly message: string
   /** Undefined if `IF EXISTS` or `IF NOT EXISTS` leaves nothing to do. */
   readonly command: Command | undefined
-  /** The id of the query that the command creates or replaces. */
+  /** The id of the query that the command creates or changes. */
   readonly queryId?: string | undefined
   readonly createTopic?: NewTopic | undefined
   readonly registerSchemas?: readonly NewSchema[]

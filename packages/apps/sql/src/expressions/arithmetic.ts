@@ -1,4 +1,5 @@
 import { EvaluationError } from '../errors.ts'
+import { checkStringLength } from '../functions/limits.ts'
 import type { ArithmeticOperator } from '../parser/ast.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import { Decimal, fitDecimal, type SqlValue } from '../types/value.ts'
@@ -37,6 +38,11 @@ const doubles: Operators<number> = {
   '%': (a, b) => a % b,
 }
 
+function concatenate(a: string, b: string): string {
+  checkStringLength(a.length + b.length)
+  return a + b
+}
+
 function decimals(scale: number): Operators<Decimal> {
   // One digit more than the scale decides the rounding, so there is no need to compute others.
   const shift = new Decimal(10).pow(scale + 1)
@@ -55,7 +61,7 @@ export function arithmeticOf(operator: ArithmeticOperator, type: SqlType): Binar
     const apply = decimals(type.scale)[operator]
     return (a, b) => fitDecimal(apply(a as Decimal, b as Decimal), type)
   }
-  // Adding doubles and concatenating strings are the same operator.
+  if (type.kind === 'STRING') return (a, b) => concatenate(a as string, b as string)
   const operators = type.kind === 'INTEGER' ? integers : type.kind === 'BIGINT' ? bigints : doubles
   return operators[operator] as Binary<unknown> as Binary<SqlValue>
 }

@@ -10,6 +10,8 @@ import {
 import * as types from '../types/sql-type.ts'
 import type { Row, SqlMap, SqlValue } from '../types/value.ts'
 
+import { readerOf } from './reader.ts'
+
 type SqlType = types.SqlType
 
 /** The first entry for a SQL type is the one that it is written as. */
@@ -31,10 +33,11 @@ const scalars = [
 /** Confluent's precision for a decimal that declares none. */
 const defaultPrecision = 64
 
+/** The keys of a map are read as strings, the only keys that every format can write. */
 export function toSqlType(schema: DataSchema, nameOf: (name: string) => string): SqlType {
   const convert = (child: DataSchema) => toSqlType(child, nameOf)
   if (schema.type === 'array') return types.arrayOf(convert(schema.items))
-  if (schema.type === 'map') return types.mapOf(convert(schema.keys), convert(schema.values))
+  if (schema.type === 'map') return types.mapOf(types.STRING, convert(schema.values))
   if (schema.type === 'decimal')
     return types.decimalOf(schema.precision ?? defaultPrecision, schema.scale)
   if (schema.type !== 'struct')
@@ -91,7 +94,12 @@ function presentWriterOf(type: SqlType, target: DataSchema): (value: never) => V
   }
   if (type.kind === 'MAP' && target.type === 'map') {
     const item = writerOf(type.value, target.values)
-    return (map: SqlMap) => Object.fromEntries([...map].map(([key, value]) => [key, item(value)]))
+    if (target.keys.type === 'string') {
+      return (map: SqlMap) => Object.fromEntries([...map].map(([key, value]) => [key, item(value)]))
+    }
+    const keyOf = readerOf(toSqlType(target.keys, String))
+    return (map: SqlMap) =>
+      [...map].map(([key, value]) => ({ key: keyOf(key) as Value, value: item(value) }))
   }
   if (type.kind !== 'STRUCT' || target.type !== 'struct') return (value) => value
   const indexOf = (name: string) => type.fields.findIndex((field) => field.name === name)

@@ -36,7 +36,7 @@ export function sourceStep(
   }
 }
 
-export function planFrom(query: Query, context: PlannerContext): FromClause {
+export function planFrom(query: Query, context: PlannerContext, isPersistent: boolean): FromClause {
   const relations = [query.from, ...query.joins.map(({ relation }) => relation)]
   checkRelations(relations)
   const used = new Set<number>()
@@ -47,7 +47,8 @@ export function planFrom(query: Query, context: PlannerContext): FromClause {
     const isUsed = (index: number) =>
       used.has(offset + index) || (source.kind === 'TABLE' && index >= systemColumns.length)
     // Knowing the previous row, a filter can omit tombstones of rows that it never let through.
-    const step = sourceStep(source, isUsed, query.where !== undefined)
+    // A persistent query may get its filter later, when it is replaced.
+    const step = sourceStep(source, isUsed, isPersistent || query.where !== undefined)
     const scope = new Scope(columns)
     const keys = columns.filter(({ role }) => role === 'key')
     return { step, columns, keys: keys.map((column) => [scope.read(column, relation.at)]) }

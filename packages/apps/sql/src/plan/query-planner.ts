@@ -33,10 +33,12 @@ export interface QueryPlan extends Pick<FromClause, 'sources'> {
 
 /** Validates a query and arranges its clauses as steps. */
 export function planQuery(query: Query, context: PlannerContext, isPersistent: boolean): QueryPlan {
-  const from = planFrom(query, context)
+  const from = planFrom(query, context, isPersistent)
   checkClauses(query, from.step, isPersistent)
   const options = { ...context, scope: from.scope, isWindowed: query.window !== undefined }
-  const checked = (expression: Expression) => check(expression, options)
+  // Before the aggregation, the bounds are those of a windowed source, if there is one.
+  const inputOptions = { ...options, isWindowed: options.isWindowed && !from.step.key.window }
+  const checked = (expression: Expression) => check(expression, inputOptions)
   const condition = (clause: string, expression: Expression) =>
     expectType(clause, BOOLEAN, checked(expression))
   const partitionBy = partitionKeys(query.partitionBy.map(checked))

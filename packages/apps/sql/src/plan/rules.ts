@@ -1,5 +1,6 @@
 /** Rules that apply to several clauses. */
 import { describe, findAll, identityOf, type Typed, textOf } from '../analyzer/typed.ts'
+import { checkColumnCount } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { FunctionDefinition } from '../functions/definition.ts'
 import { containsType } from '../types/sql-type.ts'
@@ -71,6 +72,7 @@ export function checkKeys(
 ): readonly Typed[] {
   const seen = new Set<string>()
   for (const key of keys) {
+    checkColumnCount(seen.size + 1, key.syntax.at)
     if (seen.has(identityOf(checkKeyType(checkPlacement(clause, key, ...allowed))))) {
       const message = `${clause} has ${textOf(key)} more than once`
       throw new SqlError('DUPLICATE_NAME', message, { at: key.syntax.at })

@@ -3,7 +3,7 @@ import { type CheckerOptions, check, fieldOf } from '../analyzer/checker.ts'
 import { mismatch } from '../analyzer/operators.ts'
 import type { Scope, ScopeColumn } from '../analyzer/scope.ts'
 import { describe, isSame, type Typed, textOf } from '../analyzer/typed.ts'
-import { isSystemColumn, isWindowBound } from '../catalog/source.ts'
+import { checkColumnCount, isSystemColumn, isWindowBound } from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
 import type { Expression, SelectItem } from '../parser/ast.ts'
 import type { Keyed } from './steps.ts'
@@ -54,7 +54,7 @@ export function expandSelect(items: readonly SelectItem[], context: SelectContex
     const isOwnBound = context.isWindowed && isWindowBound(expression.name)
     return isShared && !isOwnBound ? prefixed(scope.find(expression)) : expression.name
   }
-  return items.flatMap((item): Selected[] => {
+  const expand = (item: SelectItem): Selected[] => {
     const { at } = item
     if (item.kind === 'all') return expandStar(item.source, at, context, names)
     if (item.kind === 'single') {
@@ -69,7 +69,10 @@ export function expandSelect(items: readonly SelectItem[], context: SelectContex
       const expression = fieldOf(struct, { kind: 'field', name, operands: [item.struct], at })
       return { name, expression, at, isExplicit: true }
     })
-  })
+  }
+  const selected: Selected[] = []
+  for (const item of items) checkColumnCount(selected.push(...expand(item)), item.at)
+  return selected
 }
 
 const prefixed = ({ source, name }: ScopeColumn) =>

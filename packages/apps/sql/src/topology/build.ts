@@ -77,8 +77,8 @@ function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
     })
     .processValues<Row | null>(toRow)
   if (!isTable) return rows
-  // Names of sources can have any character, which names of stores cannot.
-  const name = `table-${source.name.replace(/[^A-Za-z0-9_]/g, (c) => `.${c.charCodeAt(0)}.`)}`
+
+  const name = `table-${source.name}`
   const store = step.isStored ? name : undefined
   return rows.toTable({ ...stateSerdes(step), name, store, immutableValues: true })
 }

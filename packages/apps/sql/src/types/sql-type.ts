@@ -115,3 +115,24 @@ export function formatType(type: SqlType, nameOf: (name: string) => string = for
   const fields = type.fields.map((field) => `${nameOf(field.name)} ${format(field.type)}`)
   return `STRUCT<${fields.join(', ')}>`
 }
+
+const maxTypeDepth = 100
+const maxTypeSize = 10_000
+const extents = new WeakMap<SqlType, { depth: number; size: number }>()
+
+/** Custom types and lambdas can repeat a type, so a short statement can describe a huge one. */
+export function checkTypeSize(type: SqlType): { depth: number; size: number } {
+  const known = extents.get(type)
+  if (known !== undefined) return known
+  const extent = { depth: 1, size: 1 }
+  for (const { depth, size } of childTypes(type).map(checkTypeSize)) {
+    extent.depth = Math.max(extent.depth, depth + 1)
+    extent.size += size
+  }
+  if (extent.depth > maxTypeDepth || extent.size > maxTypeSize) {
+    const message = `A type must have at most ${maxTypeDepth} levels and ${maxTypeSize} parts`
+    throw new SqlError('LIMIT_EXCEEDED', message)
+  }
+  extents.set(type, extent)
+  return extent
+}
