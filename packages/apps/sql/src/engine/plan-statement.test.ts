@@ -1,0 +1,178 @@
+import { beforeEach, describe, expect, it } from 'vitest'
+import { formatColumns } from '../catalog/source.ts'
+import type { StatementOf } from '../parser/ast.ts'
+import { parseStatement } from '../parser/parse.ts'
+import { explain } from '../plan/explain.ts'
+import { TestEngine } from '../testing/test-engine.ts'
+import { insertedRecord } from './insert-values.ts'
+
+let engine: TestEngine
+
+beforeEach(async () => {
+  engine = await TestEngine.of(`
+    CREATE STREAM orders (id INT KEY, customer STRING, amount DECIMAL(6, 2)) WITH (KAFKA_TOPIC = 'orders');
+    CREATE TABLE customers (id STRING PRIMARY KEY, city STRING) WITH (KAFKA_TOPIC = 'customers');
+    CREATE SOURCE TABLE rates (id INT PRIMARY KEY, rate DOUBLE) WITH (KAFKA_TOPIC = 'rates');
+    CREATE TABLE totals AS SELECT customer, SUM(amount) AS total FROM orders GROUP BY customer;`)
+})
+
+describe('planning', () => {
+  it('describes the topic to create', async () => {
+    engine.topics.set('orders', { partitions: 6, replicas: 3 }).set('HOURLY', undefined)
+    const plan = await engine.execute(`CREATE TABLE hourly AS SELECT id, COUNT(*) FROM orders
+      WINDOW TUMBLING (SIZE 1 HOUR, RETENTION 2 HOURS) GROUP BY id`)
+    expect(plan).toMatchObject({ queryId: 'CTAS_HOURLY_2', reads: ['orders'], writes: ['HOURLY'] })
+    expect(plan!.createTopic).toEqual({
+      name: 'HOURLY',
+      partitions: 6,
+      replicas: 3,
+      configs: { 'cleanup.policy': 'compact,delete', 'retention.ms': '7200000' },
+    })
+  })
+
+  it('names the columns of a join, and explains its steps', async () => {
+    const statement = `CREATE STREAM out AS SELECT *, LEN(city) FROM orders o JOIN customers c ON customer = c.id WHERE city <> ''`
+    const { query, root } = await engine.start(statement, [])
+    expect(formatColumns(query.sink!.columns)).toBe(
+      'O_CUSTOMER STRING KEY, O_ID INTEGER, O_AMOUNT DECIMAL(6, 2), C_ID STRING, C_CITY STRING, KSQL_COL_0 INTEGER',
+    )
+    expect(explain(root).split('\n').slice(1)).toEqual([
+      "  FILTER (CITY <> '')",
+      '    INNER JOIN',
+      '      REPARTITION join-1-left',
+      '        REKEY CUSTOMER',
+      '          SOURCE STREAM ORDERS topic=orders',
+      '      SOURCE TABLE CUSTOMERS topic=customers',
+    ])
+  })
+
+  it('keeps a query independent of later changes to the catalog', async () => {
+    const statement = `CREATE TYPE money AS DECIMAL(8, 1);
+      CREATE STREAM out AS SELECT *, CAST(amount AS money) AS m FROM orders`
+    const { queryId } = (await engine.execute(statement))!
+    await engine.execute('DROP TYPE money; ALTER STREAM orders ADD COLUMN note STRING')
+    expect(
+      await engine.run(`PAUSE ${queryId}`, [['orders', 1, { amount: 1.25, note: 'x' }]]),
+    ).toEqual(['1 {CUSTOMER:null,AMOUNT:1.25,M:1.3}'])
+  })
+
+  it('drops a table with its query, once nothing uses it', async () => {
+    expect((await engine.rejection('DROP STREAM orders')).message).toBe(
+      'Stream ORDERS is used by TOTALS',
+    )
+    expect(await engine.execute('DROP TABLE totals DELETE TOPIC')).toMatchObject({
+      deleteTopic: 'TOTALS',
+    })
+    await engine.execute('DROP STREAM orders; DROP STREAM IF EXISTS orders')
+    expect([...engine.catalog.queries.keys()]).toEqual(['CST_RATES_0'])
+  })
+
+  it('replaces a query that keeps its state, under the same id', async () => {
+    const plan = await engine.execute(`CREATE OR REPLACE TABLE totals AS
+      SELECT customer, SUM(amount) AS total, SUM(amount) > 9 AS big FROM orders WHERE id > 0 GROUP BY customer`)
+    expect(plan!.queryId).toBe('CTAS_TOTALS_1')
+  })
+
+  it('requires equal partition counts, unless a side is repartitioned', async () => {
+    engine.topics.set('orders', { partitions: 2, replicas: 1 })
+    await engine.execute(
+      'CREATE STREAM a AS SELECT * FROM orders JOIN customers c ON customer = c.id',
+    )
+    const error = await engine.rejection(
+      'CREATE STREAM b AS SELECT * FROM orders o JOIN rates r ON o.id = r.id',
+    )
+    expect(error.message).toBe(
+      'Cannot join ORDERS, which has 2 partitions, with RATES, which has 1',
+    )
+  })
+
+  it('points at the mistake and suggests a fix', async () => {
+    const script = 'CREATE STREAM out AS\n  SELECT id, amuont FROM orders'
+    expect((await engine.rejection(script)).describe(script).split('\n')).toEqual([
+      'line 2:14: Column AMUONT does not exist',
+      '    SELECT id, amuont FROM orders',
+      '               ^^^^^^',
+      'Hint: Did you mean AMOUNT?',
+    ])
+  })
+
+  const stream = (select: string) => `CREATE STREAM out AS SELECT ${select}`
+  const table = (select: string) => `CREATE TABLE out AS SELECT ${select}`
+  const declare = (columns: string, properties = '') =>
+    `CREATE STREAM s (${columns}) WITH (KAFKA_TOPIC = 's'${properties})`
+  it.each([
+    ['ALREADY_EXISTS', "CREATE STREAM orders (a INT) WITH (KAFKA_TOPIC = 'a')"],
+    ['RESERVED_NAME', declare('rowtime INT')],
+    ['DUPLICATE_NAME', declare('a INT, a INT')],
+    ['INVALID_KEY', declare('a MAP<STRING, INT> KEY')],
+    ['INVALID_HEADER_COLUMN', declare('a INT HEADERS')],
+    ['INVALID_PROPERTY', declare('a INT', ', PARTITION = 1')],
+    ['INVALID_TIMESTAMP_COLUMN', declare('a STRING', ", TIMESTAMP = 'a'")],
+    ['FORMAT_MISMATCH', declare('a ARRAY<INT>', ", VALUE_FORMAT = 'DELIMITED'")],
+    ['FORMAT_MISMATCH', declare('a INT', ", VALUE_FORMAT = 'AVRO'")],
+    ['TOPIC_MISMATCH', declare('a INT', ', PARTITIONS = 2')],
+    ['UNKNOWN_SOURCE', stream('* FROM order')],
+    ['WRONG_SOURCE_KIND', stream('* FROM customers')],
+    ['KEY_NOT_PROJECTED', stream('amount FROM orders')],
+    ['NO_VALUE_COLUMNS', stream('id FROM orders')],
+    ['AMBIGUOUS_COLUMN', stream('id FROM orders o JOIN rates r ON o.id = r.id')],
+    ['INVALID_JOIN', stream('* FROM orders JOIN customers ON customer = city')],
+    ['INVALID_JOIN', stream('* FROM orders o JOIN customers c ON o.id = c.id')],
+    ['MISPLACED_FUNCTION', stream('* FROM orders WHERE COUNT(*) > 1')],
+    ['INVALID_QUERY', stream('* FROM orders EMIT FINAL')],
+    ['INVALID_AGGREGATION', table('id, amount, COUNT(*) FROM orders GROUP BY id')],
+    ['INVALID_AGGREGATION', table('city, MAX(id) FROM customers GROUP BY city')],
+    ['INVALID_LAMBDA', table('id, TRANSFORM(ARRAY[1], x => SUM(x)) FROM orders GROUP BY id')],
+    [
+      'INVALID_WINDOW',
+      table(
+        'id, COUNT(*) FROM orders WINDOW HOPPING (SIZE 1 DAY, ADVANCE BY 1 MILLISECOND) GROUP BY id',
+      ),
+    ],
+    ['SCHEMA_MISMATCH', 'INSERT INTO orders SELECT id, customer FROM orders'],
+    ['READ_ONLY', 'DROP TABLE rates DELETE TOPIC'],
+    ['UNKNOWN_QUERY', 'TERMINATE nothing'],
+    [
+      'INCOMPATIBLE_UPGRADE',
+      "CREATE OR REPLACE STREAM orders (id INT KEY, amount INT) WITH (KAFKA_TOPIC = 'orders')",
+    ],
+    [
+      'INCOMPATIBLE_UPGRADE',
+      'CREATE OR REPLACE TABLE totals AS SELECT customer, MAX(amount) AS total FROM orders GROUP BY customer',
+    ],
+  ])('rejects with %s: %s', async (code, statement) => {
+    expect(await engine.rejection(statement)).toMatchObject({ code, at: expect.anything() })
+  })
+})
+
+describe('INSERT VALUES', () => {
+  const insert = async (text: string) => {
+    const statement = parseStatement(`INSERT INTO ${text}`) as StatementOf<'insertValues'>
+    const { key, value, timestamp } = await insertedRecord(
+      statement,
+      engine.catalog,
+      engine.runtime,
+    )
+    return `${key} ${value} ${timestamp}`
+  }
+
+  it('converts the values to the types of the columns', async () => {
+    expect(await insert("orders VALUES (1, UCASE('a'), 2)")).toBe(
+      '1 {"CUSTOMER":"A","AMOUNT":2.00} 1000',
+    )
+    expect(await insert('orders (ROWTIME, amount) VALUES (5, 1.5)')).toBe(
+      'null {"CUSTOMER":null,"AMOUNT":1.50} 5',
+    )
+  })
+
+  it.each([
+    ['TYPE_MISMATCH', "orders (id) VALUES ('1')"],
+    ['INVALID_VALUE', 'orders (amount) VALUES (10000.0)'],
+    ['INVALID_VALUE', 'orders (id) VALUES (1 / 0)'],
+    ['SCHEMA_MISMATCH', 'orders VALUES (1)'],
+    ['INVALID_KEY', "customers (city) VALUES ('Oslo')"],
+    ['READ_ONLY', 'rates VALUES (1, 1)'],
+  ])('rejects with %s: %s', async (code, text) => {
+    await expect(insert(text)).rejects.toMatchObject({ code })
+  })
+})

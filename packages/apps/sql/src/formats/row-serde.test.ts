@@ -1,0 +1,118 @@
+import { SchemaRegistryClient } from '@naru/serdes'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import type { FormatName } from '../catalog/source.ts'
+import { fingerprint } from '../types/compare.ts'
+import * as types from '../types/sql-type.ts'
+import { Decimal, type Row } from '../types/value.ts'
+import { internalSerde } from './internal.ts'
+import { rowSerde } from './row-serde.ts'
+
+const context = { topic: 't', isKey: false }
+const columnsOf = (...list: types.SqlType[]) =>
+  list.map((type, index) => ({ name: `C${index}`, type }))
+
+/** A registry with room for one schema. */
+function registry(): SchemaRegistryClient {
+  let stored: object | undefined
+  const fetch = async (_url: string, { method, body }: RequestInit) => {
+    if (method === 'POST') stored = JSON.parse(String(body))
+    return Response.json({ ...stored, id: 1 }, { status: stored ? 200 : 404 })
+  }
+  return new SchemaRegistryClient({ urls: 'http://registry', fetch })
+}
+
+const serdeOf = (name: FormatName, ...list: types.SqlType[]) =>
+  rowSerde({ columns: columnsOf(...list), format: { name }, isKey: false }, 't', registry())
+
+const scalarTypes = [
+  types.BOOLEAN,
+  types.INTEGER,
+  types.BIGINT,
+  types.DOUBLE,
+  types.decimalOf(30, 4),
+].concat(types.STRING, types.BYTES, types.DATE, types.TIME, types.TIMESTAMP)
+const scalars: Row = [
+  true,
+  -7,
+  -(2n ** 63n),
+  0.1,
+  new Decimal('12345678901234567890.0001'),
+  'a,"é"\n',
+  Buffer.from([0, 255]),
+  19_000,
+  3_600_001,
+  1_700_000_000_123,
+]
+const containerTypes = [
+  types.arrayOf(types.BIGINT),
+  types.mapOf(types.STRING, types.DOUBLE),
+  types.structOf(columnsOf(types.STRING)),
+]
+const containers: Row = [[2n ** 62n + 1n], new Map([['__proto__', 1.5]]), ['x']]
+
+describe('a format', () => {
+  it.each(['JSON', 'JSON_SR', 'AVRO', 'PROTOBUF', 'PROTOBUF_NOSR'] as const)(
+    '%s preserves every type',
+    async (name) => {
+      const serde = serdeOf(name, ...scalarTypes, ...containerTypes)
+      const row = [...scalars, ...containers]
+      const read = await serde.deserialize(await serde.serialize(row, context), context)
+      expect(fingerprint(read)).toBe(fingerprint(row))
+    },
+    60_000,
+  )
+
+  it('DELIMITED preserves scalars and any text', async () => {
+    const serde = serdeOf('DELIMITED', ...scalarTypes, types.STRING)
+    const texts = fc.string({ unit: fc.constantFrom(...'a,"\n\r '), minLength: 1 })
+    await fc.assert(
+      fc.asyncProperty(fc.option(texts), async (text) => {
+        const row = [...scalars, text]
+        const read = await serde.deserialize(await serde.serialize(row, context), context)
+        expect(fingerprint(read)).toBe(fingerprint(row))
+      }),
+    )
+  })
+
+  it('KAFKA has the bytes of the Java serializers', () => {
+    expect(serdeOf('KAFKA', types.BIGINT).serialize([258n], context)).toEqual(
+      Buffer.from('0000000000000102', 'hex'),
+    )
+    expect(() => serdeOf('KAFKA', types.INTEGER).deserialize(Buffer.alloc(8), context)).toThrow(
+      '4 bytes',
+    )
+  })
+
+  it('JSON matches names in any case, prefers the exact one, and converts scalars', () => {
+    const serde = serdeOf('JSON', types.BIGINT, types.STRING, types.INTEGER)
+    const json = '{"C0":"9007199254740993","c0":1,"c1":{"a":[1]},"other":true}'
+    expect(serde.deserialize(Buffer.from(json), context)).toEqual([
+      9007199254740993n,
+      '{"a":[1]}',
+      null,
+    ])
+  })
+
+  it.each([
+    [types.INTEGER, '2147483648'],
+    [types.decimalOf(4, 1), '1.25'],
+    [types.decimalOf(4, 1), '1000'],
+    [types.TIME, '86400000'],
+    [types.arrayOf(types.INTEGER), '{}'],
+  ])('JSON rejects a value that %j cannot hold: %s', (type, json) => {
+    expect(() =>
+      serdeOf('JSON', type).deserialize(Buffer.from(`{"C0":${json}}`), context),
+    ).toThrow()
+  })
+})
+
+describe('the internal encoding', () => {
+  it('preserves every type, and reads added columns as NULL', async () => {
+    const list = [...scalarTypes, ...containerTypes, types.DOUBLE]
+    const row = [...scalars, ...containers, Number.NaN]
+    const data = await internalSerde(list).serialize(row, context)
+    const read = await internalSerde([...list, types.BIGINT]).deserialize(data, context)
+    expect(fingerprint(read)).toBe(fingerprint([...row, null]))
+  })
+})
