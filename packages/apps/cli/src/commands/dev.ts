@@ -7,6 +7,7 @@ import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { LocalCluster } from '../dev/local-cluster.ts'
 import { LocalServices } from '../dev/local-services.ts'
 import { exitCodes } from '../exit-codes.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
 import { resolveUserPath } from '../working-directory.ts'
 
@@ -38,6 +39,8 @@ export async function dev(options: DevOptions): Promise<void> {
   const specs = planBrokers(directory, existing, { count, port: options.port })
   await checkNotRunning(existing, options.port)
   writeFiles(specs)
+  // Before any child process loads modules, and once instead of in each of them.
+  if (options.with?.some((service) => service.usesOptionalPackages)) installOptionalPackages()
   const isJson = options.json ?? !process.stdout.isTTY
   const report = isJson ? jsonReport(directory) : textReport(directory)
   let isStopping = false

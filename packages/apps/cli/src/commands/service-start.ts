@@ -4,6 +4,7 @@ import { type ServiceConfig, startService } from '@naru/service-kit'
 import { clientFailure } from '../client-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { configFailure, Failure, messageOf } from '../failure.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
 import { createLogger, stopRequested } from '../server-process.ts'
 import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
@@ -23,6 +24,7 @@ export async function serviceStart(
 
 async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<void> {
   using stop = stopRequested()
+  if (entry.usesOptionalPackages) installOptionalPackages()
   const definition = await entry.load()
   const config = readServiceConfig(definition, entry.defaultPort, options)
   const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { installOptionalPackages } from '../optional-packages.ts'
 import { formats } from '../output/output.ts'
 import { type CommandLoader, defineCommand, examples, timeoutOption } from './command-views.ts'
 import { collect, integer } from './options.ts'
@@ -17,9 +18,10 @@ export function addConnectCommands(naru: Command): void {
     .option('-c, --config <file>', 'worker config file in properties format')
     .option('--set <key=value>', 'worker config override; may be repeated', collect, [])
     .addHelpText('after', examples('naru connect run orders.json'))
-    .action(async (file, options) =>
-      (await import('../commands/connect-run.ts')).run(file, options),
-    )
+    .action(async (file, options) => {
+      installOptionalPackages()
+      await (await import('../commands/connect-run.ts')).run(file, options)
+    })
   addClusterCommands(connect)
 }
 

@@ -8,6 +8,8 @@ export interface ServiceEntry {
   readonly defaultPort: number
   /** By service name, the config key that `naru dev` sets to the URL of that service. */
   readonly links?: Readonly<Record<string, string>>
+  /** Whether it imports packages that `npm start` does not install. */
+  readonly usesOptionalPackages?: boolean
   load(): Promise<ServiceDefinition>
 }
 
@@ -30,6 +32,7 @@ export const services: readonly ServiceEntry[] = [
     description: 'Connect worker',
     defaultPort: 8083,
     links: { registry: 'schema.registry.url' },
+    usesOptionalPackages: true,
     load: async () => (await import('@naru/connect')).connectWorker,
   },
 ]
