@@ -145,8 +145,10 @@ function releaseManifest(workspace: Workspace, files: readonly string[]): object
 }
 
 /** The `./testing` export of a workspace holds helpers for this repository's own tests. */
-function exportsOf({ exports = {} }: Manifest): Record<string, string> {
+function exportsOf({ name, exports = {} }: Manifest): Record<string, string> {
   if (typeof exports === 'string') return { '.': exports }
+  // Its test drivers are for the authors of connectors.
+  if (name === '@naru/connect-api') return exports
   return Object.fromEntries(Object.entries(exports).filter(([subpath]) => subpath !== './testing'))
 }
 
