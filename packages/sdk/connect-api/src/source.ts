@@ -27,7 +27,7 @@ export interface SourceBatch {
    * Called, in batch order, once the records and offsets up to this batch are durable. Acknowledge
    * to the source system here. A crash can skip the call.
    */
-  onCommit?(): void | Promise<void>
+  onCommit?(this: void): void | Promise<void>
 }
 
 export interface SourceTaskContext<Keys> extends TaskContext<Keys> {

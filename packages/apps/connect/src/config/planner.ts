@@ -137,7 +137,10 @@ export class Planner {
     return {
       connector,
       keys,
-      problems: problems.map(({ key, message }) => ({ key, message: redact(message) })),
+      problems: problems.map(({ key, message }) => ({
+        key: Object.hasOwn(keys, key) ? key : redact(key),
+        message: redact(message),
+      })),
       plan: problems.length === 0 ? plan : undefined,
     }
   }
@@ -145,7 +148,7 @@ export class Planner {
   /** What responses may show of a config, even of one that is no longer valid. */
   async describe(raw: RawConfig) {
     const { connector } = await this.#load(raw)
-    const keys = connector?.keys ?? {}
+    const keys = connector?.keys ?? opaqueKeys(raw)
     return { type: connector?.type ?? 'unknown', keys, config: redactConfig(raw, keys) } as const
   }
 
@@ -222,4 +225,11 @@ function checkSink(settings: SinkSettings): ConfigProblem[] {
   return isConsumed
     ? [{ key, message: `The connector must not consume its dead-letter topic ${topic}` }]
     : []
+}
+
+/** Without its connector, any key that the worker does not define may be a secret. */
+function opaqueKeys(raw: RawConfig): ConfigKeys {
+  const known = { ...commonKeys, ...sourceKeys, ...sinkKeys }
+  const names = Object.keys(raw).filter((name) => !Object.hasOwn(known, name))
+  return Object.fromEntries(names.map((name) => [name, { type: 'password', documentation: '' }]))
 }

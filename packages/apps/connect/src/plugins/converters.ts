@@ -68,6 +68,8 @@ function registryConverter<const Keys extends ConfigKeys>(
       const userInfo = Buffer.from(config['basic.auth.user.info']).toString('base64')
       const registry = new SchemaRegistryClient({
         urls: config['schema.registry.url'],
+        // Further retries are up to errors.retry.timeout.
+        retries: 1,
         headers: userInfo === '' ? {} : { authorization: `Basic ${userInfo}` },
       })
       const strategyName = config[`${isKey ? 'key' : 'value'}.subject.name.strategy`]

@@ -9,6 +9,13 @@ import type { TaskRun } from './task.ts'
 
 type ConverterStage = Stage & { readonly converter: Converter }
 
+export interface Decoded {
+  readonly records: readonly SinkRecord[]
+  /** The inputs that `records` account for: all of them, or those before the `error`. */
+  readonly consumed: readonly ConsumedRecord[]
+  readonly error?: unknown
+}
+
 /** Converts one batch at a time. */
 export class RecordPipeline {
   readonly #run: TaskRun
@@ -37,30 +44,42 @@ export class RecordPipeline {
 
   /** Omits the records that a transform drops, and the invalid ones that are tolerated. */
   encode(records: readonly ConnectRecord[]): Promise<ProducerRecord[]> {
-    return this.#convertAll(records, this.#encode, (error, { topic }) =>
+    return this.#convertAll(records, [], this.#encode, (error, { topic }) =>
       this.#errors.tolerate(error, this.#stage, `a record for topic ${topic}`),
     )
   }
 
-  /** Like `encode`. Resolves when the invalid records are in the dead-letter topic. */
-  async decode(records: readonly ConsumedRecord[]): Promise<SinkRecord[]> {
+  /**
+   * Like `encode`, but stops at an invalid record that is not tolerated. Resolves when the skipped
+   * records are in the dead-letter topic.
+   */
+  async decode(inputs: readonly ConsumedRecord[]): Promise<Decoded> {
+    const records: SinkRecord[] = []
     const deadLetters: Promise<void>[] = []
-    const decoded = await this.#convertAll(records, this.#decode, (error, record) => {
-      this.#errors.tolerate(error, this.#stage, describeRecord(record))
-      const sent = this.#errors.sendDeadLetter(error, this.#stage, () => record)
-      sent.catch(() => {})
-      deadLetters.push(sent)
-    })
+    let invalid: ConsumedRecord | undefined
+    try {
+      await this.#convertAll(inputs, records, this.#decode, (error, record) => {
+        invalid = record
+        this.#errors.tolerate(error, this.#stage, describeRecord(record))
+        invalid = undefined
+        const sent = this.#errors.sendDeadLetter(error, this.#stage, () => record)
+        sent.catch(() => {})
+        deadLetters.push(sent)
+      })
+    } catch (error) {
+      if (invalid === undefined) throw error
+      return { records, consumed: inputs.slice(0, inputs.indexOf(invalid)), error }
+    }
     await Promise.all(deadLetters)
-    return decoded
+    return { records, consumed: inputs }
   }
 
   async #convertAll<In, Out>(
     inputs: readonly In[],
+    outputs: Out[],
     convert: (input: In) => Promise<Out | null>,
     onInvalid: (error: unknown, input: In) => void,
   ): Promise<Out[]> {
-    const outputs: Out[] = []
     for (const input of inputs) {
       for (let firstFailureMs: number | undefined; ; ) {
         try {

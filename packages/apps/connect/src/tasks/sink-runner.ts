@@ -172,12 +172,17 @@ class SinkRunner {
     const maxRecords = plan.settings['consumer.override.max.poll.records']
     for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
       this.#delivering = all.slice(start, start + maxRecords)
-      await task.put(await this.#pipeline.decode(this.#delivering))
+      const { records, consumed, error } = await this.#pipeline.decode(this.#delivering)
+      await task.put(records)
       this.#lastPutMs = clock.monotonic()
-      for (const run of partitionRuns(this.#delivering)) {
+      for (const run of partitionRuns(consumed)) {
         this.#consumed.set(formatPartition(run.next), run.next)
         host.onRecords(spec, run.next.topic, run.count)
       }
+      if (error === undefined) continue
+      // With the offset at the invalid record, an operator can skip it without losing others.
+      await this.#commit(task)
+      throw error
     }
     this.#delivering = []
     for (const batch of batches) batch.processed()

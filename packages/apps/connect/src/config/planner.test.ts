@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest'
+import { testPlanner } from '../testing/planner.ts'
+import type { SourcePlan } from './planner.ts'
+
+const source = { name: 'a', 'connector.class': 'TestSource' }
+const sink = { name: 'a', 'connector.class': 'TestSink', topics: 't' }
+
+async function problemsOf(config: Record<string, string>, worker = {}): Promise<string[]> {
+  return (await testPlanner(worker).validate(config)).problems.map(({ message }) => message)
+}
+
+describe('planner', () => {
+  it.each(['TestSource', 'com.example.JavaSourceConnector', 'JavaSourceConnector', 'JavaSource'])(
+    'finds a connector as %s',
+    async (name) => {
+      expect(await problemsOf({ ...source, 'connector.class': name })).toEqual([])
+    },
+  )
+
+  it('limits the tasks to what the connector supports', async () => {
+    expect(await testPlanner().plan({ ...source, 'tasks.max': '5' })).toMatchObject({
+      taskCount: 2,
+    })
+  })
+
+  it.each([
+    [{ name: 'a' }, 'Missing required configuration "connector.class"'],
+    [{ ...source, 'connector.class': 'TestSourc' }, 'Did you mean TestSource?'],
+    [{ ...source, topics: 't' }, 'Unsupported option topics'],
+    [{ ...source, 'producer.override.bootstrap.servers': 'x' }, 'Unsupported option producer.'],
+    [
+      { ...source, 'value.converter.schema.enable': 'false' },
+      'did you mean value.converter.schemas',
+    ],
+    [{ ...source, 'value.converter': 'Xml' }, 'must be one of JsonConverter'],
+    [{ ...source, 'key.converter': 'AvroConverter' }, '"key.converter.schema.registry.url"'],
+    [{ ...source, transforms: 'x' }, 'transforms.x.type is required'],
+    [{ ...source, 'exactly.once.support': 'required' }, 'exactly.once.source.support=enabled'],
+    [{ ...source, 'topic.creation.big.partitions': '1' }, 'not in topic.creation.groups'],
+    [{ ...source, 'topic.creation.default.partitions': '0' }, 'it must be positive'],
+    [{ ...source, pin: '[hidden]' }, 'pin is redacted'],
+    [{ ...sink, 'topics.regex': 't.*' }, 'Exactly one of topics and topics.regex'],
+    [{ ...sink, topics: '', 'topics.regex': '(' }, 'a regular expression'],
+    [{ ...sink, 'errors.deadletterqueue.topic.name': 't' }, 'must not consume its dead-letter'],
+  ])('rejects %j', async (config, problem) => {
+    expect(await problemsOf(config)).toEqual([expect.stringContaining(problem)])
+  })
+
+  it('uses transactions only for a source that supports them', async () => {
+    const worker = { 'exactly.once.source.support': 'enabled' }
+    expect(await testPlanner(worker).plan(source)).toMatchObject({ exactlyOnce: true })
+    expect(await testPlanner(worker).plan({ ...source, port: '2' })).toMatchObject({
+      exactlyOnce: false,
+    })
+    expect(
+      await problemsOf({ ...source, port: '2', 'exactly.once.support': 'required' }, worker),
+    ).toEqual(['TestSource does not support exactly-once delivery with this config'])
+  })
+
+  it('applies the override policy', async () => {
+    const worker = { 'connector.client.config.override.policy': 'None' }
+    expect(
+      await problemsOf({ ...source, 'producer.override.linger.ms': '5' }, worker),
+    ).toHaveLength(1)
+  })
+
+  it("inherits the worker's converter options unless the connector names a converter", async () => {
+    const planner = testPlanner({ 'value.converter.schemas.enable': 'false' })
+    const encode = async (config: Record<string, string>) => {
+      const { converters } = await planner.plan(config)
+      return String(converters.value.create?.().serialize('t', { schema: null, value: 1 }))
+    }
+    expect(await encode(source)).toBe('1')
+    expect(await encode({ ...source, 'value.converter': 'JsonConverter' })).toContain('"payload":1')
+  })
+
+  it('creates a topic with the settings of its first matching group, over the defaults', async () => {
+    const { topicCreation } = (await testPlanner().plan({
+      ...source,
+      'topic.creation.groups': 'state',
+      'topic.creation.default.partitions': '4',
+      'topic.creation.state.include': 'db\\..*',
+      'topic.creation.state.exclude': 'db\\.log',
+      'topic.creation.state.cleanup.policy': 'compact',
+    })) as SourcePlan
+    const defaults = { partitions: 4, replicas: -1, configs: {} }
+    expect(
+      ['db.users', 'db.log', 'xdb.users'].map((topic) => topicCreation.settingsOf?.(topic)),
+    ).toEqual([{ ...defaults, configs: { 'cleanup.policy': 'compact' } }, defaults, defaults])
+  })
+})

@@ -1,0 +1,124 @@
+import { mkdirSync, mkdtempDisposableSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger } from '@naru/base'
+import { afterAll, describe, expect, it, vi } from 'vitest'
+import { testPlanner } from '../testing/planner.ts'
+import { confine } from './allowed-paths.ts'
+import { redactingLogger, restoreSecrets } from './secrets.ts'
+
+const directory = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'naru-secrets-'))
+afterAll(() => directory.remove())
+const [allowed, sibling] = [join(directory.path, 'in'), join(directory.path, 'inside-not')]
+for (const path of [allowed, sibling]) {
+  mkdirSync(path)
+  writeFileSync(join(path, 'db.properties'), 'pin=from-file\n')
+  writeFileSync(join(path, 'pin'), 'from-dir')
+}
+symlinkSync(sibling, join(allowed, 'link'))
+symlinkSync(join(sibling, 'absent'), join(allowed, 'dangling'))
+
+const source = { name: 'a', 'connector.class': 'TestSource' }
+const placeholder = (text: string) => `\${${text}}`
+const planner = testPlanner(
+  {
+    'config.providers.file.param.allowed.paths': allowed,
+    'config.providers.dir.param.allowed.paths': allowed,
+    'config.providers.env.param.allowlist.pattern': 'DB_.*',
+  },
+  { DB_PIN: 'from-env', MY_DB_PIN: 'other' },
+)
+
+describe('path confinement', () => {
+  it('allows paths inside the directories, even missing ones', async () => {
+    const path = join(allowed, 'new/file')
+    expect(await confine(path, [allowed], 'key')).toBe(path)
+  })
+
+  it.each(['../inside-not/pin', 'link/pin', 'link/new', 'dangling', 'dangling/new', 'pin\0'])(
+    'rejects %j',
+    async (path) => {
+      await expect(confine(`${allowed}/${path}`, [allowed], 'key')).rejects.toThrow('is not inside')
+    },
+  )
+
+  it('allows nothing by default', async () => {
+    await expect(confine(allowed, [], 'key')).rejects.toThrow('is not inside')
+  })
+})
+
+describe('config providers', () => {
+  it.each([
+    [`file:${allowed}/db.properties:pin`, 'from-file'],
+    [`dir:${allowed}:pin`, 'from-dir'],
+    ['env:DB_PIN', 'from-env'],
+  ])('resolve a placeholder %#', async (text, value) => {
+    const { config, redact } = await planner.plan({ ...source, url: `x/${placeholder(text)}` })
+    expect(config['url']).toBe(`x/${value}`)
+    expect(redact(`Cannot open x/${value}`)).toBe('Cannot open x/[hidden]')
+  })
+
+  it.each([
+    [`file:${sibling}/db.properties:pin`, 'config.providers.file.param.allowed.paths'],
+    [`file:${allowed}/db.properties:absent`, 'has no property absent'],
+    [`dir:${allowed}:../inside-not/pin`, 'config.providers.dir.param.allowed.paths'],
+    [`dir:${allowed}/link:pin`, 'config.providers.dir.param.allowed.paths'],
+    ['env:MY_DB_PIN', 'config.providers.env.param.allowlist.pattern'],
+    ['env:DB_ABSENT', 'has no environment variable DB_ABSENT'],
+  ])('reject a placeholder %#', async (text, problem) => {
+    const { problems } = await planner.validate({ ...source, port: placeholder(text) })
+    expect(problems).toEqual([{ key: 'port', message: expect.stringContaining(problem) }])
+  })
+
+  it.each(['port', 'connector.class', 'value.converter', 'transforms', 'errors.tolerance'])(
+    'do not leak through the validation of %s',
+    async (key) => {
+      const { problems } = await planner.validate({ ...source, [key]: placeholder('env:DB_PIN') })
+      expect(problems).not.toEqual([])
+      expect(JSON.stringify(problems)).not.toContain('from-env')
+    },
+  )
+})
+
+describe('redaction', () => {
+  const stored = {
+    ...source,
+    code: '1234',
+    url: 'postgres://user:p%40ss@db/app?ssl=true&password=other',
+    'unknown.api.key': 'key',
+    'db.password': placeholder('env:DB_PIN'),
+  }
+
+  it('hides literal secrets, and shows placeholders', async () => {
+    expect((await planner.describe(stored)).config).toEqual({
+      ...stored,
+      code: '[hidden]',
+      url: 'postgres://user:[hidden]@db/app?ssl=true&password=[hidden]',
+      'unknown.api.key': '[hidden]',
+    })
+  })
+
+  it('hides all values of a connector that is not installed, whose keys are unknown', async () => {
+    const { config } = await planner.describe({ ...stored, 'connector.class': 'Removed' })
+    expect(config).toMatchObject({ name: 'a', 'connector.class': 'Removed', code: '[hidden]' })
+  })
+
+  it('restores the secrets of a config that was read and sent back', async () => {
+    const { config, keys } = await planner.describe(stored)
+    expect(restoreSecrets({ ...config, port: '2' }, stored, keys)).toEqual({ ...stored, port: '2' })
+  })
+
+  it('covers errors and nested fields in logs, and the decoded password of a URL', async () => {
+    const { redact } = await planner.plan({ ...source, code: stored.code, url: stored.url })
+    const warn = vi.fn()
+    redactingLogger({ ...silentLogger, warn }, redact, { task: 0 }).warn('failed', {
+      err: new Error('p@ss is wrong'),
+      options: { pin: '1234' },
+    })
+    expect(warn).toHaveBeenCalledWith('failed', {
+      task: 0,
+      err: 'Error: [hidden] is wrong',
+      options: "{ pin: '[hidden]' }",
+    })
+  })
+})

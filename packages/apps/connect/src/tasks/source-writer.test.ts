@@ -1,0 +1,74 @@
+import { setImmediate } from 'node:timers/promises'
+import type { Producer, ProducerRecord } from '@naru/client'
+import { nullData } from '@naru/data'
+import { describe, expect, it } from 'vitest'
+import { SourceWriter } from './source-writer.ts'
+
+function setUp(exactlyOnce: boolean) {
+  const events: string[] = []
+  const acknowledgement = Promise.withResolvers<void>()
+  const sendAll = async ([record]: readonly ProducerRecord[]) => {
+    if (record?.topic === 'data') await acknowledgement.promise
+    if (record !== undefined) events.push(`${record.topic} ${record.value}`)
+  }
+  const resolved = async () => {}
+  const transaction = { sendAll, commit: resolved }
+  const producer = {
+    sendAll,
+    ready: resolved,
+    flush: resolved,
+    beginTransaction: async () => transaction,
+  }
+  const writer = new SourceWriter(
+    producer as unknown as Producer,
+    {
+      records: (offsets) =>
+        offsets.map(({ offset }) => ({ topic: 'offsets', value: String(offset?.['n']) })),
+      copy: resolved,
+    },
+    exactlyOnce,
+  )
+  const write = (n: number, { hasOffset = true } = {}) =>
+    writer.write([{ topic: 'data', value: String(n) }], {
+      records: [{ topic: 'data', key: nullData, value: nullData }],
+      offsets: hasOffset ? [{ partition: {}, offset: { n } }] : [],
+      onCommit: () => void events.push(`onCommit ${n}`),
+    })
+  return { events, acknowledgement, writer, write }
+}
+
+describe('source writer', () => {
+  it('stores offsets after the records are acknowledged, and then notifies the source', async () => {
+    const { events, acknowledgement, writer, write } = setUp(false)
+    await write(1)
+    await write(2)
+    await write(3, { hasOffset: false })
+    const committed = writer.commit()
+    await setImmediate()
+    expect(events).toEqual([])
+    acknowledgement.resolve()
+    await committed
+    expect(events.join()).toBe('data 1,data 2,data 3,offsets 2,onCommit 1,onCommit 2,onCommit 3')
+  })
+
+  it('commits nothing after a failed send', async () => {
+    const { events, acknowledgement, writer, write } = setUp(false)
+    await write(1)
+    const committed = writer.commit()
+    acknowledgement.reject(new Error('too large'))
+    await expect(committed).rejects.toThrow('too large')
+    await expect(writer.commit()).rejects.toThrow('too large')
+    expect(events).toEqual([])
+  })
+
+  it('ends a transaction only at an offset', async () => {
+    const { writer, write } = setUp(true)
+    await write(1)
+    expect(writer.canCommit).toBe(true)
+    await write(2, { hasOffset: false })
+    await writer.write([], { records: [] })
+    expect(writer.canCommit).toBe(false)
+    await write(3)
+    expect(writer.canCommit).toBe(true)
+  })
+})

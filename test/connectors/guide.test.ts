@@ -1,0 +1,95 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { root } from '../support/sources.ts'
+import { ConnectCluster } from './connect-cluster.ts'
+
+const page = readFileSync(join(root, 'docs/guides/CONNECT.md'), 'utf8')
+const naru = `exec ${process.execPath} ${join(root, 'packages/apps/cli/bin/naru.js')}`
+let cluster: ConnectCluster
+
+beforeAll(async () => {
+  cluster = await ConnectCluster.start()
+  symlinkSync(join(root, 'node_modules'), join(cluster.directory, 'node_modules'))
+  for (const [, name = '', text = ''] of page.matchAll(/this as\s`(.+)`:\n\n```\w+\n([^`]*)```/g)) {
+    mkdirSync(dirname(join(cluster.directory, name)), { recursive: true })
+    writeFileSync(join(cluster.directory, name), withAbsolutePaths(text))
+  }
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+/** The worker runs in another directory than the commands. */
+function withAbsolutePaths(text: string): string {
+  return text.replaceAll('"file": "', `"file": "${cluster.directory}/`)
+}
+
+async function shell(command: string, interruption?: () => Promise<unknown>) {
+  const { directory, worker, brokers } = cluster
+  const script = withAbsolutePaths(command)
+    .replace('npx naru', naru)
+    .replace('localhost:8083', worker.url)
+  const child = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
+    cwd: directory,
+    env: {
+      ...process.env,
+      INIT_CWD: directory,
+      NO_COLOR: '1',
+      FORCE_COLOR: undefined,
+      no_proxy: '*',
+      NARU_BOOTSTRAP: brokers.bootstrap,
+      CONNECT_URL: worker.url,
+    },
+  })
+  const closed = once(child, 'close')
+  let output = ''
+  child.stdout.setEncoding('utf8').on('data', (text) => {
+    output += text
+  })
+  await interruption?.().finally(() => child.kill('SIGINT'))
+  const [exitCode] = await closed
+  // Progress lines appear only in a slow run.
+  return { exitCode, output: output.replace(/^\d+ records?, \d+\/s\n/gm, '') }
+}
+
+it('the examples of the guide work', async () => {
+  const examples = [...page.matchAll(/^\$ ((?:'[^']*'|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm)]
+  expect(examples).toHaveLength(page.match(/^\$ /gm)!.length)
+  const compact = (text: string) =>
+    text.replace(/\s|\^C/g, '').replace(/127\.0\.0\.1:\d+/g, 'worker')
+  for (const [, command = '', expected = ''] of examples) {
+    const pattern = new RegExp(`^${compact(expected).split('...').map(RegExp.escape).join('.*')}$`)
+    const interruption = expected.includes('^C')
+      ? () => cluster.waitForValues('lines', 2)
+      : undefined
+    let result = await shell(command, interruption)
+    // The effects of earlier commands take a moment to show.
+    if (/ (status|list)\b|^curl -s \S+$/.test(command)) {
+      await eventually(command, async () => {
+        if (pattern.test(compact(result.output))) return true
+        result = await shell(command)
+        return undefined
+      }).catch(() => {})
+    }
+    expect(compact(result.output), `${command}\n${result.output}`).toMatch(pattern)
+    expect(result.exitCode, command).toBe(0)
+  }
+})
+
+it.each([
+  ['run', 'file=/etc/passwd', 1, /Task 0 of bad failed: .*\nHint: Add its directory/],
+  ['run', 'fiel=x', 2, /Unsupported option fiel/],
+  ['validate', 'fiel=x', 1, /fiel +Unsupported option fiel/],
+  ['create --url http://127.0.0.1:2', 'file=x', 3, /NARU-CON-001/],
+])('naru connect %s with %s exits with %i', async (command, line, exitCode, output) => {
+  writeFileSync(
+    join(cluster.directory, 'bad.properties'),
+    `connector.class=FileStreamSource\ntopic=t\n${line}`,
+  )
+  expect(await shell(`npx naru connect ${command} bad.properties`)).toEqual({
+    exitCode,
+    output: expect.stringMatching(output),
+  })
+})

@@ -1,0 +1,88 @@
+// A third-party package with which the tests of the worker script its connectors.
+import { appendFile } from 'node:fs/promises'
+import {
+  ConnectError,
+  DataError,
+  defineSink,
+  defineSource,
+  RetriableError,
+  sleep,
+} from '@naru/connect-api'
+
+const nothing = { schema: null, value: null }
+const documentation = 'See the tests.'
+
+/** Six endless sequences, which the tasks divide among themselves. */
+const sequences = defineSource({
+  name: 'Sequences',
+  keys: { topic: { type: 'string', documentation } },
+  supportsExactlyOnce: () => true,
+  async *read({ config: { topic }, taskId, taskCount, offset, clock, signal }) {
+    const ids = [0, 1, 2, 3, 4, 5].filter((id) => id % taskCount === taskId)
+    const positions = await Promise.all(
+      ids.map(async (id) => ({ id, n: (await offset({ id }))?.n ?? 0 })),
+    )
+    while (!signal.aborted) {
+      yield {
+        records: positions.map(({ id, n }) => ({
+          topic,
+          key: nothing,
+          value: { schema: null, value: `${id}:${n}` },
+        })),
+        offsets: positions.map((position) => ({
+          partition: { id: position.id },
+          offset: { n: ++position.n },
+        })),
+      }
+      await sleep(clock, 50, signal)
+    }
+  },
+})
+
+/** Fails as its password says, and quotes the password. */
+const login = defineSource({
+  name: 'Login',
+  keys: { password: { type: 'password', documentation } },
+  async *read({ config: { password }, logger, clock, signal }) {
+    logger.info('logging-in', { password })
+    if (password.startsWith('flaky')) throw new RetriableError(`Timeout for ${password}`)
+    if (password.startsWith('wrong'))
+      throw new ConnectError(`Access denied for ${password}`, { hint: 'Check password' })
+    yield {
+      records: [{ topic: 'logins', key: nothing, value: { schema: null, value: password.length } }],
+    }
+    await sleep(clock, 3_600_000, signal)
+  },
+})
+
+/** Starts at `from`, and holds records back until the value "flush". Rejects the value "bad". */
+const buffer = defineSink({
+  name: 'Buffer',
+  keys: {
+    file: { type: 'string', documentation },
+    from: { type: 'int', default: '0', documentation },
+  },
+  async start({ config, resolvePath, reportError }) {
+    const buffered = []
+    const flushed = new Map()
+    return {
+      open: async (partitions) =>
+        config.from === 0
+          ? []
+          : partitions.map((each) => ({ ...each, offset: BigInt(config.from) })),
+      async put(records) {
+        buffered.push(...records)
+        const count = buffered.findLastIndex(({ value }) => value.value === 'flush') + 1
+        for (const record of buffered.splice(0, count)) {
+          const { originalTopic: topic, partition, offset, value } = record
+          if (value.value === 'bad') await reportError(record, new DataError('The value is bad'))
+          else await appendFile(await resolvePath(config.file), `${record.topic}:${value.value}\n`)
+          flushed.set(topic, { topic, partition, offset: offset + 1n })
+        }
+      },
+      preCommit: async () => [...flushed.values()],
+    }
+  },
+})
+
+export const connectors = [sequences, login, buffer]

@@ -1,0 +1,321 @@
+import { appendFile, readFile, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { catalog } from '@naru/connect'
+import { schemaRegistry } from '@naru/registry'
+import { startService } from '@naru/service-kit'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { reservePorts } from '../support/reserved-ports.ts'
+import { ConnectCluster } from './connect-cluster.ts'
+
+let cluster: ConnectCluster
+
+beforeAll(async () => {
+  cluster = await ConnectCluster.start({
+    settings: {
+      'plugin.path': join(import.meta.dirname, 'plugin'),
+      'key.converter.schemas.enable': 'false',
+      'value.converter.schemas.enable': 'false',
+      'config.providers.dir.param.allowed.paths': tmpdir(),
+      'config.providers.reload.interval.ms': '100',
+    },
+  })
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+const call = (line: string, body?: unknown) => cluster.call(line, body)
+const pathOf = (name: string) => join(cluster.directory, name)
+const poll = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 60_000 })
+const contents = (name: string) => poll(() => readFile(pathOf(name), 'utf8'))
+const offsets = async (name: string) => (await call(`GET /connectors/${name}/offsets`)).body.offsets
+const sinkOffset = (name: string) => poll(async () => (await offsets(name))[0]?.offset.kafka_offset)
+const fileSource = (name: string) => ({
+  'connector.class': 'FileStreamSource',
+  file: pathOf(name),
+  topic: name,
+  'poll.interval.ms': '10',
+})
+const bufferSink = (name: string) => ({
+  'connector.class': 'Buffer',
+  file: pathOf(name),
+  topics: name,
+})
+
+async function produce(topic: string, ...values: string[]): Promise<void> {
+  await cluster.client
+    .producer()
+    .sendAll(values.map((value) => ({ topic, value, headers: { origin: 'test' } })))
+}
+
+describe('REST API', () => {
+  it('manages a connector through its life cycle', async () => {
+    const config = { ...fileSource('life'), 'tasks.max': 3, 'topic.creation.default.partitions': 2 }
+    const request = { name: 'a/b c', config, initial_state: 'PAUSED' }
+    const path = '/connectors/a%2Fb%20c'
+    expect(await call('POST /connectors', request)).toMatchObject({
+      status: 201,
+      body: { name: 'a/b c', type: 'source', config: { 'tasks.max': '3' }, tasks: [{ task: 0 }] },
+    })
+    expect((await call('POST /connectors', request)).body).toEqual({
+      error_code: 409,
+      message: 'Connector a/b c already exists',
+    })
+    await cluster.waitForState('a%2Fb%20c', 'PAUSED')
+    await writeFile(pathOf('life'), 'one\n')
+    expect((await call(`PUT ${path}/resume`)).status).toBe(202)
+    expect(await cluster.waitForValues('life', 1)).toEqual(['"one"'])
+    expect((await cluster.client.admin.describeTopic('life')).partitions).toHaveLength(2)
+    expect((await call(`GET ${path}/topics`)).body).toEqual({ 'a/b c': { topics: ['life'] } })
+
+    const patched = await call(`PATCH ${path}/config`, { topic: 'life-2', 'tasks.max': null })
+    expect(patched.body.config).not.toHaveProperty(['tasks.max'])
+    await cluster.waitForState('a%2Fb%20c', 'RUNNING')
+    await appendFile(pathOf('life'), 'two\n')
+    expect(await cluster.waitForValues('life-2', 1)).toEqual(['"two"'])
+    expect((await call('GET /connectors?expand=status&expand=info')).body['a/b c']).toMatchObject({
+      info: { config: { topic: 'life-2' } },
+      status: { connector: { state: 'RUNNING' }, tasks: [{ id: 0, state: 'RUNNING' }] },
+    })
+    expect((await call(`GET ${path}/tasks-config`)).body).toHaveProperty(
+      ['a/b c-0', 'topic'],
+      'life-2',
+    )
+    expect((await call(`POST ${path}/tasks/0/restart`)).status).toBe(204)
+    expect((await call(`GET ${path}/tasks/1/status`)).status).toBe(404)
+    expect((await call(`DELETE ${path}`)).status).toBe(204)
+    expect((await call(`GET ${path}`)).status).toBe(404)
+  })
+
+  it('validates a config, and does not store an invalid one', async () => {
+    const config = {
+      name: 'invalid',
+      'connector.class': 'FileStreamSink',
+      'tasks.max': '0',
+      fiel: 'x',
+    }
+    const { body } = await call(
+      'PUT /connector-plugins/FileStreamSinkConnector/config/validate',
+      config,
+    )
+    const invalid = body.configs.filter(
+      ({ value }: { value: { errors: [] } }) => value.errors.length > 0,
+    )
+    expect(body.error_count).toBe(3)
+    expect(invalid).toMatchObject([
+      { definition: { name: 'tasks.max', type: 'INT' }, value: { value: '0' } },
+      { definition: { name: 'file', required: true } },
+      { definition: null, value: { errors: ['Unsupported option fiel; did you mean file?'] } },
+    ])
+    expect((await call('PUT /connectors/invalid/config', config)).body.message).toContain(
+      '3 error(s)',
+    )
+    expect((await call('PUT /connectors/other/config', config)).status).toBe(400)
+    expect((await call('POST /connectors', '{"name":')).status).toBe(400)
+    expect((await call('GET /connectors')).body).not.toContain('invalid')
+  })
+
+  it('lists the plugins', async () => {
+    const { body } = await call('GET /connector-plugins?connectorsOnly=false')
+    expect(body).toContainEqual({ class: 'Login', type: 'source', version: '1.2.3' })
+    expect(body).toContainEqual(expect.objectContaining({ class: 'HttpSink', type: 'sink' }))
+    expect((await call('GET /connector-plugins/RegexRouter/config')).body).toHaveLength(2)
+    expect((await call('GET /connector-plugins/Absent/config')).status).toBe(404)
+  })
+
+  it.each([[''], ['own-offsets']])(
+    'alters the offsets of a stopped source in topic "%s"',
+    async (topic) => {
+      const name = `rewind${topic}`
+      const path = `/connectors/${name}`
+      const partition = { filename: pathOf(name) }
+      const rewind = { offsets: [{ partition, offset: { position: 2 } }] }
+      await writeFile(pathOf(name), 'a\nb\n')
+      await cluster.put(name, { ...fileSource(name), 'offsets.storage.topic': topic })
+      await poll(() => offsets(name)).toMatchObject([{ partition, offset: { position: 4 } }])
+      expect((await call(`PATCH ${path}/offsets`, rewind)).status).toBe(400)
+      await call(`PUT ${path}/stop`)
+      expect((await call(`PATCH ${path}/offsets`, rewind)).status).toBe(200)
+      expect((await call(`GET ${path}/status`)).body).toMatchObject({
+        connector: { state: 'STOPPED' },
+        tasks: [],
+      })
+      await call(`PUT ${path}/resume`)
+      expect(await cluster.waitForValues(name, 3)).toEqual(['"a"', '"b"', '"b"'])
+      await call(`PUT ${path}/stop`)
+      await call(`DELETE ${path}/offsets`)
+      expect(await offsets(name)).toEqual([])
+      await call(
+        `PATCH ${path}/offsets`,
+        '{"offsets":[{"partition":{},"offset":{"lsn":9007199254740993}}]}',
+      )
+      expect((await call(`GET ${path}/offsets`)).text).toContain('9007199254740993')
+    },
+  )
+})
+
+describe('sink tasks', () => {
+  it('start where the task says, and commit only what it has flushed', async () => {
+    await produce('buffer', '"skipped"', '"a"', '"flush"', '"b"')
+    await cluster.put('buffer', { ...bufferSink('buffer'), from: '1' })
+    await sinkOffset('buffer').toBe(3)
+    await call('PATCH /connectors/buffer/config', { from: null })
+    await cluster.waitForState('buffer', 'RUNNING')
+    await produce('buffer', '"flush"')
+    await sinkOffset('buffer').toBe(5)
+    await contents('buffer').toBe('buffer:a\nbuffer:flush\nbuffer:b\nbuffer:flush\n')
+  })
+
+  it('follow new topics that match, and commit under the topic before transforms', async () => {
+    await cluster.put('regex', {
+      ...bufferSink('regex'),
+      topics: '',
+      'topics.regex': 'match-\\d',
+      'consumer.override.metadata.max.age.ms': '100',
+      transforms: 'route',
+      'transforms.route.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+      'transforms.route.regex': 'match-(.*)',
+      'transforms.route.replacement': 'routed-$1',
+    })
+    await cluster.waitForState('regex', 'RUNNING')
+    await produce('match-1x', '"flush"')
+    await produce('match-1', '"flush"')
+    await poll(() => offsets('regex')).toEqual([
+      { partition: { kafka_topic: 'match-1', kafka_partition: 0 }, offset: { kafka_offset: 1 } },
+    ])
+    await contents('regex').toBe('routed-1:flush\n')
+  })
+
+  it('fail at a poison record, which an altered offset skips', async () => {
+    await produce('poison', '"flush"', '{broken', '"flush"')
+    await cluster.put('poison', bufferSink('poison'))
+    const [task] = await cluster.waitForState('poison', 'FAILED')
+    expect(task?.trace).toMatch(
+      /offset 1 of poison:0 in VALUE_CONVERTER.*\nHint: Set errors.tolerance=all/s,
+    )
+    await sinkOffset('poison').toBe(1)
+    await call('PUT /connectors/poison/stop')
+    const partition = { kafka_topic: 'poison', kafka_partition: 0 }
+    await call('PATCH /connectors/poison/offsets', {
+      offsets: [{ partition, offset: { kafka_offset: 2 } }],
+    })
+    await call('PUT /connectors/poison/resume')
+    await contents('poison').toBe('poison:flush\npoison:flush\n')
+  })
+
+  it("send invalid records to the dead-letter topic with Kafka's headers", async () => {
+    await produce('mixed', '{broken', '"bad"', '"good"', '"flush"')
+    await cluster.put('mixed', {
+      ...bufferSink('mixed'),
+      // The task reports its bad record in a later call than the one that delivered it.
+      'consumer.override.max.poll.records': '1',
+      'errors.tolerance': 'all',
+      'errors.deadletterqueue.topic.name': 'dead',
+      'errors.deadletterqueue.context.headers.enable': 'true',
+    })
+    await sinkOffset('mixed').toBe(4)
+    await contents('mixed').toBe('mixed:good\nmixed:flush\n')
+    const letters = (await cluster.records('dead')).map(({ value, headers }) => ({
+      ...Object.fromEntries(
+        headers.map(({ key, value }) => [key.replace('__connect.errors.', ''), String(value)]),
+      ),
+      value: String(value),
+      headerCount: headers.length,
+    }))
+    const common = {
+      origin: 'test',
+      topic: 'mixed',
+      partition: '0',
+      'connector.name': 'mixed',
+      headerCount: 11,
+    }
+    expect(letters).toMatchObject([
+      { ...common, value: '{broken', offset: '0', stage: 'VALUE_CONVERTER' },
+      {
+        ...common,
+        value: '"bad"',
+        offset: '1',
+        stage: 'TASK_PUT',
+        'exception.message': 'The value is bad',
+      },
+    ])
+  })
+})
+
+describe('failures', () => {
+  it('skip no record while the schema registry is down, even if errors are tolerated', async () => {
+    const [port] = await reservePorts(1)
+    const url = `http://127.0.0.1:${port}`
+    const avro = {
+      'value.converter': 'AvroConverter',
+      'value.converter.schema.registry.url': url,
+      'errors.tolerance': 'all',
+    }
+    await writeFile(pathOf('avro'), 'flush\n')
+    await cluster.put('to-avro', { ...fileSource('avro'), ...avro })
+    await eventually('a restart', () =>
+      cluster.worker.events('task-restarting').find(({ connector }) => connector === 'to-avro'),
+    )
+    await using _ = await startService(schemaRegistry, {
+      config: { 'bootstrap.servers': cluster.brokers.bootstrap, listeners: url },
+    })
+    await cluster.waitForValues('avro', 1)
+    await cluster.put('from-avro', { ...bufferSink('from-avro'), topics: 'avro', ...avro })
+    await contents('from-avro').toBe('avro:flush\n')
+  })
+
+  it('restart a task up to its limit', async () => {
+    await cluster.put('flaky', {
+      'connector.class': 'Login',
+      password: 'flaky-s3cret',
+      'errors.task.restart.max.attempts': '2',
+    })
+    expect(await cluster.waitForState('flaky', 'FAILED')).toMatchObject([
+      { trace: 'RetriableError: Timeout for [hidden]' },
+    ])
+    const restarts = () =>
+      cluster.worker.events('task-restarting').filter(({ connector }) => connector === 'flaky')
+    await poll(async () => restarts().map(({ delayMs }) => delayMs)).toEqual([100, 200])
+  })
+
+  it('say what to do, never show a secret, and end when the secret is corrected', async () => {
+    await writeFile(pathOf('password'), 'wrong-s3cret')
+    await cluster.put('login', {
+      'connector.class': 'Login',
+      password: `\${dir:${cluster.directory}:password}`,
+    })
+    expect(await cluster.waitForState('login', 'FAILED')).toMatchObject([
+      { trace: 'ConnectError: Access denied for [hidden]\nHint: Check password' },
+    ])
+    await writeFile(pathOf('password'), 's3cret')
+    const restart = await call('POST /connectors/login/restart?includeTasks=true&onlyFailed=true')
+    expect(restart).toMatchObject({ status: 202, body: { tasks: [{ state: 'RESTARTING' }] } })
+    await cluster.waitForValues('logins', 1)
+    // The task restarts by itself for a rotated secret.
+    await appendFile(pathOf('password'), '-2')
+    expect(await cluster.waitForValues('logins', 2)).toEqual(['6', '8'])
+    expect((await call('GET /connectors?expand=status&expand=info')).text).not.toContain('s3cret')
+    expect(cluster.worker.log).toContain('logging-in')
+    expect(cluster.worker.log).not.toContain('s3cret')
+  })
+
+  it('stop a connector at the allowed directories', async () => {
+    await cluster.put('escape', { ...fileSource('escape'), file: '/etc/passwd' })
+    const [task] = await cluster.waitForState('escape', 'FAILED')
+    expect(task?.trace).toContain("is not inside the worker's file.allowed.paths")
+  })
+})
+
+it('has every connector of the built-in packages in the catalog, with its aliases', async () => {
+  for (const name of new Set(catalog.map((entry) => entry.package))) {
+    const summary = ({ name, type, aliases = [] }: (typeof catalog)[number]) => ({
+      name,
+      type,
+      aliases: new Set(aliases),
+    })
+    const exported = (await import(name)).connectors.map(summary)
+    expect(new Set(catalog.filter((entry) => entry.package === name).map(summary))).toEqual(
+      new Set(exported),
+    )
+  }
+})
