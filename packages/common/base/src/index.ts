@@ -1,3 +1,4 @@
+export { abortable } from './abortable.ts'
 export { AssertionError, assert, crashOnAssertion } from './assert.ts'
 export { clamp, max, min } from './bigints.ts'
 export { firstIndexWhere } from './binary-search.ts'

@@ -1,4 +1,4 @@
-export { type Clock, type Logger, sleep } from '@naru/base'
+export { abortable, type Clock, type Logger, sleep } from '@naru/base'
 export type { TopicPartition } from '@naru/model'
 export type {
   ConfigKeys,

@@ -1,4 +1,3 @@
-export { abortable } from './abortable.ts'
 export {
   type ChangeLog,
   type ChangeSource,

@@ -1,3 +1,4 @@
+export { abortable } from '@naru/base'
 export { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox'
 export type { ServiceConfig, ServiceKeys } from './config.ts'
 export { commonKeys, environmentSettings, resolveConfig, securityAliases } from './config.ts'
@@ -15,6 +16,5 @@ export {
 } from './security/index.ts'
 export type { RunningService, ServiceContext, ServiceDefinition, ServiceHooks } from './service.ts'
 export { defineService, listenerPort, startService } from './service.ts'
-export { abortable } from './store/abortable.ts'
 export { CompactedTopic, type StoreRecord } from './store/compacted-topic.ts'
 export { FencedWriter } from './store/fenced-writer.ts'

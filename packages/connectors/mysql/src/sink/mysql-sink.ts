@@ -1,7 +1,6 @@
-import { ConnectError, DataError, defineSink } from '@naru/connect-api'
+import { abortable, ConnectError, DataError, defineSink } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import {
-  abortable,
   jdbcSinkClasses,
   parseJdbcUrl,
   type SinkConfig,

@@ -1,6 +1,5 @@
-import { ConnectError, defineSink } from '@naru/connect-api'
+import { abortable, ConnectError, defineSink } from '@naru/connect-api'
 import {
-  abortable,
   jdbcSinkClasses,
   parseJdbcUrl,
   type SinkConfig,

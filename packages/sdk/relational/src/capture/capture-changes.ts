@@ -7,7 +7,7 @@ import type {
   SourcePosition,
   SourceTaskContext,
 } from '@naru/connect-api'
-import { abortable } from '../abortable.ts'
+import { abortable } from '@naru/connect-api'
 import type { captureKeys } from './capture-config.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'

@@ -1,4 +1,4 @@
-import { sleep } from '@naru/base'
+import { abortable, sleep } from '@naru/base'
 import {
   type Client,
   type ConsumedBatch,
@@ -8,7 +8,6 @@ import {
 } from '@naru/client'
 import { ConfigError, isError, kafkaErrors } from '@naru/model'
 import type { ServiceContext } from '../service.ts'
-import { abortable } from './abortable.ts'
 
 export interface StoreRecord {
   readonly key: string

@@ -1,5 +1,5 @@
+import { abortable } from '@naru/base'
 import { type Client, NaruError, type Producer } from '@naru/client'
-import { abortable } from './abortable.ts'
 import type { CompactedTopic, StoreRecord } from './compacted-topic.ts'
 
 export interface FencedWriterOptions {
