@@ -22,6 +22,8 @@ export const serviceFlags: readonly string[] = process.versions.node.startsWith(
   ? [
       // Loading modules grows the young generation, and an idle process does not shrink it.
       '--max-semi-space-size=4',
+      // Left to V8, the heap of a busy process grows to four times its live size between full GCs.
+      '--heap-growing-percent=50',
       // Node's type stripper is WebAssembly. Optimizing it leaves over 10 MB in the allocator.
       '--no-wasm-tier-up',
       '--no-wasm-dynamic-tiering',

@@ -8,6 +8,9 @@ export interface SnapshotTable<Raw> {
   rows(): AsyncIterable<readonly Row<Raw>[]>
 }
 
+/** The events of a small batch become garbage before they are promoted to the old generation. */
+const maxRecords = 128
+
 /** Yields read events. Each row is held back until the next shows whether it is a last one. */
 export async function* snapshotEvents<Raw>(
   tables: readonly SnapshotTable<Raw>[],
@@ -32,6 +35,7 @@ export async function* snapshotEvents<Raw>(
         )
         const firstMark = held === undefined ? 'first' : 'first_in_data_collection'
         held = { from, row, mark: isSameTable ? 'true' : firstMark }
+        if (records.length === maxRecords) yield records.splice(0)
       }
       yield records
     }
