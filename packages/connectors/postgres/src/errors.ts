@@ -31,7 +31,7 @@ export function explainError(error: unknown, credentials: string): unknown {
     const hint = code === '42501' ? "Grant the privilege to the connector's user." : error.hint
     return new ConnectError(text, hint === undefined ? { cause: error } : options(hint))
   }
-  if (/CERT|TLS|SSL|SIGNATURE/.test(code) || message.includes('SSL')) {
+  if (/CERT|TLS|SSL/.test(code) || /SSL|certificate/.test(message)) {
     return new ConnectError(
       `TLS to PostgreSQL failed: ${message}`,
       options('Check the sslmode and sslrootcert.'),

@@ -1,6 +1,7 @@
+import { RetriableError } from '@naru/connect-api'
 import { ReceiveQueue, type Row, type SnapshotTable } from '@naru/relational'
 import pg from 'pg'
-import { Catalog, quoteTable } from './catalog.ts'
+import { Catalog, quoteTable, type TableName } from './catalog.ts'
 import { eventSource } from './event-source.ts'
 import type { SourceContext } from './source-config.ts'
 
@@ -14,9 +15,7 @@ export async function snapshotTables(
 ): Promise<SnapshotTable<string>[]> {
   const catalog = new Catalog(context, client)
   const names = await catalog.capturedTables()
-  // Writes continue, but a table rewrite must wait: the snapshot would find the table empty.
-  if (names.length > 0)
-    await client.query(`LOCK ${names.map(quoteTable).join(', ')} IN ACCESS SHARE MODE`)
+  if (names.length > 0) await preventRewrites(client, names)
   const micros = BigInt(Math.floor(context.clock.now())) * 1000n
   const source = { ...eventSource(context.config, micros, null), sequence: `[null,"${lsn}"]`, lsn }
   const tables: SnapshotTable<string>[] = []
@@ -31,6 +30,18 @@ export async function snapshotTables(
     })
   }
   return tables
+}
+
+/** A snapshot finds a table empty if DDL has rewritten it since. The locks do not block writes. */
+async function preventRewrites(client: pg.Client, names: readonly TableName[]): Promise<void> {
+  await client.query(`LOCK ${names.map(quoteTable).join(', ')} IN ACCESS SHARE MODE`)
+  // The column is read as of the snapshot, and the function returns the current file.
+  const { rows } = await client.query(
+    'SELECT relname FROM pg_class WHERE oid = ANY ($1) AND relfilenode <> pg_relation_filenode(oid)',
+    [names.map(({ oid }) => oid)],
+  )
+  if (rows.length > 0)
+    throw new RetriableError(`Table ${rows[0].relname} was rewritten while the snapshot started`)
 }
 
 function streamRows(context: SourceContext, client: pg.Client, text: string) {
