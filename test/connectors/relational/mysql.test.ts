@@ -2,6 +2,7 @@ import { Decimal, type Value } from '@naru/data'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startMySql } from '../servers/mysql.ts'
+import { faultContracts } from './contracts.ts'
 import { replicaConfig, sinkScenarios } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
 import {
@@ -195,6 +196,16 @@ describe('MySqlSource', () => {
     expect(summarize([...snapshot, ...(await source.read(1))])).toEqual(['r1', 'c2'])
   })
 
+  it('verifies the server as database.ssl.mode requires', async () => {
+    await using db = await createDatabase()
+    const start = (mode: string, ca = '') =>
+      db.source({ 'database.ssl.mode': mode, 'database.ssl.ca': ca }).next()
+    const ca = `${server.directory}/data/ca.pem`
+    await expect(start('verify_ca')).rejects.toThrow('not secure')
+    await expect(start('verify_identity', ca)).rejects.toThrow('not secure')
+    await expect(start('verify_ca', ca)).resolves.toBeDefined()
+  })
+
   it('names a server setting that capture requires', async () => {
     await using db = await createDatabase()
     await db.sql('SET GLOBAL binlog_row_metadata = MINIMAL')
@@ -219,4 +230,10 @@ describe('MySqlSink', () => {
     await db.sink(replicaConfig).put(records)
     expect(await db.sql('TABLE replica')).toEqual(await db.sql('TABLE t'))
   })
+})
+
+describe('in a Connect cluster', () => {
+  faultContracts('io.debezium.connector.mysql.MySqlConnector', createDatabase, () =>
+    server.restart(),
+  )
 })

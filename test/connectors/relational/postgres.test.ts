@@ -1,6 +1,9 @@
+import { RetriableError } from '@naru/connect-api'
+import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startPostgres } from '../servers/postgres.ts'
+import { faultContracts } from './contracts.ts'
 import { createTypesTable, insertTypes, toastedText } from './postgres-types.ts'
 import { replicaConfig, sinkScenarios } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
@@ -93,6 +96,61 @@ describe('PostgresSource', () => {
     const recovering = db.source({ 'snapshot.mode': 'when_needed' })
     recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
     expect(summarize(await readSnapshot(recovering))).toEqual(['r1'])
+  })
+
+  it('fails if the server has invalidated the slot', async () => {
+    await using db = await createDatabase()
+    const source = db.source()
+    await readSnapshot(source)
+    await source.stop()
+    await db.sql('ALTER SYSTEM SET max_slot_wal_keep_size = 0')
+    await db.sql('SELECT pg_reload_conf()')
+    await eventually('the invalidation', async () => {
+      await db.sql('SELECT pg_switch_wal(); CHECKPOINT')
+      return (await db.sql(`SELECT 1 ${slot} AND wal_status = 'lost'`))[0]
+    })
+    await db.sql('ALTER SYSTEM RESET max_slot_wal_keep_size')
+    await db.sql('SELECT pg_reload_conf()')
+    await expect(source.next()).rejects.toThrow('was invalidated by the server')
+  })
+
+  it('lets the server shut down cleanly, which waits for the last acknowledgement', async () => {
+    await using db = await createDatabase()
+    await db.sql(table)
+    const source = db.source()
+    await readSnapshot(source)
+    await db.sql(insertIds('t', [1]))
+    await source.read(1)
+    await server.run(['sh', '-c', 'kill -INT $(head -1 data/postmaster.pid)'])
+    await expect(source.read()).rejects.toThrow(RetriableError)
+    await server.restart()
+  })
+
+  it('verifies the server as database.sslmode requires', async () => {
+    await using db = await createDatabase()
+    await db.sql(`${table}; ${insertIds('t', [1])}`)
+    await expect(db.source({ 'database.sslmode': 'require' }).next()).rejects.toThrow('TLS')
+    const issuer = issueCertificate({ commonName: 'authority' })
+    const { key, cert } = issueCertificate({ commonName: 'other', hosts: ['other'] }, issuer)
+    await server.run([
+      'sh',
+      '-c',
+      'umask 077; echo "$0" > data/server.key; echo "$1" > data/server.crt; echo "$2" > ca.crt',
+      key,
+      cert,
+      issuer.cert,
+    ])
+    await db.sql('ALTER SYSTEM SET ssl = on')
+    await server.restart()
+    const trust = { 'database.sslrootcert': `${server.directory}/ca.crt` }
+    await expect(db.source({ 'database.sslmode': 'verify-ca' }).next()).rejects.toThrow('TLS')
+    await expect(db.source({ 'database.sslmode': 'verify-full', ...trust }).next()).rejects.toThrow(
+      'TLS',
+    )
+    const source = db.source({ 'database.sslmode': 'verify-ca', ...trust })
+    const snapshot = await readSnapshot(source)
+    await (await db.session())(insertIds('t', [2]))
+    expect(summarize([...snapshot, ...(await source.read(1))])).toEqual(['r1', 'c2'])
   })
 
   it('captures partitions as their root, through a filtered publication', async () => {
@@ -190,4 +248,10 @@ describe('PostgresSink', () => {
     await db.sink(replicaConfig).put([...snapshot, ...(await source.read(1))])
     expect(await db.sql('TABLE replica')).toEqual(await db.sql('TABLE t'))
   })
+})
+
+describe('in a Connect cluster', () => {
+  faultContracts('io.debezium.connector.postgresql.PostgresConnector', createDatabase, () =>
+    server.restart(),
+  )
 })

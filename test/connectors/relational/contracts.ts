@@ -1,0 +1,46 @@
+/** The fault contract, for a source and a sink on the same kind of server. */
+import { it } from 'vitest'
+import { checkSinkContract, checkSourceContract } from '../contract.ts'
+import { insertIds, type TestDatabase } from './test-database.ts'
+
+export function faultContracts(
+  sourceClass: string,
+  createDatabase: () => Promise<TestDatabase>,
+  restartServer: () => Promise<void>,
+): void {
+  const restart = (db: TestDatabase) => async () => {
+    await restartServer()
+    // Discards the broken connection.
+    await db.sql('SELECT 1').catch(() => {})
+  }
+
+  it('source delivers every row exactly once through crashes', async () => {
+    await using db = await createDatabase()
+    await db.sql('CREATE TABLE t (id int PRIMARY KEY)')
+    await checkSourceContract({
+      config: { ...db.dialect.sourceConfig, 'connector.class': sourceClass },
+      guarantee: 'exactly-once',
+      topic: db.topic('t'),
+      write: async (ids) => void (await db.sql(insertIds('t', ids))),
+      idOf: (event) => event.after.id,
+      restartServer: restart(db),
+    })
+  })
+
+  it('sink writes every record through crashes', async () => {
+    await using db = await createDatabase()
+    await checkSinkContract({
+      config: {
+        ...db.dialect.sinkConfig,
+        'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector',
+        'tasks.max': '2',
+        'insert.mode': 'upsert',
+        'pk.mode': 'record_key',
+        'auto.create': 'true',
+      },
+      guarantee: 'exactly-once',
+      read: async () => (await db.sql('SELECT id FROM contract')).map(({ id }) => Number(id)),
+      restartServer: restart(db),
+    })
+  })
+}
