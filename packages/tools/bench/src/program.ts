@@ -48,6 +48,7 @@ export function program(): Command {
   addRegistryBench(bench)
   addRestBench(bench)
   addStreamsBench(bench)
+  addCdcBench(bench)
   return bench
 }
 
@@ -214,6 +215,24 @@ function addStreamsBench(bench: Command): void {
   defineClientCommand(addReplicasOption(addPartitionsOption(command, 4)), formats, load, [
     'npm run bench -- streams --kafka-libs /opt/kafka/libs',
     'npm run bench -- streams --workload count --keys 10000000 --records 8000000 --rounds 1',
+  ])
+}
+
+function addCdcBench(bench: Command): void {
+  const workloads = ['snapshot', 'streaming']
+  const command = bench
+    .command('cdc')
+    .description('measure the PostgreSQL source on a temporary broker, optionally beside Debezium')
+    .requiredOption('--postgres <url>', 'a superuser on a server with wal_level=logical')
+    .addOption(
+      new Option('--workload <name...>', 'phases to measure').choices(workloads).default(workloads),
+    )
+    .option('--rows <n>', 'rows in the table', integer('--rows', 1, 1e9), 1_000_000)
+    .option('--schemas', 'embed the schema in each JSON record')
+    .option('--debezium-libs <directory>', 'also run Debezium from its and connect-runtime jars')
+    .option('--java-flags <flags>', 'flags for the JVM')
+  defineCommand(command, formats, () => import('./commands/cdc.ts'), [
+    'npm run bench -- cdc --postgres postgresql://user:secret@localhost/postgres',
   ])
 }
 

@@ -1,0 +1,84 @@
+/** Connect workers that run one connector, with the same converters. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { entryPoint, Failure } from '@naru/cli/toolkit'
+import { serviceFlags } from '@naru/platform/v8-flags'
+import { startServer } from '../server-process.ts'
+
+export type Config = Readonly<Record<string, string>>
+
+export interface Worker extends AsyncDisposable {
+  readonly pid: number
+}
+
+export interface Cluster {
+  readonly bootstrap: string
+  readonly directory: string
+}
+
+export async function startNaruWorker({ bootstrap }: Cluster, config: Config): Promise<Worker> {
+  await using onFailure = new AsyncDisposableStack()
+  const args = ['connect', 'start', '--port=0', `--bootstrap=${bootstrap}`]
+  const worker = onFailure.use(await startServer('connect', entryPoint, args, serviceFlags))
+  const response = await fetch(`${worker.url}/connectors/${config['name']}/config`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(config),
+  })
+  if (!response.ok) throw new Failure('SERVICE_EXITED', await response.text())
+  onFailure.move()
+  return worker
+}
+
+/** `libraries` holds the jars of Debezium and of Kafka's `connect-runtime`. */
+export async function startJavaWorker(
+  { bootstrap, directory }: Cluster,
+  config: Config,
+  libraries: string,
+  flags: readonly string[],
+): Promise<Worker> {
+  const worker = {
+    'bootstrap.servers': bootstrap,
+    listeners: 'http://127.0.0.1:0',
+    'key.converter': 'org.apache.kafka.connect.json.JsonConverter',
+    'value.converter': 'org.apache.kafka.connect.json.JsonConverter',
+    'offset.storage.file.filename': join(directory, 'offsets'),
+    'plugin.discovery': 'service_load',
+    // The default of 16 KiB would limit Java's producer.
+    'producer.batch.size': String(1 << 19),
+  }
+  // Naru does not write the context headers either.
+  const files = [worker, { ...config, 'extended.headers.enabled': 'false' }].map(
+    async (settings, index) => {
+      const file = join(directory, `connect-${index}.properties`)
+      await writeFile(
+        file,
+        Object.entries(settings)
+          .map((entry) => entry.join('='))
+          .join('\n'),
+      )
+      return file
+    },
+  )
+  const options = [
+    ...flags,
+    '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
+    '-cp',
+    join(libraries, '*'),
+  ]
+  const main = 'org.apache.kafka.connect.cli.ConnectStandalone'
+  const child = spawn('java', [...options, main, ...(await Promise.all(files))], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  })
+  await once(child, 'spawn')
+  const exited = once(child, 'exit')
+  return {
+    pid: child.pid as number,
+    async [Symbol.asyncDispose]() {
+      child.kill('SIGKILL')
+      await exited
+    },
+  }
+}
