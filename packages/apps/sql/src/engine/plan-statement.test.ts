@@ -31,7 +31,7 @@ describe('planning', () => {
   })
 
   it('names the columns of a join, and explains its steps', async () => {
-    const statement = `CREATE STREAM out AS SELECT *, LEN(city) FROM orders o JOIN customers c ON customer = c.id WHERE city <> ''`
+    const statement = `CREATE STREAM out AS SELECT *, LEN(city) FROM orders o JOIN customers c ON customer = c.id WHERE city <> '' AND amount > 1`
     const { query, root } = await engine.start(statement, [])
     expect(formatColumns(query.sink!.columns)).toBe(
       'O_CUSTOMER STRING KEY, O_ID INTEGER, O_AMOUNT DECIMAL(6, 2), C_ID STRING, C_CITY STRING, KSQL_COL_0 INTEGER',
@@ -41,7 +41,8 @@ describe('planning', () => {
       '    INNER JOIN',
       '      REPARTITION join-1-left',
       '        REKEY CUSTOMER',
-      '          SOURCE STREAM ORDERS topic=orders',
+      '          FILTER (AMOUNT > 1)',
+      '            SOURCE STREAM ORDERS topic=orders',
       '      SOURCE TABLE CUSTOMERS topic=customers',
     ])
   })

@@ -1,6 +1,6 @@
 import { check } from '../analyzer/checker.ts'
 import { expectType } from '../analyzer/operators.ts'
-import { checkUnique } from '../analyzer/type-syntax.ts'
+
 import {
   findAll,
   identityOf,
@@ -16,6 +16,7 @@ import { SqlError } from '../errors.ts'
 import type { Expression, Query } from '../parser/ast.ts'
 import { BOOLEAN } from '../types/sql-type.ts'
 import { planAggregation } from './aggregation.ts'
+import { filter } from './filters.ts'
 import { type FromClause, type PlannerContext, planFrom } from './from-clause.ts'
 import { checkKeys, checkPlacement, checkTyped, distinct } from './rules.ts'
 import { expandSelect, type Selected, splitProjection } from './select-list.ts'
@@ -48,7 +49,6 @@ export function planQuery(query: Query, context: PlannerContext, isPersistent: b
   const results = selected.map(({ expression }) =>
     checkPlacement('SELECT', checkTyped(expression), 'aggregate', 'table', 'windowBound'),
   )
-  checkUnique('column', selected, 'Give one of them another name with AS.')
 
   let { step, keys }: Keyed = from
   if (query.where) step = filter(step, checkPlacement('WHERE', condition('WHERE', query.where)))
@@ -128,10 +128,6 @@ function partitionKeys(keys: readonly Typed[]): readonly Typed[] | undefined {
   if (keys.length === 0) return undefined
   if (keys.length === 1 && keys[0]?.type.kind === 'NULL') return []
   return checkKeys('PARTITION BY', keys, 'table')
-}
-
-function filter(input: Step, predicate: Typed): Step {
-  return { ...outputOf(input), kind: 'filter', input, predicate }
 }
 
 function rejectAggregates(results: readonly Typed[]): void {

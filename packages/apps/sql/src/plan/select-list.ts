@@ -2,6 +2,7 @@
 import { type CheckerOptions, check, fieldOf } from '../analyzer/checker.ts'
 import { mismatch } from '../analyzer/operators.ts'
 import type { Scope, ScopeColumn } from '../analyzer/scope.ts'
+import { checkUnique } from '../analyzer/type-syntax.ts'
 import { describe, isSame, type Typed, textOf } from '../analyzer/typed.ts'
 import { checkColumnCount, isSystemColumn, isWindowBound } from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
@@ -72,6 +73,7 @@ export function expandSelect(items: readonly SelectItem[], context: SelectContex
   }
   const selected: Selected[] = []
   for (const item of items) checkColumnCount(selected.push(...expand(item)), item.at)
+  checkUnique('column', selected, 'Give one of them another name with AS.')
   return selected
 }
 
