@@ -51,6 +51,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
   #starting: PromiseWithResolvers<void> | undefined
   #running: Promise<void> | undefined
   #session: Session | undefined
+  #isPaused = false
 
   /** @throws TopologyError if an option is invalid. */
   constructor(topology: Topology, options: StreamsOptions) {
@@ -82,6 +83,16 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       (error) => this.#fail(error),
     )
     await this.#starting.promise
+  }
+
+  /** Stops processing records, but keeps the tasks and serves queries (KIP-834). */
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    this.#session?.wake()
   }
 
   /** Commits, leaves the group and releases the state directory. */
@@ -150,6 +161,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
           config,
           directory,
           endpoint: server?.endpoint,
+          isPaused: () => this.#isPaused,
           onState: (state) => this.#setState(state),
           onRestore: (progress) => this.emit('restore', progress),
         })

@@ -20,6 +20,7 @@ export interface SessionOptions {
   readonly config: StreamsConfig
   readonly directory: StateDirectory
   readonly endpoint: QueryEndpoint | undefined
+  readonly isPaused: () => boolean
   readonly onState: (state: 'rebalancing' | 'restoring' | 'running') => void
   readonly onRestore: (progress: RestoreProgress) => void
 }
@@ -77,7 +78,7 @@ export class Session {
       consumer,
       producer,
       state,
-      wake: this.#wake,
+      wake: this.wake,
       fail: this.#fail,
     })
     this.group = new StreamsGroup(client, deployment, options, {
@@ -105,7 +106,7 @@ export class Session {
   /** Runs until `stop` aborts, then commits and leaves the group. */
   async run(stop: AbortSignal): Promise<void> {
     const { config, directory } = this.#options
-    stop.addEventListener('abort', this.#wake, { signal: this.#ended.signal })
+    stop.addEventListener('abort', this.wake, { signal: this.#ended.signal })
     try {
       await this.#producer.initialize()
       await this.tasks.openGlobalStores()
@@ -122,7 +123,7 @@ export class Session {
   }
 
   async #runOnce(): Promise<void> {
-    const { config, onState } = this.#options
+    const { config, onState, isPaused } = this.#options
     const { clock } = config
     const { tasks } = this
     await new Promise<void>((resolve) => clock.setImmediate(resolve))
@@ -141,13 +142,14 @@ export class Session {
     if (isRebalancing && (this.#producer.isTransactional || tasks.isCommitRequested)) {
       return sleep(clock, config.sessionTimeoutMs, this.#wakeUp.signal)
     }
-    let hasWork = await tasks.process()
+    let hasWork = await tasks.process(isPaused)
     if (tasks.isCommitRequested || clock.monotonic() >= this.#commitAt) {
       await this.#commit()
       this.#probeWarmups()
       hasWork = true
     }
-    const idleMs = Math.min(this.#commitAt - clock.monotonic(), tasks.wakeUpDelayMs)
+    const wakeUpDelayMs = isPaused() ? Infinity : tasks.wakeUpDelayMs
+    const idleMs = Math.min(this.#commitAt - clock.monotonic(), wakeUpDelayMs)
     const timeoutMs = this.#resetWakeUp() || hasWork ? 0 : Math.max(0, idleMs)
     tasks.addRecords(
       await this.#consumer.poll({ ...pollLimits, timeoutMs, signal: this.#wakeUp.signal }),
@@ -176,7 +178,7 @@ export class Session {
     if (this.#isLeaving) return
     await new Promise<void>((done) => {
       this.#interruption = { run, done }
-      this.#wake()
+      this.wake()
     })
   }
 
@@ -187,12 +189,12 @@ export class Session {
     return aborted
   }
 
-  /** An explicit reason spares the stack trace of the default one. */
-  readonly #wake = () => this.#wakeUp.abort(null)
+  /** Ends the current wait. An explicit reason spares the stack trace of the default one. */
+  readonly wake = () => this.#wakeUp.abort(null)
 
   readonly #fail = (error: unknown) => {
     this.#ended.abort(error)
-    this.#wake()
+    this.wake()
   }
 
   async #close(): Promise<void> {

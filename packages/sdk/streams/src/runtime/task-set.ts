@@ -166,16 +166,17 @@ export class TaskSet {
   }
 
   /** Gives each task a time slice. Returns whether any of them could have continued. */
-  async process(): Promise<boolean> {
+  async process(isPaused: () => boolean): Promise<boolean> {
     const { config, consumer, producer } = this.#options
     let hasMore = false
     for (const { spec, task } of this.#running()) {
       const deadline = config.clock.monotonic() + timeSliceMs
-      let isBusy: boolean
-      do {
+      let isBusy = false
+      while (!isPaused()) {
         isBusy = task.process(stepsPerCheck) === stepsPerCheck
         if (producer.isFull) await producer.drain()
-      } while (isBusy && config.clock.monotonic() < deadline)
+        if (!isBusy || config.clock.monotonic() >= deadline) break
+      }
       hasMore ||= isBusy
       for (const input of spec.inputs) {
         if (task.bufferedRecords(input.topic) >= maxBufferedRecords) consumer.pause([input])
