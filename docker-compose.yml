@@ -70,7 +70,7 @@ services:
 
   registry:
     <<: *service
-    profiles: [registry, rest, connect, all]
+    profiles: [registry, rest, connect, sql, all]
     command: [registry, start, --host, 0.0.0.0]
     ports: ['127.0.0.1:8081:8081']
     healthcheck:
@@ -91,6 +91,19 @@ services:
     ports: ['127.0.0.1:8083:8083']
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8083']
+
+  sql:
+    <<: *service
+    profiles: [sql, all]
+    command: [sql, start, --host, 0.0.0.0]
+    environment:
+      NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
+      KSQL_KSQL_SCHEMA_REGISTRY_URL: http://registry:8081
+      KSQL_KSQL_CONNECT_URL: http://connect:8083
+      KSQL_KSQL_STREAMS_STATE_DIR: /data/sql
+    ports: ['127.0.0.1:8088:8088']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8088']
 
 volumes:
   broker-1:

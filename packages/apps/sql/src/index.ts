@@ -20,6 +20,7 @@ export type { FunctionDefinition, FunctionRegistry } from './functions/definitio
 export { functionsPage } from './functions/reference.ts'
 export { parseScript } from './parser/parse.ts'
 export { explain } from './plan/explain.ts'
+export { sqlServer } from './server/service.ts'
 export type { ProcessingLogEntry } from './topology/runtime.ts'
 export { formatType, type SqlType } from './types/sql-type.ts'
 export type { Row, SqlValue } from './types/value.ts'

@@ -11,6 +11,7 @@ export {
   type AccessRules,
   anonymousCaller,
   type Caller,
+  clusterSecurity,
   forbidden,
   topicOfSubject,
 } from './security/index.ts'

@@ -106,6 +106,8 @@ export class LocalServices {
     ]
     const file = this.#configFileOf(entry)
     if (file !== undefined) args.push(`--config=${file}`)
+    const stateDirectory = join(this.#options.directory, `${entry.name}-state`)
+    if (entry.stateKey !== undefined) args.push(`--set=${entry.stateKey}=${stateDirectory}`)
     for (const other of this.#entries) {
       const key = entry.links?.[other.name]
       if (key !== undefined) args.push(`--set=${key}=${this.#listenerOf(other, basePort)}`)

@@ -8,9 +8,8 @@ import { addSqlShell } from './sql-commands.ts'
 export function addServiceCommands(naru: Command): void {
   for (const service of services) {
     const { name, description, defaultPort } = service
-    naru
-      .command(name)
-      .description(`the ${description}: start`)
+    const command = naru.command(name).description(`the ${description}: start`)
+    command
       .command('start')
       .description(`run the ${description} in this process`)
       .option('-b, --bootstrap <host:port>', 'brokers to connect to (default: localhost:9092)')
@@ -29,8 +28,8 @@ export function addServiceCommands(naru: Command): void {
       .action(async (options) =>
         (await import('../commands/service-start.ts')).serviceStart(service, options),
       )
+    if (name === 'sql') addSqlShell(command)
   }
-  addSqlShell(naru.commands.find((command) => command.name() === 'sql') ?? naru.command('sql'))
 }
 
 export const serviceChoices = [...services.map(({ name }) => name), 'all']

@@ -10,6 +10,8 @@ export interface ServiceEntry {
   readonly links?: Readonly<Record<string, string>>
   /** Whether it imports packages that `npm start` does not install. */
   readonly usesOptionalPackages?: boolean
+  /** The config key that `naru dev` sets to a directory for local state. */
+  readonly stateKey?: string
   load(): Promise<ServiceDefinition>
 }
 
@@ -34,5 +36,13 @@ export const services: readonly ServiceEntry[] = [
     links: { registry: 'schema.registry.url' },
     usesOptionalPackages: true,
     load: async () => (await import('@naru/connect')).connectWorker,
+  },
+  {
+    name: 'sql',
+    description: 'SQL server',
+    defaultPort: 8088,
+    links: { registry: 'ksql.schema.registry.url', connect: 'ksql.connect.url' },
+    stateKey: 'ksql.streams.state.dir',
+    load: async () => (await import('@naru/sql')).sqlServer,
   },
 ]

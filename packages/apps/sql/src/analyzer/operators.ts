@@ -27,6 +27,7 @@ export function arithmetic(
   const common = commonType(a.type, b.type)
   if (
     common === undefined ||
+    [a, b].some(({ type }) => type.kind === 'NULL') ||
     !(types.isNumeric(common) || (common.kind === 'STRING' && operator === '+'))
   ) {
     throw mismatch(`Cannot apply ${operator} to ${describe(a)} and ${describe(b)}`, syntax)
@@ -35,7 +36,7 @@ export function arithmetic(
     const operands = [convert(a, common), convert(b, common)]
     return { kind: 'arithmetic', operator, type: common, operands, syntax }
   }
-  const decimalOf = ({ type }: Typed) => (type.kind === 'NULL' ? common : asDecimalType(type))
+  const decimalOf = ({ type }: Typed) => asDecimalType(type)
   const type = decimalResult(operator, decimalOf(a), decimalOf(b))
   const operands = [convert(a, decimalOf(a)), convert(b, decimalOf(b))]
   return { kind: 'arithmetic', operator, type, operands, syntax }

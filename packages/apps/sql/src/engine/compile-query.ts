@@ -1,7 +1,7 @@
 /** Prepares queries for running. Nothing here has side effects. */
 import { slot, type Typed } from '../analyzer/typed.ts'
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
-import { type Source, systemColumns } from '../catalog/source.ts'
+import { type Column, type Source, systemColumns } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 import type { Query, StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
@@ -15,7 +15,7 @@ import {
   transientTopology,
 } from '../topology/queries.ts'
 import type { Runtime } from '../topology/runtime.ts'
-import type { Field } from '../types/sql-type.ts'
+import { withImplicitGroup } from './implicit-group.ts'
 
 export interface QueryRuntime extends Runtime {
   readonly functions: FunctionRegistry
@@ -76,7 +76,7 @@ export function compilePersistentQuery(
 }
 
 export interface PushQuery extends CompiledQuery {
-  readonly columns: readonly Field[]
+  readonly columns: readonly Pick<Column, 'name' | 'type'>[]
   readonly sources: readonly Source[]
 }
 
@@ -87,7 +87,8 @@ export function compilePushQuery(
   runtime: QueryRuntime,
   onRow: RowListener,
 ): PushQuery {
-  const plan = planQuery(query, { ...catalog, functions: runtime.functions }, false)
+  const { functions } = runtime
+  const plan = planQuery(withImplicitGroup(query, functions), { ...catalog, functions }, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {
     ...transientTopology(plan, runtime, onRow),

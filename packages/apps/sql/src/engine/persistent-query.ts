@@ -40,6 +40,17 @@ export async function validate(
   sink: Source,
   environment: Environment,
 ): Promise<TopicInfo> {
+  const first = await checkTopics(root, sources, environment)
+  persistentTopology(root, sink, true, { ...environment, now: () => 0, log: () => {} })
+  return first
+}
+
+/** Checks that the topics exist and can be joined. Returns the first source's topic. */
+export async function checkTopics(
+  root: Step,
+  sources: readonly Source[],
+  environment: Environment,
+): Promise<TopicInfo> {
   const topics = new Map<string, TopicInfo>()
   for (const { topic, name } of sources) {
     const info = await environment.describeTopic(topic)
@@ -48,12 +59,11 @@ export async function validate(
     topics.set(topic, info)
   }
   checkCopartitioned(root, topics)
-  persistentTopology(root, sink, true, { ...environment, now: () => 0, log: () => {} })
   return topics.get((sources[0] as Source).topic) as TopicInfo
 }
 
 /** Returns a source that dictates the step's partition count. A repartition topic adapts. */
-export function checkCopartitioned(
+function checkCopartitioned(
   step: Step,
   topics: ReadonlyMap<string, TopicInfo>,
 ): Source | undefined {

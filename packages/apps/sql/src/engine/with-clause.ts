@@ -158,12 +158,10 @@ export function withWrapping(
     if (columnCount === 1) return format
     throw clause.error('WRAP_SINGLE_VALUE', `requires exactly one value column, got ${columnCount}`)
   }
-  const configured = properties['ksql.persistence.wrap.single.values'] ?? undefined
+  const configured = properties['ksql.persistence.wrap.single.values'] ?? ''
   const wrapsSingles = String(configured).toLowerCase() === 'true'
   const applies =
-    configured !== undefined &&
-    columnCount === 1 &&
-    formats[format.name].wrapping.includes(wrapsSingles)
+    configured !== '' && columnCount === 1 && formats[format.name].wrapping.includes(wrapsSingles)
   return applies ? { ...format, wrapsSingles } : format
 }
 

@@ -1,0 +1,130 @@
+import { sleep } from '@naru/base'
+import { NaruError } from '@naru/client'
+import { isError, kafkaErrors } from '@naru/model'
+import { CompactedTopic, FencedWriter, HttpError, type StoreRecord } from '@naru/service-kit'
+import { applyCommand, type Catalog, type Command, emptyCatalog } from '../../catalog/catalog.ts'
+import { namePrefix, type SqlContext } from '../config.ts'
+
+/** The value of a record. Its key is the version of the catalog that it was validated against. */
+export interface LogEntry {
+  /** Such as ``stream/`ORDERS`/create``. */
+  readonly id: string
+  readonly message: string
+  readonly command: Command
+  /** The Streams application of each new query. Unlike a query's id, it is never reused. */
+  readonly applications: readonly (readonly [queryId: string, applicationId: string])[]
+}
+
+const formatVersion = 1
+const barrier = { key: 'barrier', value: '' }
+const maxAttempts = 20
+const maxBackoffMs = 200
+const fencingErrors = [
+  kafkaErrors.PRODUCER_FENCED,
+  kafkaErrors.INVALID_PRODUCER_EPOCH,
+  kafkaErrors.INVALID_TXN_STATE,
+]
+
+/** The catalog of a cluster of servers, as a fold over its command topic. */
+export class CommandLog {
+  catalog: Catalog = emptyCatalog
+  /** By query id. */
+  readonly applications = new Map<string, string>()
+  /** The message of the last command with each id. */
+  readonly statuses = new Map<string, string>()
+  /** Set by a record that cannot be applied. The catalog then stays as it was before it. */
+  corruption: string | undefined
+  onChange = () => {}
+  readonly #context: SqlContext
+  #topic!: CompactedTopic
+  #writer!: FencedWriter
+  #queue: Promise<unknown> = Promise.resolve()
+
+  private constructor(context: SqlContext) {
+    this.#context = context
+  }
+
+  static async open(context: SqlContext): Promise<CommandLog> {
+    const { client, config, resources } = context
+    const log = new CommandLog(context)
+    log.#topic = resources.use(
+      await CompactedTopic.open(context, {
+        name: `${namePrefix(config)}commands`,
+        replicationFactor: config['ksql.internal.topic.replicas'],
+        apply: (record) => log.#apply(record),
+      }),
+    )
+    log.#writer = new FencedWriter(client, log.#topic, { barrier, checkLeadership() {} })
+    return log
+  }
+
+  get isHealthy(): boolean {
+    return this.#topic.isReadable && this.corruption === undefined
+  }
+
+  /** Applies every command that any server has acknowledged. */
+  catchUp(signal?: AbortSignal): Promise<void> {
+    return this.#topic.catchUp(signal)
+  }
+
+  /**
+   * Calls `attempt` with the latest catalog, one caller at a time, until it returns a result.
+   * It returns undefined if its `append` lost against another server.
+   */
+  update<T>(attempt: (catalog: Catalog) => Promise<T | undefined>): Promise<T> {
+    const { clock, random } = this.#context
+    const run = async () => {
+      for (let attempts = 0; attempts < maxAttempts; attempts++) {
+        await this.catchUp()
+        if (this.corruption !== undefined) throw new HttpError(50303, this.corruption)
+        const result = await attempt(this.catalog)
+        if (result !== undefined) return result
+        await sleep(clock, random.uint32() % maxBackoffMs)
+      }
+      throw new HttpError(50301, `Other servers changed the catalog ${maxAttempts} times in a row`)
+    }
+    const result = this.#queue.then(run)
+    this.#queue = result.catch(() => {})
+    return result
+  }
+
+  /** Returns false, and writes nothing, if `basis` is no longer the latest catalog. */
+  async append(basis: Catalog, entry: LogEntry): Promise<boolean> {
+    const value = JSON.stringify({ formatVersion, ...entry })
+    try {
+      return await this.#writer.write(() =>
+        this.catalog === basis
+          ? { records: [{ key: String(basis.version), value }], result: true }
+          : { records: [], result: false },
+      )
+    } catch (error) {
+      if (isFenced(error)) return false
+      throw error
+    }
+  }
+
+  #apply({ key, value }: StoreRecord): void {
+    if (key === barrier.key || this.corruption !== undefined) return
+    try {
+      const entry: LogEntry & { formatVersion: number } = JSON.parse(value ?? '')
+      if (entry.formatVersion !== formatVersion || key !== String(this.catalog.version)) {
+        throw new Error(`got command ${key} of format ${entry.formatVersion}`)
+      }
+      this.catalog = applyCommand(this.catalog, entry.command)
+      for (const [id, applicationId] of entry.applications) this.applications.set(id, applicationId)
+      for (const [id, query] of entry.command.queries ?? [])
+        if (query === null) this.applications.delete(id)
+      this.statuses.set(entry.id, entry.message)
+    } catch (error) {
+      this.corruption = `Cannot read command ${this.catalog.version} from the command topic: ${(error as Error).message}`
+      throw new Error(this.corruption)
+    }
+    this.onChange()
+  }
+}
+
+/** Another server has begun to write. */
+function isFenced(error: unknown): boolean {
+  if (!NaruError.is(error) || error.outcome !== 'not-applied') return false
+  return fencingErrors.some((expected) => isError(error.kafka, expected))
+}

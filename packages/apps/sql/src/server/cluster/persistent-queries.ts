@@ -1,0 +1,66 @@
+import type { CommandLog } from './command-log.ts'
+import { QueryRunner, type RunnerDependencies } from './query-runner.ts'
+
+/** Keeps a runner for each query of the catalog. Streams divides the tasks among the servers. */
+export class PersistentQueries implements AsyncDisposable {
+  /** By query id. */
+  readonly runners = new Map<string, QueryRunner>()
+  readonly #dependencies: RunnerDependencies
+  readonly #log: CommandLog
+  readonly #removals = new Map<string, Promise<void>>()
+
+  constructor(dependencies: RunnerDependencies, log: CommandLog) {
+    this.#dependencies = dependencies
+    this.#log = log
+    log.onChange = () => this.#reconcile()
+    this.#reconcile()
+  }
+
+  /** Resolves when a terminated query has stopped on all servers and its state is deleted. */
+  async removed(queryId: string): Promise<void> {
+    await this.#removals.get(queryId)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#log.onChange = () => {}
+    await Promise.all([
+      ...this.runners.values().map((runner) => runner.stop()),
+      ...this.#removals.values(),
+    ])
+  }
+
+  #reconcile(): void {
+    const { catalog, applications } = this.#log
+    for (const [id, runner] of this.runners) {
+      if (applications.get(id) !== runner.applicationId) this.#remove(id, runner)
+    }
+    for (const [id, query] of catalog.queries) {
+      const runner = this.runners.get(id)
+      const definitionOf = ({ statement, properties, sources } = query) =>
+        JSON.stringify([statement, properties, sources])
+      if (runner !== undefined && definitionOf(runner.query) === definitionOf(query)) {
+        runner.setPaused(query.isPaused)
+      } else {
+        this.runners.set(
+          id,
+          new QueryRunner(
+            this.#dependencies,
+            query,
+            applications.get(id) as string,
+            runner?.stop(),
+          ),
+        )
+      }
+    }
+  }
+
+  /** Every server tries, so that the last one to stop leaves nothing behind. */
+  #remove(id: string, runner: QueryRunner): void {
+    this.runners.delete(id)
+    const removal = runner
+      .stop()
+      .then(() => this.#dependencies.applications.remove(runner.applicationId))
+      .finally(() => this.#removals.get(id) === removal && this.#removals.delete(id))
+    this.#removals.set(id, removal)
+  }
+}

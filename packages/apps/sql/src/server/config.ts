@@ -1,0 +1,202 @@
+import { ConfigError } from '@naru/model'
+import {
+  resolveConfig,
+  type ServiceConfig,
+  type ServiceContext,
+  type ServiceKeys,
+} from '@naru/service-kit'
+import { didYouMean, SqlError } from '../errors.ts'
+
+export type SqlContext = ServiceContext<typeof sqlKeys>
+export type SqlConfig = SqlContext['config']
+export type QueryProperties = Pick<ServiceConfig<typeof queryKeys>, keyof typeof queryKeys>
+
+const url = { pattern: /^(https?:\/\/.+)?$/, description: 'an HTTP URL' }
+const collectLimit = { type: 'int', default: '1000', min: 1 } as const
+
+/** The keys that `SET` and a request's properties can override. */
+const queryKeys = {
+  'ksql.streams.auto.offset.reset': {
+    type: 'string',
+    default: 'latest',
+    oneOf: ['earliest', 'latest'],
+    isCaseInsensitive: true,
+    documentation: 'Where a new query starts in a stream.',
+  },
+  'ksql.streams.processing.guarantee': {
+    type: 'string',
+    default: 'exactly_once_v2',
+    oneOf: ['at_least_once', 'exactly_once', 'exactly_once_v2'],
+    documentation: 'Of persistent queries.',
+  },
+  'ksql.streams.commit.interval.ms': {
+    type: 'int',
+    default: '100',
+    min: 1,
+    max: 5000,
+    documentation: 'Output becomes visible at each commit.',
+  },
+  'ksql.streams.cache.max.bytes.buffering': {
+    type: 'long',
+    default: '10000000',
+    min: 0,
+    max: 256 << 20,
+    documentation: 'The state cache of a query. With 0, tables emit every update.',
+  },
+  'ksql.streams.max.task.idle.ms': {
+    type: 'int',
+    default: '0',
+    min: -1,
+    documentation: 'How long a join waits for an input without records.',
+  },
+  'ksql.streams.num.standby.replicas': {
+    type: 'int',
+    default: '0',
+    min: 0,
+    documentation: "Copies of a query's state on other servers, for faster failover.",
+  },
+  'ksql.persistence.default.format.key': {
+    type: 'string',
+    default: 'KAFKA',
+    documentation: 'The default `KEY_FORMAT`.',
+  },
+  'ksql.persistence.default.format.value': {
+    type: 'string',
+    default: '',
+    documentation: 'The default `VALUE_FORMAT`.',
+  },
+  'ksql.persistence.wrap.single.values': {
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
+    documentation: 'The default `WRAP_SINGLE_VALUE`.',
+  },
+  'ksql.output.topic.name.prefix': {
+    type: 'string',
+    default: '',
+    documentation: 'Precedes the default name of a sink topic.',
+  },
+  'ksql.functions.collect_list.limit': { ...collectLimit, documentation: 'Of `COLLECT_LIST`.' },
+  'ksql.functions.collect_set.limit': { ...collectLimit, documentation: 'Of `COLLECT_SET`.' },
+  'ksql.query.pull.table.scan.enabled': {
+    type: 'boolean',
+    default: 'true',
+    documentation: 'Whether a pull query may read a whole table.',
+  },
+  'ksql.query.pull.range.scan.enabled': {
+    type: 'boolean',
+    default: 'true',
+    documentation: 'Whether a pull query may read a range of STRING keys.',
+  },
+  'ksql.query.pull.stream.enabled': {
+    type: 'boolean',
+    default: 'true',
+    documentation: 'Whether a pull query may read a stream.',
+  },
+} as const satisfies ServiceKeys
+
+export const sqlKeys = {
+  'ksql.service.id': {
+    type: 'string',
+    default: 'default_',
+    format: { pattern: /^[\w-]{1,50}$/, description: 'up to 50 letters, digits, _ and -' },
+    documentation: 'Servers with the same id form a cluster.',
+  },
+  'ksql.schema.registry.url': {
+    type: 'string',
+    default: '',
+    format: url,
+    documentation: 'Required for the formats AVRO, PROTOBUF and JSON_SR.',
+  },
+  'ksql.connect.url': {
+    type: 'string',
+    default: '',
+    format: url,
+    documentation: 'Required for the connector statements.',
+  },
+  'ksql.extension.dir': {
+    type: 'string',
+    default: '',
+    documentation: 'A directory of modules with user-defined functions.',
+  },
+  'ksql.streams.state.dir': {
+    type: 'string',
+    default: '.naru-sql',
+    documentation: 'Local state, which can be restored from the cluster.',
+  },
+  'ksql.streams.session.timeout.ms': {
+    type: 'int',
+    default: '10s',
+    min: 100,
+    documentation: 'The tasks of an unresponsive server move after this time.',
+  },
+  'ksql.internal.topic.replicas': {
+    type: 'short',
+    default: '3',
+    min: 1,
+    documentation: 'Of the command topic. Limited to the number of brokers.',
+  },
+  'ksql.logging.processing.topic.name': {
+    type: 'string',
+    default: '',
+    documentation: 'Defaults to the service id followed by `ksql_processing_log`.',
+  },
+  'ksql.query.persistent.active.limit': {
+    type: 'int',
+    default: '100',
+    min: 0,
+    documentation: 'The maximum number of persistent queries.',
+  },
+  'ksql.max.concurrent.push.queries': {
+    type: 'int',
+    default: '100',
+    min: 0,
+    documentation: 'Per server. `PRINT` and pull queries of streams count too.',
+  },
+  'ksql.query.pull.max.concurrent.requests': {
+    type: 'int',
+    default: '1000',
+    min: 0,
+    documentation: 'Pull queries of tables, per server.',
+  },
+  ...queryKeys,
+} as const satisfies ServiceKeys
+
+/** The settings of Kafka Streams can be written without their prefix. */
+export const aliases = Object.fromEntries(
+  Object.keys(sqlKeys)
+    .filter((name) => name.startsWith('ksql.streams.'))
+    .map((name) => [name.slice('ksql.streams.'.length), name]),
+)
+
+export const canonicalName = (name: string) =>
+  (Object.hasOwn(aliases, name) && aliases[name]) || name
+
+/** Begins the names of internal topics and groups. A service id has no dot, so no two overlap. */
+export const namePrefix = (config: SqlConfig) => `_naru-sql.${config['ksql.service.id']}.`
+
+export function defaultProperties(config: SqlConfig): QueryProperties {
+  const names = Object.keys(queryKeys) as (keyof QueryProperties)[]
+  return Object.fromEntries(names.map((name) => [name, config[name]])) as QueryProperties
+}
+
+/** Validates an override, and returns it under its canonical name. */
+export function parseProperty(alias: string, value: unknown): Partial<QueryProperties> {
+  const name = canonicalName(alias)
+  if (!Object.hasOwn(queryKeys, name)) {
+    const settable = Object.keys(queryKeys).flatMap((key) => [
+      key,
+      key.replace('ksql.streams.', ''),
+    ])
+    const hint = didYouMean(alias, settable) ?? 'SHOW PROPERTIES lists them.'
+    throw new SqlError('INVALID_PROPERTY', `${alias} is not a property of queries`, { hint })
+  }
+  try {
+    const setting = { name, value: String(value), where: alias }
+    const config = resolveConfig({ environmentPrefix: '', keys: queryKeys }, [setting])
+    return { [name]: config[name as keyof QueryProperties] }
+  } catch (error) {
+    throw error instanceof ConfigError ? new SqlError('INVALID_PROPERTY', error.message) : error
+  }
+}

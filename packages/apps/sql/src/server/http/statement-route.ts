@@ -1,0 +1,55 @@
+import { type HttpApp, HttpError } from '@naru/service-kit'
+import { SqlError } from '../../errors.ts'
+import type { Statement } from '../../parser/ast.ts'
+import { parseScript } from '../../parser/parse.ts'
+import type { Backend } from '../backend.ts'
+import { Session } from '../session.ts'
+import { execute } from '../statements/execute.ts'
+import { errorBody, statusOf } from './error-body.ts'
+import { authenticated, ksqlRequest } from './requests.ts'
+
+const maxStatements = 10_000
+
+/** Statements run in order. The first failure ends the request, and keeps the earlier effects. */
+export function addStatementRoute(app: HttpApp, backend: Backend): void {
+  const schema = { summary: 'Execute statements', body: ksqlRequest }
+  app.post('/ksql', { config: authenticated, schema }, async (request, reply) => {
+    const { ksql, streamsProperties, sessionVariables } = request.body
+    const entities: object[] = []
+    let current: Statement | undefined
+    try {
+      const session = new Session(
+        request.caller,
+        backend.defaults,
+        streamsProperties,
+        sessionVariables,
+      )
+      const statements = parseScript(ksql, sessionVariables)
+      if (statements.length > maxStatements) {
+        throw new SqlError(
+          'LIMIT_EXCEEDED',
+          `A request must have <= ${maxStatements} statements, got ${statements.length}`,
+        )
+      }
+      const executable = statements.map((statement) => {
+        if (statement.kind !== 'select' && statement.kind !== 'print') return statement
+        current = statement
+        throw new HttpError(40002, 'SELECT and PRINT must be sent to /query or /query-stream')
+      })
+      // This also satisfies any `commandSequenceNumber`.
+      await backend.log.catchUp()
+      for (const statement of executable) {
+        if (request.socket.destroyed) break
+        current = statement
+        const entity = await execute(backend, statement, session)
+        if (entity !== undefined)
+          entities.push({ ...entity, statementText: statement.text, warnings: [] })
+      }
+      return entities
+    } catch (error) {
+      if (error instanceof SqlError) error.at ??= current?.at
+      const body = errorBody(error, ksql, current?.text, backend.context.logger)
+      return reply.code(statusOf(body)).send({ ...body, entities })
+    }
+  })
+}

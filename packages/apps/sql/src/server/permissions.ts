@@ -1,0 +1,39 @@
+/**
+ * What a statement requires of its caller. Queries run with the server's own credentials, so
+ * every statement passes through here before it has an effect or returns a row.
+ */
+import type { Caller } from '@naru/service-kit'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { StatementPlan } from '../engine/plan.ts'
+
+type TopicOperation = 'READ' | 'WRITE' | 'CREATE' | 'DELETE' | 'DESCRIBE'
+
+export type TopicPermissions = Partial<Record<TopicOperation, readonly string[]>>
+
+export async function authorize(caller: Caller, permissions: TopicPermissions): Promise<void> {
+  for (const [operation, topics] of Object.entries(permissions)) {
+    if (topics.length > 0) await caller.requireTopics(operation as TopicOperation, topics)
+  }
+}
+
+/**
+ * Changing or removing a source or query takes the permissions to create it. Registering a schema
+ * takes WRITE on its topic.
+ */
+export function permissionsOf(plan: StatementPlan, catalog: Catalog): TopicPermissions {
+  const { command, reads = [], writes = [], createTopic, deleteTopic } = plan
+  const sources = command?.sources?.flatMap(([name]) => catalog.sources.get(name) ?? []) ?? []
+  const queries = command?.queries?.flatMap(([id]) => catalog.queries.get(id) ?? []) ?? []
+  const inputs = [...sources, ...queries.flatMap((query) => query.sources)]
+  const described = plan.registerSchemas?.length ? (command?.sources ?? []) : []
+  return {
+    READ: [...reads, ...inputs.map(({ topic }) => topic)],
+    WRITE: [
+      ...writes,
+      ...described.flatMap(([, source]) => source?.topic ?? []),
+      ...queries.flatMap(({ sink }) => sink?.topic ?? []),
+    ],
+    CREATE: createTopic === undefined ? [] : [createTopic.name],
+    DELETE: deleteTopic === undefined ? [] : [deleteTopic],
+  }
+}

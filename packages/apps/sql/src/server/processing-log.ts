@@ -1,0 +1,73 @@
+/** A topic of the records that queries could not process, in the layout of ksqlDB. */
+import type { Producer } from '@naru/client'
+import { quoteString } from '../parser/expressions.ts'
+import type { ProcessingLogEntry } from '../topology/runtime.ts'
+import type { SqlContext } from './config.ts'
+
+const detail = 'errorMessage STRING, topic STRING, `PARTITION` INT, offset BIGINT'
+const columns = `logger STRING, level STRING, time BIGINT, message STRUCT<type INT, deserializationError STRUCT<${detail}>, recordProcessingError STRUCT<${detail}>, productionError STRUCT<${detail}>>`
+
+const kinds = {
+  deserialize: [0, 'deserializationError'],
+  process: [1, 'recordProcessingError'],
+  evaluate: [1, 'recordProcessingError'],
+  serialize: [2, 'productionError'],
+} as const
+
+const maxEntriesInFlight = 10_000
+const maxMessageLength = 1000
+
+/** Writes at most once, outside of the queries' transactions. */
+export class ProcessingLog {
+  readonly topic: string
+  failures = 0
+  /** Entries that were lost because the topic could not keep up. */
+  dropped = 0
+  readonly #context: SqlContext
+  readonly #producer: Producer
+  #inFlight = 0
+
+  constructor(context: SqlContext) {
+    const { config, client } = context
+    this.topic =
+      config['ksql.logging.processing.topic.name'] ||
+      `${config['ksql.service.id']}ksql_processing_log`
+    this.#context = context
+    this.#producer = client.producer()
+  }
+
+  /** The statement that makes the log a stream. */
+  declaration(createsTopic: boolean): string {
+    const options = `KAFKA_TOPIC=${quoteString(this.topic)}, KEY_FORMAT='NONE', VALUE_FORMAT='JSON'${createsTopic ? ', PARTITIONS=1' : ''}`
+    return `CREATE STREAM IF NOT EXISTS KSQL_PROCESSING_LOG (${columns}) WITH (${options});`
+  }
+
+  write(queryId: string, { stage, message, position }: ProcessingLogEntry): void {
+    const { topic, partition, offset } = position ?? {}
+    this.failures++
+    // A query that fails on the log's own entries would otherwise feed itself.
+    if (topic === this.topic) return
+    if (this.#inFlight >= maxEntriesInFlight) return void this.dropped++
+    const [type, kind] = kinds[stage]
+    const errorMessage = message.slice(0, maxMessageLength)
+    const value = JSON.stringify({
+      logger: `processing.${queryId}`,
+      level: 'ERROR',
+      time: this.#context.clock.now(),
+      message: {
+        type,
+        [kind]: {
+          errorMessage,
+          topic,
+          partition,
+          offset: offset === undefined ? null : Number(offset),
+        },
+      },
+    })
+    this.#inFlight++
+    this.#producer
+      .send({ topic: this.topic, value })
+      .catch(() => this.dropped++)
+      .finally(() => this.#inFlight--)
+  }
+}

@@ -1,0 +1,84 @@
+import { withImplicitGroup } from '../../engine/implicit-group.ts'
+import { compileRowQuery } from '../../engine/row-query.ts'
+import { SqlError } from '../../errors.ts'
+import type { Query } from '../../parser/ast.ts'
+import { descendants } from '../../parser/expressions.ts'
+import type { Backend } from '../backend.ts'
+import { authorize } from '../permissions.ts'
+import type { Lookup } from './lookup-cache.ts'
+import type { QueryRequest, QueryResult } from './result.ts'
+import { pullTable } from './table-pull.ts'
+import { queryTopic } from './topic-query.ts'
+import { queryTopology } from './topology-query.ts'
+
+/** Validates and starts a `SELECT`. */
+export async function startQuery(backend: Backend, request: QueryRequest): Promise<QueryResult> {
+  const { log, transient } = backend
+  const {
+    statement: { query },
+    session: { caller, properties },
+  } = request
+  const isPush = query.emit !== undefined
+  // Only lookups are frequent enough to skip the round trip.
+  if (isPush || log.catalog.sources.get(query.from.name)?.kind !== 'TABLE') await log.catchUp()
+  if (isPush && !isRowByRow(withImplicitGroup(query, backend.functions), backend))
+    return queryTopology(backend, request)
+  const id = isPush ? transient.newId('SCALABLE_PUSH_QUERY') : `query_${++transient.totalPulls}`
+  const { catalog } = log
+  const runtime = backend.runtime(id, properties)
+  const compiled = compileRowQuery(query, catalog, runtime)
+  const { source } = compiled
+  await authorize(caller, { READ: [source.topic] })
+  if (!isPush) rejectPositions(query)
+  if (source.kind === 'TABLE') {
+    const result = pullTable(backend, request, compiled, id)
+    const unfiltered = () => compileRowQuery({ ...query, where: undefined }, catalog, runtime)
+    backend.lookups.add(
+      request.sql,
+      catalog,
+      { statement: request.statement, query: compiled },
+      unfiltered,
+    )
+    return result
+  }
+  if (isPush || properties['ksql.query.pull.stream.enabled'])
+    return queryTopic(backend, request, compiled, id)
+  throw new SqlError(
+    'INVALID_QUERY',
+    `${source.name} is a stream, but ksql.query.pull.stream.enabled is false`,
+    {
+      at: query.from.at,
+      hint: 'Add EMIT CHANGES.',
+    },
+  )
+}
+
+/** Starts a pull query whose plan is cached. */
+export async function startLookup(
+  backend: Backend,
+  request: QueryRequest,
+  { query, key }: Lookup,
+): Promise<QueryResult> {
+  await authorize(request.session.caller, { READ: [query.source.topic] })
+  return pullTable(backend, request, query, `query_${++backend.transient.totalPulls}`, key)
+}
+
+/** The rows of a table's store have no position, and ksqlDB applies the rule to streams too. */
+function rejectPositions({ select, where }: Query): void {
+  const expressions = select.flatMap((item) => (item.kind === 'single' ? item.expression : []))
+  for (const node of expressions.concat(where ?? []).flatMap(descendants)) {
+    if (node.kind !== 'column' || !['ROWPARTITION', 'ROWOFFSET'].includes(node.name)) continue
+    const details = { at: node.at, hint: 'Add EMIT CHANGES.' }
+    throw new SqlError('INVALID_QUERY', `A pull query cannot use ${node.name}`, details)
+  }
+}
+
+function isRowByRow(
+  { from, joins, window, groupBy, partitionBy }: Query,
+  { log }: Backend,
+): boolean {
+  const isStream = log.catalog.sources.get(from.name)?.kind === 'STREAM'
+  return (
+    isStream && window === undefined && joins.length + groupBy.length + partitionBy.length === 0
+  )
+}

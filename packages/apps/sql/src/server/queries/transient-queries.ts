@@ -1,0 +1,84 @@
+import { type Caller, HttpError } from '@naru/service-kit'
+import type { SqlContext } from '../config.ts'
+
+export interface TransientQuery {
+  readonly id: string
+  readonly statement: string
+  readonly caller: Caller
+  readonly controller: AbortController
+}
+
+/** The queries that read topics for a client of this server, and the number of table lookups. */
+export class TransientQueries implements AsyncDisposable {
+  /** By id. */
+  readonly running = new Map<string, TransientQuery>()
+  pullCount = 0
+  totalPulls = 0
+  readonly #context: SqlContext
+  readonly #cleanups = new Set<Promise<unknown>>()
+
+  constructor(context: SqlContext) {
+    this.#context = context
+    context.signal.addEventListener('abort', () => {
+      const reason = new HttpError(50304, 'The server is shutting down')
+      for (const { controller } of this.running.values()) controller.abort(reason)
+    })
+  }
+
+  newId(prefix: string): string {
+    return `${prefix}_${this.#context.random.bytes(8).readBigUInt64BE()}`
+  }
+
+  /** Counts the query until `release` has finished, which starts when its controller aborts. */
+  add(query: TransientQuery, release: () => Promise<void> = async () => {}): void {
+    const { config, logger, signal } = this.#context
+    const limit = config['ksql.max.concurrent.push.queries']
+    if (signal.aborted) throw new HttpError(50304, 'The server is shutting down')
+    if (this.running.size >= limit) {
+      throw new HttpError(
+        40003,
+        `The server already runs ${limit} queries of topics (ksql.max.concurrent.push.queries)`,
+      )
+    }
+    query.controller.signal.throwIfAborted()
+    this.running.set(query.id, query)
+    query.controller.signal.addEventListener('abort', () => {
+      const cleanup = release()
+        .catch((err) => logger.warn('query-cleanup-failed', { queryId: query.id, err }))
+        .finally(() => {
+          this.running.delete(query.id)
+          this.#cleanups.delete(cleanup)
+        })
+      this.#cleanups.add(cleanup)
+    })
+  }
+
+  /** Returns false unless the caller has such a query. */
+  close(id: string, { principal }: Caller): boolean {
+    const query = this.running.get(id)
+    if (query === undefined || query.caller.principal !== principal) return false
+    query.controller.abort(null)
+    return true
+  }
+
+  /** Counts a pull query of a table while it is iterated. */
+  async *pull<T>(batches: AsyncIterable<T>): AsyncGenerator<T> {
+    const limit = this.#context.config['ksql.query.pull.max.concurrent.requests']
+    if (this.pullCount >= limit) {
+      throw new HttpError(
+        42900,
+        `The server already runs ${limit} pull queries (ksql.query.pull.max.concurrent.requests)`,
+      )
+    }
+    this.pullCount++
+    try {
+      yield* batches
+    } finally {
+      this.pullCount--
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#cleanups)
+  }
+}

@@ -1,0 +1,77 @@
+import { addGauge, anonymousCaller, defineService } from '@naru/service-kit'
+import type { StatementOf } from '../parser/ast.ts'
+import { parseStatement } from '../parser/parse.ts'
+import { type Backend, openBackend } from './backend.ts'
+import { aliases, sqlKeys } from './config.ts'
+import { addQueryRoutes } from './http/query-routes.ts'
+import { addStatementRoute } from './http/statement-route.ts'
+import { addStatusRoutes } from './http/status-routes.ts'
+import { Session } from './session.ts'
+import { changeCatalog } from './statements/catalog-change.ts'
+
+export const sqlServer = defineService({
+  name: 'sql',
+  title: 'Naru SQL',
+  environmentPrefix: 'KSQL',
+  keys: sqlKeys,
+  aliases,
+  async start(context) {
+    const { app, logger } = context
+    const backend = await openBackend(context)
+    const { log, applications } = backend
+    if (log.isHealthy) await declareProcessingLog(backend)
+    app.addContentTypeParser(
+      /^application\/vnd\.ksql[\w.]*\+json/,
+      { parseAs: 'string' },
+      app.getDefaultJsonParser('error', 'error'),
+    )
+    addStatementRoute(app, backend)
+    addQueryRoutes(app, backend)
+    await addStatusRoutes(app, backend)
+    addMetrics(backend)
+    applications
+      .removeOrphans(async () => {
+        await log.catchUp()
+        if (log.corruption !== undefined) throw new Error(log.corruption)
+        return new Set(log.applications.values())
+      })
+      .catch((err) => logger.warn('query-cleanup-failed', { err }))
+    return { isReady: () => log.isHealthy }
+  },
+})
+
+/** Only a new cluster does this, so the stream can be dropped for good. */
+async function declareProcessingLog(backend: Backend): Promise<void> {
+  if (backend.log.catalog.version > 0) return
+  const { topic } = backend.processingLog
+  const isNew = (await backend.context.client.admin.findTopic(topic)) === undefined
+  const statement = parseStatement(
+    backend.processingLog.declaration(isNew),
+  ) as StatementOf<'createSource'>
+  await changeCatalog(
+    backend,
+    statement,
+    new Session(anonymousCaller(backend.context.client), backend.defaults),
+  )
+}
+
+function addMetrics({ context, persistent, transient, processingLog }: Backend): void {
+  const gauge = (name: string, help: string, read: () => number) =>
+    addGauge(context.metrics, `naru_sql_${name}`, help, read)
+  const runners = () => [...persistent.runners.values()]
+  gauge('persistent_queries', 'Persistent queries.', () => runners().length)
+  gauge(
+    'failed_queries',
+    'Persistent queries that wait to restart.',
+    () => runners().filter(({ state }) => state === 'ERROR').length,
+  )
+  gauge('lag_records', 'Records that the tasks of this server have yet to read.', () =>
+    runners()
+      .flatMap(({ running }) => running?.streams.tasks ?? [])
+      .reduce((sum, { lag = 0 }) => sum + lag, 0),
+  )
+  gauge('push_queries', 'Queries that read topics for a client.', () => transient.running.size)
+  gauge('pull_queries', 'Pull queries of tables in flight.', () => transient.pullCount)
+  gauge('processing_failures', 'Failures of records since startup.', () => processingLog.failures)
+  gauge('processing_log_dropped', 'Failures that could not be logged.', () => processingLog.dropped)
+}

@@ -1,0 +1,174 @@
+/** Statements that change the catalog: validate, create what they need, log, and then delete. */
+import { NaruError } from '@naru/client'
+import { SchemaRegistryError } from '@naru/serdes'
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { Environment, StatementPlan } from '../../engine/plan.ts'
+import { type CatalogStatement, planStatement } from '../../engine/plan-statement.ts'
+import { SqlError } from '../../errors.ts'
+import { quoteName } from '../../types/sql-type.ts'
+import type { Backend } from '../backend.ts'
+import { authorize, permissionsOf } from '../permissions.ts'
+import type { Session } from '../session.ts'
+import { type Entity, warning } from './entity.ts'
+
+interface Change {
+  readonly id: string
+  readonly session: Session
+  readonly lostAttempts: AsyncDisposableStack
+}
+
+export function environmentOf(
+  { functions, registry, context }: Backend,
+  { properties }: Session,
+): Environment {
+  const describeTopic = async (name: string) => {
+    const { partitions } = (await context.client.admin.findTopic(name)) ?? {}
+    return (
+      partitions && { partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 1 }
+    )
+  }
+  return { functions, registry, properties, describeTopic }
+}
+
+export async function changeCatalog(
+  backend: Backend,
+  statement: CatalogStatement,
+  session: Session,
+): Promise<Entity> {
+  const id = commandIdOf(statement)
+  // The winner of a race may adopt a topic of the loser, so the loser cleans up only at the end.
+  await using lostAttempts = new AsyncDisposableStack()
+  const { plan, version } = await backend.log.update(async (catalog) => {
+    const plan = await planStatement(statement, catalog, environmentOf(backend, session))
+    await authorize(session.caller, permissionsOf(plan, catalog))
+    const isDone =
+      plan.command === undefined ||
+      (await commit(backend, catalog, plan, { id, session, lostAttempts }))
+    return isDone ? { plan, version: catalog.version } : undefined
+  })
+  const { command, message, queryId = null } = plan
+  if (command === undefined) return warning(message)
+  // A query that still runs would create its sink topic again.
+  await Promise.all((command.queries ?? []).map(([query]) => backend.persistent.removed(query)))
+  await deleteData(backend, plan)
+  return {
+    '@type': 'currentStatus',
+    commandId: id,
+    commandStatus: { status: 'SUCCESS', message, queryId },
+    commandSequenceNumber: version,
+  }
+}
+
+/** Returns false if another server was first. Unless the command is logged, nothing remains. */
+async function commit(
+  backend: Backend,
+  catalog: Catalog,
+  plan: StatementPlan,
+  { id, session, lostAttempts }: Change,
+): Promise<boolean> {
+  const { command = {}, message } = plan
+  const created = (command.queries ?? []).flatMap(([queryId, query]) =>
+    catalog.queries.has(queryId) ? [] : (query ?? []),
+  )
+  const limit = backend.context.config['ksql.query.persistent.active.limit']
+  if (created.length > 0 && catalog.queries.size >= limit) {
+    throw new SqlError(
+      'LIMIT_EXCEEDED',
+      `There are already ${limit} queries (ksql.query.persistent.active.limit)`,
+    )
+  }
+  const rollback = lostAttempts.use(new AsyncDisposableStack())
+  const onFailure = (undo: () => Promise<unknown>) =>
+    rollback.defer(async () => {
+      await undo().catch((err) =>
+        backend.context.logger.warn('rollback-failed', { command: id, err }),
+      )
+    })
+  if (!(await createData(backend, plan, onFailure))) return false
+  const applications: [string, string][] = []
+  for (const query of created) {
+    const applicationId = backend.applications.newId(query.id)
+    applications.push([query.id, applicationId])
+    if (session.properties['ksql.streams.auto.offset.reset'] === 'earliest') continue
+    onFailure(() => backend.applications.remove(applicationId))
+    await backend.applications.skipHistory(
+      applicationId,
+      query.sources.filter(({ kind }) => kind === 'STREAM'),
+    )
+  }
+  const isLogged = await backend.log
+    .append(catalog, { id, message, command, applications })
+    .catch((error) => {
+      if (NaruError.is(error) && error.outcome !== 'not-applied') rollback.move()
+      throw error
+    })
+  if (isLogged) rollback.move()
+  return isLogged
+}
+
+/** Returns false if the topic has been created since the statement was planned. */
+async function createData(
+  { context, registry, log }: Backend,
+  { createTopic: topic, registerSchemas = [] }: StatementPlan,
+  onFailure: (undo: () => Promise<unknown>) => void,
+): Promise<boolean> {
+  const { admin } = context.client
+  // A statement on another server may have come to rely on what this one created.
+  const unlessUsed = (isUse: (topic: string) => boolean, undo: () => Promise<unknown>) =>
+    onFailure(async () => {
+      await log.catchUp()
+      if (!log.catalog.sources.values().some((source) => isUse(source.topic))) await undo()
+    })
+  if (topic !== undefined) {
+    const { name, partitions, replicas = -1, configs } = topic
+    try {
+      await admin.createTopic(name, { partitions, replicas, configs })
+    } catch (error) {
+      if (NaruError.is(error) && error.kafka?.name === 'TOPIC_ALREADY_EXISTS') return false
+      throw error
+    }
+    unlessUsed(
+      (used) => used === name,
+      () => admin.deleteTopic(name),
+    )
+    await admin.describeTopic(name)
+  }
+  if (registry === undefined) return true
+  for (const { subject, schema } of registerSchemas) {
+    const before: number[] = (await registry.listVersions(subject).catch(ignoreNotFound)) ?? []
+    await registry.register(subject, schema)
+    unlessUsed(
+      (used) => subject === `${used}-key` || subject === `${used}-value`,
+      async () => {
+        const { version } = (await registry.lookup(subject, schema)) ?? {}
+        if (version !== undefined && !before.includes(version))
+          await registry.deleteVersion(subject, version)
+      },
+    )
+  }
+  return true
+}
+
+async function deleteData(
+  { context, registry }: Backend,
+  { deleteTopic, deleteSubjects = [] }: StatementPlan,
+): Promise<void> {
+  const { admin } = context.client
+  if (deleteTopic !== undefined && (await admin.findTopic(deleteTopic)))
+    await admin.deleteTopic(deleteTopic)
+  for (const subject of deleteSubjects) await registry?.deleteSubject(subject).catch(ignoreNotFound)
+}
+
+function ignoreNotFound(error: unknown): undefined {
+  if (!(error instanceof SchemaRegistryError && error.status === 404)) throw error
+}
+
+/** The path of the command's status: type, entity and action. */
+function commandIdOf(statement: CatalogStatement): string {
+  const action = statement.kind.replace(/[A-Z].*/, '')
+  if ('source' in statement)
+    return `${statement.sourceKind.toLowerCase()}/${quoteName(statement.source.name)}/${action}`
+  if ('target' in statement) return `stream/${quoteName(statement.target.name)}/create`
+  if ('name' in statement) return `type/${quoteName(statement.name.name)}/${action}`
+  return `${statement.action.toLowerCase()}/${statement.query?.name ?? 'ALL'}/execute`
+}

@@ -1,0 +1,176 @@
+/** `DESCRIBE` and `EXPLAIN`, in the shapes of ksqlDB's entities. */
+import { findQuery, type PersistentQuery } from '../../catalog/catalog.ts'
+import type { Column, Source } from '../../catalog/source.ts'
+import { compilePersistentQuery, compilePushQuery } from '../../engine/compile-query.ts'
+import { planStatement } from '../../engine/plan-statement.ts'
+import { SqlError } from '../../errors.ts'
+import type { StatementOf } from '../../parser/ast.ts'
+import { explain } from '../../plan/explain.ts'
+import type { Field, SqlType } from '../../types/sql-type.ts'
+import type { Backend } from '../backend.ts'
+import type { Session } from '../session.ts'
+import { environmentOf } from './catalog-change.ts'
+
+export function schemaOf(type: SqlType): object {
+  return {
+    type: type.kind,
+    fields: type.kind === 'STRUCT' ? type.fields.map(fieldOf) : null,
+    memberSchema:
+      type.kind === 'ARRAY'
+        ? schemaOf(type.item)
+        : type.kind === 'MAP'
+          ? schemaOf(type.value)
+          : null,
+    ...(type.kind === 'DECIMAL' && {
+      parameters: { precision: type.precision, scale: type.scale },
+    }),
+  }
+}
+
+function fieldOf({ name, type, role = 'value', header }: Field & Partial<Column>) {
+  return {
+    name,
+    schema: schemaOf(type),
+    type: role === 'value' ? undefined : role.toUpperCase(),
+    headerKey: header,
+  }
+}
+
+/** The state is that on this server. */
+export function summarizeQuery({ persistent }: Backend, { id, statement, sink }: PersistentQuery) {
+  const state = persistent.runners.get(id)?.state ?? 'RUNNING'
+  return {
+    id,
+    queryString: statement,
+    sinks: sink ? [sink.name] : [],
+    sinkKafkaTopics: sink ? [sink.topic] : [],
+    queryType: 'PERSISTENT',
+    state,
+    statusCount: { [state]: 1 },
+  }
+}
+
+export async function describeSource(backend: Backend, source: Source, extended: boolean) {
+  const { name, topic } = source
+  const { catalog } = backend.log
+  const queries = [...catalog.queries.values()]
+  const readers = queries.filter(({ sources }) => sources.some((other) => other.name === name))
+  const writers = queries.filter(({ sink }) => sink?.name === name)
+  const { partitions = [] } = (await backend.context.client.admin.findTopic(topic)) ?? {}
+  return {
+    name,
+    type: source.kind,
+    windowType: source.window?.type ?? null,
+    fields: source.columns.map(fieldOf),
+    timestamp: source.timestamp?.column ?? '',
+    keyFormat: source.keyFormat.name,
+    valueFormat: source.valueFormat.name,
+    topic,
+    partitions: partitions.length,
+    replication: partitions[0]?.replicas.length ?? 0,
+    statement: source.statement,
+    readQueries: readers.map((query) => summarizeQuery(backend, query)),
+    writeQueries: writers.map((query) => summarizeQuery(backend, query)),
+    sourceConstraints: [...catalog.sources.values()].flatMap((other) =>
+      other.derivedFrom.includes(name) ? other.name : [],
+    ),
+    extended,
+    statistics: '',
+    errorStats: '',
+    queryOffsetSummaries: await Promise.all(
+      (extended ? writers : []).map(({ id }) => offsetsOf(backend, id)),
+    ),
+  }
+}
+
+async function offsetsOf({ context, log }: Backend, queryId: string) {
+  const groupId = log.applications.get(queryId) as string
+  const { client } = context
+  const committed = await client.admin.groups.offsets(groupId, { requireStable: false })
+  const topicSummaries = await Array.fromAsync(
+    Map.groupBy(committed, ({ topic }) => topic),
+    async ([kafkaTopic, entries]) => {
+      const bounds = await client.admin.offsets(await client.admin.describeTopic(kafkaTopic))
+      const offsets = entries.map(({ partition, offset }) => ({
+        partition,
+        logStartOffset: Number(bounds.get(partition)?.start),
+        logEndOffset: Number(bounds.get(partition)?.end),
+        consumerOffset: Number(offset),
+      }))
+      return { kafkaTopic, offsets }
+    },
+  )
+  return { groupId, topicSummaries }
+}
+
+export function describeQuery(backend: Backend, query: PersistentQuery) {
+  const { id, statement, sources, sink, properties } = query
+  const { root, topology } = compilePersistentQuery(query, backend.runtime(id, properties))
+  const runner = backend.persistent.runners.get(id)
+  const defaults: Session['properties'] & Record<string, unknown> = backend.defaults
+  return {
+    id,
+    statementText: statement,
+    queryType: 'PERSISTENT',
+    windowType: sink?.window?.type ?? null,
+    fields: (sink ?? sources[0])?.columns.map(fieldOf),
+    sources: sources.map(({ name }) => name),
+    sinks: sink ? [sink.name] : [],
+    executionPlan: explain(root),
+    topology: topology.describe(),
+    overriddenProperties: Object.fromEntries(
+      Object.entries(properties).filter(([name, value]) => defaults[name] !== value),
+    ),
+    state: runner?.state ?? null,
+    consumerGroupId: runner?.applicationId,
+    queryErrors: runner?.errors ?? [],
+    tasksMetadata: (runner?.running?.streams.tasks ?? []).map(({ id: taskId, ...task }) => ({
+      taskId,
+      ...task,
+    })),
+  }
+}
+
+export async function explainStatement(
+  backend: Backend,
+  explained: StatementOf<'explain' | 'explainQuery'>,
+  session: Session,
+) {
+  const { catalog } = backend.log
+  if (explained.kind === 'explainQuery')
+    return describeQuery(backend, findQuery(catalog, explained.query))
+  const statement = {
+    ...explained.statement,
+    at: explained.at,
+    text: explained.text.replace(/^EXPLAIN\s*/i, ''),
+  }
+  if (statement.kind === 'select') {
+    const query = compilePushQuery(
+      statement.query,
+      catalog,
+      backend.runtime('', session.properties),
+      () => {},
+    )
+    const isPush = statement.query.emit !== undefined
+    return {
+      statementText: statement.text,
+      queryType: isPush ? 'PUSH' : 'PULL',
+      fields: query.columns.map(fieldOf),
+      sources: query.sources.map(({ name }) => name),
+      sinks: [],
+      executionPlan: explain(query.root),
+      topology: isPush ? query.topology.describe() : '',
+    }
+  }
+  const isQuery = statement.kind === 'createAsSelect' || statement.kind === 'insertSelect'
+  const plan = isQuery
+    ? await planStatement(statement, catalog, environmentOf(backend, session))
+    : undefined
+  const query = plan?.command?.queries?.[0]?.[1]
+  if (query) return describeQuery(backend, query)
+  throw new SqlError(
+    'INVALID_QUERY',
+    'EXPLAIN requires a query id, or a statement that starts a query',
+    { at: explained.at },
+  )
+}

@@ -1,0 +1,362 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Client, connect } from '@naru/client'
+import { connectWorker } from '@naru/connect'
+import { schemaRegistry } from '@naru/registry'
+import { type RunningService, startService } from '@naru/service-kit'
+import { sqlServer } from '@naru/sql'
+import { type Cluster, startCluster } from '@naru/testing'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { runConsoleExamples, runCurlExamples } from '../support/guide-examples.ts'
+import { callJson } from '../support/service-process.ts'
+import { root } from '../support/sources.ts'
+import { executeSql, fromEarliest, openQuery, postJson, queryRows } from '../support/sql-client.ts'
+
+const guide = 'docs/guides/SQL.md'
+const poll = { timeout: 50_000, interval: 50 }
+const resources = new AsyncDisposableStack()
+let cluster: Cluster
+let client: Client
+let registry: RunningService
+let server: RunningService
+let serverCount = 0
+
+function startServer(serviceId: string, config = {}) {
+  return startService(sqlServer, {
+    config: {
+      'bootstrap.servers': cluster.bootstrap,
+      'ksql.service.id': serviceId,
+      'ksql.schema.registry.url': registry.url,
+      'ksql.streams.state.dir': join(cluster.directory, `sql-${++serverCount}`),
+      ...config,
+    },
+  })
+}
+
+const stream = (name: string, format = 'JSON') =>
+  `CREATE STREAM ${name} (k STRING KEY, v INT) WITH (KAFKA_TOPIC='${name}', PARTITIONS=2, VALUE_FORMAT='${format}');`
+const insert = (name: string, ...rows: [string, number][]) =>
+  rows.map(([k, v]) => `INSERT INTO ${name} VALUES ('${k}', ${v});`).join('\n')
+const sortedRows = async (sql: string, target = server) => (await queryRows(target, sql)).sort()
+const topicsLike = async (pattern: RegExp) =>
+  (await client.admin.listTopics()).map(({ name }) => name).filter((name) => pattern.test(name))
+const groupsLike = async (pattern: RegExp) =>
+  (await client.admin.groups.list()).map(({ groupId }) => groupId).filter((id) => pattern.test(id))
+
+beforeAll(async () => {
+  cluster = resources.use(await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }))
+  client = resources.use(await connect(cluster.bootstrap))
+  registry = resources.use(
+    await startService(schemaRegistry, { config: { 'bootstrap.servers': cluster.bootstrap } }),
+  )
+  const extensions = join(cluster.directory, 'extensions')
+  mkdirSync(extensions)
+  const [, module = ''] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, guide), 'utf8')) ?? []
+  writeFileSync(join(extensions, 'functions.mjs'), module)
+  server = resources.use(await startServer('default_', { 'ksql.extension.dir': extensions }))
+})
+afterAll(() => resources.disposeAsync())
+
+it('the guide has commands that print what it shows', { timeout: 180_000 }, async () => {
+  await runConsoleExamples(guide, {
+    PATH: process.env['PATH'],
+    NARU_SQL_URL: server.url,
+    INIT_CWD: cluster.directory,
+  })
+  await runCurlExamples(guide, { 'http://localhost:8088': server.url })
+  await executeSql(
+    server,
+    'CREATE TABLE udf AS SELECT customer, LONGEST(SHOUT(item)) AS item FROM orders GROUP BY customer;',
+    fromEarliest,
+  )
+  await expect
+    .poll(() => sortedRows('SELECT * FROM udf'), poll)
+    .toEqual([
+      ['ada', 'CAKE!'],
+      ['bob', 'TEA!'],
+    ])
+})
+
+describe('statements', () => {
+  it('stop at the first error, which has a position and a suggestion', async () => {
+    const script = `${stream('typo')}\nCREATE STREAM typo2 AS SELECT k, UCASSE(k) FROM typo;\n${stream('typo3')}`
+    await expect(executeSql(server, script)).rejects.toMatchObject({
+      error_code: 40001,
+      message: expect.stringMatching(/^line 2:34: .*\n.*\n +\^+\nHint: Did you mean UCASE\?$/),
+      entities: [{ commandId: 'stream/`TYPO`/create' }],
+    })
+    expect(await topicsLike(/^typo/i)).toEqual(['typo'])
+    expect(await callJson(server, 'GET /status/stream/TYPO/create')).toMatchObject({
+      status: 'SUCCESS',
+    })
+  })
+
+  it('leave no topic behind if the registry rejects the schema', async () => {
+    await callJson(registry, 'PUT /mode/REJECTED-value', { mode: 'READONLY' })
+    const script = `${stream('plain')} CREATE STREAM rejected WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM plain;`
+    await expect(executeSql(server, script)).rejects.toMatchObject({ error_code: 40001 })
+    expect([await topicsLike(/REJECTED/), await groupsLike(/REJECTED/)]).toEqual([[], []])
+    expect(JSON.stringify(await executeSql(server, 'SHOW STREAMS; SHOW QUERIES;'))).not.toContain(
+      'REJECTED',
+    )
+  })
+
+  it('reject an unknown property', async () => {
+    await expect(executeSql(server, "SET 'auto.ofset.reset'='earliest';")).rejects.toThrow(
+      'Did you mean auto.offset.reset?',
+    )
+    await expect(executeSql(server, '', { 'ksql.extension.dir': '/tmp' })).rejects.toThrow(
+      'not a property',
+    )
+  })
+
+  it('list and describe what exists', async () => {
+    const statements = [
+      'SHOW STREAMS EXTENDED',
+      'SHOW TABLES',
+      'SHOW TOPICS',
+      'SHOW QUERIES EXTENDED',
+      'SHOW FUNCTIONS',
+      'SHOW PROPERTIES',
+      'SHOW TYPES',
+      'DESCRIBE FUNCTION topk',
+      'DESCRIBE listed',
+      'EXPLAIN SELECT * FROM listed',
+      'ASSERT TOPIC listed WITH (PARTITIONS=2)',
+    ]
+    const [, ...entities] = await executeSql(server, stream('listed') + statements.join(';'))
+    expect(entities).toHaveLength(statements.length)
+    expect(entities[8].sourceDescription).toMatchObject({
+      partitions: 2,
+      fields: [{ name: 'K', type: 'KEY' }, { name: 'V' }],
+    })
+    expect(await callJson(server, 'GET /healthcheck')).toMatchObject({ isHealthy: true })
+  })
+
+  it('manage connectors', async () => {
+    const path = join(cluster.directory, 'lines.txt')
+    writeFileSync(path, 'first\n')
+    await using worker = await startService(connectWorker, {
+      config: { 'bootstrap.servers': cluster.bootstrap, 'file.allowed.paths': [cluster.directory] },
+    })
+    await using linked = await startServer('connectors', { 'ksql.connect.url': worker.url })
+    const create = `CREATE SOURCE CONNECTOR IF NOT EXISTS lines WITH ('connector.class'='FileStreamSource', 'file'='${path}', 'topic'='lines');`
+    expect(await executeSql(linked, create + create)).toMatchObject([
+      { '@type': 'connector_info' },
+      { '@type': 'warning_entity' },
+    ])
+    await expect
+      .poll(() => executeSql(linked, 'SHOW CONNECTORS; DESCRIBE CONNECTOR lines;'), poll)
+      .toMatchObject([
+        { connectors: [{ name: 'LINES', state: 'RUNNING (1/1 tasks RUNNING)' }] },
+        { topics: ['lines'] },
+      ])
+    await executeSql(linked, 'DROP CONNECTOR lines;')
+    await expect(executeSql(linked, 'DROP CONNECTOR lines;')).rejects.toMatchObject({
+      error_code: 40001,
+    })
+  })
+})
+
+describe('persistent queries', () => {
+  it('start at the end of a stream as of their statement, and can be paused and replaced', async () => {
+    const sums = (where: string) =>
+      `CREATE OR REPLACE TABLE sums AS SELECT k, SUM(v) AS total FROM numbers WHERE ${where} GROUP BY k;`
+    const [, { commandStatus }] = await executeSql(
+      server,
+      stream('numbers', 'AVRO') +
+        insert('numbers', ['a', 100]) +
+        sums('v > 0') +
+        insert('numbers', ['a', 1]),
+    )
+    const total = () => queryRows(server, "SELECT total FROM sums WHERE k = 'a'")
+    await expect.poll(total, poll).toEqual([[1]])
+
+    await executeSql(
+      server,
+      `PAUSE ${commandStatus.queryId}; ${insert('numbers', ['a', 2], ['a', 30])}`,
+    )
+    const lag = async () => {
+      const [{ queryDescription }] = await executeSql(server, `EXPLAIN ${commandStatus.queryId};`)
+      return queryDescription.tasksMetadata.reduce(
+        (sum: number, task: { lag: number }) => sum + task.lag,
+        0,
+      )
+    }
+    await expect.poll(lag, poll).toBe(2)
+    expect(await total()).toEqual([[1]])
+
+    await executeSql(server, `${sums('v > 10')} RESUME ALL;`)
+    await expect.poll(total, poll).toEqual([[31]])
+
+    await executeSql(server, 'DROP TABLE sums DELETE TOPIC;')
+    expect([await topicsLike(/SUMS/), await groupsLike(/SUMS/)]).toEqual([[], []])
+    expect(await callJson(registry, 'GET /subjects')).not.toContain('SUMS-value')
+  })
+
+  it('send a bad record to the processing log with its offset', async () => {
+    await executeSql(server, `${stream('dirty')} CREATE STREAM clean AS SELECT * FROM dirty;`)
+    const values = ['{"v":1}', '{oops', '{"v":3}']
+    await client
+      .producer()
+      .sendAll(values.map((value) => ({ topic: 'dirty', partition: 1, key: 'k', value })))
+    expect(
+      await queryRows(server, 'SELECT v FROM clean EMIT CHANGES LIMIT 2', fromEarliest),
+    ).toEqual([[1], [3]])
+    const sql =
+      "SELECT message->deserializationError->offset FROM ksql_processing_log WHERE message->deserializationError->topic = 'dirty' EMIT CHANGES LIMIT 1"
+    expect(await queryRows(server, sql, fromEarliest)).toEqual([[1]])
+  })
+
+  it('are created once by competing servers, and survive the loss of both', async () => {
+    {
+      await using a = await startServer('pair')
+      await using b = await startServer('pair')
+      const table = 'CREATE TABLE counts AS SELECT k, COUNT(*) AS n FROM shared GROUP BY k;'
+      await Promise.all([executeSql(a, stream('shared')), executeSql(b, stream('other'))])
+      const outcomes = await Promise.allSettled([executeSql(a, table), executeSql(b, table)])
+      expect(
+        outcomes
+          .map((outcome) => (outcome.status === 'rejected' ? outcome.reason.reason : 'created'))
+          .sort(),
+      ).toEqual(['ALREADY_EXISTS', 'created'])
+      expect(await topicsLike(/^COUNTS$/)).toHaveLength(1)
+      await executeSql(b, insert('shared', ['a', 1], ['d', 1]))
+      await expect
+        .poll(() => sortedRows('SELECT * FROM counts', a), poll)
+        .toEqual([
+          ['a', 1],
+          ['d', 1],
+        ])
+    }
+    await using restarted = await startServer('pair')
+    await executeSql(restarted, insert('shared', ['a', 1]))
+    await expect
+      .poll(() => sortedRows('SELECT * FROM counts', restarted), poll)
+      .toEqual([
+        ['a', 2],
+        ['d', 1],
+      ])
+  })
+})
+
+describe('push queries', () => {
+  it('with state see the records after their header, and leave nothing behind', async () => {
+    await executeSql(server, stream('clicks') + insert('clicks', ['a', 100]))
+    using query = await openQuery(server, 'SELECT SUM(v) FROM clicks EMIT CHANGES LIMIT 1')
+    await executeSql(server, insert('clicks', ['a', 1]))
+    expect(await query.rows()).toEqual([[1]])
+    const leftovers = async () => [
+      ...(await topicsLike(RegExp(query.queryId))),
+      ...(await groupsLike(RegExp(query.queryId))),
+    ]
+    await expect.poll(leftovers, poll).toEqual([])
+  })
+
+  it('are limited, and end by request, by disconnect and at shutdown', async () => {
+    const limited = await startServer('limited', { 'ksql.max.concurrent.push.queries': 1 })
+    await executeSql(limited, stream('idle'))
+    const open = () => openQuery(limited, 'SELECT * FROM idle EMIT CHANGES')
+    const running = async () =>
+      (await (await fetch(`${limited.url}/metrics`)).text()).match(
+        /^naru_sql_push_queries (\d)/m,
+      )?.[1]
+    const first = await open()
+    await expect(open()).rejects.toMatchObject({ error_code: 40003 })
+    await postJson(limited, '/close-query', { queryId: first.queryId })
+    expect(await first.rows()).toEqual([])
+    const second = await open()
+    second[Symbol.dispose]()
+    await expect.poll(running, poll).toBe('0')
+    const third = await open()
+    const [rows] = await Promise.all([third.rows(), limited[Symbol.asyncDispose]()])
+    expect(rows).toMatchObject([{ error_code: 50304 }])
+  })
+
+  it('wait for a client that does not read, until it times out', async () => {
+    await using patient = await startServer('slow')
+    await using strict = await startServer('slow', { 'idle.timeout.ms': 8000 })
+    await executeSql(patient, stream('wide'))
+    const records = Array.from({ length: 5000 }, () => ({ topic: 'wide', value: '{"v":1}' }))
+    await client.producer().sendAll(records)
+    const responses = await Promise.all(
+      ['', 'PARTITION BY v'].map((clause) => {
+        const sql = `SELECT v, LPAD('', 20000, 'x') FROM wide ${clause} EMIT CHANGES`
+        return postJson(strict, '/query-stream', { sql, properties: fromEarliest })
+      }),
+    )
+    const metrics = async () => (await fetch(`${strict.url}/metrics`)).text()
+    await expect.poll(metrics, poll).toContain('naru_sql_push_queries 0')
+    for (const response of responses) await expect(response.text()).rejects.toThrow()
+  })
+
+  it('PRINT decodes registry formats', async () => {
+    await executeSql(
+      server,
+      `${stream('printed', 'PROTOBUF')} INSERT INTO printed (ROWTIME, k, v) VALUES (1000, 'a', 7);`,
+    )
+    const response = await postJson(server, '/query', {
+      ksql: 'PRINT printed FROM BEGINNING LIMIT 1;',
+    })
+    expect(await response.text()).toBe(
+      'rowtime: 1970/01/01 00:00:01.000 Z, key: a, value: {"V":7}, partition: 0\n',
+    )
+  })
+})
+
+describe('pull queries', () => {
+  beforeAll(async () => {
+    const rows = [...'abcdef'].map((k, index) => `INSERT INTO stock VALUES ('${k}', ${index});`)
+    await executeSql(
+      server,
+      `CREATE TABLE stock (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='stock', PARTITIONS=3, VALUE_FORMAT='JSON');
+      CREATE TABLE copy AS SELECT * FROM stock; ${rows.join('')}`,
+    )
+    await eventually('six rows', async () => (await sortedRows('SELECT k FROM copy'))[5])
+  })
+
+  it.each([
+    ["k = 'b'", 'b', false],
+    ["'c' = k AND v = 0", '', false],
+    ["k IN ('e', 'x', 'a', 'e') OR k = LCASE('F')", 'aef', false],
+    ["k > 'b' AND k <= 'd'", 'cd', false],
+    ["k = 'a' OR v > 4", 'af', true],
+    ["NOT k = 'a'", 'bcdef', true],
+  ])('select %s', async (where, keys, needsScan) => {
+    const sql = `SELECT k FROM copy WHERE ${where}`
+    expect((await sortedRows(sql)).join('')).toBe(keys)
+    const withoutScan = await postJson(server, '/query-stream', {
+      sql,
+      properties: { 'ksql.query.pull.table.scan.enabled': false },
+    })
+    expect(withoutScan.status).toBe(needsScan ? 400 : 200)
+  })
+
+  it('that differ only in their last literal each get their own result', async () => {
+    const results = []
+    for (const where of [
+      "k = 'a'",
+      "k = 'b'",
+      "k = 'x'",
+      "k = 'c' -- = 'a'",
+      "k = 'c' -- = 'b'",
+      "k >= 'f'",
+      "k >= 'e'",
+    ]) {
+      results.push((await sortedRows(`SELECT v FROM copy WHERE ${where}`)).join())
+    }
+    expect(results).toEqual(['0', '1', '', '2', '2', '5', '4,5'])
+    await expect(queryRows(server, 'SELECT v FROM copy WHERE k = 1')).rejects.toThrow(
+      'Cannot compare',
+    )
+  })
+
+  it('stop at the limit', async () => {
+    expect(await queryRows(server, 'SELECT * FROM copy LIMIT 2')).toHaveLength(2)
+  })
+
+  it('explain why a table without state cannot be read', async () => {
+    await expect(queryRows(server, 'SELECT * FROM stock')).rejects.toThrow('CREATE SOURCE TABLE')
+  })
+})
