@@ -2,10 +2,17 @@ import { resolve } from 'node:path'
 import { runSuite, type Suite } from './runner.ts'
 import { schemaSuite } from './schema-suite.ts'
 import { querySuite } from './sql/query-suite.ts'
+import { restSuite } from './sql/rest-suite.ts'
 
 const suites = new Map<string, Suite>([
   ['schema', schemaSuite],
-  ['sql', querySuite],
+  [
+    'sql',
+    function* (directory) {
+      yield* querySuite(directory)
+      yield* restSuite(directory)
+    },
+  ],
 ])
 
 const [name = '', directory, pattern = ''] = process.argv.slice(2)

@@ -9,6 +9,16 @@ export type Reason = ErrorCode | 'PROCESSING'
  */
 const keywords: readonly (readonly [RegExp, ...Reason[]])[] = [
   [/syntax error|^$|at least one expression/i, 'SYNTAX'],
+  [/integer for command/i, 'SYNTAX', 'INVALID_VALUE'],
+  [
+    /pull queries don't|table scan|condition on the key|bound on key|for disjunct|comparison must (be between|directly)/i,
+    'INVALID_QUERY',
+  ],
+  [/isn't queryable/i, 'WRONG_SOURCE_KIND'],
+  [/columns and values to match/i, 'SCHEMA_MISMATCH'],
+  [/inserting into column/i, 'RESERVED_NAME'],
+  [/type of the key column|like condition/i, 'TYPE_MISMATCH'],
+  [/key columns can not be null/i, 'UNTYPED_NULL'],
   [/ambiguous method|accept parameters/i, 'NO_MATCHING_SIGNATURE'],
   [/is ambiguous/i, 'AMBIGUOUS_COLUMN'],
   [/any functions/i, 'UNKNOWN_FUNCTION'],

@@ -1,0 +1,50 @@
+import { launchTemporaryCluster, type TemporaryCluster } from '@naru/cli/temporary-cluster'
+import type { Check, Suite } from '../runner.ts'
+import { runsOf } from './cases.ts'
+import { acceptedReasons } from './reasons.ts'
+import { RequestFailure, type RestCase, runRestCase } from './rest-run.ts'
+
+const passed = 'a pass'
+
+const settingsOf = () => [
+  'group.initial.rebalance.delay.ms=0',
+  'offsets.topic.num.partitions=1',
+  'transaction.state.log.num.partitions=1',
+]
+
+/** The cases in `sql/rest`, which run on a server and a broker. */
+export const restSuite: Suite = function* (directory): Iterable<Check> {
+  let cluster: Promise<TemporaryCluster> | undefined
+  const run = async (test: RestCase) => {
+    cluster ??= launchTemporaryCluster({ brokers: 1, settingsOf })
+    return runRestCase(await cluster, test)
+  }
+  try {
+    for (const { name, expectsError, load } of runsOf<RestCase>(directory, 'rest')) {
+      const category = expectsError ? 'REST errors, for the right reason' : 'REST results'
+      const actual = () =>
+        expectsError
+          ? run(load()).then(
+              () => 'no error',
+              (error) => outcomeOf(error, load()),
+            )
+          : run(load()).then((mismatch) => mismatch ?? passed)
+      yield { category, name, expected: passed, actual }
+    }
+  } finally {
+    void cluster?.then((started) => started[Symbol.asyncDispose]())
+  }
+}
+
+function outcomeOf(error: unknown, { expectedError = {}, statements }: RestCase): string {
+  if (!(error instanceof RequestFailure)) throw error
+  const { message = '', status = error.status, type = '' } = expectedError
+  const accepted: readonly string[] = acceptedReasons(message)
+  if (!accepted.includes(error.reason ?? ''))
+    return `${error.reason} (${error.message}) instead of ${accepted.join(' or ')}`
+  if (Number(status) !== error.status) return `status ${error.status}`
+  const hasStatement =
+    error.statementText?.includes(statements.at(-1) ?? '') ||
+    !type.endsWith('KsqlStatementErrorMessage')
+  return hasStatement ? passed : `the statement ${error.statementText}`
+}
