@@ -45,7 +45,7 @@ export function program(): Command {
   addFailoverBench(bench)
   addClientsBench(bench)
   addTransactionsBench(bench)
-  addRegistryBench(bench)
+  addLookupBenches(bench)
   addRestBench(bench)
   addStreamsBench(bench)
   addCdcBench(bench)
@@ -125,16 +125,24 @@ function addRestBench(bench: Command): void {
   defineCommand(command, formats, () => import('./commands/rest.ts'), ['npm run bench -- rest'])
 }
 
-function addRegistryBench(bench: Command): void {
-  const command = bench
-    .command('registry')
-    .description('compare schema lookups on a temporary registry with a bare Fastify route')
-    .option('--connections <n>', 'concurrent requests', integer('--connections', 1, 900), 32)
-    .option('--rounds <n>', 'measurements of each server', integer('--rounds', 1, 100), 5)
-    .addOption(durationOption('--duration', 'length of one measurement', '3s'))
-  defineCommand(command, formats, () => import('./commands/registry.ts'), [
-    'npm run bench -- registry',
-  ])
+function addLookupBenches(bench: Command): void {
+  const benches = [
+    ['registry', 'schema lookups on a temporary registry', () => import('./commands/registry.ts')],
+    [
+      'sql-pull',
+      'pull queries by key on a temporary SQL server',
+      () => import('./commands/sql-pull.ts'),
+    ],
+  ] as const
+  for (const [name, subject, load] of benches) {
+    const command = bench
+      .command(name)
+      .description(`compare ${subject} with a bare Fastify route`)
+      .option('--connections <n>', 'concurrent requests', integer('--connections', 1, 900), 32)
+      .option('--rounds <n>', 'measurements of each server', integer('--rounds', 1, 100), 5)
+      .addOption(durationOption('--duration', 'length of one measurement', '3s'))
+    defineCommand(command, formats, load, [`npm run bench -- ${name}`])
+  }
 }
 
 function addFailoverBench(bench: Command): void {

@@ -1,0 +1,50 @@
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
+import { entryPoint, Failure } from '@naru/cli/toolkit'
+import { connect } from '@naru/client'
+import { serviceFlags } from '@naru/platform/v8-flags'
+import { compareLookups, type LookupOptions } from '../lookup-comparison.ts'
+import { startServer } from '../server-process.ts'
+
+export { view } from '../lookup-comparison.ts'
+
+const keys = Array.from({ length: 20_000 }, (_, index) => `user-${index}`)
+const responseEnd = ',"tea",42]}}]\n'
+const table = `CREATE SOURCE TABLE users (id STRING PRIMARY KEY, item STRING, total BIGINT)
+  WITH (KAFKA_TOPIC='users', VALUE_FORMAT='JSON');`
+
+/** Each request has another key in the text of its statement. */
+export async function run(options: LookupOptions): Promise<void> {
+  await using cluster = await launchTemporaryCluster({ brokers: 1 })
+  await using client = await connect(cluster.bootstrap)
+  await client.admin.createTopic('users', { partitions: 4 })
+  await client
+    .producer()
+    .sendAll(keys.map((key) => ({ topic: 'users', key, value: '{"item":"tea","total":42}' })))
+  const settings = [
+    `--bootstrap=${cluster.bootstrap}`,
+    `--set=state.dir=${join(cluster.directory, 'sql')}`,
+    '--set=log.level=warn',
+  ]
+  await using server = await startServer(
+    'sql',
+    entryPoint,
+    ['sql', 'start', '--port=0', ...settings],
+    serviceFlags,
+  )
+  const post = async (path: string, body: string) => {
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(server.url + path, { method: 'POST', headers, body })
+    if (response.ok) return response.text()
+    throw new Failure('SERVICE_EXITED', `The SQL server failed: ${await response.text()}`)
+  }
+  await post('/ksql', JSON.stringify({ ksql: table }))
+  const scan = JSON.stringify({ ksql: 'SELECT id FROM users;' })
+  while (JSON.parse(await post('/query', scan)).length <= keys.length) await sleep(100)
+  const bodies = keys.map((key) =>
+    JSON.stringify({ ksql: `SELECT * FROM users WHERE id = '${key}';` }),
+  )
+  const sample = await post('/query', bodies[0] as string)
+  await compareLookups(server, { path: '/query', bodies, responseEnd }, sample, options)
+}
