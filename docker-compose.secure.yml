@@ -10,6 +10,10 @@ x-broker: &broker
     security: { condition: service_completed_successfully }
   volumes: ['security:/security:ro']
 
+x-service: &service
+  environment: { NARU_COMMAND_CONFIG: /security/client.properties }
+  volumes: ['security:/security:ro']
+
 x-cluster: &cluster
   KAFKA_LISTENERS: SASL_SSL://:9092,HOST://:19092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:SASL_SSL,CONTROLLER:SSL
@@ -44,6 +48,10 @@ services:
     environment:
       <<: *cluster
       KAFKA_ADVERTISED_LISTENERS: SASL_SSL://broker-3:9092,HOST://localhost:9094
+
+  registry: *service
+  rest: *service
+  connect: *service
 
 volumes:
   security:

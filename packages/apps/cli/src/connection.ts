@@ -3,9 +3,10 @@ import { kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
 import { type Bootstrap, clientFailure } from './client-failure.ts'
 import type { Format } from './output/output.ts'
+import { type ClientConfigOptions, clientConfig } from './security/client-config.ts'
 import { suggestion } from './suggestion.ts'
 
-export interface ConnectionOptions {
+export interface ConnectionOptions extends ClientConfigOptions {
   readonly bootstrap?: string
   readonly bootstrapServer?: string
   readonly timeout: number
@@ -36,6 +37,7 @@ export async function withClient<T>(
   using _ = keepAlive()
   try {
     await using client = await connect(bootstrap.addresses, {
+      ...clientConfig(options).security(),
       clientId: 'naru-cli',
       requestTimeoutMs: options.timeout,
       retryTimeoutMs: options.retryMs ?? options.timeout / 2,
@@ -85,11 +87,13 @@ const defaultAddresses = 'localhost:9092,localhost:9093,localhost:9094'
 
 /** Resolves the bootstrap addresses, along with their source for error messages. */
 export function bootstrapOf(
-  options: Pick<ConnectionOptions, 'bootstrap' | 'bootstrapServer'>,
+  options: Pick<ConnectionOptions, 'bootstrap' | 'bootstrapServer'> & ClientConfigOptions,
 ): Bootstrap & { readonly addresses: string } {
   const explicit = options.bootstrap ?? options.bootstrapServer
   if (explicit !== undefined)
     return { text: explicit, addresses: explicit, source: 'from the command line' }
+  const { bootstrap, file } = clientConfig(options)
+  if (bootstrap) return { text: bootstrap, addresses: bootstrap, source: `from ${file}` }
   for (const name of ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']) {
     const text = process.env[name] ?? ''
     if (text !== '') return { text, addresses: text, source: `from ${name}` }

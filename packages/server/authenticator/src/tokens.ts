@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import type { Clock, Cryptography, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { authenticationFailed } from '@naru/sasl'
-import type { JWTVerifyGetKey } from 'jose'
+import type { FetchImplementation, JWTVerifyGetKey } from 'jose'
 import { ExpiringCache } from './expiring-cache.ts'
 import type { FairQueue } from './fair-queue.ts'
 
@@ -15,7 +15,7 @@ export interface TokenVerifierOptions {
   readonly audience: string[]
   readonly subjectClaim: string
   readonly clockSkewSeconds: number
-  readonly clock: Clock
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>
   readonly cryptography: Cryptography
   readonly queue: FairQueue
   readonly logger: Logger
@@ -34,7 +34,7 @@ const keysUnavailable = kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
   'The token cannot be verified, because the JWKS is not available',
 )
 /** Keeps forged tokens from turning into requests to a failing identity provider. */
-const retryBackoffMs = 1_000
+const retryBackoffMs = 5_000
 
 /** Accepts only JWTs that are signed with a public key of the set, and that expire. */
 export async function createTokenVerifier(options: TokenVerifierOptions): Promise<TokenVerifier> {
@@ -43,10 +43,8 @@ export async function createTokenVerifier(options: TokenVerifierOptions): Promis
   const keys = await keySet(options)
   const verified = new ExpiringCache<VerifiedToken>(clock)
   const checks = { issuer, audience, clockTolerance: clockSkewSeconds, requiredClaims: ['exp'] }
-  let retryAtMs = 0
 
   async function verify(token: string): Promise<Result<VerifiedToken>> {
-    if (clock.monotonic() < retryAtMs) return keysUnavailable
     try {
       const { payload } = await jwtVerify(token, keys, checks)
       const subject = payload[subjectClaim]
@@ -57,8 +55,6 @@ export async function createTokenVerifier(options: TokenVerifierOptions): Promis
     } catch (error) {
       const { code = '', message } = error as NodeJS.ErrnoException
       if (tokenErrors.test(code)) return authenticationFailed(`the token is invalid: ${message}`)
-      retryAtMs = clock.monotonic() + retryBackoffMs
-      options.logger.warn('jwks-unavailable', { reason: message })
       return keysUnavailable
     }
   }
@@ -73,11 +69,25 @@ export async function createTokenVerifier(options: TokenVerifierOptions): Promis
 }
 
 /** Refetches the set when it is old, and at most every 30 s for an unknown key id. */
-async function keySet({ jwksUrl, jwksRefreshMs }: TokenVerifierOptions): Promise<JWTVerifyGetKey> {
+async function keySet(options: TokenVerifierOptions): Promise<JWTVerifyGetKey> {
+  const { jwksUrl, jwksRefreshMs, clock, logger } = options
   const { createRemoteJWKSet, customFetch } = await import('jose')
-  const readLocal = async () => new Response(await readFile(jwksUrl, 'utf8'))
-  return createRemoteJWKSet(jwksUrl, {
-    cacheMaxAge: jwksRefreshMs,
-    ...(jwksUrl.protocol === 'file:' && { [customFetch]: readLocal }),
-  })
+  let retryAtMs = 0
+  const load: FetchImplementation = async (url, request) => {
+    if (clock.monotonic() < retryAtMs) throw new Error('The last request for the JWKS failed')
+    try {
+      const isFile = jwksUrl.protocol === 'file:'
+      const response = isFile ? new Response(await readFile(jwksUrl)) : await fetch(url, request)
+      if (!response.ok) throw new Error(`The JWKS endpoint returned HTTP ${response.status}`)
+      const keys = (await response.json()) as { keys?: unknown }
+      if (!Array.isArray(keys.keys)) throw new Error('The JWKS must have an array of keys')
+      return Response.json(keys)
+    } catch (error) {
+      retryAtMs = clock.monotonic() + retryBackoffMs
+      const { message, cause } = error as Error
+      logger.warn('jwks-unavailable', { reason: cause instanceof Error ? cause.message : message })
+      throw error
+    }
+  }
+  return createRemoteJWKSet(jwksUrl, { cacheMaxAge: jwksRefreshMs, [customFetch]: load })
 }

@@ -8,6 +8,7 @@ import { LocalCluster } from '../dev/local-cluster.ts'
 import { LocalServices } from '../dev/local-services.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
+import { prepareSecurity } from '../security/dev-security.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
 import { resolveUserPath } from '../working-directory.ts'
 
@@ -18,6 +19,7 @@ export interface DevOptions {
   readonly port?: number
   readonly directory: string
   readonly with?: readonly ServiceEntry[]
+  readonly secure?: boolean
   /** Defaults to text on a terminal and JSON otherwise. */
   readonly json?: boolean
 }
@@ -36,13 +38,16 @@ export async function dev(options: DevOptions): Promise<void> {
   const directory = resolveUserPath(options.directory)
   const existing = findBrokers(directory)
   const count = brokerCount(directory, existing, options.brokers)
-  const specs = planBrokers(directory, existing, { count, port: options.port })
   await checkNotRunning(existing, options.port)
+  const isNew = existing.length === 0
+  const security = await prepareSecurity(directory, { isRequested: options.secure === true, isNew })
+  const securitySettings = security?.brokerSettings
+  const specs = planBrokers(directory, existing, { count, port: options.port, securitySettings })
   writeFiles(specs)
   // Before any child process loads modules, and once instead of in each of them.
   if (options.with?.some((service) => service.usesOptionalPackages)) installOptionalPackages()
   const isJson = options.json ?? !process.stdout.isTTY
-  const report = isJson ? jsonReport(directory) : textReport(directory)
+  const report = (isJson ? jsonReport : textReport)(directory, security?.directory)
   let isStopping = false
   let keys: DevKeys | undefined
   const shouldReport = () => !isStopping && keys?.isDashboardShown !== true
@@ -57,6 +62,7 @@ export async function dev(options: DevOptions): Promise<void> {
   })
   const services = new LocalServices(options.with ?? [], {
     directory,
+    commandConfig: security?.commandConfig,
     onExit: report.onServiceExit,
   })
   // `naru demo` sends SIGUSR2 to restart the brokers that it killed.
@@ -67,11 +73,11 @@ export async function dev(options: DevOptions): Promise<void> {
   clearTimeout(overdue)
   if (outcome.state === 'ready') {
     const hasGrown = existing.length > 0 && count > existing.length
-    const brokers = await (hasGrown ? expandQuorum(outcome.brokers) : outcome.brokers)
+    const brokers = await (hasGrown ? expandQuorum(outcome.brokers, security) : outcome.brokers)
     outcome = await Promise.race([services.start(brokers), stopSignal])
     if (outcome.state === 'serving') {
       const readyMs = elapsedMs()
-      if (report.isInteractive) keys = await bindKeys(cluster, brokers)
+      if (report.isInteractive) keys = await bindKeys(cluster, brokers, security)
       report.onClusterReady(brokers, readyMs, outcome.services)
       outcome = await Promise.race([cluster.allExited(), stopSignal])
     }

@@ -1,7 +1,7 @@
 /** Controls the containers of the Docker Compose project in the working directory. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { connect } from '@naru/client'
+import { connect, type SecurityOptions } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
 import { pluralize } from '../output/style.ts'
@@ -18,13 +18,16 @@ interface Container {
   readonly Publishers: readonly { readonly PublishedPort: number }[]
 }
 
-export async function findComposeCluster(bootstrap: string): Promise<DemoCluster> {
+export async function findComposeCluster(
+  bootstrap: string,
+  security: SecurityOptions,
+): Promise<DemoCluster> {
   const containers = (await docker('compose', 'ps', '--format', 'json'))
     .split('\n')
     .filter((line) => line !== '')
     .map((line): Container => JSON.parse(line))
   if (containers.length === 0) throw containerNotFound('is running')
-  await using client = await connect(bootstrap, { clientId: 'naru-demo' })
+  await using client = await connect(bootstrap, { ...security, clientId: 'naru-demo' })
   const { brokers } = await client.admin.cluster.describe()
   const result = brokers.map(
     ({ nodeId, port }) => [nodeId, containerForPort(containers, port)] as const,
@@ -32,6 +35,7 @@ export async function findComposeCluster(bootstrap: string): Promise<DemoCluster
   const control = new RestoringBrokerControl(new ComposeControl(new Map(result)))
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
+    security,
     control,
     description: `${pluralize(brokers.length, 'broker')} in containers`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),

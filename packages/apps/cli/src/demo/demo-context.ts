@@ -24,7 +24,7 @@ export async function connectToDemoCluster(cluster: DemoCluster): Promise<Client
   await using resources = new AsyncDisposableStack()
   const clientId = 'naru-demo'
   const client = resources.use(
-    await connect(cluster.bootstrap, { clientId, retryTimeoutMs: 60_000 }),
+    await connect(cluster.bootstrap, { ...cluster.security, clientId, retryTimeoutMs: 60_000 }),
   )
   const { brokers } = await client.admin.cluster.describe()
   const alive = brokers.filter(({ isFenced }) => !isFenced).length
@@ -50,7 +50,7 @@ export class DemoContext implements AsyncDisposable {
     this.topic = topic
     this.events = new EventFeed(client)
     this.load = new NumberedLoad(client.producer(), { topic, perSecond })
-    this.#reader = new RecordReader(cluster.bootstrap, topic)
+    this.#reader = new RecordReader(cluster, topic)
   }
 
   static async create(cluster: DemoCluster): Promise<DemoContext> {

@@ -1,5 +1,6 @@
 import { type Client, connect, NaruError } from '@naru/client'
 import { Conditions } from './conditions.ts'
+import type { DemoCluster } from './demo-cluster.ts'
 
 /**
  * Tails the numbered records of a topic. Uses its own client, because a long-polling fetch blocks
@@ -13,8 +14,8 @@ export class RecordReader {
   readonly #conditions = new Conditions()
   readonly #reading: Promise<void>
 
-  constructor(bootstrap: string, topic: string) {
-    this.#reading = this.#read(bootstrap, topic)
+  constructor(cluster: DemoCluster, topic: string) {
+    this.#reading = this.#read(cluster, topic)
   }
 
   /** Resolves once record `number` has been read, or after `timeoutMs`. */
@@ -29,9 +30,10 @@ export class RecordReader {
     await this.#reading
   }
 
-  async #read(bootstrap: string, topic: string): Promise<void> {
+  async #read({ bootstrap, security }: DemoCluster, topic: string): Promise<void> {
     try {
       await using client = await connect(bootstrap, {
+        ...security,
         clientId: 'naru-demo',
         retryTimeoutMs: 60_000,
       })

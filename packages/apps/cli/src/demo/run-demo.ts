@@ -5,6 +5,7 @@ import { clientFailure } from '../client-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 import type { Format } from '../output/output.ts'
+import { type ClientConfigOptions, clientConfig } from '../security/client-config.ts'
 import { interruptSignal } from '../terminal/interruption.ts'
 import { findComposeCluster } from './compose-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
@@ -12,11 +13,13 @@ import { DemoContext, perSecond } from './demo-context.ts'
 import { findRunningCluster } from './running-cluster.ts'
 import { startTemporaryCluster } from './temporary-cluster.ts'
 
-export interface DemoOptions {
+export interface DemoOptions extends ClientConfigOptions {
   /** A cluster running on this machine. If undefined, a temporary cluster is started. */
   readonly bootstrap?: string
   /** Use the containers of a Docker Compose project. */
   readonly compose?: boolean
+  /** Secure the temporary cluster. */
+  readonly secure?: boolean
   readonly format: Format
 }
 
@@ -75,9 +78,12 @@ export async function withDemoCluster(
   }
 }
 
-function openCluster({ bootstrap, compose }: DemoOptions): Promise<DemoCluster> {
-  if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap)
-  return bootstrap === undefined ? startTemporaryCluster() : findRunningCluster(bootstrap)
+function openCluster(options: DemoOptions): Promise<DemoCluster> {
+  const { bootstrap, compose, secure = false } = options
+  const security = () => clientConfig(options).security()
+  if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap, security())
+  if (bootstrap === undefined) return startTemporaryCluster(secure)
+  return findRunningCluster(bootstrap, security())
 }
 
 function rejectOnAbort(signal: AbortSignal): Promise<never> {

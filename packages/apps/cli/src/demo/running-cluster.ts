@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect } from '@naru/client'
+import { connect, type SecurityOptions } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
 import { Failure } from '../failure.ts'
 import { pluralize } from '../output/style.ts'
@@ -17,13 +17,17 @@ const restartRetryMs = 200
 const startupTimeoutMs = 30_000
 
 /** Attaches to a cluster whose brokers are local processes. */
-export async function findRunningCluster(bootstrap: string): Promise<DemoCluster> {
-  await using client = await connect(bootstrap, { clientId: 'naru-demo' })
+export async function findRunningCluster(
+  bootstrap: string,
+  security: SecurityOptions,
+): Promise<DemoCluster> {
+  await using client = await connect(bootstrap, { ...security, clientId: 'naru-demo' })
   const { brokers } = await client.admin.cluster.describe()
   const ports = new Map(brokers.map(({ nodeId, port }) => [nodeId, port]))
   const control = new RestoringBrokerControl(new ProcessControl(ports))
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
+    security,
     control,
     description: `${pluralize(brokers.length, 'broker')} at ${bootstrap}`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),

@@ -1,16 +1,18 @@
 import { launchTemporaryCluster } from '../dev/temporary-cluster.ts'
+import { adminOptions } from '../security/dev-security.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 
 const brokers = 3
 
-export async function startTemporaryCluster(): Promise<DemoCluster> {
+export async function startTemporaryCluster(isSecure: boolean): Promise<DemoCluster> {
   const startedAt = performance.now()
-  const cluster = await launchTemporaryCluster({ brokers })
+  const cluster = await launchTemporaryCluster({ brokers, isSecure })
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
   return {
     bootstrap: cluster.bootstrap,
+    security: await adminOptions(cluster.security),
     control: cluster.control,
-    description: `${brokers} temporary brokers, ready in ${seconds} s`,
+    description: `${brokers} temporary brokers${isSecure ? ' with SASL_SSL' : ''}, ready in ${seconds} s`,
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   }
 }

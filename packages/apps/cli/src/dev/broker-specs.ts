@@ -30,6 +30,7 @@ interface Plan {
   readonly basePort: number
   /** Whether `port` was specified, which overrides the files. */
   readonly hasPortOverride: boolean
+  readonly protocol: 'PLAINTEXT' | 'SASL_SSL'
 }
 
 const voters = 'controller.quorum.voters'
@@ -44,10 +45,15 @@ export const maxVoters = 3
 export function planBrokers(
   directory: string,
   existing: readonly ExistingBroker[],
-  { count, port }: { count: number; port: number | undefined },
+  {
+    count,
+    port,
+    securitySettings,
+  }: { count: number; port: number | undefined; securitySettings?: readonly string[] | undefined },
 ): BrokerSpec[] {
   const basePort = port ?? firstPort(existing)
-  const plan = { existing, count, basePort, hasPortOverride: port !== undefined }
+  const protocol = securitySettings === undefined ? 'PLAINTEXT' : 'SASL_SSL'
+  const plan: Plan = { existing, count, basePort, protocol, hasPortOverride: port !== undefined }
   if (count > 1 && !hasPorts(count, basePort)) {
     throw usageError(
       `Base port ${basePort} is too high for ${count} brokers: all listener ports must be <= 65535`,
@@ -59,14 +65,15 @@ export function planBrokers(
     const current = existing.find((broker) => broker.nodeId === nodeId)
     const properties = {
       'node.id': String(nodeId),
-      ...listenerConfig(nodeId, basePort),
+      ...listenerConfig(nodeId, plan),
       ...quorum,
       'log.dirs': join(directory, `broker-${nodeId}`, 'data'),
     }
     return {
       nodeId,
       file: configPath(directory, nodeId),
-      lines: current === undefined ? linesOf(properties) : undefined,
+      lines:
+        current === undefined ? [...linesOf(properties), ...(securitySettings ?? [])] : undefined,
       settings: linesOf({ 'naru.log.format': 'json', ...overridesFor(nodeId, current, plan) }),
     }
   })
@@ -77,7 +84,7 @@ export function writeFiles(specs: readonly BrokerSpec[]): void {
     if (lines === undefined) continue
     withFileErrors(`Cannot write ${file}`, () => {
       mkdirSync(dirname(file), { recursive: true })
-      writeFileSync(file, [...lines, ''].join('\n'), { flag: 'wx' })
+      writeFileSync(file, [...lines, ''].join('\n'), { flag: 'wx', mode: 0o600 })
     })
   }
 }
@@ -103,7 +110,7 @@ function quorumConfig({ existing, count, basePort }: Plan): Properties {
 /** Returns the overrides: changed ports, and listeners missing from files of earlier versions. */
 function overridesFor(nodeId: number, current: ExistingBroker | undefined, plan: Plan): Properties {
   const { count, basePort, hasPortOverride } = plan
-  const keys = listenerConfig(nodeId, basePort)
+  const keys = listenerConfig(nodeId, plan)
   const isConfigured = (key: string) => current === undefined || current.get(key) !== undefined
   const entries = Object.entries(keys).filter(([key]) => hasPortOverride || !isConfigured(key))
   const overrides: Record<string, string> = Object.fromEntries(entries)
@@ -116,9 +123,9 @@ function overridesFor(nodeId: number, current: ExistingBroker | undefined, plan:
   return overrides
 }
 
-function listenerConfig(nodeId: number, basePort: number): Properties {
+function listenerConfig(nodeId: number, { basePort, protocol }: Plan): Properties {
   const { kafka, grpc, http } = portsOf(nodeId, basePort)
-  const listeners = `PLAINTEXT://localhost:${kafka}`
+  const listeners = `${protocol}://localhost:${kafka}`
   if (!hasPorts(nodeId, basePort)) return { listeners }
   return {
     listeners,

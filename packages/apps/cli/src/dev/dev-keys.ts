@@ -1,5 +1,5 @@
 /** Interactive key bindings of `naru dev`. */
-import { connect } from '@naru/client'
+import { connect, type SecurityOptions } from '@naru/client'
 import { messageOf } from '../failure.ts'
 import { successLine, warn } from '../output/style.ts'
 import { onKeys } from '../terminal/terminal-keys.ts'
@@ -11,15 +11,17 @@ import type { LocalCluster } from './local-cluster.ts'
 export class DevKeys implements Disposable {
   readonly #cluster: LocalCluster
   readonly #bootstrap: string
+  readonly #security: SecurityOptions
   readonly #events: EventPrinter
   readonly #keys: Disposable
   #dashboard: AbortController | undefined
   #keyQueue: Promise<void> = Promise.resolve()
 
-  constructor(cluster: LocalCluster, bootstrap: string) {
+  constructor(cluster: LocalCluster, bootstrap: string, security: SecurityOptions) {
+    this.#security = security
     this.#cluster = cluster
     this.#bootstrap = bootstrap
-    this.#events = new EventPrinter(bootstrap)
+    this.#events = new EventPrinter(bootstrap, security)
     // Handle keys sequentially, so that pressing `k` twice kills two different brokers.
     this.#keys = onKeys((key) => {
       this.#keyQueue = this.#keyQueue.then(() => this.#handleKey(key))
@@ -62,7 +64,7 @@ export class DevKeys implements Disposable {
 
   async #showDashboard(dashboard: AbortController): Promise<void> {
     try {
-      const options = { clientId: 'naru-dev', requestTimeoutMs: sampleTimeoutMs }
+      const options = { ...this.#security, clientId: 'naru-dev', requestTimeoutMs: sampleTimeoutMs }
       await using client = await connect(this.#bootstrap, {
         ...options,
         retryTimeoutMs: sampleTimeoutMs / 2,

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import { styled, successLine, warn } from '../output/style.ts'
+import { clientCommands, securityFiles } from '../security/security-files.ts'
 import { isInteractiveTerminal } from '../terminal/terminal-keys.ts'
 import { version } from '../version.ts'
 import { type BrokerExit, describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
@@ -30,7 +31,7 @@ export interface DevReport {
 
 export const keysText = 'Press t top · e events · k kill a broker · r restart it · q quit'
 
-export function textReport(directory: string): DevReport {
+export function textReport(directory: string, securityDirectory?: string): DevReport {
   const isInteractive = isInteractiveTerminal()
   let areReady = false
   return {
@@ -44,7 +45,7 @@ export function textReport(directory: string): DevReport {
     },
     onClusterReady(brokers, readyMs, services) {
       areReady = true
-      console.log(readyText(brokers, readyMs, services))
+      console.log(readyText(brokers, readyMs, services, securityDirectory))
       console.log(isInteractive ? keysText : 'Press Ctrl-C to stop; data is preserved.')
     },
     onSlowStartup(nodeIds) {
@@ -78,7 +79,7 @@ export function textReport(directory: string): DevReport {
   }
 }
 
-export function jsonReport(directory: string): DevReport {
+export function jsonReport(directory: string, securityDirectory?: string): DevReport {
   const print = (event: object) => console.log(JSON.stringify(event))
   return {
     isInteractive: false,
@@ -99,6 +100,7 @@ export function jsonReport(directory: string): DevReport {
         bootstrap: brokers.map(bootstrapOf).join(','),
         quorum: newestQuorum(brokers),
         ...(services.length > 0 && { services }),
+        ...(securityDirectory && { security: securityFiles(securityDirectory) }),
         directory,
         readyMs: Math.round(readyMs),
       })
@@ -123,6 +125,7 @@ export function readyText(
   brokers: readonly ReadyBroker[],
   readyMs: number,
   services: readonly ReadyService[] = [],
+  securityDirectory?: string,
 ): string {
   const check = styled('green', '✓')
   const lines = brokers.map((ready) => {
@@ -139,14 +142,19 @@ export function readyText(
   for (const { name, url } of services) lines.push(`  ${check} ${name.padEnd(10)} ${url}`)
   const bootstrap = bootstrapOf(brokers[0])
   const bootstrapFlag = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
+  const secure = securityDirectory && clientCommands(securityDirectory, bootstrap)
+  const login = secure ? ` (SASL_SSL)\n  Log in       ${secure.naru}` : ''
+  const others = secure
+    ? `${secure.kcat}\n               ${secure.java}`
+    : `kcat -b ${bootstrap} -L`
   return `${lines.join('\n')}        ready in ${(readyMs / 1000).toFixed(1)} s
 
-  Bootstrap    ${bootstrap}
+  Bootstrap    ${bootstrap}${login}
 
   Try          npx naru topic create orders -p 3${bootstrapFlag}
                echo hello | npx naru produce orders${bootstrapFlag}
                npx naru consume orders -o start -n 1${bootstrapFlag}
-  Or           kcat -b ${bootstrap} -L
+  Or           ${others}
 `
 }
 

@@ -1,4 +1,4 @@
-import { type Client, connect } from '@naru/client'
+import { type Client, connect, type SecurityOptions } from '@naru/client'
 import { eventLine } from '../cluster/event-rows.ts'
 import { messageOf } from '../failure.ts'
 import { printHint, warn } from '../output/style.ts'
@@ -12,9 +12,11 @@ const maxAgeMs = 1_000
 /** Prints new cluster events while enabled. */
 export class EventPrinter {
   readonly #bootstrap: string
+  readonly #security: SecurityOptions
   #subscription: AbortController | undefined
 
-  constructor(bootstrap: string) {
+  constructor(bootstrap: string, security: SecurityOptions) {
+    this.#security = security
     this.#bootstrap = bootstrap
   }
 
@@ -39,7 +41,7 @@ export class EventPrinter {
     const subscription = new AbortController()
     this.#subscription = subscription
     try {
-      const client = await connect(this.#bootstrap, { clientId: 'naru-dev' })
+      const client = await connect(this.#bootstrap, { ...this.#security, clientId: 'naru-dev' })
       void this.#print(client, subscription.signal).catch((error) =>
         this.#fail(error, subscription),
       )

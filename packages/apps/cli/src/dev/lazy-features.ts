@@ -1,4 +1,5 @@
 /** The parts of `naru dev` that most runs do not need. */
+import { adminOptions, type DevSecurity } from '../security/dev-security.ts'
 import type { DevKeys } from './dev-keys.ts'
 import { bootstrapOf } from './dev-report.ts'
 import type { ReadyBroker } from './local-broker.ts'
@@ -7,16 +8,18 @@ import type { LocalCluster } from './local-cluster.ts'
 /** Imported lazily because it loads the client. */
 export async function expandQuorum(
   brokers: readonly ReadyBroker[],
+  security: DevSecurity | undefined,
 ): Promise<readonly ReadyBroker[]> {
   const { promoteObservers } = await import('./promote-observers.ts')
-  return promoteObservers(brokers)
+  return promoteObservers(brokers, await adminOptions(security))
 }
 
 /** Imported lazily because only terminals need key bindings. */
 export async function bindKeys(
   cluster: LocalCluster,
   brokers: readonly ReadyBroker[],
+  security: DevSecurity | undefined,
 ): Promise<DevKeys> {
   const { DevKeys: Keys } = await import('./dev-keys.ts')
-  return new Keys(cluster, brokers.map(bootstrapOf).join())
+  return new Keys(cluster, brokers.map(bootstrapOf).join(), await adminOptions(security))
 }

@@ -30,6 +30,8 @@ interface ClusterAddress {
 interface LocalServicesOptions {
   /** Holds NAME.log and the optional NAME.properties. */
   readonly directory: string
+  /** The properties with which services log in to a secured cluster. */
+  readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
   readonly onExit: (name: string, exit: ProcessExit) => void
 }
@@ -75,7 +77,9 @@ export class LocalServices {
     const { name, description } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
     const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
-    const server = new ForkedServer<{ url: string }>(command, {}, {})
+    const { commandConfig } = this.#options
+    const env = { ...process.env, NARU_PROFILE: '', NARU_COMMAND_CONFIG: commandConfig }
+    const server = new ForkedServer<{ url: string }>(command, {}, { env })
     this.#servers.set(name, server)
     const exited = server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)

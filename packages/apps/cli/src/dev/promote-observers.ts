@@ -1,4 +1,4 @@
-import { connect, NaruError } from '@naru/client'
+import { connect, NaruError, type SecurityOptions } from '@naru/client'
 import { warn } from '../output/style.ts'
 import { maxVoters } from './broker-specs.ts'
 import { bootstrapOf } from './dev-report.ts'
@@ -10,9 +10,10 @@ import type { ReadyBroker } from './local-broker.ts'
  */
 export async function promoteObservers(
   brokers: readonly ReadyBroker[],
+  security: SecurityOptions,
 ): Promise<readonly ReadyBroker[]> {
   const ids = brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
-  await using client = await connect(bootstrapOf(brokers[0]))
+  await using client = await connect(bootstrapOf(brokers[0]), security)
   const { cluster } = client.admin
   const before = await cluster.quorum()
   for (const id of ids.slice(0, maxVoters)) {

@@ -1,5 +1,6 @@
 /** The throwaway cluster behind `naru demo` and `@naru/testing`. */
 import { dirname, join } from 'node:path'
+import { type DevSecurity, prepareSecurity } from '../security/dev-security.ts'
 import { brokerExitFailure } from './broker-exit.ts'
 import { planBrokers, writeFiles } from './broker-specs.ts'
 import { leasePorts } from './free-port.ts'
@@ -16,6 +17,8 @@ export interface TemporaryClusterOptions {
   /** Returns a broker's config overrides, as `key=value`. */
   readonly settingsOf?: (nodeId: number) => readonly string[]
   readonly startupTimeoutMs?: number
+  /** Enables TLS, SASL and ACLs. */
+  readonly isSecure?: boolean
 }
 
 /** Addresses are `host:port` and do not change across restarts. */
@@ -34,6 +37,7 @@ export interface TemporaryCluster extends AsyncDisposable {
   readonly brokers: readonly TemporaryBroker[]
   readonly directory: string
   readonly control: LocalCluster
+  readonly security: DevSecurity | undefined
 }
 
 /** Starts brokers on free ports, in a temporary directory. Disposal kills them and deletes it. */
@@ -41,14 +45,19 @@ export async function launchTemporaryCluster({
   brokers: count,
   settingsOf = () => [],
   startupTimeoutMs = 60_000,
+  isSecure = false,
 }: TemporaryClusterOptions): Promise<TemporaryCluster> {
   await using stack = new AsyncDisposableStack()
   const { basePort } = stack.use(await leasePorts(count))
   const { path: directory, reaperPipe } = stack.use(await createTemporaryDirectory('naru-cluster-'))
-  const specs = planBrokers(directory, [], { count, port: basePort }).map((spec) => ({
-    ...spec,
-    settings: [...spec.settings, ...settingsOf(spec.nodeId)],
-  }))
+  const security = await prepareSecurity(directory, { isRequested: isSecure, isNew: true })
+  const securitySettings = security?.brokerSettings
+  const specs = planBrokers(directory, [], { count, port: basePort, securitySettings }).map(
+    (spec) => ({
+      ...spec,
+      settings: [...spec.settings, ...settingsOf(spec.nodeId)],
+    }),
+  )
   writeFiles(specs)
   const control = new LocalCluster(specs, { env: isolatedEnv(), reaperPipe, startupTimeoutMs })
   stack.defer(async () => {
@@ -67,7 +76,7 @@ export async function launchTemporaryCluster({
     }
   })
   const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
-  return Object.assign(stack.move(), { bootstrap, brokers, directory, control })
+  return Object.assign(stack.move(), { bootstrap, brokers, directory, control, security })
 }
 
 /** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure this one. */

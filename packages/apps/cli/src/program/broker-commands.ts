@@ -20,11 +20,17 @@ export function addBrokerCommands(naru: Command): void {
     )
     .option('--directory <path>', 'data directory', '.naru')
     .option('--with <services>', `also run services: ${serviceChoices.join(', ')}`, serviceList)
+    .option('--secure', 'create the cluster with TLS, an admin user and ACLs')
     .option('--json', 'print a line of JSON for each event (the default without a terminal)')
     .option('--no-json', 'print text')
     .addHelpText(
       'after',
-      examples('naru dev', 'naru dev -n 1', 'naru dev --port 19092 --directory /tmp/try'),
+      examples(
+        'naru dev',
+        'naru dev -n 1',
+        'naru dev --secure',
+        'naru dev --port 19092 --directory /tmp/try',
+      ),
     )
     .action(async (options) => (await import('../commands/dev.ts')).dev(options))
   naru

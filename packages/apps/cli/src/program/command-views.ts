@@ -20,10 +20,16 @@ export const views = new Map<Command, { allowed: readonly Format[]; load: Comman
 export function defineClientCommand(...args: Parameters<typeof defineCommand>): Command {
   const address =
     'comma-separated host:port list (default: NARU_BOOTSTRAP, KAFKA_BOOTSTRAP_SERVERS, localhost:9092)'
-  return defineCommand(...args)
+  return addClientConfig(defineCommand(...args))
     .option('-b, --bootstrap <address>', address)
     .addOption(new Option('--bootstrap-server <address>', 'alias for --bootstrap'))
     .addOption(timeoutOption())
+}
+
+export function addClientConfig(command: Command): Command {
+  return command
+    .option('--command-config <file>', 'client properties (default: NARU_COMMAND_CONFIG)')
+    .option('--profile <name>', 'use ~/.config/naru/NAME.properties (default: NARU_PROFILE)')
 }
 
 export function timeoutOption(): Option {

@@ -1,7 +1,7 @@
 /** Self-verifying demos that kill or restart brokers under load and check for data loss. */
 import { type Command, Option } from 'commander'
 import { failoverTargets } from '../demo/failover-target.ts'
-import { type CommandLoader, defineCommand } from './command-views.ts'
+import { addClientConfig, type CommandLoader, defineCommand } from './command-views.ts'
 import { integer } from './options.ts'
 
 const formats = ['table', 'json', 'tsv'] as const
@@ -18,8 +18,9 @@ export function addDemos(naru: Command): void {
     .addOption(
       new Option('--target <role>', 'broker to kill').choices(failoverTargets).default('leader'),
     )
-  defineDemo(command, failover, [
+  defineDemo(addSecurity(command), failover, [
     'naru demo failover',
+    'naru demo failover --secure',
     'naru demo failover --rounds 20 --target both',
     'naru demo failover -b localhost:9092 --format json',
   ])
@@ -28,7 +29,7 @@ export function addDemos(naru: Command): void {
   const rolling = demo
     .command('rolling-restart')
     .description('restart the brokers one at a time under load; fails on any client error')
-  defineDemo(rolling, restart, ['naru demo rolling-restart'])
+  defineDemo(addSecurity(rolling), restart, ['naru demo rolling-restart'])
 
   const exactlyOnce = demo
     .command('exactly-once')
@@ -39,6 +40,11 @@ export function addDemos(naru: Command): void {
     'naru demo exactly-once',
     'naru demo exactly-once --rounds 1 --no-transactions',
   ])
+}
+
+function addSecurity(command: Command): Command {
+  const secure = new Option('--secure', 'give the temporary brokers TLS, SASL and ACLs')
+  return addClientConfig(command).addOption(secure.conflicts(['bootstrap', 'compose']))
 }
 
 function defineDemo(

@@ -18,6 +18,7 @@ import { addServiceCommands } from './service-commands.ts'
 import { addStreamsCommands } from './streams-commands.ts'
 import { addTopicCommands } from './topic-commands.ts'
 import { addTransactionCommands } from './transaction-commands.ts'
+import { addUserCommands } from './user-commands.ts'
 
 /** Declares all commands. Implementations are loaded lazily to keep `--help` fast. */
 export function program(): Command {
@@ -44,6 +45,7 @@ export function program(): Command {
   addClusterCommands(naru)
   addBrokerViews(naru)
   addQuorumCommands(naru)
+  addUserCommands(naru)
   addAclCommands(naru)
   addQuotaCommands(naru)
   naru.commandsGroup('Monitor:')

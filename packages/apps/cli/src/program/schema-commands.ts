@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import {
+  addClientConfig,
   type CommandLoader,
   defineCommand,
   examples,
@@ -14,8 +15,7 @@ export function addSchemaCommands(naru: Command): void {
     .command('schema')
     .description('schemas: register, list, get, check, delete, export, import')
   const command = (usage: string, description: string) =>
-    schema
-      .command(usage)
+    addClientConfig(schema.command(usage))
       .description(description)
       .addOption(registryOption())
       .addOption(timeoutOption())

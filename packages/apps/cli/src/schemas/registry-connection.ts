@@ -1,10 +1,12 @@
+import { secureFetch } from '@naru/client'
 import { SchemaError, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { bootstrapOf, type ConnectionOptions } from '../connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, messageOf, usageError } from '../failure.ts'
 import type { Format } from '../output/output.ts'
+import { type ClientConfigOptions, clientConfig } from '../security/client-config.ts'
 
-export interface RegistryOptions {
+export interface RegistryOptions extends ClientConfigOptions {
   readonly registry?: string
   readonly timeout: number
 }
@@ -15,16 +17,18 @@ export interface SchemaCommandOptions extends RegistryOptions {
 
 /** Schema ids mean nothing outside their registry, so the default serves only local clusters. */
 export function hasRegistry(options: RegistryOptions & ConnectionOptions): boolean {
-  return Boolean(options.registry) || /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
+  return (
+    Boolean(options.registry || clientConfig(options).registry) ||
+    /^(localhost|127\.|\[::1\])/.test(bootstrapOf(options).text)
+  )
 }
 
-export function connectRegistry(
-  { registry, timeout }: RegistryOptions,
-  retries = 3,
-): SchemaRegistryClient {
-  const urls = registry || 'http://localhost:8081'
+export function connectRegistry(options: RegistryOptions, retries = 3): SchemaRegistryClient {
+  const config = clientConfig(options)
+  const urls = options.registry || config.registry || 'http://localhost:8081'
+  const fetch = config.file === undefined ? undefined : secureFetch(config.security())
   try {
-    return new SchemaRegistryClient({ urls, retries, requestTimeoutMs: timeout })
+    return new SchemaRegistryClient({ urls, retries, fetch, requestTimeoutMs: options.timeout })
   } catch (error) {
     throw usageError(messageOf(error))
   }

@@ -8,6 +8,7 @@ import {
   type ServiceDefinition,
 } from '@naru/service-kit'
 import { bootstrapOf } from '../connection.ts'
+import { clientConfig } from '../security/client-config.ts'
 import { flagSetting, readProperties, type StartOptions } from '../settings.ts'
 
 export interface ServiceStartOptions extends StartOptions {
@@ -24,6 +25,7 @@ export function readServiceConfig(
   const settings: Setting[] = [
     { name: 'bootstrap.servers', value: bootstrapOf({}).addresses, where: 'default' },
     { name: 'listeners', value: `http://127.0.0.1:${defaultPort}`, where: 'default' },
+    ...clientConfig({}).securitySettings,
     ...(options.config === undefined ? [] : readProperties(options.config)),
     ...environmentSettings(definition, process.env),
     ...options.set.map(flagSetting),

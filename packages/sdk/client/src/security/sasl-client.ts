@@ -52,8 +52,8 @@ export class SaslClient {
     const options = this.#options
     if (options.mechanism === 'OAUTHBEARER') return `Bearer ${await tokenOf(options.token)}`
     if (options.mechanism !== 'PLAIN' && !isEncrypted) {
-      const text = `gRPC with ${options.mechanism} requires TLS, because it sends the password`
-      throw new NaruError('NARU_UNSUPPORTED', text, { reason: 'NO_GRPC' })
+      const text = `${options.mechanism} requires TLS over gRPC and HTTP, which send the password`
+      throw new NaruError('NARU_AUTHENTICATION', text, { reason: 'AUTHENTICATION_FAILED' })
     }
     return `Basic ${Buffer.from(`${options.username}:${options.password}`).toString('base64')}`
   }

@@ -12,7 +12,7 @@ export interface TransportOptions {
   readonly retries?: number | undefined
   /** The delay before the first retry; it doubles up to 5 seconds. Defaults to 250. */
   readonly retryBackoffMs?: number | undefined
-  /** Replaces the global `fetch`, for example to use a proxy or a client certificate. */
+  /** Replaces the global `fetch`, for example with `secureFetch` of `@naru/client`. */
   readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined
 }
 

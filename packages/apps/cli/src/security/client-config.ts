@@ -1,0 +1,56 @@
+/** The client properties that `--command-config` or `--profile` selects. */
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { isSecurityProperty, NaruError, type SecurityOptions, securityOptions } from '@naru/client'
+import type { Setting } from '@naru/model'
+import { exitCodes } from '../exit-codes.ts'
+import { Failure, usageError } from '../failure.ts'
+import { readProperties } from '../settings.ts'
+
+export interface ClientConfigOptions {
+  readonly commandConfig?: string | undefined
+  readonly profile?: string | undefined
+}
+
+export interface ClientConfig {
+  readonly file: string | undefined
+  /** `bootstrap.servers` */
+  readonly bootstrap: string | undefined
+  /** `schema.registry.url` */
+  readonly registry: string | undefined
+  readonly securitySettings: readonly Setting[]
+  /** Reads the keystore and truststore. */
+  security(): SecurityOptions
+}
+
+/** Flags take precedence over NARU_COMMAND_CONFIG and NARU_PROFILE. */
+export function clientConfig(options: ClientConfigOptions): ClientConfig {
+  const { NARU_COMMAND_CONFIG: commandConfig, NARU_PROFILE: profile } = process.env
+  const file = fileOf(options) ?? fileOf({ commandConfig, profile })
+  const settings = file === undefined ? [] : readProperties(file)
+  const properties = Object.fromEntries(settings.map(({ name, value }) => [name, value]))
+  return {
+    file,
+    bootstrap: properties['bootstrap.servers'],
+    registry: properties['schema.registry.url'],
+    securitySettings: settings.filter(({ name }) => isSecurityProperty(name)),
+    security() {
+      try {
+        return securityOptions(properties)
+      } catch (cause) {
+        if (!NaruError.is(cause)) throw cause
+        const options = { exitCode: exitCodes.usage, where: file, cause }
+        throw new Failure('INVALID_SETTING', cause.message, options)
+      }
+    },
+  }
+}
+
+function fileOf({ commandConfig, profile }: ClientConfigOptions): string | undefined {
+  if (commandConfig && profile) {
+    throw usageError('--command-config and --profile are mutually exclusive', 'Use one of them')
+  }
+  if (!profile) return commandConfig || undefined
+  const directory = process.env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
+  return join(directory, 'naru', `${profile}.properties`)
+}

@@ -1,0 +1,63 @@
+import { appendFileSync, copyFileSync, mkdirSync, mkdtempDisposableSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { isInstalled } from '../support/installed.ts'
+import { hasJavaTools, javaTool } from '../support/java-tools.ts'
+import { naru, startNaru } from '../support/naru.ts'
+import { run } from '../support/run.ts'
+
+const timeoutMs = 200_000
+
+it('naru dev --secure prints settings that work, and naru user manages users', async () => {
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'naru-secure-'))
+  await using ports = await leasePorts(1)
+  const { path: directory } = temporary
+  const flags = ['--directory', directory, '--port', String(ports.basePort), '--with', 'registry']
+  const dev = startNaru(['dev', '--secure', '-n', '1', '--no-json', ...flags], { timeoutMs })
+  await using _ = {
+    async [Symbol.asyncDispose]() {
+      dev.child.kill('SIGINT')
+      await dev.exited
+    },
+  }
+  await dev.until('Press Ctrl-C to stop')
+  const printed = (prefix: string) => new RegExp(`${prefix}(.*)`).exec(dev.output.stdout)?.[1] ?? ''
+  const bootstrap = `localhost:${ports.basePort}`
+  const adminFile = printed('export NARU_COMMAND_CONFIG=')
+  expect(statSync(adminFile).mode & 0o077).toBe(0)
+
+  const env = { NARU_COMMAND_CONFIG: adminFile, NARU_BOOTSTRAP: bootstrap }
+  const admin = (args: string, input = '') => naru(args.split(' '), { env, input })
+  expect(await admin('topic create orders')).toMatchObject({ code: 0 })
+  expect(await admin('events')).toMatchObject({ code: 0 })
+  expect(
+    await admin(`schema list --registry ${printed('registry +').split(' ')[0]}`),
+  ).toMatchObject({ code: 0 })
+  if (isInstalled('kcat'))
+    expect(await run('kcat', printed('kcat (?=-F)').split(' '))).toContain('orders')
+  if (hasJavaTools()) {
+    expect(await javaTool('topics', printed('kafka-topics.sh ').split(' '))).toContain('orders')
+  }
+
+  mkdirSync(join(directory, 'naru'))
+  const profile = join(directory, 'naru', 'alice.properties')
+  copyFileSync(adminFile, profile)
+  appendFileSync(profile, `bootstrap.servers=${bootstrap}\nsasl.username=alice\nsasl.password=pw\n`)
+  const alice = () =>
+    naru(['user', 'list', '--profile', 'alice'], { env: { XDG_CONFIG_HOME: directory } })
+  expect(await admin('user create alice --password-stdin', 'pw\n')).toMatchObject({ code: 0 })
+  expect((await alice()).stderr).toContain('CLUSTER_AUTHORIZATION_FAILED')
+  expect((await admin('user passwd alice')).stdout).toMatch(/password [\w-]{24}\n/)
+  expect((await alice()).stderr).toContain('NARU-SEC-001')
+  expect(await admin('user delete alice --yes')).toMatchObject({ code: 0 })
+  expect((await admin('user list')).stdout).toMatch(/^(?!.*alice).*admin/s)
+}, 240_000)
+
+it('naru demo failover --secure loses no records', async () => {
+  const args = ['demo', 'failover', '--secure', '--target', 'both', '--json']
+  const { code, stdout, stderr } = await naru(args, { timeoutMs })
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  expect(JSON.parse(stdout).items[0]).toMatchObject({ lost: [], duplicated: [], failed: 0 })
+}, 240_000)
