@@ -15,7 +15,7 @@ export interface KnownDifference {
 export const knownDifferences: readonly KnownDifference[] = [
   {
     scenario: 'ApiVersions: supported APIs, in every version',
-    path: /apiKeys\/24\/maxVersion$/,
+    path: /apiKeys\/28\/maxVersion$/,
     kafka: 5,
     naru: 4,
     reason: 'DescribeLogDirs v5 was added in Kafka 4.3; Naru advertises the versions of 4.2.',
