@@ -66,6 +66,8 @@ export const responseSkeletons: SkeletonTable = {
       partitionResult: partitions.map((partitionId) => ({ partitionId })),
     })),
   }),
+  alterPartitionReassignments: ({ topics }) => ({ responses: topics }),
+  listPartitionReassignments: ({ topics }) => ({ topics: topics?.map(withPartitions) ?? [] }),
   findCoordinator: ({ coordinatorKeys }) => ({
     coordinators: coordinatorKeys.map((key) => ({ key })),
   }),
@@ -116,8 +118,6 @@ export const responseSkeletons: SkeletonTable = {
   describeCluster: topLevel,
   describeLogDirs: topLevel,
   describeQuorum: topLevel,
-  listPartitionReassignments: topLevel,
-  alterPartitionReassignments: topLevel,
   updateFeatures: topLevel,
   unregisterBroker: topLevel,
   addRaftVoter: topLevel,
