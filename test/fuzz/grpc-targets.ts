@@ -1,13 +1,10 @@
 /** Calls gRPC methods over plain HTTP/2, which is faster than a stub and sends any bytes. */
-import { readFileSync } from 'node:fs'
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { status } from '@grpc/grpc-js'
 import { FrameSplitter } from '@naru/base'
-import protobuf from 'protobufjs'
-import descriptor from 'protobufjs/ext/descriptor.js'
-import { root } from '../support/sources.ts'
+import type protobuf from 'protobufjs'
+import { grpcMethods } from '../support/grpc-methods.ts'
 import { generateMessage } from './grpc-requests.ts'
 import { type Connections, requestTimeoutMs, type Target } from './target.ts'
 import type { Values } from './values.ts'
@@ -19,21 +16,11 @@ const lingerMs = 20
 /** For these the gRPC library itself rejects a malformed message, with INTERNAL. */
 const decodedByLibrary = /^\.grpc\.|\.KafkaService\./
 
-/** Every method that the broker offers through reflection. */
 export function grpcTargets(): Target[] {
-  const bytes = readFileSync(join(root, 'proto/descriptors.binpb'))
-  const set = descriptor.FileDescriptorSet.decode(bytes) as unknown as { file: { name: string }[] }
-  // The descriptor set contains duplicates of the well-known types.
-  const file = [...new Map(set.file.map((entry) => [entry.name, entry])).values()]
-  return methodsIn(protobuf.Root.fromDescriptor({ file }).resolveAll()).map((method) => ({
+  return grpcMethods().map((method) => ({
     name: `${method.parent?.name}.${method.name}`,
     send: (connections, values) => call(method, connections, values),
   }))
-}
-
-function methodsIn(node: protobuf.ReflectionObject): protobuf.Method[] {
-  if (node instanceof protobuf.Service) return node.methodsArray
-  return node instanceof protobuf.Namespace ? node.nestedArray.flatMap(methodsIn) : []
 }
 
 async function call(

@@ -5,7 +5,7 @@ import { TestPki } from './test-pki.ts'
 /** `admin` has SCRAM credentials, and `plain` is defined by the JAAS configuration. */
 export const passwords = { admin: 'admin-secret', plain: 'plain-secret' } as const
 
-type ListenerName = 'SASL_SSL' | 'SASL_PLAINTEXT' | 'SSL' | 'GRPC' | 'HTTP'
+type ListenerName = 'PLAINTEXT' | 'SASL_SSL' | 'SASL_PLAINTEXT' | 'SSL' | 'GRPC' | 'HTTP'
 
 export interface SecuredBroker extends AsyncDisposable {
   readonly process: BrokerProcess

@@ -116,7 +116,7 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     scenario: 'DescribeConfigs: broker keys',
-    path: /^\/(ssl|sasl|security|remote\.log\.storage|authorizer|super\.users|principal|delegation\.token\.secret)\./,
+    path: /^\/(ssl|sasl|security|remote\.log\.storage|principal|delegation\.token\.secret)\./,
     naru: undefined,
     reason: 'These keys configure Java classes or security features that are not implemented.',
   },
@@ -141,6 +141,12 @@ export const knownDifferences: readonly KnownDifference[] = [
     path: /^\/(broker\.(session\.timeout|heartbeat\.interval)|controller\.quorum\.election\.timeout|replica\.lag\.time\.max)\.ms$/,
     reason:
       'Shorter timeouts detect failed brokers, failed quorum leaders and lagging followers sooner.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
+    path: /^\/(super\.users|allow\.everyone\.if\.no\.acl\.found)$/,
+    kafka: undefined,
+    reason: 'In Kafka they belong to the authorizer plugin, which does not describe its keys.',
   },
   {
     scenario: 'DescribeConfigs: broker keys',

@@ -1,0 +1,227 @@
+// The services over HTTPS, on a cluster with TLS, SASL and ACLs.
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import type { Client } from '@naru/client'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
+import { eventually } from '../support/eventually.ts'
+import type { SecuredBroker } from '../support/secured-broker.ts'
+import { ServiceProcess } from '../support/service-process.ts'
+
+const resources = new AsyncDisposableStack()
+const services = new Map<string, ServiceProcess>()
+let broker: SecuredBroker
+let root: Client
+let clusterId: string
+
+async function start(name: string, settings: readonly string[] = []) {
+  const { pki, addresses } = broker
+  const service = await ServiceProcess.start(name, addresses.SASL_SSL, [
+    'security.protocol=SASL_SSL',
+    'sasl.mechanism=PLAIN',
+    `sasl.username=${superUser}`,
+    `sasl.password=${superUser}-secret`,
+    `ssl.truststore.location=${pki.caFile}`,
+    'listeners=https://127.0.0.1:0',
+    `listeners.https.ssl.keystore.location=${pki.writeKeystore(`${name}.pem`, pki.broker)}`,
+    `listeners.https.ssl.truststore.location=${pki.caFile}`,
+    ...settings,
+  ])
+  return resources.use(service)
+}
+
+beforeAll(async () => {
+  broker = resources.use(await startAclBroker(['guest', 'owner', 'alice', 'bob']))
+  const trusted = getCACertificates()
+  setDefaultCACertificates([broker.pki.authority.cert])
+  resources.defer(() => setDefaultCACertificates(trusted))
+  root = resources.use(await connectAs(superUser, broker.addresses.SASL_PLAINTEXT))
+  clusterId = (await root.admin.cluster.describe()).clusterId ?? ''
+  for (const topic of ['orders', 'hidden']) await root.admin.createTopic(topic, { partitions: 1 })
+  await root.admin.acls.create([
+    allow('owner', 'ALL', 'CLUSTER'),
+    ...(['TOPIC', 'GROUP'] as const).map((type) => allow('owner', 'ALL', type, '*')),
+    allow('alice', 'WRITE', 'TOPIC', 'orders'),
+    allow('bob', 'READ', 'TOPIC', 'orders'),
+    allow('bob', 'READ', 'GROUP', 'readers'),
+  ])
+  services.set('leader', await start('registry'))
+  const { url } = services.get('leader')!
+  const [follower, proxy, worker] = await Promise.all([
+    start('registry', ['leader.eligibility=false']),
+    start('rest', [`schema.registry.url=${url}`, 'authentication.cache.ms=1s']),
+    start('connect'),
+  ])
+  services.set('registry', follower).set('rest', proxy).set('connect', worker)
+  await call('registry', 'owner', 'POST /subjects/hidden-value/versions', { schema: '"long"' })
+})
+afterAll(() => resources.disposeAsync())
+
+/** `user` is a name, the headers to send, or undefined for none. */
+async function call(
+  service: string,
+  user: string | object | undefined,
+  line: string,
+  body?: object,
+) {
+  const [method, path] = line.split(' ') as [string, string]
+  const headers = {
+    ...(body && { 'content-type': 'application/json' }),
+    ...(typeof user === 'string' ? basicAuth(user) : user),
+  }
+  const init = { method, headers, ...(body && { body: JSON.stringify(body) }) }
+  const response = await fetch(services.get(service)?.url + path, init)
+  const isStream = response.headers.get('content-type')?.includes('event-stream')
+  const text = isStream ? await response.body?.cancel() : await response.text()
+  return { status: response.status, body: text ? JSON.parse(text) : undefined }
+}
+
+describe.for([
+  { service: 'connect', unrestricted: /^$/, publicRoute: 'GET /health' },
+  {
+    service: 'registry',
+    /** These need a user, and return only what it may see. */
+    unrestricted:
+      /^(GET \/(contexts|v1\/metadata\/id|subjects|schemas|schemas\/types|config|mode)?|POST \/)$/,
+  },
+  {
+    service: 'rest',
+    publicRoute: 'GET /',
+    // An instance belongs to its creator, and the brokers authorize its reads.
+    unrestricted:
+      /^GET \/(brokers|topics|v3\/clusters(\/\{cluster_id\}(\/topics|\/consumer-groups|\/brokers(\/\{broker_id\}(\/partition-replicas)?)?)?)?)?$|\/consumers\/\{group\}/,
+  },
+])('$service', ({ service, unrestricted, publicRoute }) => {
+  it('has a rule for every route', async () => {
+    const { paths } = (await call(service, undefined, 'GET /openapi.json')).body
+    const routes = Object.entries<object>(paths).flatMap(([path, methods]) =>
+      Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
+    )
+    const values: Record<string, string> = { cluster_id: clusterId, subject: 'missing-value' }
+    const bodies: Record<string, object> = {
+      'POST /v3/clusters/{cluster_id}/topics': { topic_name: 'created' },
+      'PATCH /v3/clusters/{cluster_id}/topics/{topic_name}': { partitions_count: 1 },
+    }
+    const violations: string[] = []
+    for (const route of routes.filter((each) => each !== publicRoute)) {
+      const line = route.replace(
+        /\{(\w+)\}/g,
+        (_, name) => values[name] ?? (/id$|^(partition|version)/.test(name) ? '1' : 'missing'),
+      )
+      const body = /^(GET|DELETE)/.test(route)
+        ? undefined
+        : (bodies[route] ??
+          (route.endsWith(':alter')
+            ? { data: [] }
+            : route.startsWith('PUT /v3')
+              ? { value: '1' }
+              : {}))
+      const statusAs = async (user?: string) => (await call(service, user, line, body)).status
+      const [anonymous, guest, owner] = [
+        await statusAs(),
+        await statusAs('guest'),
+        await statusAs('owner'),
+      ]
+      const isCorrect =
+        anonymous === 401 &&
+        (guest === 403) !== unrestricted.test(route) &&
+        ![401, 403].includes(owner)
+      if (!isCorrect) violations.push(`${route}: ${anonymous}, ${guest}, ${owner}`)
+    }
+    expect(routes.length).toBeGreaterThan(10)
+    expect(violations).toEqual([])
+  })
+
+  it('accepts a token, and rejects wrong credentials', async () => {
+    const line = service === 'rest' ? 'GET /topics' : 'GET /'
+    const statusWith = async (authorization: string) =>
+      (await call(service, { authorization }, line)).status
+    expect(await statusWith(`Bearer ${await broker.pki.token('owner')}`)).toBe(200)
+    expect(await statusWith(`Bearer ${await broker.pki.token('owner', { aud: 'other' })}`)).toBe(
+      401,
+    )
+    expect(await statusWith(`Basic ${btoa('bob:wrong')}`)).toBe(401)
+    expect(await statusWith('Basic !')).toBe(401)
+  })
+})
+
+it("a subject has its topic's permissions, also when a follower forwards the request", async () => {
+  const register = (user: string, schema: object) =>
+    call('registry', user, 'POST /subjects/orders-key/versions', schema)
+  const reference = { name: 'hidden', subject: 'hidden-value', version: 1 }
+  expect(await register('bob', { schema: '"int"' })).toMatchObject({ status: 403 })
+  expect(await register('alice', { schema: '"int"', references: [reference] })).toMatchObject({
+    status: 403,
+  })
+  const { id } = (await register('alice', { schema: '"int"' })).body
+  expect(await call('registry', 'bob', `GET /schemas/ids/${id}`)).toMatchObject({ status: 200 })
+  expect(await call('registry', 'bob', 'GET /schemas/ids/1')).toMatchObject({ status: 403 })
+  for (const path of ['/subjects', '/schemas']) {
+    const listing = JSON.stringify(await call('registry', 'bob', `GET ${path}`))
+    expect(listing).toContain('orders-key')
+    expect(listing).not.toContain('hidden')
+  }
+})
+
+describe('the REST proxy', () => {
+  const produce = (user: string, value: object, headers = {}) =>
+    call(
+      'rest',
+      { ...basicAuth(user), ...headers },
+      `POST /v3/clusters/${clusterId}/topics/orders/records:batch`,
+      {
+        entries: [{ id: '1', value }],
+      },
+    )
+
+  it('produces and consumes as the caller', async () => {
+    const value = { type: 'AVRO', schema: '"string"', data: 'order' }
+    expect(await produce('bob', value)).toMatchObject({ status: 403 })
+    expect((await produce('alice', value)).body.successes).toHaveLength(1)
+    expect((await call('rest', 'alice', 'GET /topics')).body).toEqual(['orders'])
+
+    const instance = '/consumers/readers/instances/one'
+    await call('rest', 'bob', 'POST /consumers/readers', {
+      name: 'one',
+      format: 'avro',
+      'auto.offset.reset': 'earliest',
+    })
+    const assign = (user: string, topic: string) =>
+      call('rest', user, `POST ${instance}/assignments`, { partitions: [{ topic, partition: 0 }] })
+    expect(await assign('owner', 'orders')).toMatchObject({ status: 404 })
+    expect(await assign('bob', 'hidden')).toMatchObject({ status: 403 })
+    await assign('bob', 'orders')
+    const record = await eventually(
+      'a record',
+      async () => (await call('rest', 'bob', `GET ${instance}/records`)).body[0],
+    )
+    expect(record).toMatchObject({ value: 'order' })
+  })
+
+  it("does not lend its own access to another topic's subject", async () => {
+    for (const selector of [{ type: 'AVRO', schema: '"long"' }, {}]) {
+      const { body } = await produce('alice', { ...selector, subject: 'hidden-value', data: 1 })
+      expect(body.failures).toMatchObject([{ error_code: 40301 }])
+    }
+  })
+
+  it('keeps the idempotency keys of callers apart', async () => {
+    const send = async (user: string) =>
+      (await produce(user, { type: 'STRING', data: user }, { 'idempotency-key': 'k' })).body
+        .successes[0].offset
+    const first = await send('alice')
+    expect([await send('owner'), await send('alice')]).toEqual([first + 1, first])
+  })
+
+  it('ends a stream when its ACL is revoked', async () => {
+    const open = async (headers: Record<string, string>) => {
+      const response = await fetch(`${services.get('rest')?.url}/topics/orders/events`, { headers })
+      expect(response.status).toBe(200)
+      return { ended: response.text().catch(() => {}) }
+    }
+    const acl = allow('guest', 'READ', 'TOPIC', 'orders')
+    await root.admin.acls.create([acl])
+    const revoked = await open(basicAuth('guest'))
+    await root.admin.acls.delete([acl])
+    await revoked.ended
+  })
+})
