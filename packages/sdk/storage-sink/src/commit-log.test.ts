@@ -82,6 +82,26 @@ describe('the commit protocol', () => {
     expect(idsIn(store)).toEqual(range(4))
   })
 
+  it('does not publish the files of an entry that a zombie recreated', async () => {
+    const store = new MemoryStore()
+    await using zombie = new SinkDriver(store.connector(), { ...json, 'flush.size': '3' })
+    await using successor = new SinkDriver(store.connector(), json)
+    await zombie.put(recordsOf([0]))
+    await successor.put(recordsOf([0]))
+    // The successor's fence is not yet cleaned up when a third task lists the log.
+    store.files.set(`${logDirectory}/000000000000001.commit`, Buffer.from('{"files":[]}'))
+    const stalling: Interceptor = async (name, operation) => {
+      if (name === 'read') {
+        await successor.put(recordsOf([1, 2, 3]))
+        await expect(zombie.put(recordsOf([1, 2]))).rejects.toThrow('Another task has committed')
+      }
+      return operation()
+    }
+    await using third = new SinkDriver(store.connector(stalling), json)
+    await expect(third.put(recordsOf([0]))).rejects.toThrow('Another task has committed')
+    expect(idsIn(store)).toEqual(range(4))
+  })
+
   it('does not rewrite files that a consumer has moved away', async () => {
     const store = new MemoryStore()
     await using sink = new SinkDriver(store.connector(), json)

@@ -64,9 +64,7 @@ export class CommitLog {
     const entry: Entry = { nextOffset: nextOffset?.toString(), files }
     const content = Buffer.from(JSON.stringify(entry))
     if (!(await this.#store.createIfAbsent(this.#pathOf(sequence), content))) throw this.#fenced()
-    // A writer that has fallen behind can recreate a deleted entry, but never the highest one.
-    const names = await this.#store.list(this.directory)
-    if (highestSequence(names) !== sequence) throw this.#fenced()
+    const names = await this.#confirmHighest(sequence)
     await this.#publish(files)
     await this.#delete(names.filter((name) => (sequenceOf(name) ?? sequence) < sequence))
     this.#sequence = sequence
@@ -77,9 +75,20 @@ export class CommitLog {
     const path = this.#pathOf(this.#sequence)
     const content = await this.#store.read(path)
     if (content === undefined) throw this.#fenced()
+    await this.#confirmHighest(this.#sequence)
     const entry = parseEntry(content)
     if (entry !== undefined) return entry
     throw new ConnectError(`The commit log entry ${path} is corrupt`, { hint: this.#resetHint })
+  }
+
+  /**
+   * A writer that has fallen behind can recreate a deleted entry, but never the highest one. So an
+   * entry that was just written or read counts only if it is still the highest.
+   */
+  async #confirmHighest(sequence: number): Promise<string[]> {
+    const names = await this.#store.list(this.directory)
+    if (highestSequence(names) !== sequence) throw this.#fenced()
+    return names
   }
 
   async #publish(files: readonly StagedFile[]): Promise<void> {
