@@ -12,7 +12,9 @@ const timeoutMs = 15 * 60_000
 
 /** Installs conda-forge packages, such as `postgresql=18.6`. The result is their prefix. */
 export function fromConda(...packages: string[]): Promise<string> {
-  const script = `MAMBA_REGISTER_ENVS=false micromamba create -q -y -r "$cache/conda" -p "$target" \
+  // micromamba registers each prefix in the home directory, so it gets its own.
+  const script = `mkdir -p "$cache/conda" && ln -sf ~/.condarc ~/.mambarc "$cache/conda"
+    HOME="$cache/conda" micromamba create -q -y -r "$cache/conda" -p "$target" \
     --override-channels -c conda-forge "$@"`
   return install('micromamba', packages, script, packages)
 }
