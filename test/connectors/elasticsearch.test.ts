@@ -6,6 +6,7 @@ import { type DriverOptions, SinkDriver, type SinkInput } from '@naru/connect-ap
 import { connectors } from '@naru/connector-elasticsearch'
 import { type DataSchema, Decimal, Temporal, type Value } from '@naru/data'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { checkSinkContract } from './contract.ts'
 import { startElasticsearch } from './servers/elasticsearch.ts'
 import { startOpenSearch } from './servers/opensearch.ts'
 
@@ -24,7 +25,7 @@ describe.each([
     'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
   ],
   ['OpenSearch', startOpenSearch, 'io.aiven.kafka.connect.opensearch.OpensearchSinkConnector'],
-])('%s', (_, start) => {
+])('%s', (_, start, javaClass) => {
   let server: Awaited<ReturnType<typeof start>>
 
   beforeAll(async () => {
@@ -163,5 +164,14 @@ describe.each([
     await using right = sinkOf({ ...config, 'connection.password': 'secret' })
     await right.put([record('users', 'b', { n: 1 })])
     expect(await documents('users')).toHaveProperty('b')
+  })
+
+  it('has one document for each record under faults', async () => {
+    await checkSinkContract({
+      config: { 'connector.class': javaClass, 'connection.url': server.url, 'key.ignore': 'true' },
+      guarantee: 'exactly-once',
+      read: async () => Object.values(await documents('contract')).map(({ id }) => id),
+      restartServer: () => server.restart(),
+    })
   })
 })

@@ -5,6 +5,7 @@ import type { RawConfig, SourceConnector } from '@naru/connect-api'
 import { SourceDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-ftp'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { checkSourceContract } from './contract.ts'
 import { startOpenSsh } from './servers/openssh.ts'
 import { startVsftpd } from './servers/vsftpd.ts'
 
@@ -133,5 +134,25 @@ it.each<[Protocol, RawConfig, string, string]>([
     name: 'ConnectError',
     message: expect.stringContaining(message),
     hint: expect.stringContaining(hint),
+  })
+})
+
+it.each([
+  ['FTPS', 'moved', { 'cleanup.policy': 'move' }],
+  ['SFTP', 'tailed', { 'file.tail': 'true' }],
+] as const)('%s reads %s files exactly once under faults', async (protocol, kind, more) => {
+  const { server, connector, config, local } = await setUp(protocol, more)
+  await checkSourceContract({
+    config: { ...config, 'connector.class': connector.name },
+    guarantee: 'exactly-once',
+    topic: 'files',
+    async write(ids) {
+      const text = ids.map((id) => `{"id":${id}}\n`).join('')
+      if (kind === 'tailed') return appendFile(local('events.json'), text)
+      await writeFile(local(`.${ids[0]}`), text)
+      await rename(local(`.${ids[0]}`), local(`${ids[0]}.json`))
+    },
+    idOf: (value) => value.id,
+    restartServer: () => server.restart(),
   })
 })

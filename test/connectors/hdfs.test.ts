@@ -2,6 +2,9 @@ import type { RawConfig, SinkConnector } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-hdfs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { systemRandom } from '@naru/platform'
+import { HdfsStore } from '../../packages/connectors/hdfs/src/hdfs-store.ts'
+import { WebHdfs } from '../../packages/connectors/hdfs/src/web-hdfs.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
 import { startHdfs } from './servers/hdfs.ts'
 import { testStorageSink } from './storage-suite.ts'
@@ -75,7 +78,15 @@ it('rejects the RPC address of the NameNode', () => {
   expect(() => new SinkDriver(hdfsSink, rpc)).toThrow('webhdfs://namenode:9870')
 })
 
+function createStore(): HdfsStore {
+  const urls = [new URL(`${server.url}/data`)]
+  const authentication = { 'user.name': server.user }
+  const { signal } = new AbortController()
+  return new HdfsStore(new WebHdfs({ urls, authentication, signal }), systemRandom)
+}
+
 testStorageSink(() => ({
+  store: createStore(),
   connector: hdfsSink as SinkConnector,
   config,
   files,

@@ -5,12 +5,13 @@ import { Readable } from 'node:stream'
 import { crc32, gunzipSync, inflateRaw, zstdDecompress } from 'node:zlib'
 import { paginateListObjectsV2, S3 } from '@aws-sdk/client-s3'
 import type { RawConfig, SinkConnector } from '@naru/connect-api'
-import { SinkDriver } from '@naru/connect-api/testing'
+import { configure, SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-s3'
 import { type DataSchema, Decimal, Temporal, type Value } from '@naru/data'
 import avro from 'avsc'
 import { uncompressSync } from 'snappy'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { S3Store } from '../../packages/connectors/s3/src/s3-store.ts'
 import { queryDuckDb } from './duckdb.ts'
 import { startSeaweedFs } from './servers/seaweedfs.ts'
 import { testStorageSink } from './storage-suite.ts'
@@ -20,6 +21,7 @@ const Bucket = 'lake'
 
 let server: Awaited<ReturnType<typeof startSeaweedFs>>
 let client: S3
+let store: S3Store
 let config: RawConfig
 
 beforeAll(async () => {
@@ -38,10 +40,15 @@ beforeAll(async () => {
     'aws.access.key.id': credentials.accessKeyId,
     'aws.secret.access.key': credentials.secretAccessKey,
   }
+  store = new S3Store(
+    configure(s3Sink, { ...config, 'flush.size': '1' }),
+    new AbortController().signal,
+  )
 })
 
 afterAll(async () => {
   client?.destroy()
+  store?.[Symbol.dispose]()
   await server?.[Symbol.asyncDispose]()
 })
 
@@ -240,6 +247,7 @@ it.each([
 })
 
 testStorageSink(() => ({
+  store,
   connector: s3Sink as SinkConnector,
   config,
   files,

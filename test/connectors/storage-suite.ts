@@ -2,12 +2,15 @@
 import { randomBytes } from 'node:crypto'
 import type { RawConfig, SinkConnector } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
+import type { FileStore } from '@naru/storage-sink'
 import { expect, it } from 'vitest'
+import { checkSinkContract } from './contract.ts'
 
 export interface StorageFixture {
   readonly connector: SinkConnector
   /** How to reach the server. */
   readonly config: RawConfig
+  readonly store: FileStore
   /** The visible files under a directory, by path. */
   files(directory: string): Promise<Map<string, Buffer>>
   restartServer(): Promise<void>
@@ -25,6 +28,29 @@ export function testStorageSink(fixture: () => StorageFixture): void {
     const text = [...(await fixture().files(directory)).values()].join('')
     return text.split('\n').flatMap((line) => (line === '' ? [] : (JSON.parse(line).id as number)))
   }
+
+  it('lets exactly one writer create a file', async () => {
+    const { store } = fixture()
+    const contents = ['a', 'b', 'c', 'd'].map((text) => Buffer.from(text))
+    const created = await Promise.all(contents.map((data) => store.createIfAbsent('once/f', data)))
+    expect(contents.filter((_, index) => created[index])).toEqual([await store.read('once/f')])
+  })
+
+  it('publishes an upload idempotently, and notices a lost one', async () => {
+    const { store } = fixture()
+    const stage = async (path: string) => {
+      const upload = await store.upload(path, `${path}.tmp`)
+      await upload.write(Buffer.from('data'))
+      return { upload, file: { path, handle: upload.handle() } }
+    }
+    const { file } = await stage('publish/kept')
+    expect(await Promise.all([store.publish(file), store.publish(file)])).toEqual([true, true])
+    expect(await store.publish(file)).toBe(true)
+    expect(String(await store.read(file.path))).toBe('data')
+    const lost = await stage('publish/lost')
+    await lost.upload.abort()
+    expect(await store.publish(lost.file)).toBe(false)
+  })
 
   it('keeps a file of several parts invisible until it is committed', async () => {
     await using sink = sinkOf('parts', { 'format.class': 'bytes', 'flush.size': '10' })
@@ -69,5 +95,25 @@ export function testStorageSink(fixture: () => StorageFixture): void {
     expect([...(await fixture().files('escaped')).keys()]).toEqual([
       expect.stringContaining('escaped/test/k=a%2Fb%3Ac é+&;%3F/test+0+0000000000'),
     ])
+  })
+
+  it('delivers exactly once under faults, with wall-clock partitioning and rotation', async () => {
+    const { connector, config, restartServer } = fixture()
+    await checkSinkContract({
+      config: {
+        ...config,
+        'connector.class': connector.aliases![0]!,
+        'topics.dir': 'contract',
+        'format.class': 'json',
+        'flush.size': '200',
+        'rotate.schedule.interval.ms': '1000',
+        'partitioner.class': 'io.confluent.connect.storage.partitioner.TimeBasedPartitioner',
+        'partition.duration.ms': '2000',
+        'path.format': "'time'=HH-mm-ss",
+      },
+      guarantee: 'exactly-once',
+      read: () => idsIn('contract'),
+      restartServer,
+    })
   })
 }
