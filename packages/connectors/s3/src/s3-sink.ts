@@ -17,6 +17,11 @@ export const s3Sink = defineSink({
       oneOf: [storageClass],
       documentation: 'Has one value, which Java configs name.',
     },
+    'schema.generator.class': {
+      type: 'string',
+      default: '',
+      documentation: 'Has no effect, as in current versions of the Java connector.',
+    },
   },
   validate: (config) => [...validateS3Config(config), ...validateStorageConfig(config)],
   start: (context) =>
