@@ -80,7 +80,9 @@ export class FileReader {
     if (position < start.position) return false
     // The last line of a growing file may be incomplete.
     const isComplete = !isTailed && position === start.size
-    yield this.#batchOf(isComplete ? framer.finish() : [], format, offset)
+    const batch = this.#batchOf(isComplete ? framer.finish() : [], format, offset)
+    // A file without new records still needs an offset for its version.
+    if (batch.offset !== offset || offset === start) yield batch
     return true
   }
 

@@ -34,24 +34,16 @@ export class FtpFiles implements RemoteFiles {
     const files: RemoteFile[] = []
     for (const { name, size, modifiedAt } of entries.filter((e) => e.isFile && accepts(e.name))) {
       // Only MLSD lists exact times.
-      const version = modifiedAt
-        ? { size, modifiedAt: Math.floor(modifiedAt.getTime() / 1000) * 1000 }
-        : await this.stat(`${directory}/${name}`)
-      if (version !== undefined) files.push({ name, ...version })
+      const time = modifiedAt ?? (await this.#modifiedAt(`${directory}/${name}`))
+      if (time !== undefined) files.push({ name, size, modifiedAt: wholeSeconds(time) })
     }
     return files
   }
 
-  stat(file: string): Promise<FileVersion | undefined> {
-    return this.#attempt('Inspecting', file, async (path) => {
-      try {
-        const modifiedAt = Math.floor((await this.#client.lastMod(path)).getTime() / 1000) * 1000
-        return { modifiedAt, size: await this.#client.size(path) }
-      } catch (error) {
-        if (error instanceof FTPError && error.code === fileUnavailable) return undefined
-        throw error
-      }
-    })
+  async stat(file: string): Promise<FileVersion | undefined> {
+    const time = await this.#modifiedAt(file)
+    const size = time && (await this.#inspect(file, (path) => this.#client.size(path)))
+    return time && size !== undefined ? { size, modifiedAt: wholeSeconds(time) } : undefined
   }
 
   async *read(file: string, position: number): AsyncIterable<Buffer> {
@@ -88,6 +80,20 @@ export class FtpFiles implements RemoteFiles {
   [Symbol.dispose](): void {
     this.#isDisposed = true
     this.#client.close()
+  }
+
+  #modifiedAt(file: string): Promise<Date | undefined> {
+    return this.#inspect(file, (path) => this.#client.lastMod(path))
+  }
+
+  /** Undefined if the file does not exist. */
+  #inspect<Result>(file: string, call: (absolute: string) => Promise<Result>) {
+    return this.#attempt('Inspecting', file, (path) =>
+      call(path).catch((error) => {
+        if (error instanceof FTPError && error.code === fileUnavailable) return undefined
+        throw error
+      }),
+    )
   }
 
   async #attempt<Result>(
@@ -127,6 +133,11 @@ export class FtpFiles implements RemoteFiles {
       throw failureOf(`Logging in to ${host}:${config['ftp.port']}`, error as Error, hint)
     }
   }
+}
+
+/** MLSD and MDTM may differ in precision. */
+function wholeSeconds(time: Date): number {
+  return Math.floor(time.getTime() / 1000) * 1000
 }
 
 /** @param hint For a permanent negative reply. */
