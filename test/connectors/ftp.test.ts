@@ -5,6 +5,7 @@ import type { RawConfig, SourceConnector } from '@naru/connect-api'
 import { SourceDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-ftp'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { checkSourceContract } from './contract.ts'
 import { startOpenSsh } from './servers/openssh.ts'
 import { startVsftpd } from './servers/vsftpd.ts'
@@ -149,6 +150,8 @@ it.each([
     async write(ids) {
       const text = ids.map((id) => `{"id":${id}}\n`).join('')
       if (kind === 'tailed') return appendFile(local('events.json'), text)
+      const hasRoom = async () => (await readdir(local(''))).length < 20 || undefined
+      await eventually('the connector keeps up', hasRoom)
       await writeFile(local(`.${ids[0]}`), text)
       await rename(local(`.${ids[0]}`), local(`${ids[0]}.json`))
     },

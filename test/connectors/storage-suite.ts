@@ -105,7 +105,7 @@ export function testStorageSink(fixture: () => StorageFixture): void {
         'connector.class': connector.aliases![0]!,
         'topics.dir': 'contract',
         'format.class': 'json',
-        'flush.size': '200',
+        'flush.size': '100000',
         'rotate.schedule.interval.ms': '1000',
         'partitioner.class': 'io.confluent.connect.storage.partitioner.TimeBasedPartitioner',
         'partition.duration.ms': '2000',

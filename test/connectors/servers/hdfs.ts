@@ -4,6 +4,11 @@ import { join } from 'node:path'
 import { fromMaven } from './install.ts'
 import { host, responds, Server, smallJvm } from './server.ts'
 
+const logging = `log4j.rootLogger = WARN, console
+log4j.appender.console = org.apache.log4j.ConsoleAppender
+log4j.appender.console.layout = org.apache.log4j.SimpleLayout
+`
+
 export async function startHdfs() {
   const artifacts = ['hdfs', 'hdfs-client', 'common']
   const jars = await fromMaven(...artifacts.map((name) => `org.apache.hadoop:hadoop-${name}:3.5.0`))
@@ -16,6 +21,9 @@ export async function startHdfs() {
       'hadoop.tmp.dir': directory,
       'dfs.replication': 1,
       'dfs.heartbeat.interval': 1,
+      // Closing a file polls the NameNode, by default after 400 ms.
+      'dfs.client.block.write.locateFollowingBlock.initial.delay.ms': 20,
+      'dfs.client.block.write.locateFollowingBlock.retries': 12,
       'dfs.namenode.safemode.extension': 0,
       'dfs.namenode.http-address': httpAddress,
       'dfs.datanode.hostname': host,
@@ -25,6 +33,7 @@ export async function startHdfs() {
     }).map(([name, value]) => `<property><name>${name}</name><value>${value}</value></property>`)
     const site = `<configuration>${properties.join('\n')}</configuration>`
     await writeFile(join(directory, 'hdfs-site.xml'), site)
+    await writeFile(join(directory, 'log4j.properties'), logging)
     for (const name of ['hdfs', 'datanode', 'static'])
       await mkdir(join(directory, 'webapps', name), { recursive: true })
 
