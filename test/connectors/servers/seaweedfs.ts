@@ -38,7 +38,7 @@ export async function startSeaweedFs() {
       commands: [command],
       isReady: async () =>
         (await responds(`${urls['s3']}/status`)) &&
-        (await responds(`${urls['master']}/dir/status`, /"PublicUrl"/)),
+        (await responds(`${urls['master']}/dir/assign`, /"fid"/)),
     })
     return { url: urls['s3'] as string, credentials }
   })
