@@ -1,7 +1,9 @@
 /** `npm run servers -- NAME` runs one server until it is interrupted. */
 import { once } from 'node:events'
+import { startActiveMq } from './activemq.ts'
 import { startElasticsearch } from './elasticsearch.ts'
 import { startHdfs } from './hdfs.ts'
+import { startMongoDb } from './mongodb.ts'
 import { startMySql } from './mysql.ts'
 import { startOpenSearch } from './opensearch.ts'
 import { startOpenSsh } from './openssh.ts'
@@ -11,8 +13,10 @@ import type { Server } from './server.ts'
 import { startVsftpd } from './vsftpd.ts'
 
 const servers: Readonly<Record<string, () => Promise<Server>>> = {
+  activemq: startActiveMq,
   elasticsearch: startElasticsearch,
   hdfs: startHdfs,
+  mongodb: startMongoDb,
   mysql: startMySql,
   opensearch: startOpenSearch,
   openssh: startOpenSsh,

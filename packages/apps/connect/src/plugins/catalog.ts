@@ -63,6 +63,30 @@ export const catalog: readonly CatalogEntry[] = [
     aliases: ['io.confluent.connect.http.HttpSinkConnector'],
   },
   {
+    name: 'MongoSource',
+    type: 'source',
+    package: '@naru/connector-mongodb',
+    aliases: ['com.mongodb.kafka.connect.MongoSourceConnector'],
+  },
+  {
+    name: 'MongoSink',
+    type: 'sink',
+    package: '@naru/connector-mongodb',
+    aliases: ['com.mongodb.kafka.connect.MongoSinkConnector'],
+  },
+  {
+    name: 'ActiveMqSource',
+    type: 'source',
+    package: '@naru/connector-activemq',
+    aliases: ['io.confluent.connect.activemq.ActiveMQSourceConnector'],
+  },
+  {
+    name: 'ActiveMqSink',
+    type: 'sink',
+    package: '@naru/connector-activemq',
+    aliases: ['io.confluent.connect.jms.ActiveMqSinkConnector'],
+  },
+  {
     name: 'S3Sink',
     type: 'sink',
     package: '@naru/connector-s3',

@@ -1,0 +1,4 @@
+import { mongoSink } from './sink/connector.ts'
+import { mongoSource } from './source/connector.ts'
+
+export const connectors = [mongoSource, mongoSink]
