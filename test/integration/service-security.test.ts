@@ -225,3 +225,21 @@ describe('the REST proxy', () => {
     await revoked.ended
   })
 })
+
+it('SQL checks the topics of each statement', async () => {
+  services.set('sql', await start('sql', [`ksql.streams.state.dir=${broker.pki.directory}/sql`]))
+  const { paths } = (await call('sql', undefined, 'GET /openapi.json')).body
+  for (const [path, methods] of Object.entries<object>(paths)) {
+    const method = Object.keys(methods)[0]?.toUpperCase()
+    const { status } = await call('sql', undefined, `${method} ${path}`)
+    expect(status === 401, path).toBe(!['/info', '/healthcheck'].includes(path))
+  }
+  const run = async (user: string, ksql: string, path = '/ksql') =>
+    (await call('sql', user, `POST ${path}`, { ksql })).status
+  const create = "CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='hidden', VALUE_FORMAT='JSON');"
+  expect([await run('bob', create), await run('owner', create)]).toEqual([403, 200])
+  expect(await run('bob', 'INSERT INTO s (v) VALUES (1);')).toBe(403)
+  expect(await run('bob', 'CREATE STREAM copy AS SELECT * FROM s;')).toBe(403)
+  expect(await run('bob', 'SELECT * FROM s EMIT CHANGES;', '/query')).toBe(403)
+  expect(await run('bob', "PRINT 'hidden';", '/query')).toBe(403)
+})
