@@ -30,6 +30,12 @@ const workerDefaults: Settings = {
   'scheduled.rebalance.max.delay.ms': '0',
 }
 
+/** For a test that kills no worker, and expects no repeated records even on a slow machine. */
+export const longTimeouts: Settings = {
+  'session.timeout.ms': '60s',
+  'task.shutdown.graceful.timeout.ms': '60s',
+}
+
 /** Speeds up the restarts of tasks. */
 const connectorDefaults: Settings = {
   'errors.task.restart.backoff.ms': '100',

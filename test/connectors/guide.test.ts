@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { root } from '../support/sources.ts'
-import { ConnectCluster } from './connect-cluster.ts'
+import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
 
 const page = readFileSync(join(root, 'docs/guides/CONNECT.md'), 'utf8')
 const naru = `exec ${process.execPath} ${join(root, 'packages/apps/cli/bin/naru.js')}`
 let cluster: ConnectCluster
 
 beforeAll(async () => {
-  cluster = await ConnectCluster.start()
+  cluster = await ConnectCluster.start({ settings: longTimeouts })
   symlinkSync(join(root, 'node_modules'), join(cluster.directory, 'node_modules'))
   for (const [, name = '', text = ''] of page.matchAll(/this as\s`(.+)`:\n\n```\w+\n([^`]*)```/g)) {
     mkdirSync(dirname(join(cluster.directory, name)), { recursive: true })

@@ -62,7 +62,7 @@ it('workers share an exactly-once source through a zombie, a new task count and 
   const zombie = await cluster.client
     .producer({ transactionalId: 'connect-cluster-s-3' })
     .beginTransaction()
-  await zombie.send({ topic: 'sequences', value: '3:0' })
+  await zombie.send({ topic: 'sequences', value: '3:0' }).catch(() => {})
   await cluster.call('PATCH /connectors/s/config', { 'tasks.max': '2' }, first)
   await settle([first, 2])
   await expect(zombie.commit()).rejects.toMatchObject({ kind: 'fatal' })

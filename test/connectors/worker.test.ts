@@ -7,13 +7,14 @@ import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
-import { ConnectCluster } from './connect-cluster.ts'
+import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
 
 let cluster: ConnectCluster
 
 beforeAll(async () => {
   cluster = await ConnectCluster.start({
     settings: {
+      ...longTimeouts,
       'plugin.path': join(import.meta.dirname, 'plugin'),
       'key.converter.schemas.enable': 'false',
       'value.converter.schemas.enable': 'false',

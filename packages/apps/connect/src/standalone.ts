@@ -39,19 +39,23 @@ export function standaloneWorker(connectorConfig: RawConfig, listener: Standalon
         offsets,
         fenceZombies: async () => {},
       }
-      const supervisors = Array.from({ length: taskCount }, (_, id) => {
-        const spec = {
-          connector: settings.name,
-          id,
-          taskCount,
-          version: 0,
-          config: connectorConfig,
-        }
-        return new Supervisor(host, spec, (status) => listener.onStatus(spec, status))
-      })
-      resources.defer(async () => void (await Promise.all(supervisors.map((task) => task.stop()))))
-      void Promise.all(supervisors.map(({ done }) => done)).then(listener.onDone)
-      return {}
+      const onListening = async () => {
+        const supervisors = Array.from({ length: taskCount }, (_, id) => {
+          const spec = {
+            connector: settings.name,
+            id,
+            taskCount,
+            version: 0,
+            config: connectorConfig,
+          }
+          return new Supervisor(host, spec, (status) => listener.onStatus(spec, status))
+        })
+        resources.defer(
+          async () => void (await Promise.all(supervisors.map((task) => task.stop()))),
+        )
+        void Promise.all(supervisors.map(({ done }) => done)).then(listener.onDone)
+      }
+      return { onListening }
     },
   })
 }

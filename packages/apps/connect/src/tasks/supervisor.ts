@@ -10,6 +10,9 @@ import { runSource } from './source-runner.ts'
 import type { TaskHost, TaskSpec, TaskStatus } from './task.ts'
 import { settlesWithin } from './waiting.ts'
 
+/** A failure after a longer run starts a new series of restarts. */
+const stableRunMs = 300_000
+
 /** The delay before the given consecutive restart, from 0. Undefined if the task must fail. */
 export function restartDelayMs(
   settings: CommonSettings,
@@ -71,8 +74,7 @@ export class Supervisor {
         if ((await this.#runOnce(plan)) === 'ended') return
       } catch (error) {
         if (signal.aborted) return
-        const stableMs = plan?.settings['errors.task.restart.backoff.max.ms'] ?? Infinity
-        if (clock.monotonic() - startMs > stableMs) attempt = 0
+        if (clock.monotonic() - startMs > stableRunMs) attempt = 0
         const delayMs = plan && restartDelayMs(plan.settings, error, attempt)
         const trace = traceOf(error, plan?.redact ?? String)
         if (delayMs === undefined) {
