@@ -3,7 +3,7 @@ import type { Converter } from '@naru/data'
 import { converters } from '../plugins/converters.ts'
 import { hasName } from '../plugins/plugins.ts'
 import { entriesUnder, withPrefix } from './connector-keys.ts'
-import type { WorkerConfig } from './worker-keys.ts'
+import type { WorkerConfig, WorkerContext } from './worker-keys.ts'
 
 export type RecordPart = 'key' | 'value' | 'header'
 
@@ -13,7 +13,7 @@ export interface ConverterConfig {
   readonly keys: ConfigKeys
   readonly problems: readonly ConfigProblem[]
   /** Undefined if the class is unknown. */
-  readonly create: (() => Converter) | undefined
+  readonly create: ((asWorker?: WorkerContext['fetch']) => Converter) | undefined
 }
 
 /** As in Kafka, a connector that names a converter does not inherit the worker's options for it. */
@@ -40,6 +40,13 @@ export function parseConverter(
     ...Object.fromEntries(inherited.map(([name, value]) => [name, String(value)])),
     ...raw,
   })
-  const create = () => plugin.create(entriesUnder(prefix, config), part === 'key')
+  // The worker's credentials go only to its own registry, and not to any URL in a connector.
+  const isOwnRegistry = config[`${prefix}schema.registry.url`] === worker['schema.registry.url']
+  const create: ConverterConfig['create'] = (asWorker) =>
+    plugin.create(
+      entriesUnder(prefix, config),
+      part === 'key',
+      isOwnRegistry ? asWorker : undefined,
+    )
   return { className: plugin.aliases[0] ?? plugin.name, keys, problems, create }
 }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { testPlanner } from '../testing/planner.ts'
 import type { SourcePlan } from './planner.ts'
 
@@ -72,6 +72,21 @@ describe('planner', () => {
     }
     expect(await encode(source)).toBe('1')
     expect(await encode({ ...source, 'value.converter': 'JsonConverter' })).toContain('"payload":1')
+  })
+
+  it.each([
+    ['http://127.0.0.1:2', 1],
+    ['http://127.0.0.1:3', 0],
+  ])("calls the registry %s with the worker's credentials %i times", async (url, calls) => {
+    const { converters } = await testPlanner({ 'schema.registry.url': 'http://127.0.0.1:2' }).plan({
+      ...source,
+      'value.converter': 'AvroConverter',
+      'value.converter.schema.registry.url': url,
+    })
+    const asWorker = vi.fn(async () => new Response('{}', { status: 404 }))
+    const converter = converters.value.create?.(asWorker)
+    await expect(converter?.deserialize('t', Buffer.of(0, 0, 0, 0, 1))).rejects.toThrow()
+    expect(asWorker).toHaveBeenCalledTimes(calls)
   })
 
   it('creates a topic with the settings of its first matching group, over the defaults', async () => {

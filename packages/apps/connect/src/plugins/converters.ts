@@ -3,12 +3,14 @@ import type { ConfigKeys, ConfigOf } from '@naru/connect-api'
 import * as data from '@naru/data'
 import { SchemaRegistryClient, type SchemaType } from '@naru/serdes'
 import { choice, flag, text } from '../config/connector-keys.ts'
+import type { WorkerContext } from '../config/worker-keys.ts'
 
 export interface ConverterPlugin<Keys extends ConfigKeys = ConfigKeys> {
   readonly name: string
   readonly aliases: readonly string[]
   readonly keys: Keys
-  create(config: ConfigOf<Keys>, isKey: boolean): data.Converter
+  /** @param asWorker Calls the registry with the worker's own credentials. */
+  create(config: ConfigOf<Keys>, isKey: boolean, asWorker?: WorkerContext['fetch']): data.Converter
 }
 
 const define = <const Keys extends ConfigKeys>(plugin: ConverterPlugin<Keys>) =>
@@ -63,14 +65,16 @@ function registryConverter<const Keys extends ConfigKeys>(
     name: className.slice(className.lastIndexOf('.') + 1),
     aliases: [className],
     keys: { ...registryKeys, ...keys },
-    create(untyped, isKey) {
+    create(untyped, isKey, asWorker) {
       const config = untyped as ConfigOf<typeof registryKeys>
       const userInfo = Buffer.from(config['basic.auth.user.info']).toString('base64')
       const registry = new SchemaRegistryClient({
         urls: config['schema.registry.url'],
         // Further retries are up to errors.retry.timeout.
         retries: 1,
-        headers: userInfo === '' ? {} : { authorization: `Basic ${userInfo}` },
+        ...(userInfo === ''
+          ? { fetch: asWorker }
+          : { headers: { authorization: `Basic ${userInfo}` } }),
       })
       const strategyName = config[`${isKey ? 'key' : 'value'}.subject.name.strategy`]
         .split('.')

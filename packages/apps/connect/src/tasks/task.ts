@@ -22,7 +22,7 @@ export interface TaskStatus {
 }
 
 export interface TaskHost
-  extends Pick<WorkerContext, 'clock' | 'logger' | 'config' | 'openClient'> {
+  extends Pick<WorkerContext, 'clock' | 'logger' | 'config' | 'openClient' | 'fetch'> {
   readonly planner: Planner
   readonly offsets: OffsetStore
   /** Resolves when no task of another generation can commit. Rejects if this one is outdated. */
