@@ -50,6 +50,8 @@ async function reconnect(kafka: WireClient): Promise<void> {
   for (let timeouts = 0; timeouts < maxHandshakeTimeouts; timeouts++) {
     if ((await kafka.nextFrame()) !== 'silent') return
   }
+  // A late response would otherwise be decoded as that of the next request.
+  await kafka[Symbol.asyncDispose]()
   throw new Error('The broker did not respond to ApiVersions on a new connection')
 }
 
