@@ -72,7 +72,8 @@ function targetColumns(
   { columns: written, values, at }: StatementOf<'insertValues'>,
   scope: Scope,
 ): ScopeColumn[] {
-  const all = scope.columns.filter(({ role }) => role !== 'system')
+  const withRole = (...roles: string[]) => scope.columns.filter(({ role }) => roles.includes(role))
+  const all = [...withRole('key'), ...withRole('value', 'header')]
   const implied = all.length === values.length ? all : all.filter(({ role }) => role !== 'header')
   const names = written.length > 0 ? written : implied.map(({ name }) => ({ name, at }))
   const columns = names.map((name, index) => {
