@@ -48,6 +48,7 @@ export function program(): Command {
   addLookupBenches(bench)
   addRestBench(bench)
   addStreamsBench(bench)
+  addSqlBench(bench)
   addCdcBench(bench)
   return bench
 }
@@ -242,6 +243,18 @@ function addCdcBench(bench: Command): void {
   defineCommand(command, formats, () => import('./commands/cdc.ts'), [
     'npm run bench -- cdc --postgres postgresql://user:secret@localhost/postgres',
   ])
+}
+
+function addSqlBench(bench: Command): void {
+  const load = () => import('./commands/sql.ts')
+  const queries = ['q0', 'q1', 'q2', 'q3', 'window']
+  const command = bench
+    .command('sql')
+    .description('compare Nexmark queries in SQL with hand-written topologies')
+    .addOption(new Option('--query <name...>', 'queries to run').choices(queries).default(queries))
+    .option('--events <n>', 'events after the warm-up', integer('--events', 1, 1e8), 1_000_000)
+    .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  defineCommand(command, formats, load, ['npm run bench -- sql --query q0 window'])
 }
 
 function addTransactionsBench(bench: Command): void {
