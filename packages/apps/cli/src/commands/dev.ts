@@ -5,9 +5,8 @@ import { jsonReport, textReport } from '../dev/dev-report.ts'
 import { brokerCount, checkNotRunning, findBrokers } from '../dev/existing-brokers.ts'
 import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { LocalCluster } from '../dev/local-cluster.ts'
-import { LocalServices } from '../dev/local-services.ts'
+import { installServices, LocalServices } from '../dev/local-services.ts'
 import { exitCodes } from '../exit-codes.ts'
-import { installOptionalPackages } from '../optional-packages.ts'
 import { prepareSecurity } from '../security/dev-security.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
 import { resolveUserPath } from '../working-directory.ts'
@@ -44,8 +43,7 @@ export async function dev(options: DevOptions): Promise<void> {
   const securitySettings = security?.brokerSettings
   const specs = planBrokers(directory, existing, { count, port: options.port, securitySettings })
   writeFiles(specs)
-  // Before any child process loads modules, and once instead of in each of them.
-  if (options.with?.some((service) => service.usesOptionalPackages)) installOptionalPackages()
+  installServices(options.with ?? [])
   const isJson = options.json ?? !process.stdout.isTTY
   const report = (isJson ? jsonReport : textReport)(directory, security?.directory)
   let isStopping = false

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { serviceFlags } from '@naru/platform/v8-flags'
 import { Failure, failureText } from '../failure.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
 import type { ServiceEntry } from '../services/service-table.ts'
 import { readProperties } from '../settings.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
@@ -34,6 +35,11 @@ interface LocalServicesOptions {
   readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
   readonly onExit: (name: string, exit: ProcessExit) => void
+}
+
+/** Call it before any child process loads modules, so that none of them installs concurrently. */
+export function installServices(entries: readonly ServiceEntry[]): void {
+  if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
 }
 
 export class LocalServices {
