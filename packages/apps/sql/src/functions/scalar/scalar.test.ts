@@ -99,7 +99,7 @@ describe('scalar functions', () => {
       GENERATE_SERIES(1, 9000000000000) → elements
       SPLIT(LPAD('', 200000, 'a'), '') → elements
       TRANSFORM(GENERATE_SERIES(1, 9999), x => GENERATE_SERIES(1, 9999)) → Lambdas must produce
-      REDUCE(GENERATE_SERIES(1, 40), 'a', (s, x) => s + s) → Lambdas must produce
+      REDUCE(GENERATE_SERIES(1, 40), 'a', (s, x) => s + s) → must have a length
       GENERATE_SERIES(1, 5, -1) → step
       TO_BYTES('abc', 'hex') → not valid hex
       FORMAT_TIMESTAMP('2021-01-01', 'HH', 'Mars/Olympus') → time zone
