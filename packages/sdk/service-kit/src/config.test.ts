@@ -29,7 +29,7 @@ it.each([
   [{ ECHO_LOUT: 'true' }, 'Unknown key lout (environment variable ECHO_LOUT)'],
   [{ ECHO_CONSTRUCTOR: '1' }, 'Unknown key constructor'],
   [{ ECHO_MAX_CONNECTIONS: '0' }, 'must be at least 1'],
-  [{ ECHO_LISTENERS: 'ftp://a:1' }, 'TLS is not supported'],
+  [{ ECHO_LISTENERS: 'ftp://a:1' }, 'https://host:port'],
   [{ ECHO_LISTENERS: 'http://a:99999' }, 'http://host:port'],
 ])('rejects %o', (environment, message) => {
   expect(() => resolve(environment)).toThrow(message)
