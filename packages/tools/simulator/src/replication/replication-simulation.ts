@@ -161,12 +161,13 @@ class ReplicationSimulation {
     const { cluster, workload } = this
     workload.close()
     await cluster.runUntil(cluster.clock.monotonic() + 3_000)
-    const before = cluster.network.usage
-    const eventsBefore = cluster.events
-    await cluster.runUntil(cluster.clock.monotonic() + idleMs)
-    const after = cluster.network.usage
     const { length: nodes } = cluster.nodes
-    const events = ((cluster.events - eventsBefore) * 1_000) / idleMs
+    // A compaction backlog may take longer to drain, whereas a busy loop never ends.
+    const drainDeadlineMs = cluster.clock.monotonic() + recoveryTimeoutMs
+    let sample = await this.#sampleIdle()
+    while (sample.events > maxIdleEventRate * nodes && cluster.clock.monotonic() < drainDeadlineMs)
+      sample = await this.#sampleIdle()
+    const { before, after, events } = sample
     const detail = () => JSON.stringify({ before, after, events, nodes })
     checkInvariant(events <= maxIdleEventRate * nodes, 'bounded event rate when idle', detail)
     checkInvariant(after.streams <= before.streams, 'no stream leak when idle', detail)
@@ -176,6 +177,16 @@ class ReplicationSimulation {
       'no queue growth when idle',
       detail,
     )
+  }
+
+  /** The resources before and after an idle period, and its events per second. */
+  async #sampleIdle() {
+    const { cluster } = this
+    const before = cluster.network.usage
+    const eventsBefore = cluster.events
+    await cluster.runUntil(cluster.clock.monotonic() + idleMs)
+    const events = ((cluster.events - eventsBefore) * 1_000) / idleMs
+    return { before, after: cluster.network.usage, events }
   }
 }
 
