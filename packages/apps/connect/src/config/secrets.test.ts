@@ -108,6 +108,22 @@ describe('redaction', () => {
     expect(restoreSecrets({ ...config, port: '2' }, stored, keys)).toEqual({ ...stored, port: '2' })
   })
 
+  it('hides a secret of any size', async () => {
+    const code = 'a b'.repeat(20_000)
+    const { redact } = await planner.plan({ ...source, code })
+    expect(redact(`${code} is wrong`)).toBe('[hidden] is wrong')
+  })
+
+  it('hides the password of a URL that is itself a secret', async () => {
+    const { redact } = await planner.plan({ ...source, code: stored.url })
+    expect(redact('p@ss is wrong')).toBe('[hidden] is wrong')
+  })
+
+  it('does not backtrack through the placeholders of a URL', async () => {
+    const url = `http://host:${placeholder('env:A').repeat(100)}`
+    expect((await planner.describe({ ...source, url })).config['url']).toBe(url)
+  })
+
   it('covers errors and nested fields in logs, and the decoded password of a URL', async () => {
     const { redact } = await planner.plan({ ...source, code: stored.code, url: stored.url })
     const warn = vi.fn()

@@ -13,9 +13,12 @@ export type Redact = (text: string) => string
 const secretName =
   /(password|passwd|passphrase|secret|token|credentials|jaas\.config|user\.info|(secret|private|api|access)[._]?key)$/i
 
-/** The password of a URL, or a query parameter that looks like a credential. */
+/**
+ * The password of a URL, or a query parameter that looks like a credential. A placeholder matches
+ * in only one way, or backtracking would take exponential time.
+ */
 const embeddedSecret =
-  /(?<=:\/\/[^/:@\s]{0,256}:)(?:\$\{[^}]*\}|[^/\s])+(?=@)|(?<=[?&;][\w.-]{0,32}(?:password|pwd|secret|token|key|sig|signature)=)[^&;\s]+/gi
+  /(?<=:\/\/[^/:@\s]{0,256}:)(?:\$\{[^${}]*\}|(?!\$\{[^${}]*\})[^/\s])+(?=@)|(?<=[?&;][\w.-]{0,32}(?:password|pwd|secret|token|key|sig|signature)=)[^&;\s]+/gi
 
 function secretKeys(keys: ConfigKeys): (name: string) => boolean {
   const passwords = Object.entries(keys).filter(([, { type }]) => type === 'password')
@@ -53,20 +56,24 @@ export function createRedactor(
   provided: readonly string[],
 ): Redact {
   const isSecret = secretKeys(keys)
-  const literal = Object.entries(config).flatMap(([name, value]) =>
-    isSecret(name) ? [value] : (value.match(embeddedSecret) ?? []),
-  )
+  const literal = Object.entries(config).flatMap(([name, value]) => [
+    ...(isSecret(name) ? [value] : []),
+    ...(value.match(embeddedSecret) ?? []),
+  ])
   const variants = new Set([...provided, ...literal].flatMap(variantsOf))
   const patterns = [...variants]
     .filter((secret) => secret !== '')
     .sort((a, b) => b.length - a.length)
     // A very short value, such as a number, would otherwise garble unrelated words.
-    .map((secret) => (secret.length < 4 ? `(?<!\\w)${quote(secret)}(?!\\w)` : quote(secret)))
-  const pattern = new RegExp(patterns.join('|'), 'g')
-  return (text) => (patterns.length === 0 ? text : text.replace(pattern, hidden))
+    .map((secret) => (secret.length < 4 ? wholeWord(secret) : secret))
+  // Not one regular expression: V8 rejects a large one, with an error that quotes it.
+  return (text) =>
+    patterns
+      .reduce((parts, pattern) => parts.flatMap((part) => part.split(pattern)), [text])
+      .join(hidden)
 }
 
-const quote = (text: string) => RegExp.escape(text)
+const wholeWord = (text: string) => new RegExp(`(?<!\\w)${RegExp.escape(text)}(?!\\w)`)
 
 /** The forms in which a driver may print a secret. */
 function variantsOf(secret: string): string[] {
