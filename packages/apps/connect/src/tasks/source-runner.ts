@@ -69,10 +69,13 @@ class SourceRunner {
         return offsets.copy(committed)
       },
     }
-    this.#writer = new SourceWriter(producer, store, run.plan.exactlyOnce)
+    const { clock, plan } = run
+    const timeoutMs = plan.settings['producer.override.transaction.timeout.ms']
+    const transactions = plan.exactlyOnce ? { clock, timeoutMs } : undefined
+    this.#writer = new SourceWriter(producer, store, transactions)
     this.#errors = new ErrorHandler(run)
     this.#pipeline = new RecordPipeline(run, this.#errors)
-    this.#commitDueMs = run.clock.monotonic() + commitIntervalMs(run)
+    this.#commitDueMs = clock.monotonic() + commitIntervalMs(run)
   }
 
   async run(): Promise<void> {

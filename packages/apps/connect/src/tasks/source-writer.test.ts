@@ -1,11 +1,13 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Producer, ProducerRecord } from '@naru/client'
+import { RetriableError } from '@naru/connect-api'
 import { nullData } from '@naru/data'
 import { describe, expect, it } from 'vitest'
 import { SourceWriter } from './source-writer.ts'
 
 function setUp(exactlyOnce: boolean) {
   const events: string[] = []
+  const clock = { nowMs: 0, monotonic: () => clock.nowMs }
   const acknowledgement = Promise.withResolvers<void>()
   const sendAll = async ([record]: readonly ProducerRecord[]) => {
     if (record?.topic === 'data') await acknowledgement.promise
@@ -26,7 +28,7 @@ function setUp(exactlyOnce: boolean) {
         offsets.map(({ offset }) => ({ topic: 'offsets', value: String(offset?.['n']) })),
       copy: resolved,
     },
-    exactlyOnce,
+    exactlyOnce ? { clock, timeoutMs: 1000 } : undefined,
   )
   const write = (n: number, { hasOffset = true } = {}) =>
     writer.write([{ topic: 'data', value: String(n) }], {
@@ -34,7 +36,7 @@ function setUp(exactlyOnce: boolean) {
       offsets: hasOffset ? [{ partition: {}, offset: { n } }] : [],
       onCommit: () => void events.push(`onCommit ${n}`),
     })
-  return { events, acknowledgement, writer, write }
+  return { events, clock, acknowledgement, writer, write }
 }
 
 describe('source writer', () => {
@@ -59,6 +61,19 @@ describe('source writer', () => {
     await expect(committed).rejects.toThrow('too large')
     await expect(writer.commit()).rejects.toThrow('too large')
     expect(events).toEqual([])
+  })
+
+  it.each([
+    [1000, false, 'The transaction timed out after 1000 ms'],
+    [999, false, 'fenced'],
+    [1000, true, 'fenced'],
+  ])('blames the timeout only if no offset came in time %#', async (ageMs, hasOffset, message) => {
+    const { clock, acknowledgement, write } = setUp(true)
+    await write(1, { hasOffset })
+    clock.nowMs = ageMs
+    acknowledgement.reject(new RetriableError('fenced'))
+    await setImmediate()
+    await expect(write(2)).rejects.toThrow(message)
   })
 
   it('ends a transaction only at an offset', async () => {

@@ -1,48 +1,67 @@
+import type { Clock } from '@naru/base'
 import type { Producer, ProducerRecord, Transaction } from '@naru/client'
-import { type SourceBatch, type SourceOffset, stringifyPositions } from '@naru/connect-api'
+import {
+  ConnectError,
+  type SourceBatch,
+  type SourceOffset,
+  stringifyPositions,
+} from '@naru/connect-api'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
+import { isTransient } from './failures.ts'
 
 export type OffsetWriter = Pick<ConnectorOffsets, 'records' | 'copy'>
 
+export interface TransactionOptions {
+  readonly clock: Pick<Clock, 'monotonic'>
+  /** The producer's transaction timeout. */
+  readonly timeoutMs: number
+}
+
 /**
  * Writes the records of a source and commits its offsets, which never get ahead of the acknowledged
- * records. With `exactlyOnce`, both are in one transaction (KIP-618). A failure is permanent.
+ * records. With `transactions`, both are in one transaction (KIP-618). A failure is permanent.
  */
 export class SourceWriter {
   readonly #producer: Producer
   readonly #store: OffsetWriter
-  readonly #exactlyOnce: boolean
+  readonly #transactions: TransactionOptions | undefined
   /** The latest uncommitted offset of each source partition. */
   readonly #offsets = new Map<string, SourceOffset>()
   #callbacks: (() => void | Promise<void>)[] = []
   #transaction: Transaction | undefined
+  #transactionStartMs = 0
   #sent: Promise<unknown> = Promise.resolve()
   #failed: { readonly cause: unknown } | undefined
   #isDirty = false
   /** False while there are records that no offset covers. */
   #isAtOffset = true
 
-  constructor(producer: Producer, store: OffsetWriter, exactlyOnce: boolean) {
+  constructor(
+    producer: Producer,
+    store: OffsetWriter,
+    transactions: TransactionOptions | undefined,
+  ) {
     this.#producer = producer
     this.#store = store
-    this.#exactlyOnce = exactlyOnce
+    this.#transactions = transactions
   }
 
   /** A transaction that ended between two offsets would repeat its last records after a restart. */
   get canCommit(): boolean {
-    return this.#isDirty && (this.#isAtOffset || !this.#exactlyOnce)
+    return this.#isDirty && (this.#isAtOffset || this.#transactions === undefined)
   }
 
   /** Resolves when the producer has capacity for more. `records` are those of `batch`, encoded. */
   async write(records: readonly ProducerRecord[], batch: SourceBatch): Promise<void> {
     const { offsets = [], onCommit } = batch
     await this.#guard(async () => {
-      if (this.#exactlyOnce) this.#transaction ??= await this.#producer.beginTransaction()
+      if (this.#transactions !== undefined && this.#transaction === undefined) {
+        this.#transactionStartMs = this.#transactions.clock.monotonic()
+        this.#transaction = await this.#producer.beginTransaction()
+      }
       const sending = (this.#transaction ?? this.#producer).sendAll(records).then(
         () => {},
-        (cause) => {
-          this.#failed ??= { cause }
-        },
+        (cause) => void this.#fail(cause),
       )
       this.#sent = this.#sent.then(() => sending)
       for (const offset of offsets) this.#offsets.set(stringifyPositions(offset.partition), offset)
@@ -82,8 +101,29 @@ export class SourceWriter {
     try {
       await operation()
     } catch (cause) {
-      this.#failed ??= { cause }
-      throw this.#failed.cause
+      throw this.#fail(cause)
     }
+  }
+
+  /** Returns the first failure. */
+  #fail(cause: unknown): unknown {
+    this.#failed ??= { cause: this.#explain(cause) }
+    return this.#failed.cause
+  }
+
+  /** A restart would read the same records, such as a snapshot, and time out again. */
+  #explain(cause: unknown): unknown {
+    if (this.#transactions === undefined || this.#isAtOffset || !isTransient(cause)) return cause
+    const { clock, timeoutMs } = this.#transactions
+    if (clock.monotonic() - this.#transactionStartMs < timeoutMs) return cause
+    return new ConnectError(
+      `The transaction timed out after ${timeoutMs} ms, before the source reached an offset`,
+      {
+        cause,
+        hint:
+          "Raise producer.override.transaction.timeout.ms and the brokers' " +
+          'transaction.max.timeout.ms above the duration of a snapshot',
+      },
+    )
   }
 }
