@@ -98,6 +98,39 @@ describe('PostgresSource', () => {
     expect(summarize(await readSnapshot(recovering))).toEqual(['r1'])
   })
 
+  it('fails at a change that was written while the publication did not exist', async () => {
+    await using db = await createDatabase()
+    await db.sql(table)
+    const source = db.source()
+    await readSnapshot(source)
+    await source.stop()
+    await db.sql('DROP PUBLICATION dbz_publication')
+    await db.sql(insertIds('t', [1]))
+    await db.sql('CREATE PUBLICATION dbz_publication FOR ALL TABLES')
+    await db.sql(insertIds('t', [2]))
+    await expect(source.read(1)).rejects.toMatchObject({
+      name: 'ConnectError',
+      message: 'Publication dbz_publication did not exist when a change was written',
+    })
+  })
+
+  it('keeps the tables of another connector in a filtered publication', async () => {
+    await using db = await createDatabase()
+    await db.sql(`${table}; CREATE TABLE other (id int)`)
+    const capture = (name: string) =>
+      db.source({
+        'table.include.list': `public.${name}`,
+        'publication.autocreate.mode': 'filtered',
+        'slot.name': `${db.name}_${name}`,
+      })
+    await readSnapshot(capture('t'))
+    await readSnapshot(capture('other'))
+    expect(await db.sql('SELECT tablename FROM pg_publication_tables ORDER BY 1')).toEqual([
+      { tablename: 'other' },
+      { tablename: 't' },
+    ])
+  })
+
   it('fails if the server has invalidated the slot', async () => {
     await using db = await createDatabase()
     const source = db.source()

@@ -11,7 +11,10 @@ import { ReplicationStream } from './replication-stream.ts'
 import type { SourceContext } from './source-config.ts'
 import { snapshotTables } from './table-snapshot.ts'
 
-/** Fixes the text format of values. Row security raises an error instead of hiding rows. */
+/**
+ * Fixes the text format of values. Row security raises an error instead of hiding rows.
+ * The replication stream depends on warnings.
+ */
 const sessionSettings = [
   'TimeZone=UTC',
   'DateStyle=ISO',
@@ -20,6 +23,7 @@ const sessionSettings = [
   'bytea_output=hex',
   'lc_monetary=C',
   'row_security=off',
+  'client_min_messages=warning',
   'statement_timeout=0',
   'idle_in_transaction_session_timeout=0',
 ]

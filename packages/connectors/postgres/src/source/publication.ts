@@ -18,7 +18,6 @@ export async function preparePublication(
       hint: 'Correct table.include.list. Its patterns match SCHEMA.TABLE.',
     })
   }
-  const list = `TABLE ${tables.map((table) => `ONLY ${quoteTable(table)}`).join(', ')}`
   if (existing === undefined) {
     if (mode === 'disabled') {
       const hint = 'Create it, or change publication.autocreate.mode.'
@@ -26,21 +25,35 @@ export async function preparePublication(
     }
     const options = `publish_via_partition_root = ${viaRoot}`
     await client.query(
-      `CREATE PUBLICATION "${name}" FOR ${mode === 'filtered' ? list : 'ALL TABLES'} WITH (${options})`,
+      `CREATE PUBLICATION "${name}" FOR ${mode === 'filtered' ? listOf(tables) : 'ALL TABLES'} WITH (${options})`,
     )
   } else if (existing.pubviaroot !== viaRoot) {
     throw new ConnectError(`Publication ${name} has publish_via_partition_root = ${!viaRoot}`, {
       hint: `Set publish.via.partition.root=${!viaRoot}, or alter the publication.`,
     })
   } else if (mode === 'filtered' && !existing.puballtables) {
-    await client.query(`ALTER PUBLICATION "${name}" SET ${list}`)
+    // Another connector may share the publication, and would silently lose a table that is removed.
+    const added = await unpublished(client, name, tables)
+    if (added.length > 0) await client.query(`ALTER PUBLICATION "${name}" ADD ${listOf(added)}`)
   }
+  for (const table of await unpublished(client, name, tables)) {
+    logger.warn('table-not-published', { table: quoteTable(table), publication: name })
+  }
+}
+
+function listOf(tables: readonly TableName[]): string {
+  return `TABLE ${tables.map((table) => `ONLY ${quoteTable(table)}`).join(', ')}`
+}
+
+async function unpublished(
+  client: pg.Client,
+  publication: string,
+  tables: readonly TableName[],
+): Promise<TableName[]> {
   const { rows } = await client.query(
     'SELECT schemaname AS schema, tablename AS name FROM pg_publication_tables WHERE pubname = $1',
-    [name],
+    [publication],
   )
   const published = new Set(rows.map(quoteTable))
-  for (const table of tables.map(quoteTable)) {
-    if (!published.has(table)) logger.warn('table-not-published', { table, publication: name })
-  }
+  return tables.filter((table) => !published.has(quoteTable(table)))
 }

@@ -26,10 +26,14 @@ export class ReplicationStream {
     client.connection.once('replicationStart', () => this.#sendStatus())
     client.connection.on('copyData', ({ chunk }) => this.#receive(chunk))
     const { 'slot.name': slot, 'publication.name': publication } = context.config
+    // PostgreSQL 18 only warns of a missing publication, and then skips the changes.
+    client.on('notice', ({ code }) => {
+      if (code === '55000') this.#queue.fail(missingPublication(publication))
+    })
     const options = `proto_version '1', publication_names '"${publication}"'`
     client.query(`START_REPLICATION SLOT "${slot}" LOGICAL ${formatLsn(start)} (${options})`).then(
       () => this.#queue.fail(new RetriableError('PostgreSQL ended the replication stream')),
-      (error) => this.#queue.fail(explainSlotError(error)),
+      (error) => this.#queue.fail(explainSlotError(error, publication)),
     )
   }
 
@@ -73,9 +77,20 @@ export class ReplicationStream {
   }
 }
 
-function explainSlotError(error: Error): Error {
+function missingPublication(name: string): ConnectError {
+  return new ConnectError(`Publication ${name} did not exist when a change was written`, {
+    hint:
+      'Such changes cannot be read, even if the publication is recreated. To take a new snapshot, ' +
+      'stop the connector, drop its slot and reset its offsets.',
+  })
+}
+
+function explainSlotError(error: Error, publication: string): Error {
   if (!(error instanceof pg.DatabaseError)) return error
-  // The slot or the publication was dropped, or the slot was invalidated.
+  if (error.code === '42704' && error.message.startsWith('publication')) {
+    return missingPublication(publication)
+  }
+  // The slot was dropped or invalidated.
   if (error.code === '42704' || error.code === '55000') {
     return new ConnectError(`Cannot stream: ${error.message}`, { cause: error, hint: lostSlotHint })
   }

@@ -53,7 +53,8 @@ export const sourceKeys = {
     default: 'all_tables',
     oneOf: ['all_tables', 'filtered', 'disabled'],
     isCaseInsensitive: true,
-    documentation: 'How to create the publication. `filtered` also updates it at each start.',
+    documentation:
+      'How to create the publication. `filtered` also adds missing tables at each start.',
   },
   'publish.via.partition.root': {
     type: 'boolean',
