@@ -6,7 +6,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { SinkDriver, SourceDriver } from '@naru/connect-api/testing'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { fileSink } from './sink.ts'
@@ -60,6 +60,33 @@ describe('file source', () => {
     appendFileSync(`${file}.1`, 'b\n')
     writeFileSync(file, 'a longer line\n')
     expect(await lines(source, 2)).toEqual(['b', 'a longer line'])
+  })
+
+  it('reads a successor with the same inode from its start', async () => {
+    writeFileSync(file, 'a\n')
+    let opens = 0
+    const resolvePath = async () => {
+      if (++opens === 2) {
+        writeFileSync(`${file}.1`, 'b\nc\n')
+        renameSync(`${file}.1`, file)
+      }
+      return file
+    }
+    await using source = new SourceDriver(
+      {
+        ...fileSource,
+        read: (context) => fileSource.read({ ...context, resolvePath }),
+      } as typeof fileSource,
+      { file, topic: 'lines', 'poll.interval.ms': '1' },
+    )
+    await source.read(1)
+    renameSync(file, `${file}.1`)
+    expect(await lines(source, 1)).toEqual(['b', 'c'])
+  })
+
+  it('rejects a directory', async () => {
+    await using source = follow({ file: dirname(file) })
+    await expect(source.read(1)).rejects.toThrow('is not a regular file')
   })
 
   it('starts over after a truncation', async () => {

@@ -1,5 +1,11 @@
 import { constants, type FileHandle, open, stat } from 'node:fs/promises'
-import { ConnectError, defineSource, type SourcePosition, sleep } from '@naru/connect-api'
+import {
+  ConnectError,
+  defineSource,
+  RetriableError,
+  type SourcePosition,
+  sleep,
+} from '@naru/connect-api'
 
 const stringSchema = { type: 'string' } as const
 const nullKey = { schema: null, value: null }
@@ -45,7 +51,9 @@ export const fileSource = defineSource({
         await sleep(clock, config['poll.interval.ms'], signal)
         continue
       }
-      const { ino: inode } = await file.stat({ bigint: true })
+      const stats = await file.stat({ bigint: true })
+      if (!stats.isFile()) throw new ConnectError(`${config.file} is not a regular file`)
+      const inode = stats.ino
       let position = resumePosition(stored, inode)
       for (let isRotated = false; !signal.aborted; ) {
         const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
@@ -70,6 +78,8 @@ export const fileSource = defineSource({
         isRotated = (await inodeOf(path)) !== inode
         if ((await file.stat()).size < position) position = 0
       }
+      // The successor of a deleted file can have the same inode.
+      stored = undefined
     }
   },
 })
@@ -109,11 +119,13 @@ async function openIfExists(path: string): Promise<FileHandle | undefined> {
 }
 
 /** Undefined if the file does not exist. */
-function inodeOf(path: string): Promise<bigint | undefined> {
-  return stat(path, { bigint: true }).then(
-    ({ ino }) => ino,
-    () => undefined,
-  )
+async function inodeOf(path: string): Promise<bigint | undefined> {
+  try {
+    return (await stat(path, { bigint: true })).ino
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw new RetriableError(`Cannot read ${path}: ${(error as Error).message}`)
+  }
 }
 
 function lineTooLong(file: string, position: number): ConnectError {
