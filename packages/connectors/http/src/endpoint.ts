@@ -71,6 +71,7 @@ export interface Request {
 const maxBackoffMs = 30_000
 const maxRetryAfterMs = 120_000
 const maxErrorBytes = 500
+const minTokenLength = 8
 /** The statuses that reject the content of a request, and not the client or the endpoint. */
 const invalidContent = [400, 409, 413, 422]
 
@@ -158,7 +159,7 @@ export class Endpoint {
         hint: 'Request smaller pages, or raise max.response.bytes',
       })
     }
-    const reason = `${subject} returned status ${status}: ${content.toString('utf8', 0, maxErrorBytes)}`
+    const reason = `${subject} returned status ${status}: ${this.#excerptOf(content)}`
     if (status === 408 || status === 429 || status >= 500) {
       return {
         reason,
@@ -175,6 +176,16 @@ export class Endpoint {
         ? 'Check auth.type and the credentials'
         : 'Check url; redirects are not followed',
     })
+  }
+
+  /** A server may quote rejected credentials in a form that the worker does not know. */
+  #excerptOf(content: Buffer): string {
+    return [...this.#headers]
+      .filter(([name]) => name !== 'accept' && name !== 'content-type')
+      .map(([, value]) => value.slice(value.lastIndexOf(' ') + 1))
+      .filter((token) => token.length >= minTokenLength)
+      .reduce((text, token) => text.replaceAll(token, '[hidden]'), content.toString())
+      .slice(0, maxErrorBytes)
   }
 
   #fetch({ method, url, body }: Request): Promise<Response> {

@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest'
 import { httpSink } from './sink.ts'
 import { httpSource } from './source.ts'
 
-/** `respond` returns a status, or a JSON body. */
+/** `respond` returns a status, or a JSON body. A 401 quotes the credentials. */
 async function serve(respond: (url: URL, body: string) => number | object) {
   const requests: string[] = []
   const authorizations: unknown[] = []
@@ -17,7 +17,8 @@ async function serve(respond: (url: URL, body: string) => number | object) {
       requests.push(`${request.method} ${request.url} ${body}`.trim())
       authorizations.push(request.headers.authorization)
       const result = respond(new URL(request.url!, 'http://host'), body)
-      if (typeof result === 'number') response.writeHead(result).end()
+      if (typeof result === 'number')
+        response.writeHead(result).end(result === 401 ? request.headers.authorization : '')
       else response.end(JSON.stringify(result))
     })
   })
@@ -90,6 +91,15 @@ describe('http sink', () => {
       { tolerance: 'all' },
     )
     await expect(sink.put([record('a')])).rejects.toMatchObject(error)
+  })
+
+  it.each([
+    { headers: 'Authorization: Bearer the-token' },
+    { 'auth.type': 'basic', 'connection.user': 'user', 'connection.password': 'password' },
+  ])('hides the credentials that a response quotes %#', async (config) => {
+    using server = await serve(() => 401)
+    await using sink = new SinkDriver(httpSink, { url: server.url, ...config })
+    await expect(sink.put([record('a')])).rejects.toThrow(/status 401: \w+ \[hidden]$/)
   })
 
   it('rejects malformed headers without quoting them', () => {
