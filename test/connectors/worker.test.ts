@@ -192,7 +192,7 @@ describe('sink tasks', () => {
     await cluster.put('poison', bufferSink('poison'))
     const [task] = await cluster.waitForState('poison', 'FAILED')
     expect(task?.trace).toMatch(
-      /offset 1 of poison:0 in VALUE_CONVERTER.*\nHint: Set errors.tolerance=all/s,
+      /offset 1 of poison:0 in VALUE_CONVERTER.*\nHint: Check that value.converter .*format\. Set errors.tolerance=all/s,
     )
     await sinkOffset('poison').toBe(1)
     await call('PUT /connectors/poison/stop')

@@ -77,7 +77,7 @@ export function sinkScenarios(createDatabase: () => Promise<TestDatabase>): void
     const records = values.map((value, index) => record(index + 1, value))
     await expect(db.sink(upsert).put(records.slice(0, 2))).rejects.toMatchObject({
       name: 'DataError',
-      hint: expect.stringContaining('errors.tolerance'),
+      hint: 'Correct the record or the table.',
     })
     const sink = db.sink(upsert, { tolerance: 'all' })
     await sink.put([...records, { value: structOf({ n: 6 }) }])

@@ -46,10 +46,7 @@ export function explainError(error: unknown, credentials: string): unknown {
     return new RetriableError(text, { cause: error })
   }
   if (dataErrors.includes(errno) || /^2[23]/.test(sqlState)) {
-    return new DataError(
-      text,
-      options('Correct the record or the table, or set errors.tolerance=all.'),
-    )
+    return new DataError(text, options('Correct the record or the table.'))
   }
   if (errno > 0) return new ConnectError(text, { cause: error })
   if (!fatal && !/^E[A-Z_]+$/.test(code) && !/connection/i.test(message)) return error

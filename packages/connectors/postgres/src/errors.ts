@@ -23,10 +23,7 @@ export function explainError(error: unknown, credentials: string): unknown {
     const text = `PostgreSQL error ${code}: ${message}`
     if (transientStates.test(code)) return new RetriableError(text, { cause: error })
     if (dataStates.test(code)) {
-      return new DataError(
-        text,
-        options('Correct the record or the table, or set errors.tolerance=all.'),
-      )
+      return new DataError(text, options('Correct the record or the table.'))
     }
     const hint = code === '42501' ? "Grant the privilege to the connector's user." : error.hint
     return new ConnectError(text, hint === undefined ? { cause: error } : options(hint))

@@ -64,10 +64,10 @@ export class ErrorHandler {
       const deadLetters =
         plan.type === 'sink' ? ', and errors.deadletterqueue.topic.name to keep them' : ''
       const advice = `Set errors.tolerance=all to skip invalid records${deadLetters}`
-      const { hint } = (error ?? {}) as Partial<ConnectError>
+      const { hint = converterHint(plan.type, stage) } = (error ?? {}) as Partial<ConnectError>
       throw new DataError(`Cannot process ${subject} in ${where}: ${messageOf(error)}`, {
         cause: error,
-        hint: hint === undefined ? advice : `${hint}. ${advice}`,
+        hint: hint === undefined ? advice : `${hint.replace(/\.$/, '')}. ${advice}`,
       })
     }
     host.onSkipped(spec)
@@ -129,6 +129,12 @@ export class ErrorHandler {
     await createTopicIfAbsent(client, topic, { partitions: 1, replicas, configs: {} })
     return client.producer()
   }
+}
+
+/** With the wrong converter every record is invalid, and skipping would discard them all. */
+function converterHint(type: 'source' | 'sink', { name }: Stage): string | undefined {
+  if (type !== 'sink' || !name.endsWith('_CONVERTER')) return undefined
+  return `Check that ${name.toLowerCase().replace('_', '.')} and its options match the topic's format`
 }
 
 export function describeRecord(record: PartitionOffset): string {

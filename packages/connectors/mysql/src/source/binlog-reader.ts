@@ -119,8 +119,7 @@ export class BinlogReader {
       this.#catalog.mayCapture(event.schema)
     ) {
       const message = `A write at ${this.#file}:${event.nextPosition} was logged as a statement, without its rows`
-      const hint =
-        'Every session must use binlog_format=ROW. Set errors.tolerance=all to skip the write.'
+      const hint = 'Every session must use binlog_format=ROW.'
       this.#context.reportError(new DataError(message, { hint }))
     }
   }
