@@ -3,6 +3,7 @@ import type { CompatibilityLevel } from '@naru/schemas'
 import {
   addGauge,
   CompactedTopic,
+  clusterSecurity,
   defineService,
   FencedWriter,
   securityAliases,
@@ -11,11 +12,13 @@ import { Election } from './cluster/election.ts'
 import { Registry } from './cluster/registry.ts'
 import { type RegistryContext, registryKeys } from './config.ts'
 import { errors } from './core/errors.ts'
-import { noopRecord, RecordCodec } from './core/record-codec.ts'
+import { leaderRecord, noopRecord, RecordCodec } from './core/record-codec.ts'
 import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
 import { RegistryState } from './core/state.ts'
 import { addApi } from './http/api.ts'
 import { accessRules } from './http/authorization.ts'
+
+const fenceBackoffMs = 1000
 
 export const schemaRegistry = defineService({
   name: 'registry',
@@ -28,7 +31,7 @@ export const schemaRegistry = defineService({
   },
   accessRules,
   async start(context) {
-    const { app, client, clock, config, logger, resources } = context
+    const { app, client, clock, config, logger, resources, signal } = context
     const codec = new RecordCodec()
     const state = new RegistryState({
       defaultLevel: config['schema.compatibility.level'].toUpperCase() as CompatibilityLevel,
@@ -41,17 +44,26 @@ export const schemaRegistry = defineService({
         apply: (record) => codec.replay(record, state),
       }),
     )
-    const writer = new FencedWriter(client, topic, {
-      barrier: noopRecord,
+    // Followers forward credentials only to a leader that has written its URL.
+    const isSecured = clusterSecurity(config).callers !== undefined
+    const writer: FencedWriter = new FencedWriter(client, topic, {
+      get barrier() {
+        return isSecured && election.leader?.isLocal
+          ? leaderRecord(election.leader.url)
+          : noopRecord
+      },
       checkLeadership() {
         if (!election.leader?.isLocal) throw errors.unknownLeader('The leader has changed')
       },
     })
-    const election: Election = resources.use(
-      new Election(context, () => {
-        writer.fence().catch((error) => logger.warn('fencing-failed', { err: error }))
-      }),
-    )
+    const fence = (): void => {
+      if (signal.aborted || !election.leader?.isLocal) return
+      writer.fence().catch((error) => {
+        logger.warn('fencing-failed', { err: error })
+        if (isSecured) clock.setTimer(fenceBackoffMs, fence)
+      })
+    }
+    const election: Election = resources.use(new Election(context, fence))
     const sandbox = resources.use(new Sandbox<Tasks>({ moduleUrl, clock }))
     const registry = new Registry(context, { state, codec, topic, writer, election, sandbox })
     const { clusterId } = await client.admin.cluster.describe()

@@ -130,6 +130,12 @@ export class Registry {
         'The request was forwarded to a follower; check host.name of each instance',
       )
     }
+    // Joining the group takes only READ on it, which must not attract other users' credentials.
+    if ('authorization' in request.caller.headers && !codec.leaderUrls.has(leader.url)) {
+      await topic.catchUp(deadline)
+      if (!codec.leaderUrls.has(leader.url))
+        throw errors.unknownLeader(`The leader ${leader.url} has not written to the store`)
+    }
     const result = await forward(leader.url, request, AbortSignal.any([deadline, leader.signal]))
     await topic.catchUp(deadline)
     return result as T

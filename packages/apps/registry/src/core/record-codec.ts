@@ -6,6 +6,7 @@ import type { RegistryState } from './state.ts'
 
 /** Other registries ignore NOOP records, which makes them a safe place for retired ids. */
 const retiredIdPrefix = '__naru_retired_id_'
+const leaderPrefix = '__naru_leader_'
 
 const parseKey = compileParser(
   Type.Object({ keytype: Type.String(), subject: Type.Optional(Type.String()) }),
@@ -19,7 +20,14 @@ const parseRetiredId = compileParser(Type.Object({ id: int32, fingerprint: Type.
 
 export const noopRecord: StoreRecord = { key: scopedKey('NOOP', null), value: null }
 
+/** Proves that the instance at `url` may write the topic. */
+export function leaderRecord(url: string): StoreRecord {
+  return { key: scopedKey('NOOP', leaderPrefix + url), value: '{}' }
+}
+
 export class RecordCodec {
+  /** The URLs of all replayed leader records. */
+  readonly leaderUrls = new Set<string>()
   /**
    * Other spellings of a key that are in the topic. Compaction compares bytes, so each needs its
    * own tombstone, or its value would return once our tombstone expires.
@@ -33,6 +41,8 @@ export class RecordCodec {
     const { keytype, subject } = parseKey(key)
     // Each context has ids of its own, which would collide with those of the default context.
     if (subject?.startsWith(':.')) throw new Error('Schema contexts are not supported')
+    if (keytype === 'NOOP' && value !== null && subject?.startsWith(leaderPrefix))
+      this.leaderUrls.add(subject.slice(leaderPrefix.length))
     // Even a schema that is skipped has used its id.
     if (keytype === 'SCHEMA' && value !== null) state.reserveId(parseId(value).id)
     const change = decodeChange(key, value)
