@@ -4,7 +4,7 @@ import { connect } from '@naru/client'
 import { keepAlive } from '@naru/platform'
 import { StoreUnavailableError, TopologyError } from './errors.ts'
 import { DistributedStore, type QueryOptions } from './queries/distributed-store.ts'
-import { startQueryServer } from './queries/query-server.ts'
+import { signEndpoint, startQueryServer } from './queries/query-server.ts'
 import {
   deploy,
   isRecoverable,
@@ -139,7 +139,8 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     const task = this.#tasksOf(store)[partition]
     const owner = task && this.#session?.group.ownerOf(task.id)
     if (owner === undefined) return this.#session?.tasks.store(store.name, partition)
-    if (owner.endpoint !== undefined) return owner.endpoint
+    if (owner.endpoint !== undefined)
+      return signEndpoint(owner.endpoint, this.#config.queryServer?.secret)
     throw new TopologyError(
       `Partition ${partition} of ${store.name} is on an instance without the queryServer option`,
     )

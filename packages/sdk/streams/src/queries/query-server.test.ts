@@ -1,6 +1,6 @@
 import { systemClock } from '@naru/platform'
 import { expect, it } from 'vitest'
-import { queryRemote, startQueryServer } from './query-server.ts'
+import { queryRemote, signEndpoint, startQueryServer } from './query-server.ts'
 
 it('rejects a wrong token, a malformed query and a partition that is not local', async () => {
   await using server = await startQueryServer({ host: '127.0.0.1' }, 'secret', () => undefined)
@@ -11,4 +11,16 @@ it('rejects a wrong token, a malformed query and a partition that is not local',
   const headers = { authorization: 'Bearer secret' }
   await expect(fetch(url, { method: 'POST', headers, body: '{' })).rejects.toThrow()
   await expect(send('secret')).rejects.toThrow('status 503')
+}, 30_000)
+
+it('with a secret, rejects the token that the group shows, and a signature for another URL', async () => {
+  const options = { host: '127.0.0.1', secret: 'shared' }
+  await using server = await startQueryServer(options, 'visible', () => undefined)
+  const { url } = server.endpoint
+  const query = { store: 'counts', partition: 0, selection: { type: 'key', key: 'k' } } as const
+  const send = (token: string) => queryRemote({ url, token }, query, systemClock, 60_000).next()
+  const signedFor = (url: string) => signEndpoint({ url, token: 'visible' }, 'shared').token
+  await expect(send('visible')).rejects.toThrow('status 401')
+  await expect(send(signedFor('http://rogue'))).rejects.toThrow('status 401')
+  await expect(send(signedFor(url))).rejects.toThrow('status 503')
 }, 30_000)

@@ -1,5 +1,5 @@
 /** Queries between instances: a POST of a `Query`, and a response with one JSON `Row` per line. */
-import { hash, timingSafeEqual } from 'node:crypto'
+import { createHmac, hash, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, isIPv6 } from 'node:net'
@@ -22,12 +22,14 @@ export interface QueryServerOptions {
   readonly port?: number
   /** How other instances reach this one. Default: `host`. */
   readonly advertisedHost?: string
+  /** The same on all instances. Without it, whoever may describe the group can query the stores. */
+  readonly secret?: string | undefined
 }
 
 type StoreLookup = (name: string, partition: number) => StateStore | undefined
 
 export async function startQueryServer(
-  { host, port = 0, advertisedHost = host }: QueryServerOptions,
+  { host, port = 0, advertisedHost = host, secret }: QueryServerOptions,
   token: string,
   findStore: StoreLookup,
 ): Promise<AsyncDisposable & { readonly endpoint: QueryEndpoint }> {
@@ -36,22 +38,31 @@ export async function startQueryServer(
       `queryServer.advertisedHost must be a routable address, got ${advertisedHost}`,
     )
   }
-  const server = createServer((request, response) => {
-    const status = statusOf(request, token)
-    if (status !== 200) response.writeHead(status, { connection: 'close' }).end()
-    else respond(request, response, findStore).catch(() => response.destroy())
-  })
+  const server = createServer()
   server.maxConnections = maxConnections
   server.timeout = idleTimeoutMs
   await once(server.listen(port, host), 'listening')
   const hostname = isIPv6(advertisedHost) ? `[${advertisedHost}]` : advertisedHost
+  const endpoint = { url: `http://${hostname}:${(server.address() as AddressInfo).port}`, token }
+  const expected = signEndpoint(endpoint, secret).token
+  server.on('request', (request, response) => {
+    const status = statusOf(request, expected)
+    if (status !== 200) response.writeHead(status, { connection: 'close' }).end()
+    else respond(request, response, findStore).catch(() => response.destroy())
+  })
   return {
-    endpoint: { url: `http://${hostname}:${(server.address() as AddressInfo).port}`, token },
+    endpoint,
     async [Symbol.asyncDispose]() {
       server.close().closeAllConnections()
       await once(server, 'close')
     },
   }
+}
+
+/** The signature covers the URL, so a rogue member of the group receives none that is of use. */
+export function signEndpoint({ url, token }: QueryEndpoint, secret?: string): QueryEndpoint {
+  if (secret === undefined) return { url, token }
+  return { url, token: createHmac('sha256', secret).update(`${url} ${token}`).digest('base64url') }
 }
 
 function statusOf({ headers }: IncomingMessage, token: string): number {

@@ -8,7 +8,7 @@ import type { Window } from '../windowed.ts'
 
 export interface QueryEndpoint {
   readonly url: string
-  /** A secret that the instance shares only through its group. */
+  /** Shared through the group, and thus visible to every client that may describe it. */
   readonly token: string
 }
 
