@@ -12,6 +12,7 @@ export {
   anonymousCaller,
   type Caller,
   clusterSecurity,
+  fetchWith,
   forbidden,
   topicOfSubject,
 } from './security/index.ts'

@@ -35,7 +35,7 @@ export async function openBackend(context: SqlContext): Promise<Backend> {
     urls === '' ? undefined : new SchemaRegistryClient({ urls, clock, fetch: context.fetch })
   const log = await CommandLog.open(context)
   const processingLog = new ProcessingLog(context)
-  const applications = new Applications(context)
+  const applications = new Applications(context, () => log.secret)
   const runtime: Backend['runtime'] = (queryId, properties) => ({
     functions,
     registry,

@@ -5,6 +5,7 @@
 import type { Caller } from '@naru/service-kit'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { StatementPlan } from '../engine/plan.ts'
+import type { StatementBody } from '../parser/ast.ts'
 
 type TopicOperation = 'READ' | 'WRITE' | 'CREATE' | 'DELETE' | 'DESCRIBE'
 
@@ -14,6 +15,28 @@ export async function authorize(caller: Caller, permissions: TopicPermissions): 
   for (const [operation, topics] of Object.entries(permissions)) {
     if (topics.length > 0) await caller.requireTopics(operation as TopicOperation, topics)
   }
+}
+
+/** Precedes the analysis, whose errors show the columns of the sources that a statement names. */
+export function authorizeSources(
+  caller: Caller,
+  statement: StatementBody,
+  { sources }: Catalog,
+): Promise<void> {
+  const topics = sourceNamesOf(statement).flatMap((name) => sources.get(name)?.topic ?? [])
+  return authorize(caller, { DESCRIBE: topics })
+}
+
+function sourceNamesOf(statement: StatementBody): string[] {
+  if (statement.kind === 'explain') return sourceNamesOf(statement.statement)
+  const query = 'query' in statement ? statement.query : undefined
+  return [
+    ...('source' in statement ? [statement.source] : []),
+    ...('target' in statement ? [statement.target] : []),
+    ...(query && 'from' in query
+      ? [query.from, ...query.joins.map(({ relation }) => relation)]
+      : []),
+  ].map(({ name }) => name)
 }
 
 /**

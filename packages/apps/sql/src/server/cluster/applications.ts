@@ -21,9 +21,12 @@ export class Applications {
   readonly #context: SqlContext
   readonly #prefix: string
   readonly #stateDir: string
+  readonly #secret: () => string | undefined
 
-  constructor(context: SqlContext) {
+  /** @param secret Returns the secret that all servers share. */
+  constructor(context: SqlContext, secret: () => string | undefined) {
     this.#context = context
+    this.#secret = secret
     this.#prefix = `${namePrefix(context.config)}query.`
     this.#stateDir = context.config['ksql.streams.state.dir']
   }
@@ -72,7 +75,7 @@ export class Applications {
       // The engine has validated that a replacement suits the state of its predecessor.
       allowOrphanedState: true,
       onError: query.onError,
-      ...(query.materialization && { queryServer: this.#address() }),
+      ...(query.materialization && { queryServer: { ...this.#address(), secret: this.#secret() } }),
       clock,
       random,
       logger,

@@ -34,6 +34,8 @@ export class CommandLog {
   readonly statuses = new Map<string, string>()
   /** Set by a record that cannot be applied. The catalog then stays as it was before it. */
   corruption: string | undefined
+  /** Authenticates the lookups between servers. The first command carries it. */
+  secret: string | undefined
   onChange = () => {}
   readonly #context: SqlContext
   #topic!: CompactedTopic
@@ -90,7 +92,8 @@ export class CommandLog {
 
   /** Returns false, and writes nothing, if `basis` is no longer the latest catalog. */
   async append(basis: Catalog, entry: LogEntry): Promise<boolean> {
-    const value = JSON.stringify({ formatVersion, ...entry })
+    const secret = this.secret ? undefined : this.#context.random.bytes(32).toString('base64url')
+    const value = JSON.stringify({ formatVersion, secret, ...entry })
     try {
       return await this.#writer.write(() =>
         this.catalog === basis
@@ -106,11 +109,12 @@ export class CommandLog {
   #apply({ key, value }: StoreRecord): void {
     if (key === barrier.key || this.corruption !== undefined) return
     try {
-      const entry: LogEntry & { formatVersion: number } = JSON.parse(value ?? '')
+      const entry: LogEntry & { formatVersion: number; secret?: string } = JSON.parse(value ?? '')
       if (entry.formatVersion !== formatVersion || key !== String(this.catalog.version)) {
         throw new Error(`got command ${key} of format ${entry.formatVersion}`)
       }
       this.catalog = applyCommand(this.catalog, entry.command)
+      this.secret ??= entry.secret
       for (const [id, applicationId] of entry.applications) this.applications.set(id, applicationId)
       for (const [id, query] of entry.command.queries ?? [])
         if (query === null) this.applications.delete(id)

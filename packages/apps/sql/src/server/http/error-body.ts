@@ -49,6 +49,7 @@ function codeOf(error: unknown): number | undefined {
     return error.errorCode < 1000 ? error.errorCode * 100 : error.errorCode
   if (error instanceof EvaluationError || error instanceof SerializationError) return 40001
   if (error instanceof StoreUnavailableError) return 50300
+  if (error instanceof SchemaRegistryError && error.status === 403) return 40301
   if (error instanceof SchemaRegistryError) return error.retriable ? 50300 : 40001
   if (!NaruError.is(error)) return undefined
   const name = error.kafka?.name ?? ''

@@ -4,7 +4,7 @@ import { SqlError } from '../../errors.ts'
 import type { Query } from '../../parser/ast.ts'
 import { descendants } from '../../parser/expressions.ts'
 import type { Backend } from '../backend.ts'
-import { authorize } from '../permissions.ts'
+import { authorize, authorizeSources } from '../permissions.ts'
 import type { Lookup } from './lookup-cache.ts'
 import type { QueryRequest, QueryResult } from './result.ts'
 import { pullTable } from './table-pull.ts'
@@ -21,6 +21,7 @@ export async function startQuery(backend: Backend, request: QueryRequest): Promi
   const isPush = query.emit !== undefined
   // Only lookups are frequent enough to skip the round trip.
   if (isPush || log.catalog.sources.get(query.from.name)?.kind !== 'TABLE') await log.catchUp()
+  await authorizeSources(caller, request.statement, log.catalog)
   if (isPush && !isRowByRow(withImplicitGroup(query, backend.functions), backend))
     return queryTopology(backend, request)
   const id = isPush ? transient.newId('SCALABLE_PUSH_QUERY') : `query_${++transient.totalPulls}`

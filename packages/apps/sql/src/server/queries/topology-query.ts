@@ -66,6 +66,8 @@ export async function queryTopology(backend: Backend, request: QueryRequest): Pr
   const batches = async function* (): AsyncGenerator<ResultRow[]> {
     while (!signal.aborted) {
       if (rows.length === 0) await new Promise<void>((resolve) => (wake = resolve))
+      // The application reads as the server, so the brokers would not enforce a revocation.
+      await authorize(caller, { READ: topics })
       const batch = rows
       rows = []
       streams.resume()

@@ -2,6 +2,7 @@
 import { sleep } from '@naru/base'
 import { SchemaRegistryError } from '@naru/serdes'
 import { HttpError } from '@naru/service-kit'
+import type { Environment } from '../../engine/plan.ts'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
 import type { Backend } from '../backend.ts'
@@ -33,7 +34,9 @@ export async function assertExistence(
   const deadline = clock.monotonic() + timeoutMs
   while (
     exists !==
-    (await (isTopic ? hasTopic(backend, statement, session) : hasSchema(backend, statement)))
+    (await (isTopic
+      ? hasTopic(backend, statement, session)
+      : hasSchema(environmentOf(backend, session), statement)))
   ) {
     if (signal.aborted || clock.monotonic() >= deadline) {
       throw new HttpError(
@@ -64,7 +67,7 @@ async function hasTopic(
 }
 
 async function hasSchema(
-  { registry }: Backend,
+  { registry }: Environment,
   { subject, id, at }: StatementOf<'assertSchema'>,
 ): Promise<boolean> {
   if (registry === undefined)

@@ -1,13 +1,14 @@
 /** Statements that change the catalog: validate, create what they need, log, and then delete. */
 import { NaruError } from '@naru/client'
-import { SchemaRegistryError } from '@naru/serdes'
+import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import { fetchWith } from '@naru/service-kit'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Environment, StatementPlan } from '../../engine/plan.ts'
 import { type CatalogStatement, planStatement } from '../../engine/plan-statement.ts'
 import { SqlError } from '../../errors.ts'
 import { quoteName } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
-import { authorize, permissionsOf } from '../permissions.ts'
+import { authorize, authorizeSources, permissionsOf } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { type Entity, warning } from './entity.ts'
 
@@ -17,11 +18,19 @@ interface Change {
   readonly lostAttempts: AsyncDisposableStack
 }
 
-export function environmentOf(
-  { functions, registry, context }: Backend,
-  { properties }: Session,
-): Environment {
+/** Shows only the topics and schemas that the caller may see, because errors describe them. */
+export function environmentOf(backend: Backend, { caller, properties }: Session): Environment {
+  const { functions, context } = backend
+  const registry =
+    backend.registry && caller.isAuthenticated
+      ? new SchemaRegistryClient({
+          urls: context.config['ksql.schema.registry.url'],
+          clock: context.clock,
+          fetch: fetchWith(async () => caller.headers),
+        })
+      : backend.registry
   const describeTopic = async (name: string) => {
+    await authorize(caller, { DESCRIBE: [name] })
     const { partitions } = (await context.client.admin.findTopic(name)) ?? {}
     return (
       partitions && { partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 1 }
@@ -39,6 +48,7 @@ export async function changeCatalog(
   // The winner of a race may adopt a topic of the loser, so the loser cleans up only at the end.
   await using lostAttempts = new AsyncDisposableStack()
   const { plan, version } = await backend.log.update(async (catalog) => {
+    await authorizeSources(session.caller, statement, catalog)
     const plan = await planStatement(statement, catalog, environmentOf(backend, session))
     await authorize(session.caller, permissionsOf(plan, catalog))
     const isDone =

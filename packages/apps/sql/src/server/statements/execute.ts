@@ -2,7 +2,7 @@ import { findSource } from '../../catalog/catalog.ts'
 import { SqlError } from '../../errors.ts'
 import type { Statement, StatementOf } from '../../parser/ast.ts'
 import type { Backend } from '../backend.ts'
-import { authorize } from '../permissions.ts'
+import { authorize, authorizeSources } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { assertExistence } from './assertions.ts'
 import { changeCatalog } from './catalog-change.ts'
@@ -46,6 +46,7 @@ export async function execute(
       return describeFunction(backend, statement.name)
     case 'explain':
     case 'explainQuery': {
+      await authorizeSources(session.caller, statement, backend.log.catalog)
       const queryDescription = await explainStatement(backend, statement, session)
       const topics = queryDescription.sources.flatMap(
         (name) => backend.log.catalog.sources.get(name)?.topic ?? [],
