@@ -35,7 +35,7 @@ export const restProxy = defineService({
       schemas: service.resources.use(new Schemas(config['schema.registry.url'], service)),
       memory: new MemoryPool(config['max.in.flight.bytes'], clock),
       slicer: new TimeSlicer(clock),
-      baseUrl: ({ host }) => advertisedUrl || `http://${host.slice(0, 260)}`,
+      baseUrl: ({ protocol, host }) => advertisedUrl || `${protocol}://${host.slice(0, 260)}`,
     }
     addGauge(
       context.metrics,
