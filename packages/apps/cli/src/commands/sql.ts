@@ -21,7 +21,8 @@ export async function run(options: SqlOptions): Promise<void> {
   const printer = resultPrinter(options.format)
   const use = (engine: SqlEngine) =>
     script === undefined ? runShell(engine) : runScript(engine, script)
-  if (!options.batch) return use(new ServerEngine(new ServerConnection(options.server), printer))
+  if (!options.batch)
+    return use(new ServerEngine(new ServerConnection(options.server, options), printer))
   const { withBatchEngine } = await import('../sql/batch-engine.ts')
   await withBatchEngine({ ...options, format: 'table' }, printer, use)
 }

@@ -1,8 +1,9 @@
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, messageOf, usageError } from '../failure.ts'
 import type { Format } from '../output/output.ts'
+import { type ClientConfigOptions, serviceFetch } from '../security/client-config.ts'
 
-export interface ConnectCommandOptions {
+export interface ConnectCommandOptions extends ClientConfigOptions {
   /** May include `user:password@`. */
   readonly url: string
   readonly timeout: number
@@ -30,10 +31,11 @@ export async function callWorker<T>(
     throw usageError('--url must have the form http://host:port')
   }
   const credentials = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`))
+  const send = serviceFetch(url, options)
   let response: Response
   let content: unknown
   try {
-    response = await fetch(url.origin + url.pathname.replace(/\/$/, '') + path, {
+    response = await send(url.origin + url.pathname.replace(/\/$/, '') + path, {
       method,
       headers: {
         'content-type': 'application/json',
@@ -44,8 +46,9 @@ export async function callWorker<T>(
     })
     content = JSON.parse((await response.text()) || '{}')
   } catch (cause) {
-    const { name, cause: reason = cause } = cause as Error
-    const exitCode = name === 'TimeoutError' ? exitCodes.timedOut : exitCodes.unreachable
+    const { cause: reason = cause } = cause as Error
+    const exitCode =
+      (reason as Error).name === 'TimeoutError' ? exitCodes.timedOut : exitCodes.unreachable
     throw new Failure(
       'CONNECT_UNAVAILABLE',
       `Cannot ${operation}: ${messageOf(reason) || 'connection failed'}`,

@@ -1,7 +1,13 @@
 import { type Command, Option } from 'commander'
 import { installOptionalPackages } from '../optional-packages.ts'
 import { formats } from '../output/output.ts'
-import { type CommandLoader, defineCommand, examples, timeoutOption } from './command-views.ts'
+import {
+  addClientConfig,
+  type CommandLoader,
+  defineCommand,
+  examples,
+  timeoutOption,
+} from './command-views.ts'
 import { collect, integer } from './options.ts'
 
 /** Adds to the `connect` command of the service table. */
@@ -36,7 +42,7 @@ function addClusterCommands(connect: Command): void {
       .addOption(url)
       .addOption(timeoutOption())
     return defineCommand(
-      command,
+      addClientConfig(command),
       formats,
       load,
       lines.map((line) => `naru connect ${line}`),

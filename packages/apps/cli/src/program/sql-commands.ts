@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander'
 import { sqlFormats } from '../sql/result-printer.ts'
-import { examples, registryOption, timeoutOption } from './command-views.ts'
+import { addClientConfig, examples, registryOption, timeoutOption } from './command-views.ts'
 import { integer } from './options.ts'
 
 /** The shell is the default subcommand, so that its options do not apply to `naru sql start`. */
 export function addSqlShell(sql: Command): void {
-  sql
+  const shell = sql
     .description('SQL on topics: shell (the default), start')
     .addHelpText('after', '\nSee `naru sql shell --help` for scripts and batch queries.')
     .command('shell', { isDefault: true })
@@ -20,6 +20,7 @@ export function addSqlShell(sql: Command): void {
         .env('NARU_SQL_URL')
         .default('http://localhost:8088'),
     )
+  addClientConfig(shell)
     .optionsGroup('Batch options:')
     .option('--batch', 'query the current content of topics with DuckDB, without a server')
     .option('-o, --output <file>', 'write the last result to a .parquet or .csv file')

@@ -1,7 +1,13 @@
 /** The client properties that `--command-config` or `--profile` selects. */
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { isSecurityProperty, NaruError, type SecurityOptions, securityOptions } from '@naru/client'
+import {
+  isSecurityProperty,
+  NaruError,
+  type SecurityOptions,
+  secureFetch,
+  securityOptions,
+} from '@naru/client'
 import type { Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, usageError } from '../failure.ts'
@@ -44,6 +50,12 @@ export function clientConfig(options: ClientConfigOptions): ClientConfig {
       }
     },
   }
+}
+
+/** A `fetch` for the service at `url`, whose own credentials replace those of the properties. */
+export function serviceFetch(url: URL, options: ClientConfigOptions) {
+  const security = clientConfig(options).security()
+  return secureFetch(url.username === '' ? security : { ...security, sasl: undefined })
 }
 
 function fileOf({ commandConfig, profile }: ClientConfigOptions): string | undefined {

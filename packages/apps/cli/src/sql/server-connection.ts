@@ -1,22 +1,21 @@
-/** ksqlDB's REST API. It uses `node:http`, because `fetch` would time out an idle push query. */
-import { once } from 'node:events'
-import http, { type IncomingMessage } from 'node:http'
-import https from 'node:https'
-import { text } from 'node:stream/consumers'
+/** ksqlDB's REST API. The global `fetch` would time out an idle push query. */
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, messageOf, usageError } from '../failure.ts'
+import { type ClientConfigOptions, serviceFetch } from '../security/client-config.ts'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
 export class ServerConnection {
   readonly #url: URL
+  readonly #fetch: ReturnType<typeof serviceFetch>
 
   /** The URL may include a user name and a password. */
-  constructor(url: string) {
+  constructor(url: string, options: ClientConfigOptions) {
     const parsed = URL.parse(url)
     if (parsed === null || !/^https?:$/.test(parsed.protocol))
       throw usageError('--server must be an http or https URL, such as http://localhost:8088')
     this.#url = parsed
+    this.#fetch = serviceFetch(parsed, options)
   }
 
   async json<T>(path: string, body: object, signal: AbortSignal): Promise<T> {
@@ -28,7 +27,7 @@ export class ServerConnection {
   async *lines(path: string, body: object, signal: AbortSignal): AsyncGenerator<string[]> {
     try {
       let partial = ''
-      for await (const chunk of (await this.#post(path, body, signal)).setEncoding('utf8')) {
+      for await (const chunk of await this.#post(path, body, signal)) {
         const lines = (partial + chunk).split('\n')
         partial = lines.pop() as string
         yield lines.filter(Boolean)
@@ -45,15 +44,18 @@ export class ServerConnection {
     }
   }
 
-  async #post(path: string, body: object, signal: AbortSignal): Promise<IncomingMessage> {
+  async #post(
+    path: string,
+    body: object,
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<string> | []> {
     const url = new URL(this.#url)
     url.pathname = url.pathname.replace(/\/$/, '') + path
     const headers = { 'content-type': 'application/json' }
-    const transport = url.protocol === 'https:' ? https : http
-    const request = transport.request(url, { method: 'POST', headers, signal })
-    const [response] = await once(request.end(JSON.stringify(body)), 'response')
-    if (response.statusCode === 200) return response
-    throw new Failure('SQL_REJECTED', errorMessage(response.statusCode, await text(response)))
+    const request = { method: 'POST', headers, signal, body: JSON.stringify(body) }
+    const response = await this.#fetch(url.href, request)
+    if (response.status === 200) return response.body?.pipeThrough(new TextDecoderStream()) ?? []
+    throw new Failure('SQL_REJECTED', errorMessage(response.status, await response.text()))
   }
 }
 
