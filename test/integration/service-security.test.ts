@@ -1,11 +1,25 @@
 // The services over HTTPS, on a cluster with TLS, SASL and ACLs.
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import type { Client } from '@naru/client'
+import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
+import {
+  allow,
+  basicAuth,
+  clientProperties,
+  connectAs,
+  startAclBroker,
+  superUser,
+} from '../support/acl-broker.ts'
 import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
 import type { SecuredBroker } from '../support/secured-broker.ts'
 import { ServiceProcess } from '../support/service-process.ts'
+import { WireClient } from '../support/wire-client.ts'
 
 const resources = new AsyncDisposableStack()
 const services = new Map<string, ServiceProcess>()
@@ -162,7 +176,43 @@ it("a subject has its topic's permissions, also when a follower forwards the req
   }
 })
 
+it('the registry does not forward credentials to a member that cannot write its topic', async () => {
+  const received: unknown[] = []
+  await using server = createServer(({ headers }, response) => {
+    received.push(headers.authorization)
+    response.end('{}')
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const claim = Buffer.from(
+    JSON.stringify({ memberId: 'bob', url, isEligible: true, isLeader: true }),
+  )
+  await root.admin.acls.create([allow('bob', 'READ', 'GROUP', 'hijacked')])
+  await using bob = await connectAs('bob', broker.addresses.SASL_PLAINTEXT)
+  const joined = Promise.withResolvers<void>()
+  await using membership = bob.groupMembership(
+    { groupId: 'hijacked', heartbeatIntervalMs: 200 },
+    {
+      protocolType: 'sr',
+      protocols: () => [{ name: 'naru-v1:_schemas', metadata: claim }],
+      assign: ({ members }) => new Map(members.map(({ memberId }) => [memberId, claim])),
+      onAssigned: () => joined.resolve(),
+    },
+  )
+  membership.run().catch(joined.reject)
+  await joined.promise
+  const settings = ['schema.registry.group.id=hijacked', 'leader.eligibility=false']
+  services.set('victim', await start('registry', [...settings, 'kafkastore.timeout.ms=1s']))
+  const { status } = await call('victim', 'owner', 'PUT /config', { compatibility: 'NONE' })
+  expect({ status, received }).toEqual({ status: 500, received: [] })
+})
+
 describe('the REST proxy', () => {
+  it('links to itself with HTTPS', async () => {
+    const { body } = await call('rest', 'bob', 'POST /consumers/readers', { name: 'linked' })
+    expect(body.base_uri).toBe(`${services.get('rest')?.url}/consumers/readers/instances/linked`)
+  })
+
   const produce = (user: string, value: object, headers = {}) =>
     call(
       'rest',
@@ -226,20 +276,106 @@ describe('the REST proxy', () => {
   })
 })
 
-it('SQL checks the topics of each statement', async () => {
-  services.set('sql', await start('sql', [`ksql.streams.state.dir=${broker.pki.directory}/sql`]))
-  const { paths } = (await call('sql', undefined, 'GET /openapi.json')).body
-  for (const [path, methods] of Object.entries<object>(paths)) {
-    const method = Object.keys(methods)[0]?.toUpperCase()
-    const { status } = await call('sql', undefined, `${method} ${path}`)
-    expect(status === 401, path).toBe(!['/info', '/healthcheck'].includes(path))
-  }
+describe('SQL', () => {
   const run = async (user: string, ksql: string, path = '/ksql') =>
     (await call('sql', user, `POST ${path}`, { ksql })).status
-  const create = "CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='hidden', VALUE_FORMAT='JSON');"
-  expect([await run('bob', create), await run('owner', create)]).toEqual([403, 200])
-  expect(await run('bob', 'INSERT INTO s (v) VALUES (1);')).toBe(403)
-  expect(await run('bob', 'CREATE STREAM copy AS SELECT * FROM s;')).toBe(403)
-  expect(await run('bob', 'SELECT * FROM s EMIT CHANGES;', '/query')).toBe(403)
-  expect(await run('bob', "PRINT 'hidden';", '/query')).toBe(403)
+
+  beforeAll(async () => {
+    const server = await start('sql', [
+      `ksql.streams.state.dir=${broker.pki.directory}/sql`,
+      `ksql.schema.registry.url=${services.get('leader')?.url}`,
+      'authentication.cache.ms=1s',
+    ])
+    services.set('sql', server)
+    const table =
+      "CREATE SOURCE TABLE salaries (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='salaries', PARTITIONS=1, FORMAT='JSON');"
+    expect(await run('owner', table)).toBe(200)
+  })
+
+  it('checks the topics of each statement', async () => {
+    const { paths } = (await call('sql', undefined, 'GET /openapi.json')).body
+    for (const [path, methods] of Object.entries<object>(paths)) {
+      const method = Object.keys(methods)[0]?.toUpperCase()
+      const { status } = await call('sql', undefined, `${method} ${path}`)
+      expect(status === 401, path).toBe(!['/info', '/healthcheck'].includes(path))
+    }
+    const create = "CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='hidden', VALUE_FORMAT='JSON');"
+    expect([await run('bob', create), await run('owner', create)]).toEqual([403, 200])
+    expect(await run('bob', 'INSERT INTO s (v) VALUES (1);')).toBe(403)
+    expect(await run('bob', 'CREATE STREAM copy AS SELECT * FROM s;')).toBe(403)
+    expect(await run('bob', 'SELECT * FROM s EMIT CHANGES;', '/query')).toBe(403)
+    expect(await run('bob', "PRINT 'hidden';", '/query')).toBe(403)
+  })
+
+  it.each([
+    "CREATE STREAM x (v INT) WITH (KAFKA_TOPIC='hidden', PARTITIONS=9, FORMAT='JSON');",
+    "CREATE STREAM x WITH (KAFKA_TOPIC='hidden', VALUE_FORMAT='AVRO');",
+    "CREATE STREAM x WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO', VALUE_SCHEMA_ID=1);",
+    "ASSERT SCHEMA SUBJECT 'hidden-value';",
+    'CREATE TABLE x AS SELECT missing FROM salaries;',
+    'EXPLAIN SELECT missing FROM salaries EMIT CHANGES;',
+    'SELECT missing FROM salaries;',
+  ])('reveals no hidden topic, schema or column for %s', async (ksql) => {
+    expect(await run('bob', ksql, ksql.startsWith('SELECT') ? '/query' : '/ksql')).toBe(403)
+  })
+
+  it("does not serve a table to a user who may only describe its query's group", async () => {
+    await using wire = new WireClient(broker.addresses.SASL_PLAINTEXT)
+    await wire.request(apis.saslHandshake, 1, { mechanism: 'PLAIN' })
+    await wire.request(apis.saslAuthenticate, 1, {
+      authBytes: Buffer.from('\0owner\0owner-secret'),
+    })
+    const { url, token } = await eventually('the endpoint in the group', async () => {
+      const ids = (await root.admin.groups.list()).map(({ groupId }) => groupId)
+      const groups = ids.filter((id) => id.includes('CST_SALARIES'))
+      const response = await wire.request(apis.describeGroups, 5, {
+        groups,
+        includeAuthorizedOperations: false,
+      })
+      const metadata =
+        typeof response === 'object' && response.groups[0]?.members[0]?.memberMetadata
+      return metadata && metadata.length > 0 ? JSON.parse(String(metadata)).endpoint : undefined
+    })
+    const headers = { authorization: `Bearer ${token}` }
+    expect((await fetch(url, { method: 'POST', headers, body: '{}' })).status).toBe(401)
+  })
+
+  it('ends a push query of a table when its ACL is revoked', async () => {
+    const acl = allow('guest', 'READ', 'TOPIC', 'salaries')
+    await root.admin.acls.create([acl])
+    const response = await fetch(`${services.get('sql')?.url}/query-stream`, {
+      method: 'POST',
+      headers: { ...basicAuth('guest'), 'content-type': 'application/json' },
+      body: JSON.stringify({ sql: 'SELECT * FROM salaries EMIT CHANGES;' }),
+    })
+    expect(response.status).toBe(200)
+    let text: string | undefined
+    const ended = response.text().then((all) => (text = all))
+    await root.admin.acls.delete([acl])
+    await using producer = root.producer()
+    let count = 0
+    await eventually('the end of the query', async () => {
+      await producer.send({ topic: 'salaries', key: '"k"', value: `{"v":${count++}}` })
+      return text
+    })
+    expect(await ended).toContain('User:guest is not authorized for READ')
+  })
+
+  it('naru sql and naru connect log in with the client properties', async () => {
+    const file = `${broker.pki.directory}/owner.properties`
+    const trust = ['security.protocol=SASL_SSL', `ssl.truststore.location=${broker.pki.caFile}`]
+    writeFileSync(file, [...clientProperties('owner'), ...trust].join('\n'))
+    const [sql, connect] = ['sql', 'connect'].map((name) => services.get(name)?.url ?? '') as [
+      string,
+      string,
+    ]
+    const env = { NARU_COMMAND_CONFIG: file }
+    const show = (server: string) => naru(['sql', '--server', server, '-e', 'SHOW TABLES'], { env })
+    expect((await show(sql)).stdout).toContain('SALARIES')
+    const asBob = await show(sql.replace('//', '//bob:bob-secret@'))
+    expect(asBob).toMatchObject({ code: 0, stdout: expect.not.stringContaining('SALARIES') })
+    expect(
+      await naru(['connect', 'list', '--url', connect, '--command-config', file]),
+    ).toMatchObject({ code: 0 })
+  })
 })
