@@ -27,7 +27,9 @@ export async function memoryRegistry(
   overrides: Partial<RegistryContext['config']> = {},
   sandbox = inProcess,
 ) {
-  const config = { ...resolveConfig(schemaRegistry, []), ...overrides }
+  // An injected request never counts as complete, and its socket cannot be destroyed.
+  const noTimeout = { 'request.timeout.ms': 3_600_000 }
+  const config = { ...resolveConfig(schemaRegistry, []), ...noTimeout, ...overrides }
   const state = new RegistryState({ defaultLevel: 'BACKWARD', maxBytes: config['max.store.bytes'] })
   const codec = new RecordCodec()
   const election: { leader: Leader | undefined } = {
