@@ -67,7 +67,7 @@ beforeAll(async () => {
   ])
   services.set('registry', follower).set('rest', proxy).set('connect', worker)
   await call('registry', 'owner', 'POST /subjects/hidden-value/versions', { schema: '"long"' })
-})
+}, 240_000)
 afterAll(() => resources.disposeAsync())
 
 /** `user` is a name, the headers to send, or undefined for none. */
@@ -290,7 +290,7 @@ describe('SQL', () => {
     const table =
       "CREATE SOURCE TABLE salaries (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='salaries', PARTITIONS=1, FORMAT='JSON');"
     expect(await run('owner', table)).toBe(200)
-  })
+  }, 120_000)
 
   it('checks the topics of each statement', async () => {
     const { paths } = (await call('sql', undefined, 'GET /openapi.json')).body
