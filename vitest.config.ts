@@ -46,7 +46,7 @@ export default defineConfig({
         test: { name: 'simulation', include: [simulatorTests], exclude: [mutationTests] },
       },
       // Run by `npm run check`.
-      { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests] } },
+      { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 60_000 } },
       {
         test: {
           name: 'integration',

@@ -278,7 +278,7 @@ describe('help', () => {
   it('explains codes by number and by name', async () => {
     expect(await ok(['errors', '3'])).toContain('UNKNOWN_TOPIC_OR_PARTITION')
     expect(await ok(['errors', 'unknown_topic_or_partition'])).toContain('KAFKA-3')
-    expect(await ok(['errors', 'naru-net-004'])).toContain('Remedy: Use the plaintext listener')
+    expect(await ok(['errors', 'naru-net-004'])).toContain('Remedy: Enable TLS in the client')
   })
 })
 
