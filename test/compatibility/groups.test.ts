@@ -86,6 +86,8 @@ it.each(families.filter(({ isAvailable }) => isAvailable))(
     expect(shared.map((consumers) => consumers.length)).toEqual([1, 1, 1, 1])
 
     await first.leave()
+    // This round spans the rebalance, in which a member may rewind to its last commit.
+    await consumersOf(await produceRound(topic), [second])
     expect(await consumersOf(await produceRound(topic), [second])).toEqual([[0], [0], [0], [0]])
 
     await second.leave()
