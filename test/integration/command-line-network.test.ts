@@ -72,7 +72,7 @@ it('detects a TLS listener that does not respond to plaintext', async () => {
     exit: 3,
     code: 'NARU-NET-004',
     message: `${address} speaks TLS (first byte 0x15), and this connection is plaintext`,
-    hint: 'Use the plaintext listener',
+    hint: 'Enable TLS in the client',
   })
 })
 
@@ -85,7 +85,7 @@ it('detects a TLS listener that responds to plaintext with an alert', async () =
     exit: 3,
     code: 'NARU-NET-004',
     message: `${address} speaks TLS (first byte 0x15), and this connection is plaintext`,
-    hint: 'Use the plaintext listener',
+    hint: 'Enable TLS in the client',
   })
 })
 
@@ -133,7 +133,7 @@ it('reports a connection closed without a response', async () => {
     exit: 3,
     code: 'NARU-NET-008',
     message: `${address} closed the connection without a response`,
-    hint: 'Verify that the port is a plaintext Kafka listener',
+    hint: 'Verify that the port is a Kafka listener with the same security.protocol',
   })
 })
 
