@@ -2,7 +2,7 @@ import { extname } from 'node:path'
 import { SqlError } from '@naru/sql/errors'
 import type { LoadProgress } from '@naru/sql-batch'
 import { type ConnectionOptions, withClient } from '../connection.ts'
-import { Failure, usageError } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
 import { pluralize, warn } from '../output/style.ts'
 import {
@@ -12,6 +12,7 @@ import {
 } from '../schemas/registry-connection.ts'
 import { resolveUserPath } from '../working-directory.ts'
 import type { ResultPrinter, SqlEngine } from './engine.ts'
+import { rejection } from './server-connection.ts'
 
 export interface BatchEngineOptions extends ConnectionOptions, RegistryOptions {
   /** In MiB. */
@@ -50,7 +51,7 @@ export async function withBatchEngine(
           const at = index === undefined ? undefined : { start: index, end: index + 1 }
           const hint = hints.join('\n').trim() || undefined
           const description = new SqlError('INVALID_QUERY', message, { at, hint }).describe(script)
-          throw new Failure('SQL_REJECTED', description, { cause: error })
+          throw rejection(description, error)
         }
       },
       names: async () => (await client.admin.listTopics()).map(({ name }) => name),

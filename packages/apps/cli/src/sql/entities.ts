@@ -19,6 +19,22 @@ interface FieldDescription {
 interface SourceDescription {
   readonly name: string
   readonly fields: readonly FieldDescription[]
+  readonly extended: boolean
+  readonly readQueries: readonly { readonly id: string }[]
+  readonly writeQueries: readonly { readonly id: string }[]
+}
+
+interface QueryDescription {
+  readonly id?: string
+  readonly statementText: string
+  readonly state?: string | null
+  readonly executionPlan: string
+  readonly queryErrors?: readonly { readonly errorMessage: string }[]
+}
+
+interface Overload {
+  readonly arguments: readonly { readonly type: string; readonly isVariadic: boolean }[]
+  readonly returnType: string
 }
 
 export interface Entity {
@@ -29,8 +45,20 @@ export interface Entity {
   readonly commandStatus?: { readonly message: string }
   readonly sourceDescription?: SourceDescription
   readonly sourceDescriptions?: readonly SourceDescription[]
-  readonly queryDescription?: { readonly executionPlan: string }
-  readonly functions?: readonly { readonly name: string }[]
+  readonly queryDescription?: QueryDescription
+  readonly queryDescriptions?: readonly QueryDescription[]
+  readonly types?: Readonly<Record<string, TypeDescription>>
+  readonly properties?: readonly object[]
+  readonly topics?: readonly { readonly name: string; readonly replicaInfo: readonly number[] }[]
+  readonly queries?: readonly {
+    readonly id: string
+    readonly queryType: string
+    readonly state: string
+    readonly queryString: string
+  }[]
+  readonly name?: string
+  readonly description?: string
+  readonly functions?: readonly ({ readonly name: string } & Overload)[]
 }
 
 const envelope = new Set(['@type', 'statementText', 'warnings'])
@@ -41,6 +69,8 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
   if (entity['@type'] === 'warning_entity') return warn(entity.message ?? '')
   if (commandStatus !== undefined) return printer.message(commandStatus.message)
   if (queryDescription !== undefined) {
+    const error = lastError(queryDescription)
+    if (error !== undefined) warn(`The last failure of the query: ${error}`)
     const lines = queryDescription.executionPlan.trimEnd().split('\n')
     return printer.rows({ columns: ['PLAN'], rows: [lines.map((line) => [line])] })
   }
@@ -49,10 +79,57 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
     for (const source of sources) await printSource(source, entity, printer)
     return
   }
+  const summary = summaryOf(entity)
+  if (summary !== undefined) return printList(summary, printer)
   const members = Object.entries(entity).filter(([name]) => !envelope.has(name))
   const list = members.length === 1 ? members[0]?.[1] : undefined
   await (Array.isArray(list) ? printList(list, printer) : printMembers(members, printer))
 }
+
+const lastError = ({ queryErrors }: QueryDescription) => queryErrors?.at(-1)?.errorMessage
+
+/** Flat rows for the entities whose members are nested or redundant. */
+function summaryOf(entity: Entity): readonly object[] | undefined {
+  switch (entity['@type']) {
+    case 'properties':
+      return entity.properties
+    case 'type_list':
+      return Object.entries(entity.types ?? {}).map(([name, type]) => ({
+        name,
+        type: formatType(type),
+      }))
+    case 'kafka_topics':
+      return entity.topics?.map(({ name, replicaInfo }) => ({
+        name,
+        partitions: replicaInfo.length,
+        replicas: replicaInfo[0],
+      }))
+    case 'queries':
+      return entity.queries?.map(({ id, queryType: type, state, queryString }) => ({
+        id,
+        type,
+        state,
+        statement: oneLine(queryString),
+      }))
+    case 'query_descriptions':
+      return entity.queryDescriptions?.map((query) => ({
+        id: query.id,
+        state: query.state,
+        lastError: lastError(query),
+        statement: oneLine(query.statementText),
+      }))
+    case 'describe_function':
+      return entity.functions?.map(({ arguments: parameters, returnType }, index) => ({
+        signature: `${entity.name}(${parameters.map(({ type, isVariadic }) => (isVariadic ? `${type}...` : type)).join(', ')})`,
+        returns: returnType,
+        description: index === 0 ? entity.description : '',
+      }))
+    default:
+      return undefined
+  }
+}
+
+const oneLine = (text: string) => text.replace(/\s*\n\s*/g, ' ')
 
 async function printSource(
   { fields, ...details }: SourceDescription,
@@ -60,9 +137,19 @@ async function printSource(
   printer: ResultPrinter,
 ): Promise<void> {
   const rows = fields.map(({ name, schema, type = '' }) => [name, formatType(schema), type])
+  if (entity.sourceDescriptions) await printer.message(details.name)
   await printer.rows({ columns: ['COLUMN', 'TYPE', 'ROLE'], rows: [rows] })
-  const isExtended = entity.sourceDescriptions || ('extended' in details && details.extended)
-  if (isExtended) await printMembers(Object.entries(details), printer)
+  if (!details.extended) return
+  const { readQueries, writeQueries } = details
+  const members = {
+    ...details,
+    readQueries: readQueries.map(({ id }) => id),
+    writeQueries: writeQueries.map(({ id }) => id),
+  }
+  await printMembers(
+    Object.entries(members).filter(([name, value]) => name !== 'extended' && value !== ''),
+    printer,
+  )
 }
 
 async function printList(items: readonly object[], printer: ResultPrinter): Promise<void> {

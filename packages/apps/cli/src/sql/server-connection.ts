@@ -55,8 +55,16 @@ export class ServerConnection {
     const request = { method: 'POST', headers, signal, body: JSON.stringify(body) }
     const response = await this.#fetch(url.href, request)
     if (response.status === 200) return response.body?.pipeThrough(new TextDecoderStream()) ?? []
-    throw new Failure('SQL_REJECTED', errorMessage(response.status, await response.text()))
+    throw rejection(errorMessage(response.status, await response.text()))
   }
+}
+
+/** The hint that ends the description of a SQL error replaces the general one. */
+export function rejection(description: string, cause?: unknown): Failure {
+  const index = description.lastIndexOf('\nHint: ')
+  if (index < 0) return new Failure('SQL_REJECTED', description, { cause })
+  const hint = description.slice(index + '\nHint: '.length)
+  return new Failure('SQL_REJECTED', description.slice(0, index), { cause, hint })
 }
 
 function errorMessage(status: number, body: string): string {
