@@ -1,6 +1,14 @@
 import { type Span, SqlError } from '../errors.ts'
 import type { SourceKind, WindowType } from '../parser/ast.ts'
-import { BIGINT, type Field, formatName, formatType, INTEGER } from '../types/sql-type.ts'
+import {
+  BIGINT,
+  checkTypeSize,
+  type Field,
+  formatName,
+  formatType,
+  INTEGER,
+  type SqlType,
+} from '../types/sql-type.ts'
 
 export interface Column extends Field {
   readonly role: 'key' | 'value' | 'header'
@@ -75,10 +83,18 @@ export const systemColumns: readonly Field[] = [
 ]
 
 const maxColumns = 4096
+const maxTypeParts = 100_000
 
 export function checkColumnCount(count: number, at: Span): void {
   if (count <= maxColumns) return
   throw new SqlError('LIMIT_EXCEEDED', `There can be at most ${maxColumns} columns`, { at })
+}
+
+/** Each column can repeat a large custom type. */
+export function checkColumnTypes(types: readonly SqlType[], at: Span | undefined): void {
+  if (types.reduce((parts, type) => parts + checkTypeSize(type).size, 0) <= maxTypeParts) return
+  const message = `The types of all columns must have at most ${maxTypeParts} parts`
+  throw new SqlError('LIMIT_EXCEEDED', message, { at })
 }
 
 export const isSystemColumn = (name: string) => systemColumns.some((column) => column.name === name)

@@ -9,6 +9,7 @@ import {
 import {
   type Column,
   checkColumnCount,
+  checkColumnTypes,
   type Format,
   isSystemColumn,
   keyColumns,
@@ -143,6 +144,10 @@ function checkColumns(
   at: Span,
 ): void {
   checkColumnCount(columns.length, at)
+  checkColumnTypes(
+    columns.map(({ type }) => type),
+    at,
+  )
   const positions = new Map(written.map((column) => [column.name, column.at]))
   const names = columns.map(({ name }) => ({ name, at: positions.get(name) ?? at }))
   checkUnique('column', names)

@@ -177,3 +177,18 @@ describe('INSERT VALUES', () => {
     await expect(insert(text)).rejects.toMatchObject({ code })
   })
 })
+
+it('limits the total size of the column types', async () => {
+  const list = (count: number, item: (index: number) => string) =>
+    Array.from({ length: count }, (_, index) => item(index)).join()
+  const wide = await TestEngine.of(`
+    CREATE TYPE small AS STRUCT<${list(90, (i) => `f${i} INT`)}>;
+    CREATE TYPE large AS STRUCT<${list(90, (i) => `f${i} small`)}>;
+    CREATE STREAM one (c large) WITH (KAFKA_TOPIC = 'one');`)
+  for (const statement of [
+    `CREATE STREAM many (${list(20, (i) => `c${i} large`)}) WITH (KAFKA_TOPIC = 'many')`,
+    `CREATE STREAM many AS SELECT ${list(20, (i) => `c AS c${i}`)} FROM one`,
+  ]) {
+    expect((await wide.rejection(statement)).code).toBe('LIMIT_EXCEEDED')
+  }
+})

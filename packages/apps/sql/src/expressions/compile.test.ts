@@ -68,6 +68,7 @@ describe('an expression', () => {
 
   it.each([
     ['1 / 0', 'null: INTEGER', '(1 / 0)'],
+    ["'a' LIKE LPAD('', 3000, '%')", 'null: BOOLEAN', "('a' LIKE LPAD('', 3000, '%'))"],
     ['IFNULL(1 / 0, 5)', '5: INTEGER', '(1 / 0)'],
     ["ARRAY[1, CAST('x' AS INT)]", '[1, null]: ARRAY<INTEGER>', "CAST('x' AS INT)"],
     ['CAST(100 AS DECIMAL(3, 1))', 'null: DECIMAL(3, 1)', 'CAST(100 AS DECIMAL(3, 1))'],

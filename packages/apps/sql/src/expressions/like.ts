@@ -1,4 +1,5 @@
 import { RE2JS } from 're2js'
+import { checkPatternLength, matcherOf } from '../functions/scalar/regexp.ts'
 
 /** Returns a matcher that keeps its last pattern compiled. RE2 bounds the time of a match. */
 export function likeMatcher(escapeCharacter?: string): (text: string, pattern: string) => boolean {
@@ -10,6 +11,7 @@ export function likeMatcher(escapeCharacter?: string): (text: string, pattern: s
 }
 
 function compile(pattern: string, escapeCharacter: string | undefined): (text: string) => boolean {
+  checkPatternLength(pattern)
   let source = ''
   let isEscaped = false
   for (const character of pattern) {
@@ -22,5 +24,5 @@ function compile(pattern: string, escapeCharacter: string | undefined): (text: s
     isEscaped = false
   }
   const expression = RE2JS.compile(source, RE2JS.DOTALL)
-  return (text) => expression.matches(text)
+  return (text) => matcherOf(expression, text).matches()
 }

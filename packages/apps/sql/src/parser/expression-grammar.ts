@@ -9,12 +9,15 @@ import { ComparisonSymbol, ProductSymbol, SignSymbol } from './tokens.ts'
 const maxDepth = 500
 /** `CASE x WHEN ...` repeats its operand, so nesting could multiply the size. */
 const maxSize = 100_000
+const charactersPerNode = 256
 
 type Unplaced<T = Expression> = T extends unknown ? Omit<T, 'at'> : never
 type Suffix = (left: Expression) => Unplaced
 
 /** Rules from the lowest precedence to the highest. */
 export class ExpressionGrammar extends Grammar {
+  /** The nodes that `CASE x WHEN ...` has repeated in the current statement. */
+  repeatedNodes = 0
   readonly #extents = new WeakMap<Expression, { depth: number; size: number }>()
 
   #node(start: number, unplaced: Unplaced): Expression {
@@ -22,14 +25,19 @@ export class ExpressionGrammar extends Grammar {
       const node = { ...unplaced, at: this.since(start) } as Expression
       const extent = { depth: 1, size: 1 }
       for (const operand of node.operands) {
-        const { depth = 1, size = 1 } = this.#extents.get(operand) ?? {}
+        const { depth = 1 } = this.#extents.get(operand) ?? {}
         extent.depth = Math.max(extent.depth, depth + 1)
-        extent.size += size
+        extent.size += this.#sizeOf(operand)
       }
       if (extent.depth > maxDepth || extent.size > maxSize) throw tooLarge(node.at)
       this.#extents.set(node, extent)
       return node
     })
+  }
+
+  #sizeOf(node: Expression): number {
+    const length = node.kind === 'literal' && typeof node.value === 'string' ? node.value.length : 0
+    return this.#extents.get(node)?.size ?? 1 + Math.floor(length / charactersPerNode)
   }
 
   /** A left-associative chain. */
@@ -232,6 +240,11 @@ export class ExpressionGrammar extends Grammar {
     const operands: Expression[] = []
     this.atLeastOne(0, () => {
       const test = this.enclosed('WHEN', () => this.inner(), 'THEN')
+      this.ACTION(() => {
+        if (subject === undefined || operands.length === 0) return
+        this.repeatedNodes += this.#sizeOf(subject)
+        if (this.repeatedNodes > maxSize) throw tooLarge(subject.at)
+      })
       const condition =
         subject &&
         this.#node(start, { kind: 'comparison', operator: '=', operands: [subject, test] })

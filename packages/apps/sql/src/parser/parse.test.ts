@@ -120,8 +120,17 @@ describe('errors', () => {
     ['a chain', `a${' + a'.repeat(5000)}`],
     ['types', `CAST(a AS ${'ARRAY<'.repeat(5000)}`],
     ['CASE operands', `${'CASE '.repeat(40)}a${' WHEN 1 THEN 1 WHEN 2 THEN 2 END'.repeat(40)}`],
+    [
+      'CASE operands of all columns',
+      Array(50).fill(`${'CASE '.repeat(10)}a${' WHEN 1 THEN 1 WHEN 2 THEN 2 END'.repeat(10)}`),
+    ],
+    ['a long CASE operand', `CASE '${'a'.repeat(1e6)}'${" WHEN 'b' THEN 1".repeat(100)} END`],
   ])('bound %s', (_, text) => {
     expect(errorOf(`SELECT ${text} FROM s`).code).toBe('LIMIT_EXCEEDED')
+  })
+
+  it('suggest what replaces DISTINCT', () => {
+    expect(errorOf('SELECT COUNT(DISTINCT a) FROM s').hint).toContain('COUNT_DISTINCT')
   })
 
   it('are the only outcome of invalid input', () => {

@@ -99,6 +99,7 @@ function parseTokens(tokens: IToken[], script: string): Statement {
   const parser = grammar
   parser.input = tokens
   parser.nesting = 0
+  parser.repeatedNodes = 0
   const body = locate(at, () => parser.statement())
   const [error] = parser.errors
   if (error !== undefined) {

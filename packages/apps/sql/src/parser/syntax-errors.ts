@@ -38,10 +38,15 @@ export function syntaxError(
     token?.tokenType.name === 'Word' && token.image.length > 3
       ? didYouMean(token.image, keywords)
       : undefined
+  const at = isEnd ? end : spanOf(found)
+  const message = `Expected ${expectation}, got ${what}`
+  if (what.toUpperCase() === 'DISTINCT') {
+    const hint = 'Use GROUP BY or COUNT_DISTINCT(x). As a name, enclose DISTINCT in backticks.'
+    return new SqlError('SYNTAX', message, { at, hint })
+  }
   const hint =
     isReserved(found) && /a name|an expression/.test(expectation)
       ? `${what} is a reserved word. To use it as a name, enclose it in backticks.`
       : (misspelled(found) ?? misspelled(before))
-  const at = isEnd ? end : spanOf(found)
-  return new SqlError('SYNTAX', `Expected ${expectation}, got ${what}`, { at, hint })
+  return new SqlError('SYNTAX', message, { at, hint })
 }

@@ -4,7 +4,12 @@ import { mismatch } from '../analyzer/operators.ts'
 import type { Scope, ScopeColumn } from '../analyzer/scope.ts'
 import { checkUnique } from '../analyzer/type-syntax.ts'
 import { describe, isSame, type Typed, textOf } from '../analyzer/typed.ts'
-import { checkColumnCount, isSystemColumn, isWindowBound } from '../catalog/source.ts'
+import {
+  checkColumnCount,
+  checkColumnTypes,
+  isSystemColumn,
+  isWindowBound,
+} from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
 import type { Expression, SelectItem } from '../parser/ast.ts'
 import type { Keyed } from './steps.ts'
@@ -73,6 +78,10 @@ export function expandSelect(items: readonly SelectItem[], context: SelectContex
   }
   const selected: Selected[] = []
   for (const item of items) checkColumnCount(selected.push(...expand(item)), item.at)
+  checkColumnTypes(
+    selected.map(({ expression }) => expression.type),
+    items[0]?.at,
+  )
   checkUnique('column', selected, 'Give one of them another name with AS.')
   return selected
 }

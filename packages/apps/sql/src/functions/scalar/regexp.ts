@@ -12,10 +12,20 @@ const maxPatternLength = 2000
 const maxSteps = 200_000_000
 
 function compile(pattern: string): RE2JS {
-  if (pattern.length <= maxPatternLength) return RE2JS.compile(pattern, RE2JS.LOOKBEHINDS)
+  checkPatternLength(pattern)
+  return RE2JS.compile(pattern, RE2JS.LOOKBEHINDS)
+}
+
+export function checkPatternLength(pattern: string): void {
+  if (pattern.length <= maxPatternLength) return
   throw new EvaluationError(
     `A pattern must have a length <= ${maxPatternLength}, got ${pattern.length}`,
   )
+}
+
+export function matcherOf(regexp: RE2JS, text: string): Matcher {
+  if (regexp.programSize() * text.length <= maxSteps) return regexp.matcher(text)
+  throw new EvaluationError(`The pattern is too complex for a text of length ${text.length}`)
 }
 
 type Search = (pattern: string, text: string) => Matcher
@@ -27,11 +37,7 @@ function searching(
 ): ScalarOverload {
   const create = () => {
     const compiled = memoizeLast(compile)
-    const search: Search = (pattern, text) => {
-      const regexp = compiled(pattern)
-      if (regexp.programSize() * text.length <= maxSteps) return regexp.matcher(text)
-      throw new EvaluationError(`The pattern is too complex for a text of length ${text.length}`)
-    }
+    const search: Search = (pattern, text) => matcherOf(compiled(pattern), text)
     return (...values: never[]) => apply(search, ...values)
   }
   return { parameters, returns, create }
