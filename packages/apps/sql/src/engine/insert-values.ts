@@ -4,7 +4,7 @@ import { describe } from '../analyzer/typed.ts'
 import { assign } from '../analyzer/unify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
-import { compile } from '../expressions/compile.ts'
+import { compile, evaluateAll } from '../expressions/compile.ts'
 import { serializeRow } from '../formats/row-serde.ts'
 import type { StatementOf } from '../parser/ast.ts'
 import { checkPlacement } from '../plan/rules.ts'
@@ -35,7 +35,7 @@ export async function insertedRecord(
   }
   const columns = targetColumns(statement, new Scope(columnsOf(target, target.name)))
   const options = { ...catalog, functions: runtime.functions, scope: new Scope([]) }
-  const entries = statement.values.map((expression, index) => {
+  const evaluators = statement.values.map((expression, index) => {
     const { name, type } = columns[index] as ScopeColumn
     const given = checkPlacement('VALUES', check(expression, options))
     const converted = assign(given, type)
@@ -49,9 +49,10 @@ export async function insertedRecord(
     const onError = (error: unknown) => {
       throw new SqlError('INVALID_VALUE', (error as Error).message, { at: expression.at })
     }
-    return [name, compile(converted, { ...runtime, onError })([])] as const
+    return compile(converted, { ...runtime, onError })
   })
-  const values = new Map(entries)
+  const row = evaluateAll(evaluators, [])
+  const values = new Map(columns.map(({ name }, index) => [name, row[index] ?? null]))
   const missing = target.columns.find(
     ({ name, role }) => role === 'key' && (values.get(name) ?? null) === null,
   )
@@ -59,8 +60,10 @@ export async function insertedRecord(
     throw new SqlError('INVALID_KEY', `The primary key ${missing.name} requires a value`, { at })
   }
   const timestamp = Number(values.get('ROWTIME') ?? runtime.now())
-  if (timestamp < 0)
-    throw new SqlError('INVALID_VALUE', `ROWTIME must be >= 0, got ${timestamp}`, { at })
+  if (timestamp < 0 || !Number.isSafeInteger(timestamp)) {
+    const message = `ROWTIME must be between 0 and ${Number.MAX_SAFE_INTEGER}, got ${values.get('ROWTIME')}`
+    throw new SqlError('INVALID_VALUE', message, { at })
+  }
   return {
     ...(await serializeRow(target, values, runtime.registry)),
     topic: target.topic,

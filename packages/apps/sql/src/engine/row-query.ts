@@ -1,8 +1,10 @@
 /** Queries that process each row on its own, such as pull queries. They need no topology. */
+import type { RecordPosition } from '@naru/streams'
 import type { Typed } from '../analyzer/typed.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
+import { withRowBudget } from '../functions/limits.ts'
 import type { Query } from '../parser/ast.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { allSteps, type Step } from '../plan/steps.ts'
@@ -22,7 +24,7 @@ export interface RowQuery {
   /** The logical plan, for `explain`. */
   readonly root: Step
   /** Filters and projects a row from `rowBuilder` or `Materialization.rowOf`. */
-  apply(row: Row): Row[]
+  apply(row: Row, position?: RecordPosition): Row[]
 }
 
 export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRuntime): RowQuery {
@@ -37,12 +39,17 @@ export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRu
     { ...catalog, functions: runtime.functions },
     false,
   )
+  const current: { recordMetadata: RecordPosition | undefined } = { recordMetadata: undefined }
+  const { apply } = composeRowSteps(root, evaluationContext(runtime, [current]))
   return {
     source: sources[0] as Source,
     columns: valueColumns.map(({ name, expression }) => ({ name, type: expression.type })),
     keyPositions,
     where: allSteps(root).find((step) => step.kind === 'filter')?.predicate,
     root,
-    apply: composeRowSteps(root, evaluationContext(runtime)).apply,
+    apply(row, position) {
+      current.recordMetadata = position
+      return withRowBudget(() => apply(row))
+    },
   }
 }

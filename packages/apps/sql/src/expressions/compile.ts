@@ -2,6 +2,13 @@
 import { callOf, type Typed, type TypedCall, textOf } from '../analyzer/typed.ts'
 import { EvaluationError, locate } from '../errors.ts'
 import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
+import {
+  chargeArgument,
+  charged,
+  chargeRow,
+  RowLimitError,
+  withRowBudget,
+} from '../functions/limits.ts'
 import type { ComparisonOperator } from '../parser/ast.ts'
 import { pairsOf } from '../parser/expressions.ts'
 import { type Converter, castBetween } from '../types/cast.ts'
@@ -23,14 +30,20 @@ interface Cell {
   value: SqlValue
 }
 
-/** An evaluator that never throws. */
+/** An evaluator that throws only `RowLimitError`. */
 export function compile(node: Typed, context: EvaluationContext): Evaluator {
-  return guarded(node, context, [])
+  const evaluate = guarded(node, context, [])
+  return (row) => withRowBudget(() => evaluate(row))
 }
 
 export function compileRow(nodes: readonly Typed[], context: EvaluationContext): Evaluator<Row> {
-  const evaluators = nodes.map((node) => compile(node, context))
-  return (row) => evaluators.map((evaluate) => evaluate(row))
+  const evaluators = nodes.map((node) => guarded(node, context, []))
+  return (row) => evaluateAll(evaluators, row)
+}
+
+/** The results form one row, so they share its budget. */
+export function evaluateAll(evaluators: readonly Evaluator[], row: Row): Row {
+  return withRowBudget(() => evaluators.map((evaluate) => charged(evaluate(row), chargeRow)))
 }
 
 /** The rows that a table function yields. */
@@ -50,6 +63,7 @@ function guarded(node: Typed, context: EvaluationContext, cells: readonly Cell[]
     try {
       return evaluate(row)
     } catch (error) {
+      if (error instanceof RowLimitError) throw error
       context.onError(error, textOf(node))
       return null
     }
@@ -86,7 +100,7 @@ function evaluatorOf(node: Typed, context: EvaluationContext, cells: readonly Ce
     case 'map': {
       // An element that fails is NULL, rather than the whole container. So is an argument.
       const items = node.operands.map((operand) => guarded(operand, context, cells))
-      const evaluate: Evaluator<Row> = (row) => items.map((item) => item(row))
+      const evaluate: Evaluator<Row> = (row) => items.map((item) => charged(item(row), chargeRow))
       return node.kind === 'map' ? (row) => new Map(pairsOf(evaluate(row))) : evaluate
     }
     case 'call':
@@ -118,6 +132,7 @@ function call(node: TypedCall, operands: Evaluator[], context: EvaluationContext
   const apply = implementation as (...values: SqlValue[]) => SqlValue | undefined
   return (row) => {
     const values = operands.map((operand) => operand(row))
+    for (const value of values) chargeArgument(value)
     return !overload.acceptsNull && values.includes(null) ? null : (apply(...values) ?? null)
   }
 }

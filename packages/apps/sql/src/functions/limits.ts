@@ -1,4 +1,4 @@
-/** Bounds on what functions may build from one row. Exceeding one fails the call. */
+/** Bounds on what functions may build from one row. Exceeding one fails the call, or the row. */
 import { EvaluationError } from '../errors.ts'
 import type { SqlValue } from '../types/value.ts'
 
@@ -6,10 +6,18 @@ export const maxStringLength = 4 << 20
 export const maxArrayLength = 100_000
 /** The values that a lambda function may produce, including those of nested calls. */
 export const maxLambdaValues = 2_000_000
+/** The values that all expressions may produce from one row, including the rows of table functions. */
+export const maxRowValues = 8_000_000
 const charactersPerValue = 16
+/** Reading a value takes no memory, so it costs less than producing one. */
+const readsPerValue = 16
+
+/** Fails the whole row, rather than making an expression NULL. */
+export class RowLimitError extends EvaluationError {}
 
 /** Evaluation is synchronous, so one counter serves all queries. Infinite outside of a lambda. */
 let remainingValues = Infinity
+let remainingRowValues = Infinity
 
 export function checkStringLength(length: number): void {
   if (length > maxStringLength) {
@@ -36,15 +44,41 @@ export function withLambdaBudget<Result>(evaluate: () => Result): Result {
   }
 }
 
-/** Charges the result of a lambda. Shared parts count each time, as they do when serialized. */
-export function charged(value: SqlValue): SqlValue {
-  const isText = typeof value === 'string' || Buffer.isBuffer(value)
-  charge(isText ? 1 + value.length / charactersPerValue : 1)
-  if (Array.isArray(value) || value instanceof Map) for (const item of value) charged(item)
+/** Runs all that is computed from one row. Nested calls share the budget of the outermost. */
+export function withRowBudget<Result>(evaluate: () => Result): Result {
+  if (remainingRowValues !== Infinity) return evaluate()
+  remainingRowValues = maxRowValues
+  try {
+    return evaluate()
+  } finally {
+    remainingRowValues = Infinity
+  }
+}
+
+/** Charges a result, by default of a lambda. Shared parts count each time, as when serialized. */
+export function charged<Value extends SqlValue>(value: Value, account = charge): Value {
+  account(1 + textSize(value))
+  if (Array.isArray(value) || value instanceof Map) for (const item of value) charged(item, account)
   return value
 }
 
+/** A lambda can pass the same large value to a function any number of times. */
+export function chargeArgument(value: SqlValue): void {
+  chargeRow((Array.isArray(value) ? value.length : textSize(value)) / readsPerValue)
+}
+
+export function chargeRow(values: number): void {
+  remainingRowValues -= values
+  if (remainingRowValues >= 0) return
+  throw new RowLimitError(`A query must compute <= ${maxRowValues} values from one row`)
+}
+
+function textSize(value: SqlValue): number {
+  return typeof value === 'string' || Buffer.isBuffer(value) ? value.length / charactersPerValue : 0
+}
+
 function charge(values: number): void {
+  chargeRow(values)
   remainingValues -= values
   if (remainingValues >= 0) return
   throw new EvaluationError(`Lambdas must produce <= ${maxLambdaValues} values for one row`)

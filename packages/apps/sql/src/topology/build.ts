@@ -8,7 +8,7 @@ import type { RekeyStep, RepartitionStep, SourceStep, Step } from '../plan/steps
 import type { Row } from '../types/value.ts'
 import { buildAggregate } from './aggregate.ts'
 import { buildJoin } from './join.ts'
-import { explosionOf, predicateOf, projectionOf } from './row-steps.ts'
+import { explodeRecords, predicateOf, projectionOf } from './row-steps.ts'
 import { type BuildContext, type Stream, stateSerdes, type Table } from './runtime.ts'
 import { type KeyedRecord, type Origin, rowBuilder, timestampReader } from './source-rows.ts'
 
@@ -31,7 +31,7 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
       return (build(step.input) as Table).mapValues(projectionOf(step, context), options)
     }
     case 'explode':
-      return (build(step.input) as Stream).flatMapValues<Row | null>(explosionOf(step, context))
+      return (build(step.input) as Stream).processValues(explodeRecords(step, context))
     case 'repartition':
       return buildRepartition(step, build(step.input))
     case 'aggregate':

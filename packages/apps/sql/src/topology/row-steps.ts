@@ -1,10 +1,13 @@
 /** The steps that map one row to others, without keys or state. */
+import type { ProcessorSupplier } from '@naru/streams'
 import {
   compile,
   compileRow,
   compileTableCall,
   type EvaluationContext,
 } from '../expressions/compile.ts'
+import type { Key } from '../formats/row-serde.ts'
+import { chargeRow, withRowBudget } from '../functions/limits.ts'
 import type { ExplodeStep, FilterStep, ProjectStep, Step } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 
@@ -18,17 +21,35 @@ export function projectionOf({ columns }: ProjectStep, context: EvaluationContex
   return (row: Row | null) => row && evaluate(row)
 }
 
-export function explosionOf({ calls }: ExplodeStep, context: EvaluationContext) {
+function explosionOf({ calls }: ExplodeStep, context: EvaluationContext) {
   const evaluators = calls.map((call) => compileTableCall(call, context))
   return (row: Row | null): Row[] => {
     if (row === null) return []
     const results = evaluators.map((evaluate) => evaluate(row))
     const length = Math.max(...results.map((result) => result.length))
+    chargeRow(length * (row.length + results.length))
     return Array.from({ length }, (_, index) => [
       ...row,
       ...results.map((result) => result[index] ?? null),
     ])
   }
+}
+
+/** The later steps run within `forward`, so all rows of a record share one budget. */
+export function explodeRecords(
+  step: ExplodeStep,
+  context: EvaluationContext,
+): ProcessorSupplier<Key | null, Row | null> {
+  const explode = explosionOf(step, context)
+  return (task) => ({
+    process: (record) =>
+      withRowBudget(() => {
+        for (const value of explode(record.value)) {
+          chargeRow(1)
+          task.forward({ ...record, value })
+        }
+      }),
+  })
 }
 
 /** Composes the row steps that end in `step`. `origin` is the step whose rows they start from. */
