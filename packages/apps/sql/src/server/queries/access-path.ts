@@ -22,6 +22,8 @@ export type Folder = (expression: Typed) => SqlValue | undefined
 type Binding = ReadonlyMap<number, SqlValue>
 
 const maxKeys = 10_000
+/** Each side of an OR can be a product of IN lists, far larger than its text. */
+const maxAlternatives = 100_000
 const mirrored = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
 const unconstrained: readonly Binding[] = [new Map()]
 
@@ -52,7 +54,8 @@ export function keysOf(
     const [first, ...others] = node.operands
     if (node.kind === 'logical') {
       const [left, right] = node.operands.map(bindingsOf) as [Binding[], Binding[]]
-      if (node.operator === 'OR') return [...left, ...right]
+      if (node.operator === 'OR')
+        return left.length + right.length > maxAlternatives ? unconstrained : [...left, ...right]
       if (left.length * right.length > maxKeys) return left.length < right.length ? left : right
       return left.flatMap((a) => right.map((b) => new Map([...a, ...b])))
     }
@@ -73,6 +76,16 @@ export function keysOf(
   return keys.length === 1
     ? keys
     : [...new Map(keys.map((key) => [fingerprint(key), key])).values()]
+}
+
+/** The most conditions that one alternative of the clause has on the column at `position`. */
+export function countConditions(node: Typed, position: number): number {
+  if (node.kind === 'logical') {
+    const [left = 0, right = 0] = node.operands.map((operand) => countConditions(operand, position))
+    return node.operator === 'AND' ? left + right : Math.max(left, right)
+  }
+  const isOnColumn = node.operands.some((each) => each.kind === 'slot' && each.index === position)
+  return isOnColumn ? (node.kind === 'between' ? 2 : 1) : 0
 }
 
 /** Bounds that the clause implies for the column at `position`. */

@@ -5,9 +5,10 @@ import { isWindowBound, keyColumns, type Source, systemColumns } from '../../cat
 import type { RowQuery } from '../../engine/row-query.ts'
 import { SqlError } from '../../errors.ts'
 import { compile } from '../../expressions/compile.ts'
+import { withRowBudget } from '../../functions/limits.ts'
 import type { Row } from '../../types/value.ts'
 import type { Backend } from '../backend.ts'
-import { boundsOf, type Folder, keysOf } from './access-path.ts'
+import { boundsOf, countConditions, type Folder, keysOf } from './access-path.ts'
 import type { QueryRequest, QueryResult, ResultRow } from './result.ts'
 import { type AccessPath, readTable } from './table-reader.ts'
 
@@ -38,7 +39,9 @@ export function pullTable(
       },
     )
   }
-  const path = key ? { keys: [key], windows: undefined } : accessPathOf(backend, request, query)
+  const path = key
+    ? { keys: [key], windows: undefined }
+    : withRowBudget(() => accessPathOf(backend, request, query))
   const batches = async function* (): AsyncGenerator<ResultRow[]> {
     const running = runner.running ?? (await runner.started(controller.signal))
     const { rowOf } = running.materialization as NonNullable<typeof running.materialization>
@@ -78,6 +81,15 @@ function accessPathOf(
   const positions = keyColumns(source).map(
     (column) => systemColumns.length + source.columns.indexOf(column),
   )
+  const allowsScans = properties['ksql.query.pull.table.scan.enabled']
+  // ksqlDB classifies these as table scans, although less than the table has to be read.
+  if (!allowsScans && where && positions.some((position) => countConditions(where, position) > 1)) {
+    throw new SqlError(
+      'INVALID_QUERY',
+      'The query has several conditions on one key column, but ksql.query.pull.table.scan.enabled is false',
+      { at: where.syntax.at, hint: 'Keep one of them, or enable table scans.' },
+    )
+  }
   const windows = source.window && windowRange(source, bounds(windowStart), bounds(windowEnd))
   const keys = where && keysOf(where, positions, fold)
   if (keys !== undefined)
@@ -90,7 +102,7 @@ function accessPathOf(
     const range = { from: bound(from), to: bound(to) }
     if (range.from || range.to) return { range, windows }
   }
-  if (properties['ksql.query.pull.table.scan.enabled']) return { windows }
+  if (allowsScans) return { windows }
   throw new SqlError(
     'INVALID_QUERY',
     'The query requires a table scan, but ksql.query.pull.table.scan.enabled is false',
