@@ -102,6 +102,46 @@ describe('statements', () => {
     )
   })
 
+  it('cannot write or delete internal topics', async () => {
+    await executeSql(
+      server,
+      "CREATE STREAM commands (k STRING KEY, v STRING) WITH (KAFKA_TOPIC='_naru-sql.default_.commands', FORMAT='KAFKA');",
+    )
+    for (const statement of [
+      "INSERT INTO commands VALUES ('a', 'b');",
+      "CREATE STREAM mirror WITH (KAFKA_TOPIC='_schemas') AS SELECT * FROM commands;",
+      'DROP STREAM commands DELETE TOPIC;',
+    ]) {
+      await expect(executeSql(server, statement)).rejects.toMatchObject({ reason: 'READ_ONLY' })
+    }
+    await executeSql(server, 'DROP STREAM commands;')
+  })
+
+  it('report a deleted topic', async () => {
+    await executeSql(server, stream('gone'))
+    await client.admin.deleteTopic('gone')
+    const describeGone = () => executeSql(server, 'DESCRIBE gone;')
+    await expect.poll(describeGone, poll).toMatchObject([{ sourceDescription: { partitions: 0 } }])
+    await Promise.all(
+      [executeSql(server, insert('gone', ['a', 1])), queryRows(server, 'SELECT * FROM gone')].map(
+        (result) => expect(result).rejects.toMatchObject({ reason: 'UNKNOWN_TOPIC' }),
+      ),
+    )
+  })
+
+  it('reject a ROWTIME that is out of range', async () => {
+    const script = `${stream('late')} INSERT INTO late (ROWTIME, v) VALUES (9223372036854775807, 1);`
+    await expect(executeSql(server, script)).rejects.toMatchObject({ reason: 'INVALID_VALUE' })
+  })
+
+  it('stop when the response is too large', async () => {
+    const reason = await executeSql(server, 'SHOW FUNCTIONS;'.repeat(5000)).then(
+      () => undefined,
+      (error) => error.reason,
+    )
+    expect(reason).toBe('LIMIT_EXCEEDED')
+  })
+
   it('reject an unknown property', async () => {
     await expect(executeSql(server, "SET 'auto.ofset.reset'='earliest';")).rejects.toThrow(
       'Did you mean auto.offset.reset?',
@@ -291,6 +331,14 @@ describe('push queries', () => {
     for (const response of responses) await expect(response.text()).rejects.toThrow()
   })
 
+  it('send a failed expression to the processing log with its offset', async () => {
+    await executeSql(server, stream('zeros') + insert('zeros', ['a', 1], ['a', 0]))
+    expect(await queryRows(server, 'SELECT 1 / v FROM zeros')).toEqual([[1], [null]])
+    const sql =
+      "SELECT message->recordProcessingError->offset FROM ksql_processing_log WHERE message->recordProcessingError->topic = 'zeros' EMIT CHANGES LIMIT 1"
+    expect(await queryRows(server, sql, fromEarliest)).toEqual([[1]])
+  })
+
   it('PRINT decodes registry formats', async () => {
     await executeSql(
       server,
@@ -320,7 +368,10 @@ describe('pull queries', () => {
     ["k = 'b'", 'b', false],
     ["'c' = k AND v = 0", '', false],
     ["k IN ('e', 'x', 'a', 'e') OR k = LCASE('F')", 'aef', false],
-    ["k > 'b' AND k <= 'd'", 'cd', false],
+    ["k > 'd' AND v < 5", 'e', false],
+    ["k > 'b' AND k <= 'd'", 'cd', true],
+    ["k BETWEEN 'b' AND 'c'", 'bc', true],
+    ["k = 'f' OR (k IN ('a', 'b') AND k <> 'a')", 'bf', true],
     ["k = 'a' OR v > 4", 'af', true],
     ["NOT k = 'a'", 'bcdef', true],
   ])('select %s', async (where, keys, needsScan) => {

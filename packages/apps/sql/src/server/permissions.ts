@@ -5,13 +5,22 @@
 import type { Caller } from '@naru/service-kit'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { StatementPlan } from '../engine/plan.ts'
+import { SqlError } from '../errors.ts'
 import type { StatementBody } from '../parser/ast.ts'
 
 type TopicOperation = 'READ' | 'WRITE' | 'CREATE' | 'DELETE' | 'DESCRIBE'
 
 export type TopicPermissions = Partial<Record<TopicOperation, readonly string[]>>
 
+/** One foreign record can make the state of a broker or a service unreadable. */
+const internalTopics =
+  /^(_naru-sql\..*|_schemas|__consumer_offsets|__transaction_state|connect-(configs|offsets|status))$/
+
 export async function authorize(caller: Caller, permissions: TopicPermissions): Promise<void> {
+  const { WRITE = [], CREATE = [], DELETE = [] } = permissions
+  const internal = [...WRITE, ...CREATE, ...DELETE].find((topic) => internalTopics.test(topic))
+  if (internal !== undefined)
+    throw new SqlError('READ_ONLY', `Topic ${internal} is internal, and can only be read`)
   for (const [operation, topics] of Object.entries(permissions)) {
     if (topics.length > 0) await caller.requireTopics(operation as TopicOperation, topics)
   }

@@ -9,6 +9,7 @@ import { errorBody, statusOf } from './error-body.ts'
 import { authenticated, ksqlRequest } from './requests.ts'
 
 const maxStatements = 10_000
+const maxResponseLength = 16 << 20
 
 /** Statements run in order. The first failure ends the request, and keeps the earlier effects. */
 export function addStatementRoute(app: HttpApp, backend: Backend): void {
@@ -38,10 +39,18 @@ export function addStatementRoute(app: HttpApp, backend: Backend): void {
       })
       // This also satisfies any `commandSequenceNumber`.
       await backend.log.catchUp()
+      let responseLength = 0
       for (const statement of executable) {
         if (request.socket.destroyed) break
         current = statement
+        if (responseLength > maxResponseLength) {
+          const message = `The results of the earlier statements exceed ${maxResponseLength} characters`
+          throw new SqlError('LIMIT_EXCEEDED', message, {
+            hint: 'Send the others in a new request.',
+          })
+        }
         const entity = await execute(backend, statement, session)
+        responseLength += JSON.stringify(entity ?? null).length
         if (entity !== undefined)
           entities.push({ ...entity, statementText: statement.text, warnings: [] })
       }

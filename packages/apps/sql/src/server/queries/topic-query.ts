@@ -3,8 +3,10 @@ import type { BatchRecord } from '@naru/client'
 import { SchemaRegistryError } from '@naru/serdes'
 import type { RowQuery } from '../../engine/row-query.ts'
 import { sourceSerdes } from '../../formats/row-serde.ts'
+import { RowLimitError } from '../../functions/limits.ts'
 import { type KeyedRecord, rowBuilder, timestampReader } from '../../topology/source-rows.ts'
 import type { Backend } from '../backend.ts'
+import { requireTopic } from '../source-topic.ts'
 import {
   finalMessage,
   type QueryRequest,
@@ -30,8 +32,7 @@ export async function queryTopic(
   const { topic } = query.source
   const isContinuous = statement.query.emit !== undefined
   backend.transient.add({ id, statement: statement.text, caller, controller })
-  // A consumer would create a topic that has been deleted.
-  await caller.client.topic(topic, { create: false })
+  await requireTopic(backend, query.source)
   const start = isContinuous ? properties['ksql.streams.auto.offset.reset'] : 'earliest'
   const from = await caller.client.offsets(topic, start, undefined, 'read_committed')
   const rowsOf = recordProcessor(backend, query, id)
@@ -74,6 +75,7 @@ function recordProcessor(
     partition: number,
     { key, value, headers, offset, timestamp }: BatchRecord,
   ): Promise<ResultRow[]> => {
+    const position = { topic, partition, offset }
     try {
       const record: KeyedRecord = {
         key: key && (await keySerde.deserialize(key, { topic, isKey: true })),
@@ -84,15 +86,12 @@ function recordProcessor(
       if (record.value === null) return []
       const timed = timestampOf ? { ...record, timestamp: timestampOf(record) } : record
       const row = rowOf(timed, { recordMetadata: { partition, offset } })
-      return apply(row).map((values) => ({ values, isTombstone: false }))
+      return apply(row, position).map((values) => ({ values, isTombstone: false }))
     } catch (error) {
       if (error instanceof SchemaRegistryError && error.status !== 404) throw error
-      const message = `Failed to deserialize ${topic}-${partition} at offset ${offset}: ${(error as Error).message}`
-      processingLog.write(id, {
-        stage: 'deserialize',
-        message,
-        position: { topic, partition, offset },
-      })
+      const stage = error instanceof RowLimitError ? 'process' : 'deserialize'
+      const message = `Failed to ${stage} ${topic}-${partition} at offset ${offset}: ${(error as Error).message}`
+      processingLog.write(id, { stage, message, position })
       return []
     }
   }

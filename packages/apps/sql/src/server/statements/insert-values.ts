@@ -5,6 +5,7 @@ import type { StatementOf } from '../../parser/ast.ts'
 import type { Backend } from '../backend.ts'
 import { authorize } from '../permissions.ts'
 import type { Session } from '../session.ts'
+import { requireTopic } from '../source-topic.ts'
 
 /** A client closes its producers. */
 const producers = new WeakMap<object, Producer>()
@@ -15,10 +16,9 @@ export async function insertValues(
   { caller, properties }: Session,
 ): Promise<undefined> {
   const { catalog } = backend.log
-  const { topic } = findSource(catalog, statement.target)
-  await authorize(caller, { WRITE: [topic] })
-  // A producer would create a topic that has been deleted.
-  await caller.client.topic(topic, { create: false })
+  const target = findSource(catalog, statement.target)
+  await authorize(caller, { WRITE: [target.topic] })
+  await requireTopic(backend, target)
   const record = await insertedRecord(statement, catalog, backend.runtime('', properties))
   const producer = producers.get(caller.client) ?? caller.client.producer()
   producers.set(caller.client, producer)

@@ -1,0 +1,19 @@
+import { sleep } from '@naru/base'
+import type { Source } from '../catalog/source.ts'
+import { SqlError } from '../errors.ts'
+import type { Backend } from './backend.ts'
+
+/** A broker may not know yet of a topic that has just been created. */
+const maxAttempts = 20
+const retryMs = 100
+
+/** A producer or consumer would create a topic that has been deleted, or wait for it. */
+export async function requireTopic({ context }: Backend, { name, topic }: Source): Promise<void> {
+  for (let attempts = 0; attempts < maxAttempts; attempts++) {
+    if ((await context.client.admin.findTopic(topic)) !== undefined) return
+    await sleep(context.clock, retryMs, context.signal)
+  }
+  throw new SqlError('UNKNOWN_TOPIC', `Topic ${topic} of ${name} does not exist`, {
+    hint: `Create the topic again, or drop ${name}.`,
+  })
+}
