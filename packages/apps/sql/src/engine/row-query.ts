@@ -1,17 +1,13 @@
 /** Queries that process each row on its own, such as pull queries. They need no topology. */
-import type { RecordPosition } from '@naru/streams'
 import type { Typed } from '../analyzer/typed.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
-import { withRowBudget } from '../functions/limits.ts'
 import type { Query } from '../parser/ast.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { allSteps, type Step } from '../plan/steps.ts'
-import { composeRowSteps } from '../topology/row-steps.ts'
-import { evaluationContext } from '../topology/runtime.ts'
+import { type RowProcessor, rowProcessor } from '../topology/row-steps.ts'
 import type { Field } from '../types/sql-type.ts'
-import type { Row } from '../types/value.ts'
 import type { QueryRuntime } from './compile-query.ts'
 
 export interface RowQuery {
@@ -24,7 +20,7 @@ export interface RowQuery {
   /** The logical plan, for `explain`. */
   readonly root: Step
   /** Filters and projects a row from `rowBuilder` or `Materialization.rowOf`. */
-  apply(row: Row, position?: RecordPosition): Row[]
+  readonly apply: RowProcessor
 }
 
 export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRuntime): RowQuery {
@@ -39,17 +35,12 @@ export function compileRowQuery(query: Query, catalog: Catalog, runtime: QueryRu
     { ...catalog, functions: runtime.functions },
     false,
   )
-  const current: { recordMetadata: RecordPosition | undefined } = { recordMetadata: undefined }
-  const { apply } = composeRowSteps(root, evaluationContext(runtime, [current]))
   return {
     source: sources[0] as Source,
     columns: valueColumns.map(({ name, expression }) => ({ name, type: expression.type })),
     keyPositions,
     where: allSteps(root).find((step) => step.kind === 'filter')?.predicate,
     root,
-    apply(row, position) {
-      current.recordMetadata = position
-      return withRowBudget(() => apply(row))
-    },
+    apply: rowProcessor(root, runtime),
   }
 }

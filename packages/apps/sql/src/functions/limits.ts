@@ -6,7 +6,7 @@ export const maxStringLength = 4 << 20
 export const maxArrayLength = 100_000
 /** The values that a lambda function may produce, including those of nested calls. */
 export const maxLambdaValues = 2_000_000
-/** The values that all expressions may produce from one row, including the rows of table functions. */
+/** The values that a query may produce from one row, including the rows of table functions. */
 export const maxRowValues = 8_000_000
 const charactersPerValue = 16
 /** Reading a value takes no memory, so it costs less than producing one. */

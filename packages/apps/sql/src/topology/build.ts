@@ -31,7 +31,7 @@ export function buildStep(step: Step, context: BuildContext, store?: string): St
       return (build(step.input) as Table).mapValues(projectionOf(step, context), options)
     }
     case 'explode':
-      return (build(step.input) as Stream).processValues(explodeRecords(step, context))
+      return (build(step.input) as Stream).processValues<Row | null>(explodeRecords(step, context))
     case 'repartition':
       return buildRepartition(step, build(step.input))
     case 'aggregate':

@@ -1,5 +1,5 @@
 /** The steps that map one row to others, without keys or state. */
-import type { ProcessorSupplier } from '@naru/streams'
+import type { ProcessorSupplier, RecordPosition } from '@naru/streams'
 import {
   compile,
   compileRow,
@@ -10,6 +10,7 @@ import type { Key } from '../formats/row-serde.ts'
 import { chargeRow, withRowBudget } from '../functions/limits.ts'
 import type { ExplodeStep, FilterStep, ProjectStep, Step } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
+import { evaluationContext, type Runtime } from './runtime.ts'
 
 export function predicateOf({ predicate }: FilterStep, context: EvaluationContext) {
   const evaluate = compile(predicate, context)
@@ -50,6 +51,19 @@ export function explodeRecords(
         }
       }),
   })
+}
+
+/** `position` is for the processing log. */
+export type RowProcessor = (row: Row, position?: RecordPosition) => Row[]
+
+/** Runs a plan that has only row steps, outside of a topology. */
+export function rowProcessor(root: Step, runtime: Runtime): RowProcessor {
+  const current: { recordMetadata: RecordPosition | undefined } = { recordMetadata: undefined }
+  const { apply } = composeRowSteps(root, evaluationContext(runtime, [current]))
+  return (row, position) => {
+    current.recordMetadata = position
+    return withRowBudget(() => apply(row))
+  }
 }
 
 /** Composes the row steps that end in `step`. `origin` is the step whose rows they start from. */
