@@ -56,7 +56,8 @@ it('ships protos, but no TypeScript sources, tests or test helpers', () => {
   const files = fs.globSync('**/*.*', { cwd: installed, exclude: ['*/node_modules'] })
   expect(files).toContain('proto/proto/naru/v1/producer.proto')
   const excluded = /(?<!\.d)\.ts$|\.(test|contract)\.|testdata|fake|fixture|harness|\/testing\//
-  expect(files.filter((file) => excluded.test(file))).toEqual([])
+  const isPublic = (file: string) => /^connect-api\/src\/testing\/[a-z-]+\.(js|d\.ts)$/.test(file)
+  expect(files.filter((file) => excluded.test(file) && !isPublic(file))).toEqual([])
   expect(
     files.filter((file) => /from .(vitest|fast-check|@naru\/fakes)/.test(read(installed, file))),
   ).toEqual([])
