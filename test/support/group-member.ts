@@ -14,7 +14,7 @@ export interface ReadRecord {
 
 export interface GroupMember {
   readonly read: readonly ReadRecord[]
-  /** Commits the consumed offsets and leaves the group. */
+  /** Closes the client, which commits as it sees fit and leaves the group. */
   leave(): Promise<void>
 }
 
