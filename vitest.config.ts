@@ -23,6 +23,18 @@ const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
 const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
 
+/** Connector tests whose servers take minutes to download and restart. */
+const extendedConnectorTests = [
+  'test/connectors/{activemq,elasticsearch,ftp,hdfs,mongodb,s3}.test.ts',
+  'test/connectors/relational/{mysql,postgres-debezium}.test.ts',
+]
+
+const serverTimeouts = {
+  testTimeout: 300_000,
+  // The first run downloads the servers.
+  hookTimeout: 1_200_000,
+}
+
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
 export default defineConfig({
@@ -82,9 +94,16 @@ export default defineConfig({
         test: {
           name: 'connectors',
           include: ['test/connectors/**/*.test.ts'],
-          testTimeout: 300_000,
-          // The first run downloads the servers.
-          hookTimeout: 1_200_000,
+          exclude: extendedConnectorTests,
+          ...serverTimeouts,
+        },
+      },
+      {
+        test: {
+          name: 'extended',
+          include: ['test/extended/**/*.test.ts', ...extendedConnectorTests],
+          globalSetup,
+          ...serverTimeouts,
         },
       },
       { test: { name: 'fuzz', include: ['test/fuzz/*.test.ts'] } },

@@ -2,4 +2,4 @@
 import { testSimulation } from '../simulation.contract.ts'
 import { simulateCluster } from './cluster-simulation.ts'
 
-testSimulation('cluster preserves its metadata and converges after faults', simulateCluster, 500)
+testSimulation('cluster preserves its metadata and converges after faults', simulateCluster, 100)

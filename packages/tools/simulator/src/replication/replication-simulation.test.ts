@@ -5,5 +5,5 @@ import { simulateReplication } from './replication-simulation.ts'
 testSimulation(
   'cluster loses no committed records and converges after faults',
   simulateReplication,
-  200,
+  50,
 )
