@@ -34,6 +34,7 @@ export type {
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
 export { QuotaAdmin } from './admin/quota-admin.ts'
+export type { ReassignmentView } from './admin/reassignments.ts'
 export type {
   ProducerView,
   TransactionAdmin,
@@ -93,7 +94,7 @@ export type { Transformer, TransformOptions } from './groups/transform.ts'
 export type { ClientEvent } from './instrumentation.ts'
 export type { IsolationLevel, Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'
-export { formatPartition } from './partition-views.ts'
+export { byPartition, formatPartition } from './partition-views.ts'
 export { buildBatch } from './producer/build-batch.ts'
 export { IdempotencyKey, type KeyedBatch } from './producer/idempotency-key.ts'
 export { type Partitioner, partitionForKey } from './producer/partitioner.ts'

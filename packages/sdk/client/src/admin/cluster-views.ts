@@ -1,5 +1,5 @@
 /** Admin descriptions of the quorum, brokers and features. */
-import { type KafkaError, kafkaErrorByCode, zeroTopicId } from '@naru/model'
+import { type KafkaError, kafkaErrorByCode, type TopicPartition, zeroTopicId } from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 
 export interface BrokerView {
@@ -59,6 +59,7 @@ export interface LogDirectoryView {
   readonly failure: KafkaError | undefined
   /** Total size of the partitions in the directory. */
   readonly sizeBytes: bigint
+  readonly replicas: readonly (TopicPartition & { readonly sizeBytes: bigint })[]
   /** Volume size. Like `usableBytes`, undefined for an offline directory or before Kafka 3.3. */
   readonly totalBytes: bigint | undefined
   readonly usableBytes: bigint | undefined
@@ -113,13 +114,18 @@ export function logDirectoryViewOf(
 ): LogDirectoryView {
   const { errorCode, logDir, topics, totalBytes, usableBytes } = directory
   const optionalSize = (bytes: bigint) => (bytes < 0n ? undefined : bytes)
-  const sizes = topics.flatMap(({ partitions }) =>
-    partitions.map((partition) => partition.partitionSize),
+  const replicas = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex: partition, partitionSize: sizeBytes }) => ({
+      topic,
+      partition,
+      sizeBytes,
+    })),
   )
   return {
     path: logDir,
     failure: errorCode === 0 ? undefined : kafkaErrorByCode(errorCode),
-    sizeBytes: sizes.reduce((sum, size) => sum + size, 0n),
+    sizeBytes: replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0n),
+    replicas,
     totalBytes: optionalSize(totalBytes),
     usableBytes: optionalSize(usableBytes),
   }

@@ -16,6 +16,7 @@ import {
 } from '../partition-views.ts'
 import { type PartitionExplanation, toPartitionExplanation } from './partition-explanation.ts'
 import { type PartitionProgress, toPartitionProgress } from './partition-progress.ts'
+import { listReassignments, type ReassignmentView, withProgress } from './reassignments.ts'
 
 const minIsrKey = 'min.insync.replicas'
 /** Page sizes of DescribeConfigs and DescribeTopicPartitions. */
@@ -35,10 +36,13 @@ export class PartitionAdmin {
   /** Lists the partitions of `topics`, or of all topics if null. Unknown topics are omitted. */
   async list(topics: readonly string[] | null = null): Promise<PartitionView[]> {
     const described = await this.#describe(topics)
-    const [minIsrs, reassignments] = await Promise.all([
+    const [minIsrs, listed] = await Promise.all([
       this.#minIsrs([...new Set(described.map(({ topic }) => topic))]),
-      this.#reassignments(topics === null ? null : described).catch(emptyIfUnsupported),
+      listReassignments(this.#cluster, topics === null ? null : described).catch(
+        emptyIfUnsupported,
+      ),
     ])
+    const reassignments = new Map(listed.map((entry) => [formatPartition(entry), entry]))
     return described.sort(byPartition).map((partition) => {
       const { topic, replicas } = partition
       const { adding, removing } = reassignments.get(formatPartition(partition)) ?? {
@@ -87,17 +91,37 @@ export class PartitionAdmin {
   ): Promise<void> {
     const { topic, partition } = selection
     const operation = `${replicas === undefined ? 'cancel the reassignment of' : 'reassign'} ${formatPartition(selection)}`
-    const targetReplicas = replicas === undefined ? null : [...replicas]
+    const [outcome] = await this.reassignAll([{ topic, partition, replicas }], operation)
+    checkErrorCode(outcome?.errorCode ?? -1, operation, { message: outcome?.errorMessage })
+  }
+
+  /** Like `reassign`, for many partitions in one request. Returns a result per partition. */
+  async reassignAll(
+    targets: readonly (TopicPartition & { readonly replicas: readonly number[] | undefined })[],
+    operation = 'reassign partitions',
+  ): Promise<PartitionOutcome[]> {
     const response = await this.#cluster.sendToAnyBroker(apis.alterPartitionReassignments, {
       timeoutMs: this.#cluster.brokerTimeoutMs,
       allowReplicationFactorChange: true,
-      topics: [
-        { name: topic, partitions: [{ partitionIndex: partition, replicas: targetReplicas }] },
-      ],
+      topics: [...Map.groupBy(targets, ({ topic }) => topic)].map(([name, selection]) => ({
+        name,
+        partitions: selection.map(({ partition, replicas }) => {
+          return { partitionIndex: partition, replicas: replicas ? [...replicas] : null }
+        }),
+      })),
     })
     checkErrorCode(response.errorCode, operation, { message: response.errorMessage })
-    const outcome = response.responses[0]?.partitions[0]
-    checkErrorCode(outcome?.errorCode ?? -1, operation, { message: outcome?.errorMessage })
+    return response.responses.flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partitionIndex: partition, errorCode, errorMessage }) => {
+        return { topic, partition, errorCode, errorMessage }
+      }),
+    )
+  }
+
+  /** Lists the ongoing reassignments with their progress. */
+  async reassignments(): Promise<ReassignmentView[]> {
+    const listed = await listReassignments(this.#cluster, null)
+    return withProgress(this.#cluster, listed.sort(byPartition))
   }
 
   /** Uses gRPC, since the Kafka protocol has no such request. */
@@ -172,33 +196,10 @@ export class PartitionAdmin {
     }
     return minIsrs
   }
-
-  /** Lists the ongoing reassignments of `partitions`, or of all partitions if null. */
-  async #reassignments(
-    partitions: readonly TopicPartition[] | null,
-  ): Promise<Map<string, Pick<PartitionView, 'adding' | 'removing'>>> {
-    const byTopic = partitions && Map.groupBy(partitions, ({ topic }) => topic)
-    const response = await this.#cluster.sendToAnyBroker(apis.listPartitionReassignments, {
-      timeoutMs: this.#cluster.brokerTimeoutMs,
-      topics:
-        byTopic &&
-        [...byTopic].map(([name, selection]) => {
-          return { name, partitionIndexes: selection.map(({ partition }) => partition) }
-        }),
-    })
-    checkErrorCode(response.errorCode, 'list reassignments', { message: response.errorMessage })
-    const reassignments = response.topics.flatMap(({ name: topic, partitions: listed }) =>
-      listed.map(({ partitionIndex, addingReplicas: adding, removingReplicas: removing }) => {
-        const key = formatPartition({ topic, partition: partitionIndex })
-        return [key, { adding, removing }] as const
-      }),
-    )
-    return new Map(reassignments)
-  }
 }
 
 /** Older brokers do not support ListPartitionReassignments. */
-function emptyIfUnsupported(error: unknown) {
+function emptyIfUnsupported(error: unknown): [] {
   if (!NaruError.is(error, 'NARU_UNSUPPORTED')) throw error
-  return new Map<string, never>()
+  return []
 }
