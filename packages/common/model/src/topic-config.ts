@@ -7,6 +7,7 @@ import {
   validateConfigValue,
 } from './config-key.ts'
 import { maxBatchBytes } from './limits.ts'
+import { type MirrorState, mirrorStateConfig, mirrorStates } from './mirror.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
 
 export interface TopicConfigKey extends ConfigKey {
@@ -245,6 +246,15 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
       'When writes are acknowledged: after fsync (`ack`), or once in the page cache (`async`, `never`). `async` flushes within 100 ms.',
   },
   {
+    name: mirrorStateConfig,
+    type: 'string',
+    default: 'none',
+    synonym: '',
+    oneOf: mirrorStates,
+    effect: 'supported',
+    documentation: 'Set by `naru mirror`. The topic is read-only unless the value is `none`.',
+  },
+  {
     name: 'preallocate',
     type: 'boolean',
     default: 'false',
@@ -396,6 +406,7 @@ export interface TopicConfig {
   readonly fileDeleteDelayMs: number
   readonly throttledLeaders: ThrottledReplicas
   readonly throttledFollowers: ThrottledReplicas
+  readonly mirrorState: MirrorState
 }
 
 /** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
@@ -424,6 +435,7 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
     fileDeleteDelayMs: Number(setting('file.delete.delay.ms')),
     throttledLeaders: parseThrottledReplicas(setting('leader.replication.throttled.replicas')),
     throttledFollowers: parseThrottledReplicas(setting('follower.replication.throttled.replicas')),
+    mirrorState: setting(mirrorStateConfig) as MirrorState,
   }
 }
 

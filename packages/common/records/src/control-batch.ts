@@ -26,6 +26,17 @@ export interface TransactionRange {
   readonly lastOffset: bigint
 }
 
+/**
+ * Written when a mirror topic is promoted: the producer ids before it belong to another cluster.
+ * Consumers see an abort marker without a transaction. The id is never allocated.
+ */
+export const producerResetMarker: ProducerIdAndEpoch & ControlRecord = {
+  producerId: (1n << 62n) - 1n,
+  producerEpoch: 0,
+  isCommit: false,
+  coordinatorEpoch: 0,
+}
+
 const controlTypes = { abort: 0, commit: 1 }
 /** Key and value both start with an int16 version, which is 0. */
 const keyBytes = 4

@@ -40,8 +40,9 @@ export type {
   TransactionMarker,
   TransactionRange,
 } from './control-batch.ts'
-export { decodeMarker, encodeMarker } from './control-batch.ts'
+export { decodeMarker, encodeMarker, producerResetMarker } from './control-batch.ts'
 export { identityOfKey, isKeyed } from './keyed-producer.ts'
+export { validateMirroredBatches } from './mirrored-batches.ts'
 export type { Record, RecordHeader } from './record.ts'
 export type { BatchOptions, StoredRecord } from './record-batch.ts'
 export {

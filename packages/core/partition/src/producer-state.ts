@@ -12,6 +12,7 @@ import {
   isTransactional,
   noProducerId,
   type ProducerIdAndEpoch,
+  producerResetMarker,
   type TransactionMarker,
   type TransactionRange,
 } from '@naru/records'
@@ -123,6 +124,10 @@ export class ProducerState {
 
   /** Records a marker, and returns the transaction that it completes, if any. */
   appendMarker(header: BatchHeader, marker: ControlRecord): TransactionRange | undefined {
+    if (header.producerId === producerResetMarker.producerId) {
+      this.retainLatest(0)
+      return undefined
+    }
     const entry = this.#update(header)
     entry.coordinatorEpoch = marker.coordinatorEpoch
     return this.#unstable.complete(entry, header.baseOffset)

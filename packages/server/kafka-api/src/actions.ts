@@ -1,5 +1,5 @@
 /** The ACL operations and resources of each Kafka API, following Kafka's authorization rules. */
-import { resourceTypes, type TopicId } from '@naru/model'
+import { mirrorStateConfig, mirrorTransactionalId, resourceTypes, type TopicId } from '@naru/model'
 import {
   type AclOperation,
   type Action,
@@ -25,6 +25,12 @@ type ActionTable = {
 type TopicRef = ({ name: string | null } | { topic: string }) & { topicId?: TopicId }
 /** Null stands for all topics. */
 type TopicActionFactory = (operation: AclOperation, topics: readonly TopicRef[] | null) => Action[]
+
+interface ConfigResource {
+  resourceType: number
+  resourceName: string
+  configs?: { name: string }[]
+}
 
 /** Key type of FindCoordinator. */
 const transactionKeyType = 1
@@ -54,13 +60,20 @@ function onNamedTopic(operation: AclOperation, name: string): Action {
   return operation === 'CREATE' ? onTopicCreation(name) : onTopic(operation, name)
 }
 
+/** A mirror chooses offsets, producer ids and markers, which only an administrator may do. */
+function onProducer(transactionalId: string): Action {
+  return transactionalId === mirrorTransactionalId
+    ? onCluster('ALTER')
+    : onTransactionalId('WRITE', transactionalId)
+}
+
 function topicActions(
   onTopics: TopicActionFactory,
   isAutoCreated: (name: string | null) => boolean,
 ) {
   return {
     produce: ({ topicData, transactionalId }) => [
-      ...(transactionalId === null ? [] : [onTransactionalId('WRITE', transactionalId)]),
+      ...(transactionalId === null ? [] : [onProducer(transactionalId)]),
       ...onTopics('WRITE', topicData),
     ],
     initProducerId: ({ transactionalId }) => [
@@ -185,9 +198,12 @@ const clusterActions = {
 } satisfies Partial<ActionTable>
 
 function onConfigResources(operation: AclOperation) {
-  return ({ resources }: { resources: { resourceType: number; resourceName: string }[] }) =>
-    resources.map(({ resourceType, resourceName }) => {
-      if (resourceType === resourceTypes.topic) return onTopic(operation, resourceName)
+  return ({ resources }: { resources: ConfigResource[] }) =>
+    resources.flatMap(({ resourceType, resourceName, configs }) => {
+      if (resourceType === resourceTypes.topic) {
+        const isPromotion = configs?.some(({ name }) => name === mirrorStateConfig)
+        return [onTopic(operation, resourceName), ...(isPromotion ? [onCluster('ALTER')] : [])]
+      }
       if (resourceType === resourceTypes.group) return onGroup(operation, resourceName)
       return onCluster(operation)
     })

@@ -2,6 +2,7 @@
 import {
   isError,
   kafkaErrors,
+  mirrorStateConfig,
   type Result,
   resourceTypes,
   topicConfigKey,
@@ -14,6 +15,7 @@ import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { validateRequiredConfig } from '../topics/coordinator-topics.ts'
+import { validateMirrorState } from '../topics/mirror-state.ts'
 import { topicDefault } from './broker-settings.ts'
 import { applyOperation, type ConfigChange } from './setting-changes.ts'
 
@@ -50,7 +52,9 @@ export function decideTopicConfig(
     seen.add(change.name)
     const value = resolveValue(image, { topic: request.topic, change }, settings)
     if (isError(value)) return value
-    const rejected = validateRequiredConfig(request.topic, change.name, value)
+    const rejected =
+      validateRequiredConfig(request.topic, change.name, value) ??
+      validateMirrorState(image, request.topic, { name: change.name, value })
     if (rejected !== undefined) return rejected
     // Deleting an unknown key is allowed, as in Kafka.
     if (value === null && topicConfigKey(change.name) === undefined) continue
@@ -98,7 +102,8 @@ export function toIncrementalChanges(
   configs: readonly { name: string; value: string | null }[],
 ): ConfigChange[] {
   const overrides = image.configs.get(configKey(resourceTypes.topic, topic))
-  const names = new Set(configs.map(({ name }) => name))
+  // Promotion is never implicit.
+  const names = new Set([mirrorStateConfig, ...configs.map(({ name }) => name)])
   const removed = [...(overrides?.keys() ?? [])].filter((name) => !names.has(name))
   return [
     ...configs.map(({ name, value }): ConfigChange => ({ name, operation: 'set', value })),

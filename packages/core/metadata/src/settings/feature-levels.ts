@@ -21,7 +21,9 @@ const transactionVersion = 'transaction.version'
 export const transactionsLevel = 3
 /** The `naru.version` level that introduced the records of ACLs, quotas and credentials. */
 export const securityLevel = 4
-const latestLevel = securityLevel
+/** The `naru.version` level that introduced mirror topics and the producer reset marker. */
+export const mirrorsLevel = 5
+const latestLevel = mirrorsLevel
 
 export const supportedFeatures: readonly SupportedFeature[] = [
   { name: metadataVersion, min: 7, max: 31 },
@@ -54,6 +56,10 @@ export function validateSecurityEnabled(
   subject: string,
 ): KafkaError | undefined {
   return validateLevel(image, securityLevel, subject)
+}
+
+export function validateMirrorsEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, mirrorsLevel, 'Mirror topics')
 }
 
 function validateLevel(image: MetadataImage, required: number, subject: string) {

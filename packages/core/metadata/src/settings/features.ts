@@ -5,7 +5,8 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { naruVersion, securityLevel, transactionsLevel } from './feature-levels.ts'
+import { mirrorStateOf } from '../topics/mirror-state.ts'
+import { mirrorsLevel, naruVersion, securityLevel, transactionsLevel } from './feature-levels.ts'
 
 export interface FeatureUpdate {
   readonly name: string
@@ -61,6 +62,10 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   )
   if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
+  }
+  if (name === naruVersion && level < mirrorsLevel) {
+    const topic = image.topics.keys().find((entry) => mirrorStateOf(image, entry) !== 'none')
+    if (topic !== undefined) return `older brokers would accept writes to mirror topic ${topic}`
   }
   return undefined
 }

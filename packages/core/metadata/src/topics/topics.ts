@@ -19,6 +19,7 @@ import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
+import { validateMirrorState } from './mirror-state.ts'
 import { placeReplicas } from './placement.ts'
 
 export const maxPartitionsPerRequest = 10_000
@@ -49,7 +50,7 @@ export function decideCreateTopic(
   const { name } = topic
   const rejection = validateName(image, name)
   if (rejection !== undefined) return rejection
-  const configs = validateConfigs(topic)
+  const configs = validateConfigs(image, topic)
   if (isError(configs)) return configs
   const assignment = assign(image, topic, options.settings.defaults)
   if (isError(assignment)) return assignment
@@ -95,7 +96,10 @@ function validateName(image: MetadataImage, name: string): KafkaError | undefine
   return undefined
 }
 
-function validateConfigs(topic: NewTopic): Result<readonly { name: string; value: string }[]> {
+function validateConfigs(
+  image: MetadataImage,
+  topic: NewTopic,
+): Result<readonly { name: string; value: string }[]> {
   const configs = requiredConfigs(topic.name)
   for (const { name, value } of topic.configs) {
     if (value === null)
@@ -103,7 +107,9 @@ function validateConfigs(topic: NewTopic): Result<readonly { name: string; value
     const validated = validateTopicConfig(name, value)
     if (validated.problem !== undefined)
       return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
-    const rejected = validateRequiredConfig(topic.name, name, validated.value)
+    const rejected =
+      validateRequiredConfig(topic.name, name, validated.value) ??
+      validateMirrorState(image, topic.name, { name, value: validated.value })
     if (rejected !== undefined) return rejected
     configs.set(name, validated.value)
   }

@@ -1,4 +1,4 @@
-import { isError, kafkaErrors } from '@naru/model'
+import { isError, kafkaErrors, mirrorTransactionalId } from '@naru/model'
 import {
   closeConnection,
   defineHandler,
@@ -38,6 +38,7 @@ function appendAll(
   resolve: (response: HandlerResult<Response>) => void,
 ): void {
   const { transactionalId } = request
+  const isMirror = transactionalId === mirrorTransactionalId
   const transaction =
     transactionalId === null
       ? undefined
@@ -90,7 +91,7 @@ function appendAll(
         const acks = request.acks as Acks
         append(
           replica,
-          { bytes, produceVersion: apiVersion, acks, timeoutMs, retain, transaction },
+          { bytes, produceVersion: apiVersion, acks, timeoutMs, retain, transaction, isMirror },
           done,
         )
       }

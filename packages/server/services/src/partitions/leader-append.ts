@@ -5,13 +5,14 @@ import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   assignLogAppendTime,
   assignOffset,
+  type BatchHeader,
   encodeMarker,
   readBatchHeader,
   type TransactionMarker,
 } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
-import type { PreparedBatch } from './produced-batch.ts'
+import { type PreparedBatch, rejectIfMirrored } from './produced-batch.ts'
 
 export interface AppendInfo {
   readonly baseOffset: bigint
@@ -62,8 +63,8 @@ export function appendFromCoordinator(
 export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
-  const fenced = replica.state.producers.checkMarker(marker)
-  if (fenced !== undefined) return fenced
+  const rejection = rejectIfMirrored(replica) ?? replica.state.producers.checkMarker(marker)
+  if (rejection !== undefined) return rejection
   const { directory, log, deps } = replica
   const nowMs = deps.clock.now()
   const batch = encodeMarker(marker, BigInt(nowMs))
@@ -74,7 +75,7 @@ export function appendMarker(replica: LocalReplica, marker: TransactionMarker): 
   return write(replica, leaderReplica, batch, nowMs)
 }
 
-function writableLeader(replica: LocalReplica, acks: Acks): Result<LeaderReplica> {
+export function writableLeader(replica: LocalReplica, acks: Acks): Result<LeaderReplica> {
   const leaderReplica = replica.leaderReplica
   if (!replica.isOnline)
     return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
@@ -91,7 +92,7 @@ function writableLeader(replica: LocalReplica, acks: Acks): Result<LeaderReplica
   return leaderReplica
 }
 
-function diskFull({ directory, log }: LocalReplica): KafkaError {
+export function diskFull({ directory, log }: LocalReplica): KafkaError {
   const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
   return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
 }
@@ -106,6 +107,16 @@ function write(
   const { leaderEpoch, logEndOffset: baseOffset } = leaderReplica.core
   assignOffset(batch, 0, { baseOffset, leaderEpoch })
   if (usesLogAppendTime) assignLogAppendTime(batch, 0, batch.length, BigInt(nowMs))
+  const endOffset = appendToLog(replica, leaderReplica, batch).lastOffset + 1n
+  return { baseOffset, endOffset, logAppendTimeMs: usesLogAppendTime ? BigInt(nowMs) : -1n }
+}
+
+/** Appends a batch that has its final offsets and leader epoch. */
+export function appendToLog(
+  replica: LocalReplica,
+  leaderReplica: LeaderReplica,
+  batch: Buffer,
+): BatchHeader {
   const header = readBatchHeader(batch)
   try {
     replica.log.append(batch, header)
@@ -115,6 +126,5 @@ function write(
     crashOnAssertion(error)
     throw error
   }
-  const endOffset = header.lastOffset + 1n
-  return { baseOffset, endOffset, logAppendTimeMs: usesLogAppendTime ? BigInt(nowMs) : -1n }
+  return header
 }

@@ -1,6 +1,13 @@
 /** Validates a producer's batch, and converts it to the form in which the topic stores it. */
 import { DecodeError } from '@naru/base'
-import { isError, isInternalTopic, kafkaErrors, type Result, type TopicConfig } from '@naru/model'
+import {
+  isError,
+  isInternalTopic,
+  type KafkaError,
+  kafkaErrors,
+  type Result,
+  type TopicConfig,
+} from '@naru/model'
 import {
   assignCreateTime,
   type BatchHeader,
@@ -36,6 +43,8 @@ export function prepareBatch(
       `Cannot produce to internal topic ${topic}`,
     )
   }
+  const readOnly = rejectIfMirrored(replica)
+  if (readOnly !== undefined) return readOnly
   const codec = codecOf(config)
   const rules = rulesOf(replica, produceVersion)
   const maxBytes = codec === undefined ? maxInlineBytes : maxInlineRecompressedBytes
@@ -44,6 +53,14 @@ export function prepareBatch(
   const header = accept(bytes, validation)
   if (isError(header)) return header
   return checkSize(codec === undefined ? bytes : recompressBatch(bytes, codec), header, config)
+}
+
+/** A mirror topic is read-only until it is promoted. */
+export function rejectIfMirrored({ topic, config }: LocalReplica): KafkaError | undefined {
+  if (config.mirrorState === 'none') return undefined
+  return kafkaErrors.POLICY_VIOLATION.withMessage(
+    `Topic ${topic} is a read-only mirror; write to its source, or run naru mirror promote`,
+  )
 }
 
 async function prepareLargeBatch(

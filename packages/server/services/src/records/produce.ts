@@ -2,6 +2,7 @@ import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } 
 import { isTransactional } from '@naru/records'
 import { type Acks, type AppendInfo, appendFromClient } from '../partitions/leader-append.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
+import { appendFromMirror } from '../partitions/mirror-append.ts'
 import { type PreparedBatch, prepareBatch } from '../partitions/produced-batch.ts'
 import { storageError } from '../storage-error.ts'
 import { appendTransactional } from '../transactions/transactional-append.ts'
@@ -27,6 +28,8 @@ export interface ProduceRequest {
   readonly retain?: () => () => void
   /** Undefined if the request has no transactional id. */
   readonly transaction?: TransactionContext | undefined
+  /** `bytes` are the batches of a mirror. See {@link appendFromMirror}. */
+  readonly isMirror?: boolean
 }
 
 /**
@@ -95,6 +98,10 @@ function validateAndAppend(
   request: ProduceRequest,
   done: Done,
 ): Promise<void> | undefined {
+  if (request.isMirror) {
+    acknowledge(replica, appendFromMirror(replica, request.bytes), { ...request, acks: -1 }, done)
+    return undefined
+  }
   const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
   if (prepared instanceof Promise)
     return prepared.then((batch) => appendNow(replica, batch, request, done))

@@ -1,6 +1,6 @@
 import { isError, kafkaErrors, offsetsTopic, type Result, type TopicPartition } from '@naru/model'
 import type { TransactionMarker } from '@naru/records'
-import { isKeyed } from '@naru/records'
+import { isKeyed, producerResetMarker } from '@naru/records'
 import type { GroupCoordinators } from '../groups/group-coordinators.ts'
 import { appendMarker } from '../partitions/leader-append.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -20,7 +20,8 @@ export async function writeMarker(
   marker: TransactionMarker,
 ): Promise<Result<undefined>> {
   const { producerId, producerEpoch } = marker
-  if (producerId < 0n || isKeyed(producerId) || producerEpoch < 0) {
+  const isReserved = isKeyed(producerId) || producerId === producerResetMarker.producerId
+  if (producerId < 0n || isReserved || producerEpoch < 0) {
     return kafkaErrors.INVALID_REQUEST.withMessage(
       `Expected an allocated producer id and an epoch >= 0, got ${producerId} and ${producerEpoch}`,
     )

@@ -1,0 +1,89 @@
+/** Validates batches that a mirror copies from another cluster's log. */
+import { DecodeError } from '@naru/base'
+import {
+  type KafkaError,
+  kafkaErrors,
+  maxBatchBytes,
+  mirrorAppendLimits,
+  type Result,
+} from '@naru/model'
+import { compressionOf, isControl, isTransactional } from './attributes.ts'
+import {
+  type BatchHeader,
+  batchHeaderBytes,
+  batchSizeAt,
+  isCrcValid,
+  magicAt,
+  noProducerId,
+  readBatchHeader,
+} from './batch-header.ts'
+import { decodeMarker } from './control-batch.ts'
+import { isKeyed } from './keyed-producer.ts'
+
+/** Compaction holds offsets in doubles. */
+const maxOffset = BigInt(Number.MAX_SAFE_INTEGER)
+const maxControlBatchBytes = 1024
+
+/**
+ * Splits `bytes` into intact batches with contiguous offsets. Like a follower, it does not
+ * decompress records, and it applies no topic config: the source has already accepted them.
+ */
+export function validateMirroredBatches(bytes: Buffer): Result<Buffer[]> {
+  const { maxBatches, maxOffsets } = mirrorAppendLimits
+  const batches: Buffer[] = []
+  let first: BatchHeader | undefined
+  let nextOffset: bigint | undefined
+  for (let position = 0; position < bytes.length; ) {
+    const remaining = bytes.length - position
+    const size = remaining < batchHeaderBytes ? 0 : batchSizeAt(bytes, position)
+    if (size < batchHeaderBytes || size > Math.min(remaining, maxBatchBytes))
+      return invalid(`Mirrored batch at position ${position} has an invalid size`)
+    const batch = bytes.subarray(position, position + size)
+    const header = readBatchHeader(batch)
+    const problem = problemOf(batch, header, nextOffset ?? header.baseOffset)
+    if (problem !== undefined)
+      return invalid(`Mirrored batch at offset ${header.baseOffset} ${problem}`)
+    first ??= header
+    nextOffset = header.lastOffset + 1n
+    if (batches.push(batch) > maxBatches || nextOffset - first.baseOffset > maxOffsets)
+      return invalid(
+        `A mirror append is limited to ${maxBatches} batches and ${maxOffsets} offsets`,
+      )
+    position += size
+  }
+  return batches
+}
+
+function invalid(message: string): KafkaError {
+  return kafkaErrors.INVALID_RECORD.withMessage(message)
+}
+
+function problemOf(batch: Buffer, header: BatchHeader, expectedOffset: bigint): string | undefined {
+  const { attributes, baseOffset, lastOffsetDelta, recordCount, producerId } = header
+  if (magicAt(batch, 0) !== 2) return `has message format v${magicAt(batch, 0)}, expected v2`
+  if (!isCrcValid(batch, 0, batch.length)) return 'failed its CRC check'
+  if (baseOffset !== expectedOffset) return `must start at offset ${expectedOffset}`
+  if (lastOffsetDelta < 0 || header.lastOffset >= maxOffset) return 'has an invalid last offset'
+  if (recordCount < 0 || recordCount > lastOffsetDelta + 1)
+    return `has ${recordCount} records for ${lastOffsetDelta + 1} offsets`
+  if (compressionOf(attributes) === undefined) return 'has an unknown compression type'
+  const needsAllocatedId = isTransactional(attributes) || isControl(attributes)
+  if (needsAllocatedId ? producerId < 0n || isKeyed(producerId) : producerId < noProducerId)
+    return `has the invalid producer id ${producerId}`
+  return isControl(attributes) && !isReadableControlBatch(batch, header)
+    ? 'is a malformed control batch'
+    : undefined
+}
+
+/** Every replica decodes control batches, also during recovery. */
+function isReadableControlBatch(batch: Buffer, header: BatchHeader): boolean {
+  const isSmall = batch.length <= maxControlBatchBytes && header.lastOffsetDelta === 0
+  if (!isSmall || compressionOf(header.attributes) !== 'none') return false
+  try {
+    decodeMarker(batch, header)
+    return true
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    return false
+  }
+}

@@ -1,0 +1,145 @@
+import { SimulatedClock } from '@naru/fakes'
+import { errorOf, type MirrorState } from '@naru/model'
+import {
+  assignOffset,
+  type BatchOptions,
+  batchesOf,
+  encodeBatch,
+  encodeMarker,
+  fillerBatch,
+  producerResetMarker,
+  readBatchHeader,
+} from '@naru/records'
+import { beforeEach, expect, it } from 'vitest'
+import { type ProduceResult, produce } from '../records/produce.ts'
+import { assignment, startReplica } from '../testing/single-replica.ts'
+import { TestLog } from '../testing/test-log.ts'
+import { appendMarker } from './leader-append.ts'
+import type { LocalReplica } from './local-replica.ts'
+
+let clock: SimulatedClock
+let replica: LocalReplica
+
+beforeEach(async () => {
+  clock = new SimulatedClock()
+  const alone = { ...assignment, leader: 1, replicas: [1], isr: [1] }
+  replica = (await clock.drive(startReplica(clock, alone))).replica
+  enter('mirroring')
+})
+
+function enter(mirrorState: MirrorState): void {
+  replica.config = { ...replica.config, mirrorState }
+}
+
+function batch(baseOffset: bigint, options: BatchOptions = {}): Buffer {
+  const record = { key: null, value: Buffer.from('v'), headers: [], timestamp: 1n }
+  return encodeBatch([record], { baseOffset, leaderEpoch: 99, ...options })
+}
+
+function marker(baseOffset: bigint, producerId: bigint, isCommit: boolean): Buffer {
+  const bytes = encodeMarker({ producerId, producerEpoch: 0, isCommit, coordinatorEpoch: 7 }, 1n)
+  assignOffset(bytes, 0, { baseOffset, leaderEpoch: 99 })
+  return bytes
+}
+
+const filler = (baseOffset: bigint, count: number) =>
+  fillerBatch({ baseOffset, lastOffsetDelta: count - 1, leaderEpoch: -1 })
+const from = (producerId: bigint) => ({ producerId, producerEpoch: 0, baseSequence: 0 })
+const inTransaction = (producerId: bigint) => ({ ...from(producerId), isTransactional: true })
+
+function send(bytes: Buffer, isMirror: boolean): Promise<ProduceResult> {
+  const request = { bytes, isMirror, produceVersion: 12, acks: -1, timeoutMs: 1000 } as const
+  return clock.drive(new Promise((resolve) => produce(replica, request, resolve)))
+}
+
+const mirror = async (...batches: Buffer[]) => (await send(Buffer.concat(batches), true)).error.name
+
+it('stores batches unchanged apart from the leader epoch, whatever the topic config', async () => {
+  replica.config = { ...replica.config, hasLogAppendTime: true, maxMessageBytes: 1 }
+  const batches = [filler(0n, 5), batch(5n, { compression: 'gzip' }), marker(6n, 3n, true)]
+  expect(await mirror(...batches)).toBe('NONE')
+  const request = { offset: 0n, upTo: 7n, maxBytes: 1 << 20, minOneBatch: true }
+  for (const expected of batches) expected.writeInt32BE(assignment.leaderEpoch, 12)
+  expect([...batchesOf(await clock.drive(replica.log.read(request)))]).toEqual(batches)
+})
+
+it('rejects an append that does not start at the log end offset', async () => {
+  expect(await mirror(batch(0n), batch(1n))).toBe('NONE')
+  for (const offset of [-1n, 0n, 1n, 3n])
+    expect(await mirror(batch(offset))).toBe('OFFSET_OUT_OF_RANGE')
+  expect(replica.log.logEndOffset).toBe(2n)
+})
+
+it('rolls segments across a gap that exceeds the range of an index', async () => {
+  const size = 2 ** 31 - 1
+  for (let i = 0n; i < 3n; i++) expect(await mirror(filler(i * BigInt(size), size))).toBe('NONE')
+  expect(await mirror(batch(3n * BigInt(size)))).toBe('NONE')
+  expect(replica.log.segments).toHaveLength(3)
+})
+
+it.each<[string, () => Buffer[]]>([
+  ['a gap', () => [batch(0n), batch(2n)]],
+  ['a partial batch', () => [batch(0n), batch(1n).subarray(0, 62)]],
+  ['a corrupt batch', () => [batch(0n), batch(1n).fill(1, 65)]],
+  ['a negative offset delta', () => [filler(0n, 0)]],
+  ['too many offsets', () => [filler(0n, 2 ** 31), batch(2n ** 31n)]],
+  ['too many batches', () => Array.from({ length: 10_001 }, (_, i) => filler(BigInt(i), 1))],
+  ['a transaction without a producer', () => [batch(0n, { isTransactional: true })]],
+  ['a marker without a producer', () => [marker(0n, -1n, true)]],
+])('rejects an append with %s as a whole', async (_, batches) => {
+  expect(await mirror(...batches())).toBe('INVALID_RECORD')
+  expect(replica.log.logEndOffset).toBe(0n)
+})
+
+it.each<MirrorState>(['mirroring', 'promoting'])('is read-only while %s', async (state) => {
+  enter(state)
+  const { error, message } = await send(batch(0n), false)
+  expect([error.name, error.retriable]).toEqual(['POLICY_VIOLATION', false])
+  expect(message).toContain('Topic orders is a read-only mirror')
+  const abort = { ...from(1n), isCommit: false, coordinatorEpoch: 0, transactionVersion: 0 }
+  expect(errorOf(appendMarker(replica, abort))?.name).toBe('POLICY_VIOLATION')
+})
+
+it('accepts batches only while mirroring, and a promotion only while promoting', async () => {
+  expect(await mirror()).toBe('POLICY_VIOLATION')
+  enter('promoting')
+  expect(await mirror(batch(0n))).toBe('POLICY_VIOLATION')
+  enter('none')
+  expect([await mirror(batch(0n)), await mirror()]).toEqual(Array(2).fill('POLICY_VIOLATION'))
+})
+
+it('holds back the last stable offset until a promotion aborts open transactions', async () => {
+  await mirror(batch(0n, inTransaction(1n)), batch(1n, inTransaction(2n)), marker(2n, 1n, false))
+  expect(replica.lastStableOffset).toBe(1n)
+  enter('promoting')
+  expect(await mirror()).toBe('NONE')
+  expect(replica.lastStableOffset).toBe(5n)
+  expect((await clock.drive(replica.state.aborted.overlapping(0n, 5n))).aborted).toEqual([
+    { producerId: 1n, firstOffset: 0n, lastOffset: 2n },
+    { producerId: 2n, firstOffset: 1n, lastOffset: 3n },
+  ])
+})
+
+it('does not take a local producer for the source producer with the same id', async () => {
+  await mirror(batch(0n, from(1n)), batch(1n, { ...from(2n), producerEpoch: 9 }))
+  enter('promoting')
+  await mirror()
+  enter('none')
+  expect((await send(batch(0n, from(1n)), false)).baseOffset).toBe(3n)
+  expect((await send(batch(0n, from(2n)), false)).baseOffset).toBe(4n)
+})
+
+it('retains the producer reset marker through compaction', async () => {
+  const test = await TestLog.open()
+  await test.append('a', 1n, from(1n))
+  await test.appendMarker(producerResetMarker.producerId, false)
+  for (const key of 'bcd') {
+    await test.append(key, 1n)
+    test.log.roll()
+    await test.advance(1000)
+    await test.clean()
+  }
+  const request = { offset: 1n, upTo: 2n, maxBytes: 1, minOneBatch: true }
+  const header = readBatchHeader(await test.clock.drive(test.log.read(request)))
+  expect(header).toMatchObject({ producerId: producerResetMarker.producerId, recordCount: 1 })
+})
