@@ -1,6 +1,7 @@
 import { Admin } from './admin/admin.ts'
 import type { Cluster } from './cluster.ts'
 import {
+  BatchConsumer,
   type ConsumedBatch,
   type ConsumedRecord,
   type ConsumeOptions,
@@ -9,6 +10,8 @@ import {
   type FetchedRecords,
   type FetchFrom,
   type FetchLimits,
+  type FetchOptions,
+  fetchBatches,
   fetchOnce,
   PartitionConsumer,
   type PartitionConsumerOptions,
@@ -30,6 +33,7 @@ import {
   type ProducerIdentity,
   type ProducerOptions,
   writeBatch,
+  writeMirrored,
 } from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
 
@@ -86,6 +90,11 @@ export class Client implements AsyncDisposable {
     return fetchOnce(this.#cluster, from, options)
   }
 
+  /** Like `fetch`, but returns the undecoded batches. The last one may be partial. */
+  async fetchBatches(from: FetchFrom, options: Omit<FetchLimits, 'budget'> = {}): Promise<Buffer> {
+    return (await fetchBatches(this.#cluster, from, options)).batches
+  }
+
   /** Resolves a position to an offset in each of `partitions` (default: all). */
   async offsets(
     topic: string,
@@ -106,6 +115,11 @@ export class Client implements AsyncDisposable {
     options: PartitionConsumerOptions<K, V> = {},
   ): PartitionConsumer<K, V> {
     return new PartitionConsumer(this.#cluster, options)
+  }
+
+  /** Creates a consumer of undecoded batches, which the caller must dispose of. */
+  batchConsumer(options: FetchOptions = {}): BatchConsumer {
+    return new BatchConsumer(this.#cluster, options)
   }
 
   /** Creates a group consumer. */
@@ -129,6 +143,11 @@ export class Client implements AsyncDisposable {
     batch: { readonly records: Buffer; readonly acks?: Acks },
   ): Promise<bigint> {
     return writeBatch(this.#cluster, target, batch)
+  }
+
+  /** Appends batches at their own offsets to a mirror topic of a Naru cluster. */
+  writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
+    return writeMirrored(this.#cluster, target, batches)
   }
 
   /** Returns a view of this client that stops retrying when `signal` aborts. */

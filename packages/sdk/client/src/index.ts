@@ -48,6 +48,7 @@ export type { ConnectOptions } from './connect.ts'
 export { connect, createClient } from './connect.ts'
 export { formatAddress } from './connection/diagnosis.ts'
 export type { PartitionPosition } from './consumer/assignment.ts'
+export type { BatchConsumer, BatchPoll, FetchedBatches } from './consumer/batch-consumer.ts'
 export {
   type BatchRecord,
   type ConsumedBatch,

@@ -65,11 +65,9 @@ export class FetchState {
 
   /** Moves the target past the complete batches in `bytes`. Returns false if there are none. */
   advancePast(bytes: Buffer): boolean {
-    let last: Buffer | undefined
-    for (const batch of batchesOf(bytes)) last = batch
-    if (last === undefined) return false
-    const { lastOffset, leaderEpoch } = readBatchHeader(last)
-    this.target = { ...this.target, offset: lastOffset + 1n, leaderEpoch }
+    const position = positionAfter(bytes)
+    if (position === undefined) return false
+    this.target = { ...this.target, ...position }
     if (this.target.topicId !== zeroTopicId) this.cursor.topicId = this.target.topicId
     this.markValidated()
     return true
@@ -100,4 +98,13 @@ export class FetchState {
       this.target = { ...this.target, topicId: view.topicId, currentLeaderEpoch: leaderEpoch }
     })
   }
+}
+
+/** The position after the last complete batch, or undefined if there is none. */
+export function positionAfter(bytes: Buffer): { offset: bigint; leaderEpoch: number } | undefined {
+  let last: Buffer | undefined
+  for (const batch of batchesOf(bytes)) last = batch
+  if (last === undefined) return undefined
+  const { lastOffset, leaderEpoch } = readBatchHeader(last)
+  return { offset: lastOffset + 1n, leaderEpoch }
 }

@@ -83,6 +83,14 @@ export class Fetcher {
     }
   }
 
+  /** Like `throwIfFailed`, but returns all failures with their partitions. */
+  takeFailures(): [Cursor, unknown][] {
+    const failures = [...this.#failures].filter(([cursor]) => isReadable(cursor))
+    if (this.#failures.size > 0) this.#seenVersion = undefined
+    this.#failures.clear()
+    return failures
+  }
+
   /** Sends a request to every broker that has none in flight and room in the buffer. */
   sendFetches(): void {
     if (this.#seenVersion === this.#assignment.version || this.#closing.signal.aborted) return

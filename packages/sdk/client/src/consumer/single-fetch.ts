@@ -84,7 +84,7 @@ function sizeOf({ key, value, headers }: StoredRecord): number {
   )
 }
 
-async function fetchBatches(
+export async function fetchBatches(
   cluster: Cluster,
   from: FetchFrom,
   { maxBytes = defaultMaxBytes, maxWaitMs = 0, isolationLevel }: FetchLimits,

@@ -1,4 +1,5 @@
-import { kafkaErrorByCode, kafkaErrors } from '@naru/model'
+import { kafkaErrorByCode, kafkaErrors, mirrorTransactionalId } from '@naru/model'
+import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { EncodedBatch } from '../encoded-batch.ts'
 import { brokerError } from '../errors.ts'
@@ -58,4 +59,18 @@ export function writeBatch(
     throw errorsAfterAppend.includes(errorCode) ? error.withUnknownOutcome() : error
   }
   return cluster.retry(attempt, { isEager: transaction !== undefined })
+}
+
+/** Appends batches at their own offsets to a mirror topic. See docs/internals/MIRRORING.md. */
+export async function writeMirrored(
+  cluster: Cluster,
+  target: TopicPartition,
+  records: Buffer,
+): Promise<void> {
+  const transaction = {
+    transactionalId: mirrorTransactionalId,
+    maxProduceVersion: apis.produce.maxVersion,
+    requireWritable() {},
+  }
+  await writeBatch(cluster, target, { records }, { transaction })
 }

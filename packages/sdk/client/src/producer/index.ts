@@ -1,4 +1,4 @@
-export { writeBatch } from './batch-write.ts'
+export { writeBatch, writeMirrored } from './batch-write.ts'
 export { Producer } from './producer.ts'
 export type { ProducerOptions } from './producer-options.ts'
 export type { Bytes, ProducerRecord } from './producer-record.ts'

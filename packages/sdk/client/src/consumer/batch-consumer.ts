@@ -1,0 +1,86 @@
+import type { StoredRecord } from '@naru/records'
+import type { Cluster } from '../cluster.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import { Assignment, type PartitionPosition, partitionOf, positionOf } from './assignment.ts'
+import { decodeChunks } from './decode.ts'
+import type { CompletedFetch } from './fetch-buffer.ts'
+import { positionAfter } from './fetch-state.ts'
+import { Fetcher } from './fetcher.ts'
+import { type FetchOptions, validateFetchOptions } from './read-options.ts'
+
+/** Record batches of one partition, as the broker stores them. The last one may be partial. */
+export interface FetchedBatches extends TopicPartition {
+  readonly bytes: Buffer
+  /** The offset after the last complete batch. */
+  readonly nextOffset: bigint
+  /** Of the last complete batch. */
+  readonly leaderEpoch: number
+  /** Decodes the records that the isolation level exposes, in chunks. */
+  records(): Iterable<readonly StoredRecord[]>
+}
+
+export interface BatchPoll {
+  /** In offset order for each partition. */
+  readonly fetched: readonly FetchedBatches[]
+  /** These partitions are no longer assigned. */
+  readonly failures: readonly (TopicPartition & { readonly error: unknown })[]
+}
+
+/** Consumes batches without decoding them, for replication. Never resets an offset. */
+export class BatchConsumer implements AsyncDisposable {
+  readonly #assignment: Assignment
+  readonly #fetcher: Fetcher
+
+  constructor(cluster: Cluster, options: FetchOptions) {
+    validateFetchOptions(options)
+    this.#assignment = new Assignment(cluster, { autoOffsetReset: 'none' })
+    this.#fetcher = new Fetcher(cluster, this.#assignment, options)
+  }
+
+  assign(position: PartitionPosition): void {
+    this.#assignment.set(position, position.offset, position.leaderEpoch)
+  }
+
+  unassign(partition: TopicPartition): void {
+    this.#assignment.delete([partition])
+  }
+
+  /** The distance to the end offset of the last fetch. Undefined before the first fetch. */
+  lag(partition: TopicPartition): bigint | undefined {
+    return this.#assignment.lag(partition)
+  }
+
+  /** Waits for batches or failures, and advances the positions. Empty once `signal` aborts. */
+  async poll(signal: AbortSignal): Promise<BatchPoll> {
+    for (;;) {
+      const failures = this.#fetcher.takeFailures().map(([cursor, error]) => {
+        this.unassign(cursor)
+        return { ...partitionOf(cursor), error }
+      })
+      const fetched: FetchedBatches[] = []
+      for (let fetch = this.#fetcher.first; fetch !== undefined; fetch = this.#fetcher.first) {
+        fetched.push(deliver(fetch))
+        this.#fetcher.release(fetch)
+      }
+      this.#fetcher.sendFetches()
+      if (fetched.length + failures.length > 0 || signal.aborted) return { fetched, failures }
+      await this.#assignment.changed.wait(signal)
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#fetcher.close()
+  }
+}
+
+function deliver({ cursor, bytes, aborted }: CompletedFetch): FetchedBatches {
+  const start = positionOf(cursor)
+  Object.assign(cursor, positionAfter(bytes))
+  return {
+    ...partitionOf(cursor),
+    bytes,
+    nextOffset: cursor.offset,
+    leaderEpoch: cursor.leaderEpoch,
+    records: () => decodeChunks({ ...start }, bytes, aborted).map(({ records }) => records),
+  }
+}
