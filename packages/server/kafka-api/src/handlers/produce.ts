@@ -88,7 +88,7 @@ function appendAll(
       } else {
         const bytes = partition.records ?? Buffer.alloc(0)
         const { timeoutMs } = request
-        const acks = request.acks as Acks
+        const acks = isMirror ? -1 : (request.acks as Acks)
         append(
           replica,
           { bytes, produceVersion: apiVersion, acks, timeoutMs, retain, transaction, isMirror },

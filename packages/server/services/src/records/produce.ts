@@ -99,7 +99,7 @@ function validateAndAppend(
   done: Done,
 ): Promise<void> | undefined {
   if (request.isMirror) {
-    acknowledge(replica, appendFromMirror(replica, request.bytes), { ...request, acks: -1 }, done)
+    acknowledge(replica, appendFromMirror(replica, request.bytes), request, done)
     return undefined
   }
   const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
