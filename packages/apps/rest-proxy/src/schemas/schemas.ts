@@ -7,8 +7,8 @@ import {
   type SchemaType,
   subjectName,
 } from '@naru/serdes'
+import { type Codec, CodecCompiler } from '@naru/serdes/isolated'
 import { type Caller, type ServiceContext, topicOfSubject } from '@naru/service-kit'
-import { type Codec, CodecCompiler } from './codec-compiler.ts'
 
 /** Selects the schema of a key or value: by `id`, by text, by `version`, or else the latest. */
 export interface SchemaSelector {

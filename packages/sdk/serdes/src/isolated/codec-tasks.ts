@@ -1,13 +1,10 @@
 /** The conversions that run in the sandbox. Each has its schema, so a restart loses nothing. */
 import { systemClock } from '@naru/platform'
-import {
-  type CompiledSchema,
-  compileSchema,
-  LoadingCache,
-  RecordCodec,
-  type SchemaSource,
-  SerializationError,
-} from '@naru/serdes'
+import type { SchemaSource } from '@naru/schemas'
+import { type CompiledSchema, compileSchema } from '../compile.ts'
+import { SerializationError } from '../errors.ts'
+import { RecordCodec } from '../record-codec.ts'
+import { LoadingCache } from '../registry/loading-cache.ts'
 
 export const moduleUrl = import.meta.url
 

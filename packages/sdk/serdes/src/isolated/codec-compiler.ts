@@ -6,16 +6,11 @@ import {
   Sandbox,
   SandboxUnavailableError,
 } from '@naru/platform/isolation'
-import {
-  type CodecLimits,
-  compileSchema,
-  RecordCodec,
-  type SchemaSource,
-  type SchemaType,
-  sourceLength,
-} from '@naru/serdes'
-import { HttpError } from '@naru/service-kit'
-import { codes } from '../errors.ts'
+import type { SchemaSource, SchemaType } from '@naru/schemas'
+import { compileSchema, sourceLength } from '../compile.ts'
+import { SchemaError, SerializationError } from '../errors.ts'
+import type { CodecLimits } from '../limits.ts'
+import { RecordCodec } from '../record-codec.ts'
 import { moduleUrl, type RegisteredSource, type Tasks } from './codec-tasks.ts'
 
 export interface Codec {
@@ -76,7 +71,7 @@ export class CodecCompiler implements Disposable {
         return undefined
       }
     }
-    const rethrow = rethrowAs(codes.conversionFailed)
+    const rethrow = rethrowAs(SerializationError)
     return {
       id,
       schemaType: source.schemaType ?? 'AVRO',
@@ -103,7 +98,7 @@ export class CodecCompiler implements Disposable {
         .catch(ignoreLimit)
       if (inline !== undefined) return inline
     }
-    const name = await this.#sandbox.run('nameOf', source).catch(rethrowAs(codes.invalidSchema))
+    const name = await this.#sandbox.run('nameOf', source).catch(rethrowAs(SchemaError))
     return { name, size, compiled: undefined }
   }
 
@@ -120,13 +115,14 @@ function ignoreLimit(error: Error): undefined {
   if (!(error.cause instanceof ResourceLimitError)) throw error
 }
 
-function rethrowAs(errorCode: number): (error: Error) => never {
+/** Errors lose their class in the sandbox. Their message already has its path. */
+function rethrowAs(type: new (message: string) => Error): (error: Error) => never {
   return (error) => {
     const { name, message } = error
     if (error instanceof SandboxUnavailableError) {
       throw new NaruError('NARU_OVERLOADED', `Cannot process a complex schema now: ${message}`)
     }
     const isInvalid = ['SchemaError', 'SerializationError', 'ResourceLimitError'].includes(name)
-    throw isInvalid ? new HttpError(errorCode, message) : error
+    throw isInvalid ? Object.assign(new type(message), { message }) : error
   }
 }

@@ -18,14 +18,14 @@ it.each([
   expect(run.mock.calls.map(([name]) => name)).toEqual(['fromJson', 'toJson'])
 })
 
-it('reports invalid schemas and slow validations from the sandbox as client errors', async () => {
+it('reports invalid schemas and slow validations from the sandbox by their class', async () => {
   await expect(compiler.nameOf({ schema: '['.repeat(70_000) })).rejects.toMatchObject({
-    errorCode: 42205,
+    name: 'SchemaError',
   })
   const source = { schemaType: 'JSON', schema: '{"pattern":"^(?=a)(a+)+$"}' } as const
   const codec = await compiler.codec({ id: 3, source })
   await expect(codec.fromJson(`"${'a'.repeat(50)}!"`)).rejects.toMatchObject({
-    errorCode: 42203,
+    name: 'SerializationError',
     message: '$: validation took more than 1000 ms',
   })
 })
