@@ -27,6 +27,7 @@ export type {
   StreamClose,
   StreamService,
 } from './message-network.ts'
+export { pluralize } from './pluralize.ts'
 export { type Random, randomId } from './random.ts'
 export { sleep } from './sleep.ts'
 export type { MemoryHolder } from './slow-client-monitor.ts'

@@ -1,5 +1,6 @@
 /** Formats cluster events. */
-import { type ClusterEvent, formatPartition } from '@naru/client'
+import type { ClusterEvent } from '@naru/client'
+import { eventCause, eventSubject, eventText } from '@naru/monitoring'
 import { escapeText, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
 
@@ -10,8 +11,8 @@ export const eventView: View<ClusterEvent> = {
     { name: 'index', type: 'int64', in: 'wide', value: ({ index }) => index },
     { name: 'time', type: 'string or null, RFC 3339', value: timeOf },
     { name: 'event', type: 'string', value: ({ type }) => type },
-    { name: 'subject', type: 'string', value: subjectOf },
-    { name: 'text', type: 'string', value: formatText },
+    { name: 'subject', type: 'string', value: eventSubject },
+    { name: 'text', type: 'string', value: eventText },
     { name: 'cause', type: 'string', value: ({ cause }) => cause },
     {
       name: 'details',
@@ -24,14 +25,6 @@ export const eventView: View<ClusterEvent> = {
 
 const timeWidth = 24
 const subjectWidth = 12
-/** Causes that are implied by the event type. */
-const redundantCauses = [
-  'registerBroker',
-  'unfenceBroker',
-  'createTopic',
-  'deleteTopic',
-  'alterPartition',
-]
 
 export function eventLine(format: Format): (event: ClusterEvent) => string {
   switch (format) {
@@ -53,79 +46,14 @@ export function eventLine(format: Format): (event: ClusterEvent) => string {
 
 function formatHumanLine(event: ClusterEvent): string {
   const time = (timeOf(event) ?? '-').padEnd(timeWidth)
-  const subject = subjectOf(event).padEnd(subjectWidth)
-  const showsCause = event.cause !== '' && !redundantCauses.includes(event.cause)
+  const subject = eventSubject(event).padEnd(subjectWidth)
+  const showsCause = eventCause(event) !== ''
   const cause = showsCause ? styled('dim', ` (${escapeText(event.cause)})`) : ''
-  return `${styled('dim', time)}  ${subject}  ${formatText(event)}${cause}`
+  return `${styled('dim', time)}  ${subject}  ${eventText(event)}${cause}`
 }
 
 function timeOf({ timestampMs }: ClusterEvent): string | undefined {
   return timestampMs === undefined ? undefined : new Date(timestampMs).toISOString()
-}
-
-function subjectOf(event: ClusterEvent): string {
-  if ('partition' in event) return formatPartition(event)
-  if ('topic' in event) return event.topic
-  if ('nodeId' in event) return `broker ${event.nodeId}`
-  return 'name' in event ? event.name : 'timeline'
-}
-
-/** Describes the event without its subject. */
-function formatText(event: ClusterEvent): string {
-  switch (event.type) {
-    case 'eventsMissing':
-      return `entries ${event.fromIndex} to ${event.index} are missing: ${gapReasons[event.reason] ?? event.reason}`
-    case 'leaderElected': {
-      const { leaderId, previousLeaderId, leaderEpoch } = event
-      return `leader ${nodeText(leaderId)}, previously ${nodeText(previousLeaderId)}, epoch ${leaderEpoch}`
-    }
-    case 'isrShrunk':
-      return `ISR shrank to ${nodesText(event.isrIds)}, removed ${nodesText(event.leftIds)}`
-    case 'isrExpanded':
-      return `ISR expanded to ${nodesText(event.isrIds)}, added ${nodesText(event.joinedIds)}`
-    case 'uncleanElection':
-      return `unclean election of ${event.leaderId}, ${event.isManual ? 'requested by an operator' : 'enabled by the topic config'}`
-    case 'reassignmentStarted':
-      return `reassignment started, replicas ${nodesText(event.replicaIds)}`
-    case 'reassignmentEnded':
-      return `reassignment ended, replicas ${nodesText(event.replicaIds)}`
-    case 'brokerRegistered':
-      return `registered, epoch ${event.brokerEpoch}`
-    case 'directoriesFailed':
-      return `directories failed: ${event.directoryIds.join(', ')}`
-    case 'quorumLeaderElected':
-      return `elected quorum leader, epoch ${event.leaderEpoch}`
-    case 'featureChanged':
-      return `level ${event.level}, previously ${event.previousLevel}`
-    default:
-      return fixedDescriptions[event.type]
-  }
-}
-
-const fixedDescriptions = {
-  brokerFenced: 'fenced',
-  brokerUnfenced: 'unfenced',
-  brokerShuttingDown: 'shutting down',
-  brokerUnregistered: 'unregistered',
-  topicCreated: 'topic created',
-  topicDeleted: 'topic deleted',
-} as const
-
-const gapReasons: Readonly<Record<string, string>> = {
-  snapshot: 'replaced by a snapshot',
-  observer: 'the broker was an observer',
-  overload: 'dropped due to overload',
-  disk: 'disk failure',
-  unreadable: 'unreadable',
-  retention: 'deleted by retention',
-}
-
-function nodeText(nodeId: number | undefined): string {
-  return nodeId === undefined ? 'none' : String(nodeId)
-}
-
-function nodesText(nodeIds: readonly number[]): string {
-  return nodeIds.length === 0 ? 'none' : nodeIds.join(',')
 }
 
 /** Serializes 64-bit integers as strings, like all other JSON output. */

@@ -6,7 +6,8 @@ import {
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type BrokerRow, brokerRows, brokerView } from '../cluster/broker-rows.ts'
+import { type BrokerRow, brokerRows } from '@naru/monitoring'
+import { brokerView } from '../cluster/broker-view.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { type Format, parts, printRows, table, type View } from '../output/output.ts'
 import { pluralize, styled } from '../output/style.ts'

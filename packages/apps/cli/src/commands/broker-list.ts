@@ -1,4 +1,5 @@
-import { brokerRows, brokerView } from '../cluster/broker-rows.ts'
+import { brokerRows } from '@naru/monitoring'
+import { brokerView } from '../cluster/broker-view.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows } from '../output/output.ts'
 

@@ -1,10 +1,10 @@
-import { fetchClusterState } from '../cluster/cluster-state.ts'
 import {
+  fetchClusterState,
   type HealthCheck,
   healthChecks,
   healthSummary,
   isHealthy,
-} from '../cluster/health-checks.ts'
+} from '@naru/monitoring'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'

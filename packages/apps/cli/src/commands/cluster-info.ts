@@ -1,4 +1,5 @@
-import { type BrokerRow, brokerRows, brokerView } from '../cluster/broker-rows.ts'
+import { type BrokerRow, brokerRows } from '@naru/monitoring'
+import { brokerView } from '../cluster/broker-view.ts'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { type Format, parts, printRows, table, type View } from '../output/output.ts'

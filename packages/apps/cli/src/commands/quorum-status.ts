@@ -1,6 +1,6 @@
 import type { QuorumView } from '@naru/client'
+import { type QuorumRow, quorumRows, votersText } from '@naru/monitoring'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { type QuorumRow, quorumRows, votersText } from '../cluster/quorum-rows.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { formatAge } from '../output/format-age.ts'
 import { type Field, parts, printRows, table, type View } from '../output/output.ts'

@@ -1,16 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@naru/client'
+import { clusterSnapshot, sampleCluster } from '@naru/monitoring'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows } from '../output/output.ts'
 import { interruptSignal } from '../terminal/interruption.ts'
 import { isInteractiveTerminal, onKeys } from '../terminal/terminal-keys.ts'
-import { clusterSnapshot } from '../top/cluster-snapshot.ts'
-import {
-  sampleCluster,
-  sampleIntervalMs,
-  sampleTimeoutMs,
-  showDashboard,
-} from '../top/dashboard.ts'
+import { sampleIntervalMs, sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { renderSnapshot, snapshotView } from '../top/snapshot-view.ts'
 
 export const view = snapshotView

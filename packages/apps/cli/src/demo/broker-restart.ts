@@ -1,7 +1,8 @@
 /** One step of `naru demo rolling-restart`: a controlled shutdown and restart under load. */
 
+import { recoveryTime } from '@naru/monitoring'
 import { type DemoContext, replicas } from './demo-context.ts'
-import { longestStall, recoveryTime } from './failover-times.ts'
+import { longestStall } from './failover-times.ts'
 
 /** Times are milliseconds since the shutdown request. */
 export interface BrokerRestart {

@@ -1,9 +1,10 @@
 /** One round of `naru demo failover`: brokers are killed under load, and the cluster recovers. */
 import type { QuorumView } from '@naru/client'
+import { failoverTimeline, recoveryTime } from '@naru/monitoring'
 import { Failure } from '../failure.ts'
 import { type DemoContext, replicas } from './demo-context.ts'
 import type { FailoverTarget } from './failover-target.ts'
-import { failoverTimeline, recoveryTime, stallAfter } from './failover-times.ts'
+import { stallAfter } from './failover-times.ts'
 
 /** Times are milliseconds after the kill. */
 export interface FailoverRound {

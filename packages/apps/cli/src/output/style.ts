@@ -1,6 +1,8 @@
 /** Terminal styling. Node enables color based on NO_COLOR, FORCE_COLOR and TTY detection. */
 import { styleText } from 'node:util'
 
+export { pluralize } from '@naru/base'
+
 export function styled(style: 'bold' | 'dim' | 'green' | 'yellow', text: string): string {
   return styleText(style, text, { stream: process.stdout })
 }
@@ -8,11 +10,6 @@ export function styled(style: 'bold' | 'dim' | 'green' | 'yellow', text: string)
 /** Formats a success line such as `✓ created orders`. */
 export function successLine(text: string): string {
   return `${styled('green', '✓')} ${text}\n`
-}
-
-/** `1 record`, `5 records`. */
-export function pluralize(count: number | bigint, noun: string): string {
-  return `${count} ${noun}${Number(count) === 1 ? '' : 's'}`
 }
 
 /** Prints a warning to stderr. */

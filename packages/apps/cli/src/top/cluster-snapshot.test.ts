@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import type { PartitionProgress } from '@naru/client'
+import { type ClusterSample, clusterSnapshot } from '@naru/monitoring'
 import { expect, it } from 'vitest'
-import { type ClusterSample, clusterSnapshot } from './cluster-snapshot.ts'
 import { renderSnapshot } from './snapshot-view.ts'
 
 interface Partition {

@@ -1,9 +1,8 @@
 /** The live dashboard of `naru top`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, type ClusterEvent, NaruError } from '@naru/client'
-import { fetchClusterState } from '../cluster/cluster-state.ts'
+import { type ClusterSample, clusterSnapshot, sampleCluster } from '@naru/monitoring'
 import { eventLine } from '../cluster/event-rows.ts'
-import { type ClusterSample, clusterSnapshot } from './cluster-snapshot.ts'
 import { LiveScreen } from './live-screen.ts'
 import { renderSnapshot } from './snapshot-view.ts'
 
@@ -76,15 +75,6 @@ class Dashboard implements Disposable {
   }
 }
 
-export async function sampleCluster(client: Client): Promise<ClusterSample> {
-  const [state, progress] = await Promise.all([
-    fetchClusterState(client),
-    client.admin.partitions.progress().catch(emptyOnClientError),
-  ])
-  const unreachable = await client.admin.cluster.unreachableBrokers(state.cluster)
-  return { ...state, progress, unreachable }
-}
-
 async function watchState(
   client: Client,
   dashboard: Dashboard,
@@ -115,12 +105,6 @@ async function watchEvents(
     }
     await sleep(sampleIntervalMs, undefined, { signal }).catch(() => {})
   }
-}
-
-/** Rates are unavailable on a cluster without gRPC. */
-function emptyOnClientError(error: unknown): [] {
-  if (!NaruError.is(error)) throw error
-  return []
 }
 
 function clientErrorMessage(error: unknown): string {

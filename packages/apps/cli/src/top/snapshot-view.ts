@@ -1,8 +1,9 @@
 /** Renders `naru top` for the screen and as JSON. */
-import { healthChecks, healthSummary, isHealthy } from '../cluster/health-checks.ts'
+
+import type { BrokerStats, ClusterSample, ClusterSnapshot, TopicStats } from '@naru/monitoring'
+import { healthChecks, healthSummary, isHealthy } from '@naru/monitoring'
 import { jsonItem, table, type View } from '../output/output.ts'
 import { styled } from '../output/style.ts'
-import type { BrokerStats, ClusterSample, ClusterSnapshot, TopicStats } from './cluster-snapshot.ts'
 
 const brokerView: View<BrokerStats> = {
   kind: 'BrokerStats',

@@ -1,6 +1,6 @@
 /** Cluster health checks, each with a status and a one-line detail. */
+import { pluralize } from '@naru/base'
 import { type ClusterView, formatPartition, type QuorumView, type TopicView } from '@naru/client'
-import { pluralize } from '../output/style.ts'
 import { quorumRows, votersText } from './quorum-rows.ts'
 
 export interface HealthCheck {

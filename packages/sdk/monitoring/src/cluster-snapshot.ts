@@ -1,7 +1,7 @@
-/** The data of `naru top`, computed from two samples. */
+/** Rates and replica lag by broker and topic, computed from two samples. */
 import { formatPartition, type PartitionProgress } from '@naru/client'
-import { type BrokerRow, brokerRows } from '../cluster/broker-rows.ts'
-import type { ClusterState } from '../cluster/health-checks.ts'
+import { type BrokerRow, brokerRows } from './broker-rows.ts'
+import type { ClusterState } from './health-checks.ts'
 
 export interface ClusterSample extends ClusterState {
   readonly progress: readonly PartitionProgress[]

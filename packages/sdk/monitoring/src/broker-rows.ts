@@ -1,5 +1,4 @@
-import { type BrokerView, type ClusterView, formatAddress, type TopicView } from '@naru/client'
-import type { View } from '../output/output.ts'
+import type { BrokerView, ClusterView, TopicView } from '@naru/client'
 
 export interface BrokerRow extends BrokerView {
   readonly state: 'alive' | 'fenced' | 'unreachable'
@@ -9,25 +8,6 @@ export interface BrokerRow extends BrokerView {
   /** Number of hosted replicas; `inSync` counts those in the ISR. */
   readonly replicas: number
   readonly inSync: number
-}
-
-export const brokerView: View<BrokerRow> = {
-  kind: 'BrokerList',
-  name: ({ nodeId }) => String(nodeId),
-  fields: [
-    { name: 'id', type: 'int32', value: ({ nodeId }) => nodeId },
-    { name: 'address', type: 'string', value: formatAddress },
-    { name: 'state', type: 'string', value: ({ state }) => state },
-    {
-      name: 'controller',
-      type: 'string',
-      value: ({ isController }) => (isController ? 'yes' : 'no'),
-    },
-    { name: 'leaders', type: 'int32', value: ({ leaders }) => leaders },
-    { name: 'replicas', type: 'int32', value: ({ replicas }) => replicas },
-    { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },
-    { name: 'rack', type: 'string', in: 'wide', value: ({ rack }) => rack },
-  ],
 }
 
 export function brokerRows(

@@ -1,6 +1,5 @@
 import type { QuorumReplica } from '@naru/client'
 import { expect, it } from 'vitest'
-import { formatAge } from '../output/format-age.ts'
 import { quorumRows, votersText } from './quorum-rows.ts'
 
 function replica(nodeId: number, logEnd: bigint | undefined, seenMs?: number): QuorumReplica {
@@ -31,17 +30,4 @@ it('quorumRows() lists the leader first and computes lag and ages relative to it
 it('quorumRows() uses the local clock and omits lag when there is no leader', () => {
   const [row] = quorumRows({ ...quorum, leader: -1, observers: [] }, 1_100).slice(-1)
   expect(row).toMatchObject({ id: 3, role: 'voter', lag: undefined, lastContactMs: 100 })
-})
-
-it.each([
-  [undefined, ''],
-  [0, '0 ms ago'],
-  [999.4, '999 ms ago'],
-  [1_000, '1 s ago'],
-  [119_999, '120 s ago'],
-  [120_000, '2 min ago'],
-  [7_200_000, '2 h ago'],
-  [172_800_000, '2 d ago'],
-])('formatAge(%j) is %j', (ms, text) => {
-  expect(formatAge(ms)).toBe(text)
 })

@@ -1,0 +1,22 @@
+import { formatAddress } from '@naru/client'
+import type { BrokerRow } from '@naru/monitoring'
+import type { View } from '../output/output.ts'
+
+export const brokerView: View<BrokerRow> = {
+  kind: 'BrokerList',
+  name: ({ nodeId }) => String(nodeId),
+  fields: [
+    { name: 'id', type: 'int32', value: ({ nodeId }) => nodeId },
+    { name: 'address', type: 'string', value: formatAddress },
+    { name: 'state', type: 'string', value: ({ state }) => state },
+    {
+      name: 'controller',
+      type: 'string',
+      value: ({ isController }) => (isController ? 'yes' : 'no'),
+    },
+    { name: 'leaders', type: 'int32', value: ({ leaders }) => leaders },
+    { name: 'replicas', type: 'int32', value: ({ replicas }) => replicas },
+    { name: 'inSync', type: 'int32', value: ({ inSync }) => inSync },
+    { name: 'rack', type: 'string', in: 'wide', value: ({ rack }) => rack },
+  ],
+}
