@@ -31,6 +31,8 @@ export interface ProducerOptions<K = Bytes, V = Bytes>
     Serializers<K, V> {
   /** Enables transactions. A newer producer with the same id fences this one. */
   readonly transactionalId?: string | undefined
+  /** Whether a broker with `auto.create.topics.enable` may create a topic. Default: true. */
+  readonly allowAutoTopicCreation?: boolean | undefined
   readonly partitioner?: Partitioner<K, V> | undefined
 }
 

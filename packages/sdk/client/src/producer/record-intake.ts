@@ -41,6 +41,7 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
   readonly #cluster: Cluster
   readonly #accumulator: Accumulator
   readonly #options: ProducerOptions<K, V>
+  readonly #lookup: { readonly create: boolean }
   /** By topic, the sends that wait for metadata, for a serializer or for an earlier such send. */
   readonly #backlogs = new Map<string, Submission<K, V>[]>()
   readonly #backlogged = new WaitGroup()
@@ -52,6 +53,7 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     this.#cluster = cluster
     this.#accumulator = accumulator
     this.#options = options
+    this.#lookup = { create: options.allowAutoTopicCreation ?? true }
   }
 
   send(record: ProducerRecord<K, V>): Promise<RecordMetadata> {
@@ -140,7 +142,7 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
   #submit(topic: string, submission: Submission<K, V>): void {
     const { records } = submission
     const backlog = this.#backlogs.get(topic)
-    const view = this.#cluster.cachedTopic(topic, autoCreate)
+    const view = this.#cluster.cachedTopic(topic, this.#lookup)
     // The rejection is reported when the submission's turn comes.
     if (records instanceof Promise) records.catch(() => {})
     if (backlog !== undefined) backlog.push(submission)
@@ -154,10 +156,10 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     this.#backlogged.add()
     try {
       while (backlog.length > 0) {
-        const cached = this.#cluster.cachedTopic(topic, autoCreate)
+        const cached = this.#cluster.cachedTopic(topic, this.#lookup)
         const forceRefresh =
           cached !== undefined && backlog.some((next) => lacksPartition(cached, next))
-        const view = await this.#cluster.topic(topic, { ...autoCreate, forceRefresh })
+        const view = await this.#cluster.topic(topic, { ...this.#lookup, forceRefresh })
         for (const submission of backlog.splice(0)) {
           const { records, delivery } = submission
           if (Array.isArray(records)) this.#append(view, submission, records)
@@ -197,8 +199,6 @@ export class RecordIntake<K, V> implements RecordSink<K, V> {
     return this.#accumulator.stickyPartition(topic, partitionCount, record)
   }
 }
-
-const autoCreate = { create: true }
 
 /** The partition may have been added since the metadata was cached. */
 function lacksPartition<K, V>(view: TopicView, { partition }: Submission<K, V>): boolean {
