@@ -6,8 +6,11 @@ import type { Value } from './value.ts'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
-/** A double preserves any number of at most 15 digits with a small exponent. */
-const mayLosePrecision = /[\d.]{16}|\d[eE][+-]?\d{3}/
+/**
+ * A double preserves any number of at most 15 digits with a small exponent. The repetition is
+ * unrolled because V8 then skips ahead, and scans several times faster than with `{16}`.
+ */
+const mayLosePrecision = new RegExp(String.raw`${'[0-9.]'.repeat(16)}|\d[eE][+-]?\d\d\d`)
 
 /** Parses JSON. Unsafe integers become bigints, and numbers that a double would round decimals. */
 export function parseJson(text: string): Value {
