@@ -11,6 +11,7 @@ export const maxRowValues = 8_000_000
 const charactersPerValue = 16
 /** Reading a value takes no memory, so it costs less than producing one. */
 const readsPerValue = 16
+const searchStepsPerValue = 32
 
 /** Fails the whole row, rather than making an expression NULL. */
 export class RowLimitError extends EvaluationError {}
@@ -65,6 +66,11 @@ export function charged<Value extends SqlValue>(value: Value, account = charge):
 /** A lambda can pass the same large value to a function any number of times. */
 export function chargeArgument(value: SqlValue): void {
   chargeRow((Array.isArray(value) ? value.length : textSize(value)) / readsPerValue)
+}
+
+/** Charges the worst case of a search, whose cost is the product of two lengths. */
+export function chargeSearch(steps: number): void {
+  chargeRow(steps / searchStepsPerValue)
 }
 
 export function chargeRow(values: number): void {

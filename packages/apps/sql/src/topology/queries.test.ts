@@ -39,6 +39,8 @@ describe('a row that takes too much', () => {
     ['in many columns', Array(100).fill(text).join()],
     ['in the rows of a table function', `EXPLODE(${series}), LEN(${text})`],
     ['in arguments', `TRANSFORM(ARRAY[${text}], s => TRANSFORM(${series}, x => LEN(s)))`],
+    ['in a substring search', `INSTR(${text}, LPAD('b', amount, 'a'), -1)`],
+    ['in pattern searches', Array(3).fill(`REGEXP_EXTRACT('a{30}', ${text})`).join()],
   ])('%s is skipped and logged', async (_, columns) => {
     const select = `SELECT id, ${columns} FROM orders`
     const output = await stream(select, order(1, 'ada', 100_000), order(2, 'bob', 1))

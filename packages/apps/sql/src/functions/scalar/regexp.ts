@@ -5,7 +5,7 @@ import { arrayOf, INTEGER, STRING } from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
 import { memoizeLast, optional, scalar } from '../builders.ts'
 import type { ScalarOverload } from '../definition.ts'
-import { checkArrayLength, checkStringLength } from '../limits.ts'
+import { chargeSearch, checkArrayLength, checkStringLength } from '../limits.ts'
 
 const maxPatternLength = 2000
 /** A search takes at most one step per instruction and character. */
@@ -24,8 +24,12 @@ export function checkPatternLength(pattern: string): void {
 }
 
 export function matcherOf(regexp: RE2JS, text: string): Matcher {
-  if (regexp.programSize() * text.length <= maxSteps) return regexp.matcher(text)
-  throw new EvaluationError(`The pattern is too complex for a text of length ${text.length}`)
+  const steps = regexp.programSize() * text.length
+  if (steps > maxSteps) {
+    throw new EvaluationError(`The pattern is too complex for a text of length ${text.length}`)
+  }
+  chargeSearch(steps)
+  return regexp.matcher(text)
 }
 
 type Search = (pattern: string, text: string) => Matcher

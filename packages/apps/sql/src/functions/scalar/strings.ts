@@ -4,7 +4,7 @@ import { arrayOf, BYTES, INTEGER, mapOf, STRING } from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
 import { acceptingNull, fixed, optional, scalar, variadic } from '../builders.ts'
 import type { ScalarOverload } from '../definition.ts'
-import { checkArrayLength, checkStringLength, maxArrayLength } from '../limits.ts'
+import { chargeSearch, checkArrayLength, checkStringLength, maxArrayLength } from '../limits.ts'
 
 /** Adds the overload for BYTES, which runs the implementation on one character per byte. */
 function alsoForBytes(overload: ScalarOverload): ScalarOverload[] {
@@ -71,6 +71,7 @@ function replace(text: string, search: string, replacement: string): string {
 
 function instr(text: string | null, search: string | null, position = 1, occurrence = 1): number {
   if (text === null || search === null || !position || occurrence < 1) return 0
+  chargeSearch(text.length * search.length)
   let index = position > 0 ? position - 2 : text.length + position - search.length + 2
   for (let found = 0; found < occurrence; found++) {
     if (position > 0 ? index >= text.length : index <= 0) return 0
