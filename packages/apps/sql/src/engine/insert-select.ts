@@ -52,6 +52,13 @@ export async function planInsertSelect(
       { at },
     )
   }
+  const readsTarget = plan.sources.some(({ topic }) => topic === target.topic)
+  if (readsTarget && statement.query.where === undefined) {
+    throw new SqlError('INVALID_QUERY', `The query would copy ${target.name} into itself forever`, {
+      at,
+      hint: 'Insert into another stream, or exclude the results with WHERE.',
+    })
+  }
   // Records keep their timestamps. Readers of the target take theirs from its column.
   const sink = { ...target, timestamp: undefined }
   await validate(plan, sink, environment)

@@ -131,6 +131,7 @@ describe('planning', () => {
       ),
     ],
     ['SCHEMA_MISMATCH', 'INSERT INTO orders SELECT id, customer FROM orders'],
+    ['INVALID_QUERY', 'INSERT INTO orders SELECT * FROM orders'],
     ['READ_ONLY', 'DROP TABLE rates DELETE TOPIC'],
     ['UNKNOWN_QUERY', 'TERMINATE nothing'],
     [
