@@ -99,10 +99,12 @@ function summaryOf(entity: Entity): readonly object[] | undefined {
         type: formatType(type),
       }))
     case 'kafka_topics':
-      return entity.topics?.map(({ name, replicaInfo }) => ({
+    case 'kafka_topics_extended':
+      return entity.topics?.map(({ name, replicaInfo, ...consumerCounts }) => ({
         name,
         partitions: replicaInfo.length,
         replicas: replicaInfo[0],
+        ...consumerCounts,
       }))
     case 'queries':
       return entity.queries?.map(({ id, queryType: type, state, queryString }) => ({

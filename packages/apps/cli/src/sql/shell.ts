@@ -20,6 +20,14 @@ const keywords =
   STREAMS TABLE TABLES TERMINATE THEN TOPIC TOPICS TUMBLING UNSET VALUES WHEN WHERE WINDOW WITH
   WITHIN`.split(/\s+/)
 
+const usage = 'End a statement with a semicolon. Tab completes, Ctrl-C stops a query, Ctrl-D exits.'
+const help = `${usage}
+  SHOW TOPICS | STREAMS | TABLES | QUERIES | FUNCTIONS;
+  DESCRIBE name;  DESCRIBE FUNCTION name;  EXPLAIN query;
+  SELECT * FROM name EMIT CHANGES;
+  SET 'auto.offset.reset' = 'earliest';
+Run naru sql --help for scripts, output formats and batch queries.`
+
 /** Completes the last word of `line`, in the case in which it was typed. */
 export function complete(line: string, names: readonly string[]): CompleterResult {
   const [word = ''] = /\w*$/.exec(line) ?? []
@@ -64,12 +72,13 @@ export async function runShell(engine: SqlEngine): Promise<void> {
     prompt()
   })
 
-  printHint('End a statement with a semicolon. Tab completes, Ctrl-C stops a query, Ctrl-D exits.')
+  printHint(usage)
   void refreshNames()
   prompt()
   for await (const line of terminal) {
     if (input === '' && /^\s*(exit|quit)\s*;?\s*$/i.test(line)) break
-    input += `${line}\n`
+    if (input === '' && /^\s*help\s*;?\s*$/i.test(line)) printHint(help)
+    else input += `${line}\n`
     const { statements, unterminated } = splitStatements(input)
     if (unterminated === undefined) {
       running = new AbortController()

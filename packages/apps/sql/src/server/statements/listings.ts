@@ -1,4 +1,5 @@
 /** `SHOW` and `DESCRIBE FUNCTION`. */
+import type { Client } from '@naru/client'
 import { didYouMean, SqlError } from '../../errors.ts'
 import type { Signature } from '../../functions/definition.ts'
 import { formatParameter, formatReturnType } from '../../functions/reference.ts'
@@ -29,7 +30,7 @@ export async function show(
         : listSources(backend, kind, session)
     }
     case 'TOPICS':
-      return listTopics(session, scope === 'ALL')
+      return listTopics(session, scope === 'ALL', extended)
     case 'QUERIES':
       return listQueries(backend, extended, session)
     case 'FUNCTIONS': {
@@ -103,14 +104,41 @@ export async function describeSources(
   return { '@type': 'source_descriptions', sourceDescriptions }
 }
 
-async function listTopics({ caller }: Session, includesInternal: boolean): Promise<Entity> {
+async function listTopics(
+  { caller }: Session,
+  includesInternal: boolean,
+  extended: boolean,
+): Promise<Entity> {
   const topics = (await caller.client.admin.listTopics())
     .filter(({ name }) => includesInternal || !name.startsWith('_'))
     .map(({ name, partitions }) => ({
       name,
       replicaInfo: partitions.map(({ replicas }) => replicas.length),
     }))
-  return { '@type': 'kafka_topics', topics: topics.sort(byName) }
+    .sort(byName)
+  if (!extended) return { '@type': 'kafka_topics', topics }
+  const consumers = await consumersByTopic(caller.client)
+  const withCounts = topics.map((topic) => {
+    const groupIds = consumers.get(topic.name) ?? []
+    return { ...topic, consumerCount: groupIds.length, consumerGroupCount: new Set(groupIds).size }
+  })
+  return { '@type': 'kafka_topics_extended', topics: withCounts }
+}
+
+/** For each topic, the group id of every member that is assigned some of its partitions. */
+async function consumersByTopic({ admin }: Client): Promise<Map<string, string[]>> {
+  const consumers = new Map<string, string[]>()
+  for (const { groupId, state } of await admin.groups.list()) {
+    if (state === 'Empty') continue
+    // The group may have been deleted since the listing.
+    const group = await admin.groups.describe(groupId).catch(() => undefined)
+    for (const { assigned } of group?.members ?? []) {
+      for (const topic of new Set(assigned.map(({ topic }) => topic))) {
+        consumers.set(topic, [...(consumers.get(topic) ?? []), groupId])
+      }
+    }
+  }
+  return consumers
 }
 
 async function listQueries(backend: Backend, extended: boolean, session: Session): Promise<Entity> {
