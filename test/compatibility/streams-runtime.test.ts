@@ -273,6 +273,16 @@ describeOnNaruAndKafka((broker) => {
     expect(error.message).toContain('must fit in producer.bufferMemory')
   })
 
+  it('stops when an input topic is deleted', async () => {
+    const app = await application()
+    const streams = await app.start(count, { maintenanceIntervalMs: 100 })
+    const [[error]] = await Promise.all([
+      once(streams, 'error'),
+      broker.client.admin.deleteTopic(app.topic),
+    ])
+    expect(error.message).toBe(`Input topic ${app.topic} does not exist`)
+  })
+
   it('purges repartition topics, and starts from nothing after a reset', async () => {
     const { client } = broker
     const app = await application()

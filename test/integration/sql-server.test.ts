@@ -155,7 +155,7 @@ describe('statements', () => {
     const statements = [
       'SHOW STREAMS EXTENDED',
       'SHOW TABLES',
-      'SHOW TOPICS',
+      'SHOW TOPICS EXTENDED',
       'SHOW QUERIES EXTENDED',
       'SHOW FUNCTIONS',
       'SHOW PROPERTIES',
@@ -167,6 +167,9 @@ describe('statements', () => {
     ]
     const [, ...entities] = await executeSql(server, stream('listed') + statements.join(';'))
     expect(entities).toHaveLength(statements.length)
+    expect(entities[2].topics).toContainEqual(
+      expect.objectContaining({ name: 'listed', consumerCount: 0 }),
+    )
     expect(entities[8].sourceDescription).toMatchObject({
       partitions: 2,
       fields: [{ name: 'K', type: 'KEY' }, { name: 'V' }],
@@ -233,6 +236,22 @@ describe('persistent queries', () => {
     await executeSql(server, 'DROP TABLE sums DELETE TOPIC;')
     expect([await topicsLike(/SUMS/), await groupsLike(/SUMS/)]).toEqual([[], []])
     expect(await callJson(registry, 'GET /subjects')).not.toContain('SUMS-value')
+  })
+
+  it('fail instead of recreating a deleted sink topic', async () => {
+    const [, { commandStatus }] = await executeSql(
+      server,
+      `${stream('copied')} CREATE STREAM copies AS SELECT * FROM copied; ${insert('copied', ['a', 1])}`,
+    )
+    await expect.poll(() => queryRows(server, 'SELECT v FROM copies'), poll).toEqual([[1]])
+    await client.admin.deleteTopic('COPIES')
+    await executeSql(server, insert('copied', ['a', 2]))
+
+    const explain = async () => (await executeSql(server, `EXPLAIN ${commandStatus.queryId};`))[0]
+    await expect.poll(explain, poll).toMatchObject({ queryDescription: { state: 'ERROR' } })
+    expect(JSON.stringify(await explain())).toContain('Output topic COPIES does not exist')
+    expect(await topicsLike(/^COPIES$/)).toEqual([])
+    await executeSql(server, 'DROP STREAM copies;')
   })
 
   it('send a bad record to the processing log with its offset', async () => {

@@ -50,7 +50,7 @@ export interface StreamsOptions extends ProcessingOptions, Partial<Settings> {
   readonly consumer?: Omit<FetchOptions, 'isolationLevel' | 'budget'>
   readonly producer?: Pick<
     ProducerOptions,
-    'compression' | 'lingerMs' | 'batchSize' | 'bufferMemory'
+    'allowAutoTopicCreation' | 'compression' | 'lingerMs' | 'batchSize' | 'bufferMemory'
   >
 }
 

@@ -8,6 +8,8 @@ import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
 
+const ignoreMissing = ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
+
 export interface TaskSpec extends AssignableTask {
   readonly subtopology: Subtopology
   readonly partition: number
@@ -45,7 +47,10 @@ export async function deploy(
   const outputs = plan.subtopologies
     .flatMap(({ sinkTopics }) => sinkTopics)
     .concat(deadLetterTopic ?? [])
-  await Promise.all(outputs.map((topic) => client.topic(topic)))
+  const create = config.producer?.allowAutoTopicCreation ?? true
+  await Promise.all(
+    outputs.map((name) => requireTopic('Output', name, client.topic(name, { create }))),
+  )
 
   const tasks = plan.subtopologies.flatMap((subtopology) =>
     Array.from({ length: layout.taskCounts[subtopology.id] ?? 0 }, (_, partition) => ({
@@ -62,11 +67,11 @@ export async function deploy(
   return { plan, tasks, topics, incarnation: internal.manifestId }
 }
 
-/** @throws StaleAssignmentError if a topic has grown or was created again. */
+/** @throws StaleAssignmentError if a topic has grown, was deleted or was created again. */
 export async function checkUnchanged(client: Client, { topics }: Deployment): Promise<void> {
   for (const { name, topicId, partitions } of topics.values()) {
-    const current = await client.admin.describeTopic(name)
-    if (current.topicId !== topicId || current.partitions.length > partitions.length) {
+    const current = await client.admin.describeTopic(name).catch(ignoreMissing)
+    if (current?.topicId !== topicId || current.partitions.length > partitions.length) {
       throw new StaleAssignmentError(`The partitions of ${name} have changed`)
     }
   }
@@ -79,11 +84,13 @@ async function describeInputs(client: Client, { inputTopics, globalStores }: Top
       throw new TopologyError(
         `The topic of a global table must have no other source, but ${name} has`,
       )
-    const view = await client.admin
-      .describeTopic(name)
-      .catch(ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION))
-    if (view === undefined) throw new TopologyError(`Input topic ${name} does not exist`)
-    topics.set(name, view)
+    topics.set(name, await requireTopic('Input', name, client.admin.describeTopic(name)))
   }
   return topics
+}
+
+async function requireTopic(role: 'Input' | 'Output', name: string, lookup: Promise<TopicView>) {
+  const view = await lookup.catch(ignoreMissing)
+  if (view === undefined) throw new TopologyError(`${role} topic ${name} does not exist`)
+  return view
 }

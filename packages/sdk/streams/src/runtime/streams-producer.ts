@@ -24,6 +24,7 @@ export class StreamsProducer implements RecordCollector {
   readonly #client: Client
   readonly #consumer: PartitionConsumer
   readonly #producer: Producer
+  readonly #lookup: { readonly create: boolean }
   readonly #endOffsets = new Map<string, bigint>()
   #collected: OutputRecord[] = []
   #collectedBytes = 0
@@ -41,6 +42,7 @@ export class StreamsProducer implements RecordCollector {
     this.isTransactional = config.processingGuarantee === 'exactly_once'
     this.#client = client
     this.#consumer = consumer
+    this.#lookup = { create: config.producer?.allowAutoTopicCreation ?? true }
     this.#bufferMemory = config.producer?.bufferMemory ?? 4 << 20
     this.#producer = client.producer({
       ...config.producer,
@@ -122,7 +124,7 @@ export class StreamsProducer implements RecordCollector {
     const counts = new Map<string, number>()
     for (const { topic, partition } of collected) {
       if (typeof partition !== 'function' || counts.has(topic)) continue
-      counts.set(topic, (await this.#client.topic(topic)).partitions.length)
+      counts.set(topic, (await this.#client.topic(topic, this.#lookup)).partitions.length)
     }
     const sink = (await this.#currentTransaction()) ?? this.#producer
     const sent = sink.sendAll(collected.map((record) => toProducerRecord(record, counts)))

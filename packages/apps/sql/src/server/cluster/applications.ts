@@ -74,6 +74,8 @@ export class Applications {
       sessionTimeoutMs: config['ksql.streams.session.timeout.ms'],
       // The engine has validated that a replacement suits the state of its predecessor.
       allowOrphanedState: true,
+      // A deleted sink would come back without the partitions and configs of its statement.
+      producer: { allowAutoTopicCreation: false },
       onError: query.onError,
       ...(query.materialization && { queryServer: { ...this.#address(), secret: this.#secret() } }),
       clock,
