@@ -1,4 +1,5 @@
 import { configPage } from '@naru/broker'
+import { metricsPage } from '@naru/metrics'
 import { errorsPage } from '@naru/model'
 import { protocolPage } from '@naru/protocol'
 import { functionsPage } from '@naru/sql'
@@ -7,6 +8,7 @@ export function generatedPages(): Record<string, string> {
   return {
     'CONFIG.md': configPage(),
     'ERRORS.md': errorsPage(),
+    'METRICS.md': metricsPage(),
     'PROTOCOL.md': protocolPage(),
     'SQL-FUNCTIONS.md': functionsPage(),
   }

@@ -33,7 +33,7 @@ const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
   ['consensus', 'replication', 'coordinator-runtime'],
   ['services'],
-  ['kafka-api', 'grpc-api', 'http-api'],
+  ['kafka-api', 'grpc-api', 'http-api', 'metrics'],
   ['broker'],
 ]
 

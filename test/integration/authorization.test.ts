@@ -2,7 +2,7 @@
 // The Kafka APIs are compared with Apache Kafka in test/compatibility/authorization.
 import * as grpc from '@grpc/grpc-js'
 import { type Client, connect } from '@naru/client'
-import { healthPaths } from '@naru/http-api'
+import { httpRoutes } from '@naru/http-api'
 import { kafkaErrors, standardAuthorizer, zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type protobuf from 'protobufjs'
@@ -107,7 +107,7 @@ describe('every handler has a rule', () => {
     },
   )
 
-  it.for(Object.keys(healthPaths))('HTTP %s', async (path) => {
+  it.for(Object.keys(httpRoutes))('HTTP %s', async (path) => {
     const get = async (headers = {}) =>
       (await fetch(`http://${broker.addresses.HTTP}${path}`, { headers })).status
     const isProbe = ['/healthz/live', '/healthz/ready'].includes(path)

@@ -1,4 +1,4 @@
-import { addGauge, defineService } from '@naru/service-kit'
+import { addCounter, addGauge, defineService } from '@naru/service-kit'
 import { Worker, type WorkerDependencies } from './cluster/worker.ts'
 import { fenceZombies } from './cluster/zombie-fencing.ts'
 import { Planner } from './config/planner.ts'
@@ -45,10 +45,12 @@ function addMetrics({ metrics }: WorkerContext, worker: Worker): void {
       worker.countTasks(state),
     )
   }
-  gauge(
-    'records',
-    'Records that the tasks have moved since startup.',
-    () => worker.counters.records,
+  const counter = (name: string, help: string, read: () => number) =>
+    addCounter(metrics, `naru_connect_${name}_total`, help, read)
+  counter('records', 'Records that the tasks have moved.', () => worker.counters.records)
+  counter(
+    'skipped_records',
+    'Invalid records that they have skipped.',
+    () => worker.counters.skipped,
   )
-  gauge('skipped_records', 'Invalid records that they have skipped.', () => worker.counters.skipped)
 }

@@ -64,6 +64,12 @@ export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>
 /** One error per request item; undefined means success. */
 export type Outcomes = readonly (KafkaError | undefined)[]
 
+export interface GroupProgress {
+  readonly groupId: string
+  readonly memberCount: number
+  readonly offsets: GroupOffsets
+}
+
 export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #topics: consumer.GroupTopics
@@ -88,6 +94,12 @@ export class GroupCoordinator {
   /** Estimates the memory of all groups and offsets, in linear time. */
   measureBytes(): number {
     return sum(this.#groups.all(), (group) => groupBytes(group, this.#offsets))
+  }
+
+  /** For monitoring only: includes changes whose records are not committed yet. */
+  *progress(): Generator<GroupProgress> {
+    for (const { groupId, members } of this.#groups.all())
+      yield { groupId, memberCount: members.size, offsets: this.#offsets.get(groupId) }
   }
 
   /** Returns and clears the pending records and responses. */

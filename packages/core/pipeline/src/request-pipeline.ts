@@ -33,7 +33,9 @@ export interface Completion {
   /** A Kafka response with error codes is `completed`; only a closed connection is `failed`. */
   readonly status: 'completed' | 'denied' | 'failed' | 'cancelled'
   /** Kafka responses only. */
-  readonly responseBytes?: number
+  readonly responseBytes?: number | undefined
+  /** The body of a Kafka response. It must not be retained. */
+  readonly response?: object | undefined
   /** Time for which the transport and the handler's synchronous part blocked the event loop. */
   readonly busyMs: number
 }
@@ -116,14 +118,15 @@ export class Exchange {
   }
 
   /** Only the first call has an effect. */
-  complete(status: Completion['status'], responseBytes?: number): void {
+  complete(status: Completion['status'], responseBytes?: number, response?: object): void {
     const callbacks = this.#callbacks
     if (callbacks === undefined) return
     this.#callbacks = undefined
     const completion: Completion = {
       status: this.denial === undefined ? status : 'denied',
       busyMs: this.busyMs,
-      ...(responseBytes !== undefined && { responseBytes }),
+      responseBytes,
+      response,
     }
     for (const callback of callbacks) callback(completion)
   }

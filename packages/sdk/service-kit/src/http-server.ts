@@ -1,8 +1,9 @@
 import { maxHeaderSize, type ServerOptions } from 'node:http'
 import { fastifySwagger } from '@fastify/swagger'
 import { assert, type Clock, type Logger } from '@naru/base'
+import { addProcessMetrics } from '@naru/platform/metrics'
 import { fastify } from 'fastify'
-import { collectDefaultMetrics, Histogram, Registry } from 'prom-client'
+import { Histogram, Registry } from 'prom-client'
 import type { ServiceConfig } from './config.ts'
 import { errorResponse, HttpError, toHttpError } from './http-error.ts'
 import { limitRequests } from './request-limits.ts'
@@ -79,7 +80,7 @@ export async function createHttpServer(
   app.get('/healthz/ready', operational, (_, reply) => {
     void (isReady() ? reply.send({ status: 'ready' }) : reply.code(503).send({ status: 'unready' }))
   })
-  return { app, metrics: addMetrics(app) }
+  return { app, metrics: addMetrics(app, clock) }
 }
 
 /** Routes see the same interface over HTTPS, so the server keeps the type of an HTTP server. */
@@ -89,9 +90,10 @@ function serverOptions({ config, tls }: HttpServerOptions): { http: ServerOption
   return { http, ...(tls && { https: { ...http, ...tls, handshakeTimeout: timeoutMs } }) }
 }
 
-function addMetrics(app: HttpApp): Registry {
+function addMetrics(app: HttpApp, clock: Clock): Registry {
   const metrics = new Registry()
-  collectDefaultMetrics({ register: metrics, eventLoopMonitoringPrecision: 100 })
+  const sampling = addProcessMetrics(metrics, clock)
+  app.addHook('onClose', async () => sampling[Symbol.dispose]())
   const durations = new Histogram({
     name: 'naru_http_request_duration_seconds',
     help: 'Time from the start of a request to the end of its response.',

@@ -2,6 +2,7 @@
 
 import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import { BrokerMetrics } from '@naru/metrics'
 import { RequestGate } from '@naru/network'
 import { RateLimitedAuditLog, RequestPipeline } from '@naru/pipeline'
 import {
@@ -12,11 +13,12 @@ import {
 } from '@naru/services'
 import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
+import type { BrokerComponents } from './components.ts'
 import type { BoundAddresses } from './config/bound-addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { reconcileMinIsr } from './config/dynamic-config.ts'
 import type { Endpoint } from './config/endpoints.ts'
-import type { BrokerComponents, BrokerContext, BrokerOptions } from './context.ts'
+import type { BrokerContext, BrokerOptions } from './context.ts'
 import { createDispatcher } from './dispatcher.ts'
 import { checkListenAddresses } from './listeners/check-addresses.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
@@ -37,7 +39,7 @@ export interface Broker extends AsyncDisposable {
   readonly listeners: readonly Endpoint[]
   /** Advertised gRPC address. */
   readonly grpc?: Address
-  /** Address of the HTTP health endpoints. */
+  /** Address of the HTTP health and metrics endpoints. */
   readonly http?: Address
   /** Quorum state at the end of startup. Undefined if standalone or if there is no leader. */
   readonly quorum?: QuorumView
@@ -57,21 +59,36 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const memory = createMemoryPool(options.config, options.clock)
   const audit = new RateLimitedAuditLog(options.logger.child('audit'), options.clock)
   const policy = new ClientPolicy(options, audit)
-  const interceptors = [...policy.interceptors, ...(options.interceptors ?? [])]
+  const { nodeId } = options.config
+  const health = new BrokerHealth({ nodeId, clock: options.clock })
+  const metrics = new BrokerMetrics({
+    nodeId,
+    clock: options.clock,
+    maxSeries: options.config.number('naru.metrics.max.series'),
+    health,
+    memory,
+    connections: () => resources.connectionQuotas.countConnections(),
+  })
+  const interceptors = [
+    metrics.requests.interceptor,
+    ...policy.interceptors,
+    ...(options.interceptors ?? []),
+  ]
   const pipeline = new RequestPipeline({ ...options, interceptors })
-  return startBroker({ ...options, ...resources, memory, pipeline, audit, policy }, components)
+  const shared = { memory, pipeline, audit, policy, health, metrics }
+  return startBroker({ ...options, ...resources, ...shared }, components)
 }
 
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {
-  const { config, logger } = options
+  const { config, logger, health, metrics } = options
   await using disposables = new AsyncDisposableStack()
   disposables.use(options.security)
+  disposables.use(metrics)
   if (config.ignoredKeys.length > 0) {
     logger.warn('configs-ignored', { keys: config.ignoredKeys })
   }
   const { storage, identity } = await acquireStorage(options, disposables)
-  const health = new BrokerHealth({ nodeId: config.nodeId, clock: options.clock })
-  const http = await startHttpListener(options, health, disposables)
+  const http = await startHttpListener(options, disposables)
   const history = new PartitionHistory()
   const hooks = metadataHooks(options, components, history)
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
@@ -82,12 +99,17 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const local = await startPartitions(options, metadata, {
     components,
     disposables,
-    health,
     storage,
   })
   const services = createServices(options, { ...local, metadata, storage, health, history })
   components.logEnds = services.logEnds
   components.watches = services.watches
+  metrics.attach({
+    ...services,
+    fileSystem: options.fileSystem,
+    directories: [...services.directories.values()],
+    failedPaths: storage.failedPaths,
+  })
   const cleanup = createCleanupTasks(options, services, disposables)
   const gate = new RequestGate()
   const addresses = await startClientListeners(options, services, { gate, http, disposables })
@@ -148,7 +170,7 @@ async function startClientListeners(
 
 /** Routes metadata changes and inter-broker requests to the components that exist so far. */
 function metadataHooks(
-  { config, policy }: BrokerContext,
+  { config, policy, metrics }: BrokerContext,
   components: BrokerComponents,
   history: PartitionHistory,
 ): Parameters<typeof openMetadata>[2] {
@@ -156,6 +178,7 @@ function metadataHooks(
     configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
     onEvents: (events) => {
       history.record(events)
+      metrics.onEvents(events)
       components.groups?.onEvents(events)
     },
     onApplied: (records) => {
@@ -173,7 +196,8 @@ function metadataHooks(
       operation === logEndsOperation
         ? components.logEnds?.handleRequest(payload)
         : (components.markers?.handleBrokerRequest(operation, payload) ??
-          components.transactionVerifier?.handleBrokerRequest(operation, payload)),
+          components.transactionVerifier?.handleBrokerRequest(operation, payload) ??
+          metrics.handleBrokerRequest(operation, payload)),
     logEnds: async (replicas) => (await components.logEnds?.fetchCandidates(replicas)) ?? [],
   }
 }

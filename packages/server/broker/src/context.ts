@@ -9,21 +9,11 @@ import type {
 } from '@naru/base'
 import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
+import type { BrokerMetrics } from '@naru/metrics'
 import type { AuditLog, PipelineOptions, RequestPipeline } from '@naru/pipeline'
-import type {
-  GroupCoordinators,
-  MarkerChannel,
-  MetadataWatches,
-  Partitions,
-  PartitionVerifier,
-  ProducerIds,
-  ReplicaLogEnds,
-  TransactionCoordinators,
-} from '@naru/services'
+import type { BrokerHealth } from '@naru/services'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
-import type { DynamicConfig } from './config/dynamic-config.ts'
-import type { Replication } from './replication.ts'
 import type { Resources } from './resources/resources.ts'
 import type { BrokerSecurity } from './security/security.ts'
 import type { TestHooks } from './test-hooks.ts'
@@ -59,21 +49,6 @@ export interface BrokerContext extends BrokerOptions, Resources {
   readonly pipeline: RequestPipeline
   readonly audit: AuditLog
   readonly policy: ClientPolicy
-}
-
-export interface TransactionComponents {
-  readonly producerIds: ProducerIds
-  readonly transactions: TransactionCoordinators
-  readonly markers: MarkerChannel
-  readonly transactionVerifier: PartitionVerifier
-}
-
-/** Late-bound components: requests from other brokers can arrive before they are created. */
-export interface BrokerComponents extends Partial<TransactionComponents> {
-  partitions?: Partitions
-  replication?: Replication
-  logEnds?: ReplicaLogEnds
-  groups?: GroupCoordinators
-  dynamicConfig?: DynamicConfig
-  watches?: MetadataWatches
+  readonly health: BrokerHealth
+  readonly metrics: BrokerMetrics
 }

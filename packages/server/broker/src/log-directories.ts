@@ -55,6 +55,7 @@ export async function openLogDirectories(
       isAssigned: (name, topicId) =>
         isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
       onRecovering,
+      onSync: options.metrics.onSync,
       onOffline: (error) => handleFailure(directory, error),
     })
     disposables.defer(async () => {

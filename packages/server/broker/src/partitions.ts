@@ -3,7 +3,6 @@
 import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
-  type BrokerHealth,
   DeletionConfirmations,
   GroupConfigs,
   type GroupCoordinators,
@@ -11,8 +10,9 @@ import {
   type PartitionsOptions,
   TopicConfigs,
 } from '@naru/services'
+import type { BrokerComponents, TransactionComponents } from './components.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
-import type { BrokerComponents, BrokerContext, TransactionComponents } from './context.ts'
+import type { BrokerContext } from './context.ts'
 import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
@@ -33,7 +33,6 @@ export interface PartitionComponents extends TransactionComponents {
 interface Dependencies {
   readonly components: BrokerComponents
   readonly disposables: AsyncDisposableStack
-  readonly health: BrokerHealth
   readonly storage: BrokerStorage
 }
 
@@ -41,9 +40,9 @@ interface Dependencies {
 export async function startPartitions(
   options: BrokerContext,
   metadata: MetadataRuntime,
-  { components, disposables, health, storage }: Dependencies,
+  { components, disposables, storage }: Dependencies,
 ): Promise<PartitionComponents> {
-  const { config, logger } = options
+  const { config, logger, health, metrics } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
   const topicConfigs = new TopicConfigs(metadata.image, config)
   const directories = await openLogDirectories(options, {
@@ -63,6 +62,7 @@ export async function startPartitions(
     logger,
     deps: {
       ...replication.deps,
+      traffic: metrics.traffic,
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)

@@ -12,9 +12,10 @@ import {
   writeMarker,
 } from '@naru/services'
 import { type TransactionSettings, transactionRecordCodec } from '@naru/transaction-coordinator'
+import type { TransactionComponents } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
-import type { BrokerOptions, TransactionComponents } from './context.ts'
+import type { BrokerOptions } from './context.ts'
 
 const commitTimeoutMs = 5_000
 

@@ -70,6 +70,11 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
       .finally(() => loadWaitTimer.cancel())
   }
 
+  /** Whether the core has replayed the log and serves requests. */
+  get isActive(): boolean {
+    return this.#loadQueue === undefined && !this.#isClosed
+  }
+
   /** Runs `command` and resolves with its response once all preceding records are committed. */
   execute<T>(command: Command<C, T>): Promise<Result<T>> {
     if (this.#isClosed) return Promise.resolve(kafkaErrors.NOT_COORDINATOR)

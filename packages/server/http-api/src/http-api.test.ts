@@ -4,8 +4,8 @@ import { silentLogger, unlimitedConnections } from '@naru/base'
 import { RequestPipeline } from '@naru/pipeline'
 import type { HealthReport } from '@naru/services'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import type { Health } from './health-paths.ts'
 import { createHttpApi, type HttpApi } from './http-api.ts'
+import type { Health } from './routes.ts'
 
 const healthy: HealthReport = { isHealthy: true, status: 'ready', reasons: [] }
 const recovering: HealthReport = {
@@ -14,6 +14,8 @@ const recovering: HealthReport = {
   reasons: ['Log recovery is in progress'],
   recovery: { total: 9, recovered: 3, remainingMs: 20 },
 }
+
+const metrics = { scrape: async () => Buffer.from('naru_broker_ready 1\n') }
 
 let api: HttpApi
 let reports: Health
@@ -33,6 +35,7 @@ beforeEach(async () => {
   api = await createHttpApi({
     address,
     health,
+    metrics,
     quota: unlimitedConnections,
     pipeline: new RequestPipeline(),
     logger: silentLogger,
@@ -43,6 +46,12 @@ afterEach(() => api[Symbol.asyncDispose]())
 
 const request = (path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${api.address.port}${path}`, init)
+
+it('serves metrics in the Prometheus text format', async () => {
+  const response = await request('/metrics')
+  expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
+  expect(await response.text()).toBe('naru_broker_ready 1\n')
+})
 
 it('responds 200 when healthy, and otherwise 503 with the reasons', async () => {
   expect((await request('/healthz/ready?from=probe')).status).toBe(200)
@@ -98,6 +107,7 @@ it('fails with EADDRINUSE when the port is taken', async () => {
   const options = {
     address: api.address,
     health: reports,
+    metrics,
     quota: unlimitedConnections,
     pipeline: new RequestPipeline(),
     logger: silentLogger,

@@ -6,16 +6,15 @@ import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { type Authenticator, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
 import type { TlsAcceptor } from '@naru/platform/tls'
-import { type Health, type HealthRoute, healthPaths } from './health-paths.ts'
+import { type Reply, type Route, type RouteSources, routes } from './routes.ts'
 
 /** An ESM import evaluates every lazy export, including WebSocket, which adds 90 ms to startup. */
 const { createServer }: typeof import('node:http') = createRequire(import.meta.url)('node:http')
 
-export interface HttpApiOptions {
+export interface HttpApiOptions extends RouteSources {
   /** Port 0 picks a free one. */
   readonly address: Address
   readonly quota: ConnectionQuota
-  readonly health: Health
   readonly pipeline: RequestPipeline
   readonly tls?: Pick<TlsAcceptor, 'accept'> | undefined
   readonly authenticator?: Authenticator | undefined
@@ -27,7 +26,7 @@ export interface HttpApi extends AsyncDisposable {
   readonly address: Address
 }
 
-/** Tight limits suffice for health probes. */
+/** Tight limits suffice for probes and scrapes. */
 const limits = {
   maxHeaderBytes: 8_192,
   requestTimeoutMs: 5_000,
@@ -67,19 +66,13 @@ export async function createHttpApi(options: HttpApiOptions): Promise<HttpApi> {
   }
 }
 
-interface Reply {
-  readonly statusCode: number
-  readonly body: object
-  readonly headers?: Readonly<Record<string, string>>
-}
-
 async function handleRequest(
-  { health, pipeline, authenticator }: HttpApiOptions,
+  { pipeline, authenticator, ...sources }: HttpApiOptions,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const path = request.url?.split('?', 1)[0] ?? ''
-  const route = Object.hasOwn(healthPaths, path) ? healthPaths[path] : undefined
+  const route = Object.hasOwn(routes, path) ? routes[path] : undefined
   const clientAddress = request.socket.remoteAddress ?? ''
   const isProbe = route?.actions().length === 0
   const identity = await (isProbe ? undefined : authenticator)?.identifyRequest({
@@ -105,7 +98,7 @@ async function handleRequest(
     actions: () => route?.actions() ?? [],
   })
   try {
-    const reply = exchange.denial ? deny(exchange.denial) : await serve(health, route, request)
+    const reply = exchange.denial ? deny(exchange.denial) : await serve(sources, route, request)
     exchange.complete(reply.statusCode === 200 ? 'completed' : 'failed')
     if (exchange.throttleTimeMs > 0) response.setHeader(throttleTimeHeader, exchange.throttleTimeMs)
     send(response, reply)
@@ -116,16 +109,15 @@ async function handleRequest(
 }
 
 async function serve(
-  health: Health,
-  route: HealthRoute | undefined,
+  sources: RouteSources,
+  route: Route | undefined,
   { method }: IncomingMessage,
 ): Promise<Reply> {
-  if (route === undefined) return { statusCode: 404, body: { paths: Object.keys(healthPaths) } }
+  if (route === undefined) return { statusCode: 404, body: { paths: Object.keys(routes) } }
   if (method !== 'GET' && method !== 'HEAD') {
     return { statusCode: 405, body: {}, headers: { allow: 'GET, HEAD' } }
   }
-  const { isHealthy, ...body } = await route.check(health)
-  return { statusCode: isHealthy ? 200 : 503, body }
+  return route.handle(sources)
 }
 
 function unauthenticated(error: KafkaError): Reply {
@@ -142,10 +134,10 @@ function deny(error: KafkaError): Reply {
 function send(response: ServerResponse, { statusCode, body, headers }: Reply): void {
   // Probe results must not be cached, and keep-alive connections would delay shutdown.
   response.writeHead(statusCode, {
-    ...headers,
     'content-type': 'application/json',
+    ...headers,
     'cache-control': 'no-store',
     connection: 'close',
   })
-  response.end(`${JSON.stringify(body)}\n`)
+  response.end(Buffer.isBuffer(body) ? body : `${JSON.stringify(body)}\n`)
 }

@@ -1,2 +1,2 @@
-export { healthPaths } from './health-paths.ts'
 export { createHttpApi } from './http-api.ts'
+export { routes as httpRoutes } from './routes.ts'

@@ -71,6 +71,8 @@ export interface FlusherOptions {
   readonly maxDirtyBytes: MaxDirtyBytes
   /** See {@link JournalLimits}. */
   readonly maxCycleBytes: () => number
+  /** Called when the fsync of a segment starts. */
+  readonly onSync?: (sync: Promise<void>) => void
   readonly onError: (error: unknown) => void
 }
 
@@ -79,6 +81,7 @@ export class Flusher {
   readonly #completedLsn: () => bigint
   readonly #maxDirtyBytes: MaxDirtyBytes
   readonly #maxCycleBytes: () => number
+  readonly #onSync: FlusherOptions['onSync']
   readonly #onError: (error: unknown) => void
   readonly #states = new Map<Log, FlushState>()
   readonly #flushing = new Map<Log, { done: Promise<void>; firstLsn: bigint | undefined }>()
@@ -93,6 +96,7 @@ export class Flusher {
     this.#completedLsn = options.completedLsn
     this.#maxDirtyBytes = options.maxDirtyBytes
     this.#maxCycleBytes = options.maxCycleBytes
+    this.#onSync = options.onSync
     this.#onError = options.onError
   }
 
@@ -305,7 +309,9 @@ export class Flusher {
   async syncSegment(segment: Segment): Promise<void> {
     const lease = await this.#storage.openSegment(segment, { create: true })
     try {
-      await lease.file.datasync()
+      const sync = lease.file.datasync()
+      this.#onSync?.(sync)
+      await sync
     } finally {
       lease.release()
     }

@@ -37,5 +37,7 @@ export interface LogDirectoryOptions {
   readonly isAssigned?: (name: string, topicId: string) => boolean
   /** Called once recovery has counted the logs, and after each recovered log. */
   readonly onRecovering?: (progress: RecoveryProgress) => void
+  /** Called after each durable journal write and each fsync of a segment. */
+  readonly onSync?: ((kind: 'journal' | 'segment', durationMs: number) => void) | undefined
   readonly onOffline: (error: LogDirectoryError) => void
 }

@@ -32,6 +32,16 @@ export class WritePipeline {
   constructor(options: LogDirectoryOptions, journal: Journal, deps: WritePipelineDependencies) {
     const { fileSystem, openFiles, logger, clock } = options
     const { hasMissingLogs, isOffline, checkpoint, onError } = deps
+    const timed = (kind: 'journal' | 'segment') => (sync: Promise<unknown>) => {
+      const { onSync } = options
+      if (onSync === undefined) return
+      const startMs = clock.monotonic()
+      // The caller handles a failure.
+      sync.then(
+        () => onSync(kind, clock.monotonic() - startMs),
+        () => {},
+      )
+    }
     this.#logs = deps.logs
     this.journal = journal
     this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
@@ -51,6 +61,7 @@ export class WritePipeline {
         this.flusher.recordWritten(runs, lsn)
         this.checkpointer.recordWritten(runs)
       },
+      onJournalWrite: timed('journal'),
       onFull: () => void this.checkpointer.reclaimJournalSpace(),
       onError,
     })
@@ -58,6 +69,7 @@ export class WritePipeline {
       storage: this.storage,
       completedLsn: () => this.groupCommit.completedLsn,
       maxDirtyBytes: options.maxDirtyBytes ?? defaultMaxDirtyBytes,
+      onSync: timed('segment'),
       maxCycleBytes: () => journal.limits.maxCycleBytes,
       onError,
     })

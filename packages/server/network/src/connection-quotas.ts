@@ -57,6 +57,12 @@ export class ConnectionQuotas {
     return { admit: (connection) => this.#admit(listener, connection) }
   }
 
+  /** The number of open connections, by listener. */
+  countConnections(): [listener: string, count: number][] {
+    const listeners = Object.values(this.#listeners).flat()
+    return listeners.map(({ name, connections }) => [name, connections.size])
+  }
+
   #admit(listener: ListenerState, connection: TrackedConnection): (() => void) | undefined {
     // A dual-stack socket reports IPv4 clients as IPv4-mapped addresses.
     const ip = connection.host?.replace(/^::ffff:(?=\d+\.)/, '')

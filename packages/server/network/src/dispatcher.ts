@@ -205,7 +205,7 @@ export class Dispatcher {
     const startMs = this.#now()
     const writer = result === noResponse ? undefined : encode(call, result, throttleTimeMs)
     exchange.busyMs += this.#now() - startMs
-    exchange.complete('completed', writer?.position)
+    exchange.complete('completed', writer?.position, result === noResponse ? undefined : result)
     if (exchange.throttleTimeMs > 0) call.session.mute?.(exchange.throttleTimeMs)
     if (result === noResponse || writer === undefined) return undefined
     // The throttle time may depend on the size of the response that carries it.

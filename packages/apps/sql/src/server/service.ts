@@ -1,4 +1,4 @@
-import { addGauge, anonymousCaller, defineService } from '@naru/service-kit'
+import { addCounter, addGauge, anonymousCaller, defineService } from '@naru/service-kit'
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { type Backend, openBackend } from './backend.ts'
@@ -72,6 +72,16 @@ function addMetrics({ context, persistent, transient, processingLog }: Backend):
   )
   gauge('push_queries', 'Queries that read topics for a client.', () => transient.running.size)
   gauge('pull_queries', 'Pull queries of tables in flight.', () => transient.pullCount)
-  gauge('processing_failures', 'Failures of records since startup.', () => processingLog.failures)
-  gauge('processing_log_dropped', 'Failures that could not be logged.', () => processingLog.dropped)
+  const counter = (name: string, help: string, read: () => number) =>
+    addCounter(context.metrics, `naru_sql_${name}_total`, help, read)
+  counter(
+    'processing_failures',
+    'Records that could not be processed.',
+    () => processingLog.failures,
+  )
+  counter(
+    'processing_log_dropped',
+    'Failures that could not be logged.',
+    () => processingLog.dropped,
+  )
 }

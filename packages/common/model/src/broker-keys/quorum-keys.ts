@@ -113,6 +113,15 @@ export const quorumKeys: readonly ConfigKey[] = [
     ...list,
     default: '',
     documentation:
-      'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/cluster`, `/healthz/safe-to-stop`); an empty host binds every address. Opens before log recovery. Disabled if not set.',
+      'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/cluster`, `/healthz/safe-to-stop`) and `/metrics`; an empty host binds every address. Opens before log recovery. Disabled if not set.',
+  },
+  {
+    name: 'naru.metrics.max.series',
+    ...int,
+    default: '5000',
+    min: 1,
+    max: 20_000,
+    documentation:
+      'The most series that a broker exports for each metric with a `topic` or `consumergroup` label. `naru_metrics_dropped_series` counts the rest.',
   },
 ]

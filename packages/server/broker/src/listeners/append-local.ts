@@ -46,14 +46,14 @@ export function appendLocal(
     // The copy stays in the log's queue even if the call is cancelled.
     const release = retain()
     return new Promise<ProduceResult>((resolve) => produce(replica, request, resolve))
+      .then(({ error, message, baseOffset }) => {
+        const response = { errorCode: error.code, errorMessage: message, baseOffset }
+        exchange.complete('completed', undefined, response)
+        return response
+      })
       .finally(() => {
         release()
-        exchange.complete('completed')
+        exchange.complete('failed')
       })
-      .then(({ error, message, baseOffset }) => ({
-        errorCode: error.code,
-        errorMessage: message,
-        baseOffset,
-      }))
   }
 }

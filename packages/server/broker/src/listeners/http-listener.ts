@@ -1,15 +1,21 @@
 import type { Address } from '@naru/base'
 import { createHttpApi } from '@naru/http-api'
-import type { BrokerHealth } from '@naru/services'
 import type { ListenAddress } from '../config/addresses.ts'
 import { httpListenerName } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
 import { addressesOf } from './listen-addresses.ts'
 
-/** Starts the HTTP listener for health probes, if configured, and returns its bound address. */
+/** Starts the listener for probes and metrics, if configured, and returns its bound address. */
 export async function startHttpListener(
-  { config: { http }, logger, pipeline, connectionQuotas, security }: BrokerContext,
-  health: BrokerHealth,
+  {
+    config: { http },
+    logger,
+    pipeline,
+    connectionQuotas,
+    security,
+    health,
+    metrics,
+  }: BrokerContext,
   disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
   if (http === undefined) return undefined
@@ -23,6 +29,7 @@ export async function startHttpListener(
       address,
       quota,
       health,
+      metrics,
       pipeline,
       tls: tls?.acceptor,
       authenticator,

@@ -35,6 +35,8 @@ export interface GroupCommitOptions {
   readonly inPlace: Pick<InPlaceWritesOptions, 'minBytes' | 'syncSegment' | 'checkpointLog'>
   /** Called when a round's segments are written and its journal entry is durable. */
   readonly onWritten: (runs: readonly RoundRun[], lsn: bigint | undefined) => void
+  /** Called when the journal write of a round starts. */
+  readonly onJournalWrite?: (write: Promise<unknown>) => void
   /** Called each time a round cannot start because the journal is full. */
   readonly onFull: () => void
   readonly onError: (error: unknown) => void
@@ -184,7 +186,11 @@ export class GroupCommit {
     const round: Round = { runs: entries, lsn, isWritten: false }
     this.#roundsInFlight.push(round)
     const writes: Promise<unknown>[] = []
-    if (journaled.length > 0) writes.push(journal.write(journaled))
+    if (journaled.length > 0) {
+      const write = journal.write(journaled)
+      this.#options.onJournalWrite?.(write)
+      writes.push(write)
+    }
     for (const { run } of entries) {
       const writing = this.#writeRun(run)
       if (writing !== undefined) writes.push(writing)

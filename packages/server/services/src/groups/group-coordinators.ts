@@ -7,13 +7,14 @@ import type { MetadataRuntime } from '@naru/consensus'
 import type { CoordinatorRuntime } from '@naru/coordinator-runtime'
 import {
   GroupCoordinator,
+  type GroupProgress,
   type GroupRecord,
   type GroupSettings,
   GroupTopics,
   StateQuota,
 } from '@naru/group-coordinator'
 import type { MetadataRecord, TimelineEvent } from '@naru/metadata'
-import { kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
 import {
   type CoordinatorCommand,
   CoordinatorHost,
@@ -96,6 +97,15 @@ export class GroupCoordinators {
   /** Runs `command` on the coordinators of all partitions that this broker leads. */
   executeAll<T>(command: Command<T>): Promise<Result<T>[]> {
     return this.#host.executeAll(command)
+  }
+
+  /** The groups of the loaded coordinators. Does not wait for replication. */
+  *progress(): Generator<GroupProgress> {
+    const { partitions, topic } = this.#options
+    for (const [partition, { core, runtime }] of [...this.#host.shards]) {
+      const isLeader = !isError(partitions.getTrustedLeader(topic.name, partition))
+      if (isLeader && runtime.isActive) yield* core.progress()
+    }
   }
 
   /** Loads the coordinators eagerly at startup, so that dead members time out. */

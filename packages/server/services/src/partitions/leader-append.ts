@@ -38,7 +38,9 @@ export function appendFromClient(
   if (isError(sequenceCheck)) return sequenceCheck
   if (sequenceCheck.kind !== 'duplicate') {
     if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
-    return write(replica, leaderReplica, prepared.batch, replica.deps.clock.now())
+    const { batch, header } = prepared
+    replica.deps.traffic?.onAppend(replica.topic, batch.length, header.recordCount)
+    return write(replica, leaderReplica, batch, replica.deps.clock.now())
   }
   const { baseOffset, lastOffset, timestamp } = sequenceCheck.original
   return { baseOffset, endOffset: lastOffset + 1n, logAppendTimeMs: timestamp }

@@ -28,9 +28,16 @@ import {
   type RoleStart,
 } from './replica-roles.ts'
 
+/** Counts the record batches that clients write and read. */
+export interface TrafficObserver {
+  onAppend(topic: string, bytes: number, records: number): void
+  onFetch(topic: string, bytes: number): void
+}
+
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends RoleDependencies {
   readonly streamer: BatchStreamer
+  readonly traffic?: TrafficObserver
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
   follow(replica: FollowerReplica): void

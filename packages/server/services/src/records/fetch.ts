@@ -111,14 +111,25 @@ export async function fetch(
     }
     const remainingMs = deadline - clock.monotonic()
     const isSatisfied = bytes >= minBytes || results.length === 0
-    if (isSatisfied || mustComplete || remainingMs <= 0 || waiter.isClosed) return results
+    if (isSatisfied || mustComplete || remainingMs <= 0 || waiter.isClosed)
+      return countTraffic(request, results)
     // Waiting does not help if the size limits already excluded records.
-    if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i))) return results
+    if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i)))
+      return countTraffic(request, results)
     // A parked fetch holds no records.
     const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
     request.memory.release()
     await awaitRecords(clock, request, highWatermarks, { remainingMs, waiter })
   }
+}
+
+function countTraffic(request: FetchRequest, results: FetchedPartition[]): FetchedPartition[] {
+  for (const [index, { records }] of results.entries()) {
+    if (records.length === 0) continue
+    const replica = request.partitions[index]?.replica
+    replica?.deps.traffic?.onFetch(replica.topic, records.length)
+  }
+  return results
 }
 
 function isOutOfRange({ error }: FetchedPartition): boolean {

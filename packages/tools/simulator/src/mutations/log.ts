@@ -7,8 +7,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'an acknowledgement waits for the journal',
     file: log('journal/group-commit'),
-    from: '    if (journaled.length > 0) writes.push(journal.write(journaled))\n',
-    to: '    if (journaled.length > 0) journal.write(journaled).catch(() => {})\n',
+    from: '      writes.push(write)\n',
+    to: '      write.catch(() => {})\n',
   },
   {
     rule: 'an acknowledgement waits for all earlier rounds',
@@ -84,8 +84,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a flush syncs the segment data',
     file: log('flusher'),
-    from: '      await lease.file.datasync()\n',
-    to: '',
+    from: 'const sync = lease.file.datasync()',
+    to: 'const sync = Promise.resolve()',
   },
   {
     rule: 'a checkpoint is synced before it is renamed',

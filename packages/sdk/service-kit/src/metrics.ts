@@ -1,0 +1,29 @@
+import { Counter, Gauge, type Registry } from 'prom-client'
+
+/** Adds a gauge that is read on each scrape. */
+export function addGauge(metrics: Registry, name: string, help: string, read: () => number): void {
+  const gauge: Gauge = new Gauge({
+    name,
+    help,
+    registers: [metrics],
+    collect: () => gauge.set(read()),
+  })
+}
+
+/** Adds a counter whose total is read on each scrape. `name` ends in `_total`. */
+export function addCounter(
+  metrics: Registry,
+  name: string,
+  help: string,
+  read: () => number,
+): void {
+  const counter: Counter = new Counter({
+    name,
+    help,
+    registers: [metrics],
+    collect() {
+      counter.reset()
+      counter.inc(read())
+    },
+  })
+}

@@ -1,0 +1,29 @@
+import type {
+  GroupCoordinators,
+  MarkerChannel,
+  MetadataWatches,
+  Partitions,
+  PartitionVerifier,
+  ProducerIds,
+  ReplicaLogEnds,
+  TransactionCoordinators,
+} from '@naru/services'
+import type { DynamicConfig } from './config/dynamic-config.ts'
+import type { Replication } from './replication.ts'
+
+export interface TransactionComponents {
+  readonly producerIds: ProducerIds
+  readonly transactions: TransactionCoordinators
+  readonly markers: MarkerChannel
+  readonly transactionVerifier: PartitionVerifier
+}
+
+/** Late-bound components: requests from other brokers can arrive before they are created. */
+export interface BrokerComponents extends Partial<TransactionComponents> {
+  partitions?: Partitions
+  replication?: Replication
+  logEnds?: ReplicaLogEnds
+  groups?: GroupCoordinators
+  dynamicConfig?: DynamicConfig
+  watches?: MetadataWatches
+}

@@ -1,0 +1,57 @@
+import { type Action, onCluster } from '@naru/pipeline'
+import type { BrokerHealth, HealthReport } from '@naru/services'
+
+export type Health = Pick<BrokerHealth, 'readiness' | 'clusterHealth' | 'checkSafeToStop'>
+
+export interface RouteSources {
+  readonly health: Health
+  /** `scrape` resolves with Prometheus's text format. */
+  readonly metrics: { scrape(): Promise<Buffer> }
+}
+
+export interface Reply {
+  readonly statusCode: number
+  /** Sent as JSON unless it is a Buffer. */
+  readonly body: object
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+export interface Route {
+  actions(): readonly Action[]
+  handle(sources: RouteSources): Reply | Promise<Reply>
+}
+
+/** Orchestrators probe without credentials. */
+const unrestricted = () => []
+const describeCluster = () => [onCluster('DESCRIBE')]
+
+/** By path. */
+export const routes: Readonly<Record<string, Route>> = {
+  // Any response proves that the main event loop is running. A recovering broker is live.
+  '/healthz/live': {
+    actions: unrestricted,
+    handle: ({ health }) => toReply({ ...health.readiness(), isHealthy: true }),
+  },
+  '/healthz/ready': { actions: unrestricted, handle: ({ health }) => toReply(health.readiness()) },
+  '/healthz/cluster': {
+    actions: describeCluster,
+    handle: async ({ health }) => toReply(await health.clusterHealth()),
+  },
+  '/healthz/safe-to-stop': {
+    actions: describeCluster,
+    handle: async ({ health }) => toReply(await health.checkSafeToStop()),
+  },
+  // Discloses topic and group names, as DescribeLogDirs and ListGroups do with this permission.
+  '/metrics': {
+    actions: describeCluster,
+    handle: async ({ metrics }) => ({
+      statusCode: 200,
+      body: await metrics.scrape(),
+      headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' },
+    }),
+  },
+}
+
+function toReply({ isHealthy, ...body }: HealthReport): Reply {
+  return { statusCode: isHealthy ? 200 : 503, body }
+}

@@ -1,0 +1,94 @@
+import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
+import type { TimelineEvent } from '@naru/metadata'
+import type { NodeId } from '@naru/model'
+import type { BrokerHealth } from '@naru/services'
+import { ClusterMetrics, type ClusterSources } from './cluster-metrics.ts'
+import { DurationHistogram } from './counters/duration-histogram.ts'
+import { RequestCounters } from './counters/request-counters.ts'
+import { TopicCounters } from './counters/topic-counters.ts'
+import { backlogOperation } from './lag/backlog-protocol.ts'
+import { memoize } from './memoize.ts'
+import { Samples } from './samples.ts'
+
+/** Bounds the cost of scrapes, however many scrapers there are. */
+const scrapeMaxAgeMs = 1_000
+
+export interface BrokerMetricsOptions {
+  readonly nodeId: NodeId
+  readonly clock: Clock
+  /** Per metric whose labels clients choose. */
+  readonly maxSeries: number
+  readonly health: Pick<BrokerHealth, 'readiness'>
+  readonly memory: Pick<MemoryPool, 'usedBytes'>
+  /** The number of connections of each listener. */
+  readonly connections: () => Iterable<readonly [listener: string, count: number]>
+}
+
+/** The metrics of one broker, which can be scraped from the start of its recovery. */
+export class BrokerMetrics implements AsyncDisposable {
+  readonly requests: RequestCounters
+  readonly traffic: TopicCounters
+  /** Resolves with the metrics in Prometheus's text format. */
+  readonly scrape: () => Promise<Buffer>
+  readonly #options: BrokerMetricsOptions
+  readonly #syncs = { journal: new DurationHistogram(), segment: new DurationHistogram() }
+  #cluster: ClusterMetrics | undefined
+  #exposition: ReturnType<typeof loadExposition> | undefined
+
+  constructor(options: BrokerMetricsOptions) {
+    this.#options = options
+    this.requests = new RequestCounters(options.clock)
+    this.traffic = new TopicCounters(options.maxSeries)
+    this.scrape = memoize(options.clock, scrapeMaxAgeMs, () => this.#scrape())
+  }
+
+  /** Called once the logs are recovered. Earlier events are a replay of history. */
+  attach(sources: ClusterSources): void {
+    this.#cluster = new ClusterMetrics({ ...this.#options, ...sources })
+  }
+
+  readonly onSync = (kind: 'journal' | 'segment', durationMs: number): void =>
+    this.#syncs[kind].observe(durationMs)
+
+  onEvents(events: readonly TimelineEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'topicDeleted') this.traffic.onTopicDeleted(event.topic)
+      else this.#cluster?.events.record(event)
+    }
+  }
+
+  /** Undefined if the operation belongs to another component. */
+  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
+    if (operation !== backlogOperation) return undefined
+    return this.#cluster?.backlogs.handleRequest(payload)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const exposition = await this.#exposition
+    exposition?.[Symbol.dispose]()
+  }
+
+  async #scrape(): Promise<Buffer> {
+    const { clock, maxSeries, health, memory, connections } = this.#options
+    this.#exposition ??= loadExposition(clock)
+    const exposition = await this.#exposition
+    const samples = new Samples(maxSeries)
+    if (this.#cluster !== undefined) {
+      await this.#cluster.collect(samples)
+      this.traffic.collect(samples, this.#cluster.topics)
+    }
+    this.requests.collect(samples)
+    samples.set('naru_broker_ready', health.readiness().isHealthy)
+    samples.set('naru_memory_pool_used_bytes', memory.usedBytes)
+    for (const [listener, count] of connections())
+      samples.add('naru_connections', { listener }, count)
+    for (const [kind, histogram] of Object.entries(this.#syncs))
+      samples.addHistogram('naru_fsync_duration_seconds', { kind }, histogram)
+    return exposition.format(samples, new TimeSlicer(clock))
+  }
+}
+
+async function loadExposition(clock: Clock) {
+  const { Exposition } = await import('./scrape/exposition.ts')
+  return new Exposition(clock)
+}

@@ -1,0 +1,134 @@
+/**
+ * The metrics of a broker. `kafka_*` names are those of kafka_exporter and of Strimzi's rules for
+ * the JMX exporter, so that existing dashboards and alerts keep working.
+ */
+
+export interface MetricDefinition {
+  readonly type: 'counter' | 'gauge' | 'histogram'
+  readonly help: string
+  readonly labels: readonly string[]
+}
+
+function definer(type: MetricDefinition['type']) {
+  return <const L extends string = never>(help: string, ...labels: L[]) => ({ type, help, labels })
+}
+
+const counter = definer('counter')
+const gauge = definer('gauge')
+const histogram = definer('histogram')
+const api = ['protocol', 'api'] as const
+const partition = ['topic', 'partition'] as const
+const offset = ['consumergroup', ...partition] as const
+
+const requests = {
+  naru_requests_total: counter('Finished requests.', ...api, 'status'),
+  naru_request_errors_total: counter('Error codes in Kafka responses.', ...api, 'error'),
+  naru_request_duration_seconds: histogram(
+    'Time from admission to response, including long polls and the lifetime of streams.',
+    ...api,
+  ),
+  naru_request_bytes_total: counter('Size of Kafka requests.', ...api),
+  naru_response_bytes_total: counter('Size of Kafka responses.', ...api),
+  naru_connections: gauge('Open inbound connections.', 'listener'),
+  naru_memory_pool_used_bytes: gauge('Memory held for requests and responses.'),
+  kafka_server_brokertopicmetrics_messagesin_total: counter('Records from producers.', 'topic'),
+  kafka_server_brokertopicmetrics_bytesin_total: counter('Batch bytes from producers.', 'topic'),
+  kafka_server_brokertopicmetrics_bytesout_total: counter('Batch bytes to consumers.', 'topic'),
+}
+
+const replication = {
+  kafka_server_replicamanager_partitioncount: gauge('Replicas on this broker.'),
+  kafka_server_replicamanager_leadercount: gauge('Partitions that this broker leads.'),
+  kafka_server_replicamanager_underreplicatedpartitions: gauge(
+    'Led partitions with a replica outside the ISR, not counting replicas being added.',
+  ),
+  kafka_server_replicamanager_underminisrpartitioncount: gauge(
+    'Led partitions whose ISR is smaller than min.insync.replicas.',
+  ),
+  kafka_server_replicamanager_reassigningpartitions: gauge('Led partitions being reassigned.'),
+  kafka_server_replicamanager_isrshrinks_total: counter('ISR shrinks of led partitions.'),
+  kafka_server_replicamanager_isrexpands_total: counter('ISR expansions of led partitions.'),
+  kafka_topic_partition_current_offset: gauge('High watermark of a led partition.', ...partition),
+  kafka_topic_partition_oldest_offset: gauge('Log start offset of a led partition.', ...partition),
+}
+
+const storage = {
+  kafka_log_log_size: gauge('Size of a local replica in bytes.', ...partition),
+  kafka_log_logmanager_offlinelogdirectorycount: gauge('Log directories that have failed.'),
+  naru_log_dir_capacity_bytes: gauge('Size of the file system of a log directory.', 'dir'),
+  naru_log_dir_free_bytes: gauge('Usable space on that file system.', 'dir'),
+  naru_fsync_duration_seconds: histogram(
+    'Time of a durable journal write or of a segment fsync.',
+    'kind',
+  ),
+}
+
+const quorum = {
+  naru_broker_info: gauge('Always 1.', 'node_id', 'cluster_id', 'rack'),
+  naru_broker_ready: gauge('1 if the readiness probe succeeds.'),
+  kafka_controller_kafkacontroller_activecontrollercount: gauge('1 on the active controller.'),
+  kafka_server_raftmetrics_current_leader: gauge('Node id of the quorum leader; -1 if unknown.'),
+  kafka_server_raftmetrics_current_epoch: gauge('Epoch of the quorum.'),
+  naru_quorum_voters: gauge('Size of the voter set.'),
+  naru_metadata_applied_offset: gauge('Last metadata log entry that this broker has applied.'),
+  kafka_controller_controllerstats_uncleanleaderelections_total: counter(
+    'Unclean leader elections while this broker was the controller.',
+  ),
+  naru_leader_elections_total: counter('Leader elections while this broker was the controller.'),
+  naru_metrics_dropped_series: gauge('Series omitted or merged because of a limit.', 'metric'),
+}
+
+const controller = {
+  kafka_brokers: gauge('Registered brokers that are not fenced.'),
+  kafka_controller_kafkacontroller_fencedbrokercount: gauge('Fenced brokers.'),
+  kafka_controller_kafkacontroller_globaltopiccount: gauge('Topics.'),
+  kafka_controller_kafkacontroller_globalpartitioncount: gauge('Partitions.'),
+  kafka_controller_kafkacontroller_offlinepartitionscount: gauge('Partitions without a leader.'),
+  kafka_controller_kafkacontroller_preferredreplicaimbalancecount: gauge(
+    'Partitions that are not led by their preferred replica.',
+  ),
+  kafka_topic_partitions: gauge('Partitions of a topic.', 'topic'),
+  kafka_topic_partition_leader: gauge('Node id of the leader; -1 if offline.', ...partition),
+  kafka_topic_partition_replicas: gauge('Number of replicas.', ...partition),
+  kafka_topic_partition_in_sync_replica: gauge('Size of the ISR.', ...partition),
+}
+
+const groups = {
+  kafka_consumergroup_members: gauge('Members of a group.', 'consumergroup'),
+  kafka_consumergroup_current_offset: gauge('Committed offset.', ...offset),
+  kafka_consumergroup_lag: gauge('High watermark minus committed offset.', ...offset),
+  kafka_consumergroup_lag_seconds: gauge(
+    'Age of the first batch after the committed offset; 0 if there is none.',
+    ...offset,
+  ),
+}
+
+/** By heading in the reference. */
+export const sections = {
+  'Requests and traffic': requests,
+  Replication: replication,
+  Storage: storage,
+  'Broker and quorum': quorum,
+  'Cluster, from the active controller only': controller,
+  "Consumer groups, from each group's coordinator only": groups,
+}
+
+export const catalog = {
+  ...requests,
+  ...replication,
+  ...storage,
+  ...quorum,
+  ...controller,
+  ...groups,
+}
+
+export type MetricName = keyof typeof catalog
+
+export type LabelsOf<N extends MetricName> = Readonly<
+  Record<(typeof catalog)[N]['labels'][number], string | number>
+>
+
+/** Whether clients choose the values of one of its labels. */
+export function isCapped({ labels }: MetricDefinition): boolean {
+  return labels.includes('topic') || labels.includes('consumergroup')
+}

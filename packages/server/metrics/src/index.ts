@@ -1,0 +1,2 @@
+export { BrokerMetrics } from './broker-metrics.ts'
+export { metricsPage } from './metrics-page.ts'

@@ -1,0 +1,37 @@
+/**
+ * The inter-broker operation by which a coordinator asks a leader what follows committed offsets.
+ * A broker that predates it rejects it, and the lag of its partitions is then omitted.
+ */
+import { bufferCodec } from '@naru/consensus'
+import type { TopicId } from '@naru/model'
+import { array, int32, int64, struct, uuid } from '@naru/protocol'
+
+export const backlogOperation = 'backlog'
+
+export interface BacklogQuery {
+  readonly topicId: TopicId
+  readonly partition: number
+  /** The offset whose timestamp is needed, or `unknown` for none. */
+  readonly offset: bigint
+}
+
+export interface Backlog {
+  /** `unknown` if the broker is not the leader. */
+  readonly highWatermark: bigint
+  /** Of the first batch with records from the offset on, or one of the constants below. */
+  readonly timestamp: bigint
+}
+
+export const unknown = -1n
+/** Nothing, or only transaction markers and compacted batches, follow the offset. */
+export const noRecords = -2n
+/** The batch has no timestamp. */
+export const noTimestamp = -3n
+
+export const requestCodec = bufferCodec(
+  struct({ queries: array(struct({ topicId: uuid, partition: int32, offset: int64 })) }),
+)
+/** In request order. */
+export const responseCodec = bufferCodec(
+  struct({ backlogs: array(struct({ highWatermark: int64, timestamp: int64 })) }),
+)

@@ -1,0 +1,86 @@
+/** The leader's side of the backlog operation. */
+import { type Clock, max, type TimeSlicer } from '@naru/base'
+import { isError } from '@naru/model'
+import { batchesOf, isControl, readBatchHeader } from '@naru/records'
+import { type LocalReplica, type Partitions, storageError } from '@naru/services'
+import {
+  type Backlog,
+  noRecords,
+  noTimestamp,
+  requestCodec,
+  responseCodec,
+  unknown,
+} from './backlog-protocol.ts'
+
+/** Per request. Timestamps beyond these limits are `unknown`, and the coordinator asks again. */
+const readLimits = { timeMs: 200, bytes: 16 << 20 }
+/** Covers a run of markers. A larger first batch is read whole. */
+const readBytes = 4_096
+
+export interface BacklogServiceOptions {
+  readonly partitions: Pick<Partitions, 'getTrustedLeader' | 'topicName'>
+  readonly clock: Pick<Clock, 'monotonic'>
+  readonly slicer: TimeSlicer
+}
+
+interface Budget {
+  readonly deadlineMs: number
+  bytes: number
+}
+
+/** The high watermark of a led partition. Only an unreplicated log stays unloaded. */
+export function committedEnd({ leader, log }: LocalReplica): bigint {
+  return leader?.highWatermark ?? log.logEndOffset
+}
+
+export class BacklogService {
+  readonly #options: BacklogServiceOptions
+
+  constructor(options: BacklogServiceOptions) {
+    this.#options = options
+  }
+
+  async handleRequest(payload: Buffer): Promise<Buffer> {
+    const { partitions, clock, slicer } = this.#options
+    const budget = { deadlineMs: clock.monotonic() + readLimits.timeMs, bytes: readLimits.bytes }
+    const backlogs: Backlog[] = []
+    for (const { topicId, partition, offset } of requestCodec.decode(payload).queries) {
+      if (slicer.shouldYield()) await slicer.yield()
+      const replica = partitions.getTrustedLeader(partitions.topicName(topicId) ?? '', partition)
+      if (isError(replica)) {
+        backlogs.push({ highWatermark: unknown, timestamp: unknown })
+        continue
+      }
+      const highWatermark = committedEnd(replica)
+      const timestamp =
+        offset < 0n ? unknown : await this.#firstTimestamp(replica, offset, highWatermark, budget)
+      backlogs.push({ highWatermark, timestamp })
+    }
+    return responseCodec.encode({ backlogs })
+  }
+
+  /** Skips markers: consumers commit the offset before a final one, and have nothing to read. */
+  async #firstTimestamp(replica: LocalReplica, from: bigint, upTo: bigint, budget: Budget) {
+    const { log } = replica
+    let offset = max(from, log.logStartOffset)
+    try {
+      while (offset < upTo) {
+        if (budget.bytes <= 0 || this.#options.clock.monotonic() > budget.deadlineMs) return unknown
+        await replica.open()
+        const bytes = await log.read({ offset, upTo, maxBytes: readBytes, minOneBatch: true })
+        if (bytes.length === 0) return unknown
+        budget.bytes -= bytes.length
+        for (const batch of batchesOf(bytes)) {
+          const { attributes, recordCount, maxTimestamp, lastOffset } = readBatchHeader(batch)
+          if (recordCount > 0 && !isControl(attributes))
+            return maxTimestamp < 0n ? noTimestamp : maxTimestamp
+          offset = lastOffset + 1n
+        }
+      }
+      return noRecords
+    } catch (error) {
+      storageError(error)
+      return unknown
+    }
+  }
+}

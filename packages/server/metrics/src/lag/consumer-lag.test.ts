@@ -1,0 +1,91 @@
+import { TimeSlicer } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
+import { emptyImage, type PartitionImage } from '@naru/metadata'
+import { zeroTopicId as topicId } from '@naru/model'
+import { expect, it } from 'vitest'
+import type { MetricName } from '../catalog.ts'
+import { Samples } from '../samples.ts'
+import { noRecords, requestCodec, responseCodec, unknown } from './backlog-protocol.ts'
+import { ConsumerLag, collectLag } from './consumer-lag.ts'
+
+/** The leader has 100 records, one per second until now, and reads one timestamp per request. */
+function setUp(groups: Record<string, bigint>, maxSeries = 10) {
+  const image = emptyImage()
+  const partitions = [{ topicId, partition: 0, leader: 2 } as PartitionImage]
+  image.topics.set('orders', { topicId, name: 'orders', partitions })
+  const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n }
+  const callBroker = async (_: number, { payload }: { payload: Buffer }) => {
+    let budget = 1
+    const timestampOf = (offset: bigint) => {
+      if (offset === unknown || budget-- <= 0) return unknown
+      leader.reads.push(offset)
+      return offset >= leader.firstMarker ? noRecords : offset * 1_000n
+    }
+    const backlogs = requestCodec
+      .decode(payload)
+      .queries.map(({ offset }) => ({ highWatermark: 100n, timestamp: timestampOf(offset) }))
+    return leader.isUp ? responseCodec.encode({ backlogs }) : undefined
+  }
+  function* progress() {
+    for (const [groupId, offset] of Object.entries(groups)) {
+      const times = { commitTimestamp: 0n, expireTimestamp: -1n }
+      const committed = { offset, topicId, leaderEpoch: 0, metadata: '', ...times }
+      yield { groupId, memberCount: 1, offsets: new Map([['orders', new Map([[0, committed]])]]) }
+    }
+  }
+  const lag = new ConsumerLag({
+    metadata: { image, callBroker },
+    groups: { progress },
+    clock: { now: () => 100_000 },
+    slicer: new TimeSlicer(new SimulatedClock()),
+    maxSeries,
+  })
+  const measure = async (name: MetricName = 'kafka_consumergroup_lag_seconds') => {
+    const samples = new Samples(maxSeries)
+    collectLag(samples, await lag.measure())
+    const series = new Map(samples).get(name) ?? []
+    return Object.fromEntries(series.map(({ labels, value }) => [Object.values(labels)[0], value]))
+  }
+  return { leader, measure }
+}
+
+it('reads the timestamp of a stalled group once', async () => {
+  const { leader, measure } = setUp({ stalled: 40n })
+  expect(await measure('kafka_consumergroup_lag')).toEqual({ stalled: 60 })
+  expect(await measure()).toEqual({ stalled: 60 })
+  expect(leader.reads).toEqual([40n])
+})
+
+it('takes turns among groups when the leader limits its reads', async () => {
+  const groups = { a: 10n, b: 20n }
+  const { measure } = setUp(groups)
+  expect(await measure()).toEqual({ a: 90 })
+  groups.a = 30n
+  expect(await measure()).toEqual({ a: 90, b: 80 })
+  groups.b = 50n
+  expect(await measure()).toEqual({ a: 70, b: 80 })
+})
+
+it('reports no time lag while only markers follow, and looks again later', async () => {
+  const { leader, measure } = setUp({ group: 99n })
+  leader.firstMarker = 99n
+  expect(await measure()).toEqual({ group: 0 })
+  leader.firstMarker = 100n
+  expect(await measure()).toEqual({ group: 1 })
+})
+
+it('omits the lag but not the offset if the leader does not respond', async () => {
+  const { leader, measure } = setUp({ group: 40n })
+  leader.isUp = false
+  expect(await measure('kafka_consumergroup_lag')).toEqual({})
+  expect(await measure('kafka_consumergroup_current_offset')).toEqual({ group: 40 })
+})
+
+it('drops and counts long group ids and series beyond the cap', async () => {
+  const { measure } = setUp({ ['x'.repeat(256)]: 1n, a: 1n, b: 200n, c: 1n }, 2)
+  expect(await measure('kafka_consumergroup_lag')).toEqual({ a: 99, b: 0 })
+  expect(await measure('naru_metrics_dropped_series')).toMatchObject({
+    kafka_consumergroup_lag: 2,
+    kafka_consumergroup_members: 2,
+  })
+})

@@ -1,0 +1,32 @@
+/** Prometheus's text format. Only this module loads prom-client, on the first scrape. */
+import type { Clock, TimeSlicer } from '@naru/base'
+import { addProcessMetrics } from '@naru/platform/metrics'
+import { AggregatorRegistry, Registry } from 'prom-client'
+import { catalog } from '../catalog.ts'
+import type { Samples } from '../samples.ts'
+
+export class Exposition implements Disposable {
+  readonly #registry = new Registry()
+  readonly #sampling: Disposable
+
+  constructor(clock: Clock) {
+    this.#sampling = addProcessMetrics(this.#registry, clock)
+  }
+
+  /** Formats one metric at a time, so that the cap on series also bounds each stall. */
+  async format(samples: Samples, slicer: TimeSlicer): Promise<Buffer> {
+    const chunks = [Buffer.from(await this.#registry.metrics())]
+    for (const [name, values] of samples) {
+      if (slicer.shouldYield()) await slicer.yield()
+      const { type, help } = catalog[name]
+      // This is prom-client's interface for values that were counted elsewhere.
+      const metric = { name, type, help, values, aggregator: 'first' }
+      chunks.push(Buffer.from(await AggregatorRegistry.aggregate([[metric]]).metrics()))
+    }
+    return Buffer.concat(chunks)
+  }
+
+  [Symbol.dispose](): void {
+    this.#sampling[Symbol.dispose]()
+  }
+}

@@ -1,0 +1,97 @@
+// The metrics of three brokers. test/extended/monitoring.test.ts adds a real Prometheus.
+import { type Client, connect } from '@naru/client'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { startScrapedCluster, valuesOf } from '../support/scraped-cluster.ts'
+import type { TestCluster } from '../support/test-cluster.ts'
+
+const poll = { timeout: 40_000, interval: 200 }
+const maxSeries = 20
+const hourMs = 3_600_000
+const resources = new AsyncDisposableStack()
+let cluster: TestCluster
+let client: Client
+
+const values = (prefix: string) => valuesOf(cluster, prefix)
+const total = async (prefix: string) => (await values(prefix)).reduce((a, b) => a + b, 0)
+
+async function commit(groupId: string, topic: string, offsets: readonly bigint[]): Promise<void> {
+  await client.admin.groups.commit(
+    groupId,
+    offsets.map((offset, partition) => ({
+      topic,
+      partition,
+      offset,
+      leaderEpoch: -1,
+      metadata: '',
+    })),
+  )
+}
+
+beforeAll(async () => {
+  const settings = {
+    'naru.metrics.max.series': String(maxSeries),
+    'offsets.topic.num.partitions': '1',
+    'transaction.state.log.num.partitions': '1',
+  }
+  cluster = resources.use(await startScrapedCluster({ settings }))
+  client = resources.use(await connect(cluster.bootstrap))
+  await client.admin.createTopic('orders', { partitions: 3 })
+  await using producer = client.producer()
+  for (const ageMs of [2 * hourMs, hourMs]) {
+    const timestamp = BigInt(Date.now() - ageMs)
+    await producer.sendAll(
+      [0, 1, 2].map((partition) => ({ topic: 'orders', partition, value: 'x', timestamp })),
+    )
+  }
+})
+afterAll(() => resources.disposeAsync())
+
+it('counts each record once, however many replicas it has', async () => {
+  const traffic = (name: string) =>
+    total(`kafka_server_brokertopicmetrics_${name}_total{topic="orders"}`)
+  await Array.fromAsync(client.consume('orders', { from: 'earliest', untilEnd: true }))
+  await expect.poll(() => traffic('messagesin'), poll).toBe(6)
+  await expect
+    .poll(() => traffic('bytesout'), poll)
+    .toBeGreaterThanOrEqual(await traffic('bytesin'))
+  const endOffsets = () => values('kafka_topic_partition_current_offset{topic="orders"')
+  await expect.poll(endOffsets, poll).toEqual([2, 2, 2])
+  expect(await total('naru_fsync_duration_seconds_count{kind="journal"}')).toBeGreaterThan(0)
+})
+
+it('reports lag in records and seconds from one broker, for leaders on all brokers', async () => {
+  await commit('billing', 'orders', [0n, 1n, 2n])
+  const lag = async (name: string) => (await values(`${name}{consumergroup="billing"`)).sort()
+  await expect.poll(() => lag('kafka_consumergroup_lag'), poll).toEqual([0, 1, 2])
+  const hours = async () =>
+    (await lag('kafka_consumergroup_lag_seconds')).map((s) => Math.round(s / 3_600)).sort()
+  await expect.poll(hours, poll).toEqual([0, 1, 2])
+})
+
+it('reports no time lag for a final transaction marker', async () => {
+  await client.admin.createTopic('invoices', { partitions: 1 })
+  await using producer = client.producer({ transactionalId: 'invoicing' })
+  await producer.transaction((transaction) => transaction.send({ topic: 'invoices', value: 'x' }))
+  await commit('mailer', 'invoices', [1n])
+  const lags = async () => [
+    await values('kafka_consumergroup_lag{consumergroup="mailer"'),
+    await values('kafka_consumergroup_lag_seconds{consumergroup="mailer"'),
+  ]
+  await expect.poll(lags, poll).toEqual([[1], [0]])
+})
+
+it('caps the series of partitions, and counts the rest', async () => {
+  await client.admin.createTopic('wide', { partitions: maxSeries + 1 })
+  const dropped = () => values('naru_metrics_dropped_series{metric="kafka_log_log_size"}')
+  await expect.poll(async () => Math.min(...(await dropped())), poll).toBeGreaterThan(0)
+  expect(await values('kafka_log_log_size{')).toHaveLength(3 * maxSeries)
+})
+
+it('reports the loss of the controller from its successor', async () => {
+  await (await cluster.controller()).kill()
+  await expect.poll(() => values('kafka_brokers '), poll).toEqual([2])
+  const underReplicated = () => total('kafka_server_replicamanager_underreplicatedpartitions ')
+  const partitions = await total('kafka_controller_kafkacontroller_globalpartitioncount ')
+  await expect.poll(underReplicated, poll).toBe(partitions)
+  expect(await total('kafka_server_replicamanager_isrshrinks_total ')).toBeGreaterThan(0)
+})
