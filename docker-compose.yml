@@ -2,6 +2,7 @@
 # Bootstrap servers: localhost:9092, :9093 and :9094 from the host; broker-1:9092, broker-2:9092
 # and broker-3:9092 from the compose network.
 # With services: docker compose --profile registry up --wait (or --profile all)
+# With Prometheus and Grafana: docker compose --profile monitoring up --wait
 name: naru
 
 x-container: &container
@@ -104,6 +105,26 @@ services:
     ports: ['127.0.0.1:8088:8088']
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8088']
+
+  prometheus:
+    image: prom/prometheus:v2.53.0
+    profiles: [monitoring]
+    restart: unless-stopped
+    ports: ['127.0.0.1:9090:9090']
+    volumes: ['./deploy/monitoring:/etc/prometheus:ro']
+
+  grafana:
+    image: grafana/grafana:11.6.0
+    profiles: [monitoring]
+    restart: unless-stopped
+    environment:
+      GF_AUTH_ANONYMOUS_ENABLED: 'true'
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/naru.json
+    ports: ['127.0.0.1:3000:3000']
+    volumes:
+      - ./deploy/monitoring/grafana/datasources.yml:/etc/grafana/provisioning/datasources/naru.yml:ro
+      - ./deploy/monitoring/grafana/dashboards.yml:/etc/grafana/provisioning/dashboards/naru.yml:ro
+      - ./deploy/monitoring/grafana/naru.json:/etc/grafana/dashboards/naru.json:ro
 
 volumes:
   broker-1:

@@ -1,0 +1,105 @@
+# Each case compares the complete set of firing alerts.
+rule_files: [alerts.yml]
+
+tests:
+  - name: a rolling restart fires nothing, and a lost broker does
+    interval: 30s
+    input_series:
+      - { series: 'up{job="naru",instance="1"}', values: 1 0 1+0x8 0+0x20 }
+      - { series: 'up{job="other",instance="2"}', values: 0+0x30 }
+      - series: kafka_controller_kafkacontroller_fencedbrokercount{job="naru"}
+        values: 0 1 0+0x8 1+0x20
+      - series: kafka_server_replicamanager_underreplicatedpartitions{job="naru"}
+        values: 0 9 9 9 0+0x6 9+0x20
+    promql_expr_test:
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NaruTargetDown"}', value: 1 }
+          - { labels: '{alertname="NaruBrokerFenced"}', value: 1 }
+          - { labels: '{alertname="NaruUnderReplicated"}', value: 1 }
+
+  - name: an unavailable cluster is not hidden by a healthy one
+    interval: 1m
+    input_series:
+      - series: kafka_controller_kafkacontroller_activecontrollercount{job="naru-a"}
+        values: 0+0x10
+      - series: kafka_controller_kafkacontroller_activecontrollercount{job="naru-b"}
+        values: 1+0x10
+      - series: kafka_controller_kafkacontroller_offlinepartitionscount{job="naru-a"}
+        values: 3+0x10
+      - series: kafka_server_replicamanager_underminisrpartitioncount{job="naru-a"}
+        values: 2+0x10
+      - series: kafka_controller_controllerstats_uncleanleaderelections_total{job="naru-a"}
+        values: 0 0 1+0x8
+      - { series: 'naru_broker_ready{job="naru-a"}', values: 0+0x10 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruNoActiveController"}', value: 1 }
+          - { labels: '{alertname="NaruOfflinePartitions"}', value: 1 }
+          - { labels: '{alertname="NaruUnderMinIsr"}', value: 1 }
+          - { labels: '{alertname="NaruUncleanElection"}', value: 1 }
+          - { labels: '{alertname="NaruBrokerNotReady"}', value: 1 }
+
+  - name: full, failed and slow brokers
+    interval: 1m
+    input_series:
+      - { series: 'naru_log_dir_capacity_bytes{dir="/a"}', values: 100+0x20 }
+      - { series: 'naru_log_dir_capacity_bytes{dir="/b"}', values: 100+0x20 }
+      - { series: 'naru_log_dir_capacity_bytes{dir="/c"}', values: 100+0x20 }
+      - { series: 'naru_log_dir_free_bytes{dir="/a"}', values: 16+0x20 }
+      - { series: 'naru_log_dir_free_bytes{dir="/b"}', values: 14+0x20 }
+      - { series: 'naru_log_dir_free_bytes{dir="/c"}', values: 4+0x20 }
+      - { series: kafka_log_logmanager_offlinelogdirectorycount, values: 1+0x20 }
+      - { series: 'naru_fsync_duration_seconds_bucket{kind="journal",le="1"}', values: 0+90x20 }
+      - { series: 'naru_fsync_duration_seconds_bucket{kind="journal",le="+Inf"}', values: 0+99x20 }
+      - { series: 'naru_event_loop_delay_seconds_bucket{le="0.5"}', values: 0+90x20 }
+      - { series: 'naru_event_loop_delay_seconds_bucket{le="+Inf"}', values: 0+99x20 }
+      - { series: 'naru_request_errors_total{api="Produce",error="E"}', values: 0+600x20 }
+      - { series: 'naru_request_errors_total{api="Metadata",error="F"}', values: 0+600x20 }
+      - { series: naru_metrics_dropped_series, values: 1+0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="NaruDiskLow"}', value: 2 }
+          - { labels: '{alertname="NaruDiskAlmostFull"}', value: 1 }
+          - { labels: '{alertname="NaruLogDirectoryOffline"}', value: 1 }
+          - { labels: '{alertname="NaruSlowFsync"}', value: 1 }
+          - { labels: '{alertname="NaruEventLoopDelay"}', value: 1 }
+          - { labels: '{alertname="NaruProduceErrors"}', value: 1 }
+          - { labels: '{alertname="NaruMetricsDropped"}', value: 1 }
+
+  - name: a slow group lags, a stopped one also stalls, and an idle one does neither
+    interval: 1m
+    input_series:
+      - { series: 'kafka_consumergroup_lag_seconds{consumergroup="slow"}', values: 400+0x20 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="slow"}', values: 0+5x20 }
+      - { series: 'kafka_consumergroup_lag_seconds{consumergroup="stopped"}', values: 0+60x20 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="stopped"}', values: 7+0x20 }
+      - { series: 'kafka_consumergroup_lag_seconds{consumergroup="idle"}', values: 0+0x20 }
+      - { series: 'kafka_consumergroup_current_offset{consumergroup="idle"}', values: 7+0x20 }
+    promql_expr_test:
+      - expr: count by (alertname, consumergroup) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="NaruConsumerLagging",consumergroup="slow"}', value: 1 }
+          - { labels: '{alertname="NaruConsumerLagging",consumergroup="stopped"}', value: 1 }
+          - { labels: '{alertname="NaruConsumerStalled",consumergroup="stopped"}', value: 1 }
+
+  - name: failed tasks and queries
+    interval: 1m
+    input_series:
+      - { series: naru_connect_tasks_failed, values: 1+0x10 }
+      - { series: naru_sql_failed_queries, values: 1+0x10 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruConnectTaskFailed"}', value: 1 }
+          - { labels: '{alertname="NaruSqlQueryFailed"}', value: 1 }

@@ -1,0 +1,145 @@
+# Prometheus alerting rules. The brokers of one cluster must share a `job` label that contains
+# "naru". To test changes: promtool test rules alerts.test.yml
+groups:
+  - name: naru-cluster
+    rules:
+      - alert: NaruTargetDown
+        expr: up{job=~".*naru.*"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot be scraped'
+
+      - alert: NaruBrokerFenced
+        expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Fenced brokers: {{ $value }}'
+
+      - alert: NaruBrokerNotReady
+        expr: naru_broker_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is running but not ready'
+
+      - alert: NaruNoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'The cluster has {{ $value }} active controllers instead of 1'
+
+      - alert: NaruOfflinePartitions
+        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'Partitions without a leader: {{ $value }}'
+
+      - alert: NaruUnderMinIsr
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Partitions that reject writes with acks=all: {{ $value }}'
+
+      - alert: NaruUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Under-replicated partitions: {{ $value }}'
+
+      - alert: NaruUncleanElection
+        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'An unclean leader election may have lost records'
+
+  - name: naru-brokers
+    rules:
+      - alert: NaruLogDirectoryOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has a failed log directory'
+
+      - alert: NaruDiskLow
+        expr: naru_log_dir_free_bytes / naru_log_dir_capacity_bytes < 0.15
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} has less than 15% free'
+
+      - alert: NaruDiskAlmostFull
+        expr: naru_log_dir_free_bytes / naru_log_dir_capacity_bytes < 0.05
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} has less than 5% free'
+
+      - alert: NaruSlowFsync
+        expr: histogram_quantile(0.99, rate(naru_fsync_duration_seconds_bucket{kind="journal"}[5m])) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Journal writes on {{ $labels.instance }} take more than 500 ms'
+
+      - alert: NaruEventLoopDelay
+        expr: histogram_quantile(0.99, rate(naru_event_loop_delay_seconds_bucket[5m])) > 0.25
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The event loop of {{ $labels.instance }} stalls for more than 250 ms'
+
+      - alert: NaruProduceErrors
+        expr: sum by (job, error) (rate(naru_request_errors_total{api="Produce"}[5m])) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Produce requests fail with {{ $labels.error }}'
+
+      - alert: NaruMetricsDropped
+        expr: max by (job, instance) (naru_metrics_dropped_series) > 0
+        for: 15m
+        labels: { severity: info }
+        annotations:
+          summary: '{{ $labels.instance }} omits series; see naru.metrics.max.series'
+
+  - name: naru-consumers
+    rules:
+      - alert: NaruConsumerLagging
+        expr: max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.consumergroup }} is more than 5 minutes behind on {{ $labels.topic }}'
+
+      - alert: NaruConsumerStalled
+        expr: |
+          max by (job, consumergroup, topic) (
+            kafka_consumergroup_lag_seconds > 60
+            and changes(kafka_consumergroup_current_offset[2m]) == 0
+          )
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.consumergroup }} has stopped committing on {{ $labels.topic }}'
+
+  - name: naru-services
+    rules:
+      - alert: NaruConnectTaskFailed
+        expr: naru_connect_tasks_failed > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has failed connector tasks'
+
+      - alert: NaruSqlQueryFailed
+        expr: naru_sql_failed_queries > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has failed persistent queries'

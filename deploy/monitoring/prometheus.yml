@@ -1,0 +1,21 @@
+# For the compose profile `monitoring`. See docs/guides/MONITORING.md.
+global:
+  scrape_interval: 10s
+  evaluation_interval: 10s
+
+rule_files: [alerts.yml]
+
+scrape_configs:
+  - job_name: naru
+    static_configs:
+      - targets: [broker-1:9392, broker-2:9392, broker-3:9392]
+
+  # A service that is not running has no DNS name, so it does not count as down.
+  - job_name: naru-services
+    dns_sd_configs:
+      - { type: A, names: [registry], port: 8081 }
+      - { type: A, names: [rest], port: 8082 }
+      - { type: A, names: [connect], port: 8083 }
+      - { type: A, names: [sql], port: 8088 }
+    relabel_configs:
+      - { source_labels: [__meta_dns_name], target_label: instance }
