@@ -59,6 +59,19 @@ it('applies config overrides, ignores the environment and keeps data across a re
   await expect(cluster.restart(1)).rejects.toThrow('cluster is closed')
 })
 
+it('starts a service, reports one that fails, and stops them with the cluster', async () => {
+  await using cluster = await startCluster()
+  const [{ url }] = await Promise.all([
+    cluster.startService('registry'),
+    expect(cluster.startService('rest', { 'max.streams': 'many' })).rejects.toThrow('max.streams'),
+    expect(cluster.startService('ksql')).rejects.toThrow('service must be one of registry'),
+  ])
+  expect(await (await fetch(`${url}/subjects`)).json()).toEqual([])
+  await cluster.close()
+  await expect(fetch(url)).rejects.toThrow()
+  await expect(cluster.startService('registry')).rejects.toThrow('cluster is closed')
+})
+
 it.each([
   [{ brokers: 0 }, /brokers must be an integer from 1 to 100, got 0/],
   [{ config: { 'log.dirs': '/data' } }, /Cannot set log.dirs=\/data/],

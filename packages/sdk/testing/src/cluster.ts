@@ -3,6 +3,7 @@ import {
   launchTemporaryCluster,
   maxBrokers,
   type TemporaryBroker,
+  type TemporaryService,
 } from '@naru/cli/temporary-cluster'
 
 /** Broker configs by name, as in `server.properties`. */
@@ -18,6 +19,10 @@ export interface ClusterOptions {
 }
 
 export type Broker = TemporaryBroker
+export type Service = TemporaryService
+
+/** Service configs by name, as in the service's properties file. */
+export type ServiceConfig = BrokerConfig
 
 /** Methods that take a node id fail with a `RangeError` if there is no such broker. */
 export interface Cluster extends AsyncDisposable {
@@ -37,7 +42,12 @@ export interface Cluster extends AsyncDisposable {
    * Resolves when it serves requests, which requires a quorum; it may not be back in the ISR yet.
    */
   restart(nodeId: number): Promise<void>
-  /** Kills all brokers and deletes the directory. Idempotent. */
+  /**
+   * Starts a service of `naru dev --with`, such as `registry`, `rest`, `connect` or `sql`, on a
+   * free port. It is configured with the URLs of the services that are already running.
+   */
+  startService(name: string, config?: ServiceConfig): Promise<Service>
+  /** Kills all brokers and services, and deletes the directory. Idempotent. */
   close(): Promise<void>
 }
 
@@ -70,7 +80,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     settingsOf: (nodeId) => toSettings(typeof config === 'function' ? config(nodeId) : config),
     startupTimeoutMs,
   }).catch(rethrowWithLog)
-  const { bootstrap, brokers, directory, control } = cluster
+  const { bootstrap, brokers, directory, control, services } = cluster
   let closed: PromiseLike<void> | undefined
 
   function broker(nodeId: number): Broker {
@@ -92,6 +102,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     await control.restart(nodeId).catch(rethrowWithLog)
   }
 
+  function startService(name: string, config: ServiceConfig = {}): Promise<Service> {
+    const settings = Object.entries(config).map(([key, value]) => `${key}=${value}`)
+    return services.start(name, settings).catch(rethrowWithLog)
+  }
+
   async function close(): Promise<void> {
     closed ??= cluster[Symbol.asyncDispose]()
     await closed
@@ -105,6 +120,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     kill,
     stop,
     restart,
+    startService,
     close,
     [Symbol.asyncDispose]: close,
   }
@@ -124,7 +140,7 @@ function checkRange(name: string, value: number, max: number): void {
   throw new RangeError(`${name} must be an integer from 1 to ${max}, got ${value}`)
 }
 
-/** Test runners print an error's message but not its hint, which holds the broker's log. */
+/** Test runners print an error's message but not its hint, which holds the process's log. */
 function rethrowWithLog(error: unknown): never {
   throw error instanceof Failure ? new Error(`${error.message}\n${error.hint}`) : error
 }

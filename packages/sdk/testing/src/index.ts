@@ -1,2 +1,9 @@
-export type { Broker, BrokerConfig, Cluster, ClusterOptions } from './cluster.ts'
+export type {
+  Broker,
+  BrokerConfig,
+  Cluster,
+  ClusterOptions,
+  Service,
+  ServiceConfig,
+} from './cluster.ts'
 export { startCluster } from './cluster.ts'

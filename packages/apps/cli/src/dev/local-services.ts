@@ -42,6 +42,12 @@ export function installServices(entries: readonly ServiceEntry[]): void {
   if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
 }
 
+export function serviceExitFailure({ description }: ServiceEntry, exit: ProcessExit): Failure {
+  return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
+    hint: `Last output:\n${errorOutput(exit)}`,
+  })
+}
+
 export class LocalServices {
   readonly #entries: readonly ServiceEntry[]
   readonly #options: LocalServicesOptions
@@ -80,7 +86,7 @@ export class LocalServices {
   }
 
   async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
-    const { name, description } = entry
+    const { name } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
     const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
     const { commandConfig } = this.#options
@@ -89,9 +95,7 @@ export class LocalServices {
     this.#servers.set(name, server)
     const exited = server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)
-      throw new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
-        hint: `Last output:\n${errorOutput(exit)}`,
-      })
+      throw serviceExitFailure(entry, exit)
     })
     const { url, pid } = await Promise.race([server.ready, exited])
     return { name, url, pid, logFile }

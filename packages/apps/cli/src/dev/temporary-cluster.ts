@@ -6,11 +6,12 @@ import { planBrokers, writeFiles } from './broker-specs.ts'
 import { leasePorts } from './free-port.ts'
 import { logFileName } from './local-broker.ts'
 import { LocalCluster } from './local-cluster.ts'
-import { portsOf } from './port-layout.ts'
+import { maxBrokers, portsOf } from './port-layout.ts'
 import { createTemporaryDirectory } from './temporary-directory.ts'
+import { type TemporaryService, TemporaryServices } from './temporary-services.ts'
 
 export { Failure } from '../failure.ts'
-export { maxBrokers } from './port-layout.ts'
+export { maxBrokers, type TemporaryService }
 
 export interface TemporaryClusterOptions {
   readonly brokers: number
@@ -37,6 +38,7 @@ export interface TemporaryCluster extends AsyncDisposable {
   readonly brokers: readonly TemporaryBroker[]
   readonly directory: string
   readonly control: LocalCluster
+  readonly services: TemporaryServices
   readonly security: DevSecurity | undefined
 }
 
@@ -76,11 +78,15 @@ export async function launchTemporaryCluster({
     }
   })
   const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
-  return Object.assign(stack.move(), { bootstrap, brokers, directory, control, security })
+  const env = { ...isolatedEnv(), NARU_PROFILE: '', NARU_COMMAND_CONFIG: security?.commandConfig }
+  const launch = { env, reaperPipe, startupTimeoutMs }
+  const services = stack.use(new TemporaryServices(bootstrap, directory, launch))
+  return Object.assign(stack.move(), { bootstrap, brokers, directory, control, services, security })
 }
 
 /** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure this one. */
 function isolatedEnv(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env)
-  return Object.fromEntries(entries.filter(([name]) => !/^(KAFKA_|_?NARU_)/.test(name)))
+  const prefixes = /^(KAFKA|_?NARU|SCHEMA_REGISTRY|CONNECT|KSQL)_/
+  return Object.fromEntries(entries.filter(([name]) => !prefixes.test(name)))
 }
