@@ -8,6 +8,8 @@ const publicPackages = [
   '@naru/cli',
   '@naru/client',
   '@naru/connect-api',
+  // Has no dependencies of its own, and `naru demo pipeline` uses it.
+  '@naru/connector-file',
   '@naru/data',
   '@naru/serdes',
   '@naru/streams',

@@ -1,10 +1,11 @@
 import { join } from 'node:path'
+import { type Flight, loadFlights } from '@naru/cli/flights'
 import { connect, serdes } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { ServiceProcess } from '../support/service-process.ts'
 import { executeSql, queryRows } from '../support/sql-client.ts'
-import { type Flight, loadDataset, weekMs } from './flights/dataset.ts'
+import { weekMs } from './flights/week.ts'
 
 const layoverMs = 2 * 3_600_000
 const poll = { timeout: 150_000, interval: 300 }
@@ -52,7 +53,7 @@ function batchResult(flights: readonly Flight[]) {
 it('a windowed join and aggregate equals the batch result after one of two servers is killed', {
   timeout: 400_000,
 }, async () => {
-  const { flights } = await loadDataset()
+  const { flights } = await loadFlights()
   await using cluster = await startCluster({
     config: {
       'group.initial.rebalance.delay.ms': 0,

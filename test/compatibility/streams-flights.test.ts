@@ -4,6 +4,7 @@ import { mkdtempDisposableSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { type Airport, type Flight, loadFlights } from '@naru/cli/flights'
 import { type Client, connect, serdes } from '@naru/client'
 import type { RestoreProgress, StreamsOptions, TaskStatus } from '@naru/streams'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -12,7 +13,7 @@ import { hasJavaTools } from '../support/java-tools.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
 import { sharedKafka, suiteSettings } from '../support/shared-kafka.ts'
 import { TestCluster } from '../support/test-cluster.ts'
-import { type Airport, type Flight, loadDataset, weekMs } from './flights/dataset.ts'
+import { weekMs } from './flights/week.ts'
 
 const partitions = 3
 const tasksPerInstance = 3
@@ -190,7 +191,7 @@ async function runWithFaults(bootstrap: string, brokerFaults: (() => Promise<unk
 
 describe('joined and windowed flights equal a batch computation', { timeout: 280_000 }, () => {
   beforeAll(async () => {
-    ;({ flights, airports } = await loadDataset())
+    ;({ flights, airports } = await loadFlights())
   }, 360_000)
 
   it('on Naru, while instances are killed, wiped and paused, and brokers are killed', async () => {

@@ -99,6 +99,10 @@ it('runs the client, the CLI, gRPC, compaction and a failover', () => {
   expect(run('node', ['--test-reporter=tap', 'main.ts'])).toContain('# pass 6\n')
 })
 
+it('runs naru demo pipeline', () => {
+  expect(run('npx', ['--no', 'naru', 'demo', 'pipeline'])).toContain('both files match')
+})
+
 it('CLI rejects an unsupported Node version', () => {
   write('node22.js', `Object.defineProperty(process.versions, 'node', { value: '22.1.0' })`)
   const output = run('node', ['--import=./node22.js', 'node_modules/.bin/naru'], { status: 1 })

@@ -1,7 +1,14 @@
 /** One instance of the flights application. Takes its options as JSON, and reports over IPC. */
+import type { Airport, Flight } from '@naru/cli/flights'
 import { serdes } from '@naru/client'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '@naru/streams'
-import { type Airport, type Flight, type Route, weekMs } from './dataset.ts'
+import { weekMs } from './week.ts'
+
+/** A pair of states. */
+interface Route {
+  readonly from: string
+  readonly to: string
+}
 
 const options: StreamsOptions = JSON.parse(process.argv[2]!)
 const topic = (name: string) => `${options.applicationId}.${name}`

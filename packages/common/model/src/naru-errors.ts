@@ -89,6 +89,11 @@ const table = {
     'The demo cannot kill brokers that are not local processes',
     'Run the demo on the broker host, with --compose for containers, or without an address to start a temporary cluster',
   ],
+  DEMO_SETUP_FAILED: [
+    'NARU-DEM-004',
+    'A demo could not download its data, or a service failed its request',
+    'Check that npm can reach its registry; otherwise, report a bug with the output',
+  ],
   DIRECTORY_LOCKED: [
     'NARU-DIR-001',
     'The directory is locked by another process',

@@ -26,8 +26,8 @@ export interface DemoOptions extends ClientConfigOptions {
 /** The address published by the repository's docker-compose.yml. */
 const composeBootstrap = 'localhost:9092'
 
-interface DemoRun {
-  readonly cluster: DemoCluster
+interface DemoRun<Cluster> {
+  readonly cluster: Cluster
   /** A no-op for machine-readable formats. */
   printProgress(text: string): void
   /** Rejects on Ctrl-C without waiting for the task. */
@@ -47,9 +47,18 @@ export function runDemo(
   })
 }
 
-export async function withDemoCluster(
+export function withDemoCluster(
   options: DemoOptions,
-  demo: (run: DemoRun) => Promise<void>,
+  demo: (run: DemoRun<DemoCluster>) => Promise<void>,
+): Promise<void> {
+  return withCluster(() => openCluster(options), options, demo)
+}
+
+/** Disposes of the cluster however the demo ends, and turns errors into failures of the CLI. */
+export async function withCluster<Cluster extends AsyncDisposable>(
+  open: () => Promise<Cluster>,
+  options: DemoOptions,
+  demo: (run: DemoRun<Cluster>) => Promise<void>,
 ): Promise<void> {
   const printProgress = (text: string) => {
     if (options.format === 'table') process.stdout.write(text)
@@ -59,7 +68,7 @@ export async function withDemoCluster(
   process.on('exit', () => process.exit())
   using _ = keepAlive()
   try {
-    await using cluster = await openCluster(options)
+    await using cluster = await open()
     await demo({
       cluster,
       printProgress,

@@ -9,7 +9,7 @@ const formats = ['table', 'json', 'tsv'] as const
 export function addDemos(naru: Command): void {
   const demo = naru
     .command('demo')
-    .description('inject faults: failover, rolling-restart, exactly-once')
+    .description('inject faults: failover, rolling-restart, exactly-once, pipeline')
   const failover = () => import('../commands/demo-failover.ts')
   const command = demo
     .command('failover')
@@ -39,6 +39,15 @@ export function addDemos(naru: Command): void {
   defineDemo(exactlyOnce, () => import('../commands/demo-exactly-once.ts'), [
     'naru demo exactly-once',
     'naru demo exactly-once --rounds 1 --no-transactions',
+  ])
+
+  const pipeline = demo
+    .command('pipeline')
+    .description(
+      'run flights through HTTP, SQL and Connect, and kill a broker; fails on a wrong row',
+    )
+  defineCommand(pipeline, formats, () => import('../commands/demo-pipeline.ts'), [
+    'naru demo pipeline',
   ])
 }
 

@@ -1,0 +1,1 @@
+export const weekMs = 7 * 86_400_000
