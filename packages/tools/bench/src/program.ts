@@ -50,6 +50,7 @@ export function program(): Command {
   addStreamsBench(bench)
   addSqlBench(bench)
   addCdcBench(bench)
+  addPlatformBench(bench)
   return bench
 }
 
@@ -242,6 +243,18 @@ function addCdcBench(bench: Command): void {
     .option('--java-flags <flags>', 'flags for the JVM')
   defineCommand(command, formats, () => import('./commands/cdc.ts'), [
     'npm run bench -- cdc --postgres postgresql://user:secret@localhost/postgres',
+  ])
+}
+
+function addPlatformBench(bench: Command): void {
+  const command = bench
+    .command('platform')
+    .description('measure the start time and idle memory of naru dev, with and without --with all')
+    .option('--port <n>', 'Kafka port of broker 1', integer('--port', 2048, 65_000), 29_092)
+    .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+    .addOption(durationOption('--idle', 'time before the memory is measured', '15s'))
+  defineCommand(command, formats, () => import('./commands/platform.ts'), [
+    'npm run bench -- platform',
   ])
 }
 
