@@ -1,0 +1,84 @@
+// Each use case succeeds, fails if its data is corrupted on the way, and cleans up after Ctrl-C.
+import { join } from 'node:path'
+import pg from 'pg'
+import { describe, expect, it } from 'vitest'
+import { startPostgres } from '../connectors/servers/postgres.ts'
+import { root } from '../support/sources.ts'
+import { preload, runUseCase, useCaseTimeoutMs } from '../support/use-case.ts'
+
+const timeout = useCaseTimeoutMs + 60_000
+const example = (name: string) => join(root, 'examples', name, 'main.ts')
+
+/** Alters the JSON that the program itself sends or receives. */
+function corrupt(method: 'parse' | 'stringify', from: string, to: string): string[] {
+  const replace = `.replace(${JSON.stringify(from)}, ${JSON.stringify(to)})`
+  const call =
+    method === 'parse'
+      ? `original(String(x)${replace}, ...rest)`
+      : `original(x, ...rest)?${replace}`
+  return preload(`const original = JSON.${method}; JSON.${method} = (x, ...rest) => ${call}`)
+}
+
+describe.each([
+  {
+    name: 'naru demo pipeline',
+    args: ['demo', 'pipeline'],
+    script: join(root, 'packages/apps/cli/bin/naru.js'),
+    success: 'both files match',
+    midway: 'deployed 3 queries',
+    corruption: corrupt('stringify', '"value":{"delay":66,', '"value":{"delay":67,'),
+  },
+  {
+    name: 'orders',
+    script: example('orders'),
+    success: 'each of 800 orders in sequence',
+    midway: 'started the outbox relay',
+    corruption: corrupt('parse', '"status": "ticketed"', '"status": "refunded"'),
+  },
+  {
+    name: 'machine-learning',
+    script: example('machine-learning'),
+    success: 'later, unseen flights',
+    midway: 'published model 2',
+    corruption: corrupt('stringify', '"distance":1750}', '"distance":1751}'),
+  },
+  {
+    name: 'cdc without containers',
+    script: join(import.meta.dirname, 'cdc-example/main.ts'),
+    success: 'a replay of the S3 archive has',
+    midway: 'started 3 connectors',
+    corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
+  },
+])('$name', { timeout }, ({ args = [], script, success, midway, corruption }) => {
+  it('verifies its result', async () => {
+    const result = await runUseCase(args, { script })
+    expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
+    expect(result.stdout).toContain(success)
+  })
+
+  it('exits with 1 on a mismatch', async () => {
+    const result = await runUseCase(args, { script, node: corruption })
+    expect(result, result.stderr).toMatchObject({ code: 1, leftovers: [] })
+    expect(result.stderr).toMatch(/ is .*, expected /)
+  })
+
+  it('leaves nothing behind after Ctrl-C', async () => {
+    const result = await runUseCase(args, { script, interruptAt: midway })
+    expect(result, result.stderr).toMatchObject({ code: 130, leftovers: [] })
+  })
+})
+
+it('orders leaves an existing PostgreSQL server as it was', { timeout }, async () => {
+  await using server = await startPostgres()
+  const { user, password, host, port } = server.connection
+  const url = `postgresql://${user}:${password}@${host}:${port}/postgres`
+  const result = await runUseCase(['--postgres', url], { script: example('orders') })
+  expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
+  const db = new pg.Client(url)
+  await db.connect()
+  const { rows } = await db.query(`
+    SELECT slot_name FROM pg_replication_slots
+    UNION SELECT datname FROM pg_database WHERE datname LIKE 'naru%'`)
+  await db.end()
+  expect(rows).toEqual([])
+})
