@@ -1,7 +1,11 @@
-/** Queries between instances: a POST of a `Query`, and a response with one JSON `Row` per line. */
-import { createHmac, hash, timingSafeEqual } from 'node:crypto'
+/**
+ * Queries between instances: a POST of a `Query`, and a response with one JSON `Row` per line. TLS
+ * with the endpoint's token as the pre-shared key authenticates both sides without certificates.
+ */
+import { createHmac, hash } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { Agent, createServer, request as httpsRequest } from 'node:https'
 import { type AddressInfo, isIPv6 } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
@@ -14,6 +18,12 @@ const maxRequestBytes = 1 << 20
 const maxConnections = 1024
 /** Releases the iterator of a caller that has stopped reading. */
 const idleTimeoutMs = 300_000
+const handshakeTimeout = 10_000
+/** RFC 7905. With TLS 1.3, a server could ignore the key and present a certificate instead. */
+const pskOnly = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', maxVersion: 'TLSv1.2' } as const
+const agent = new Agent({ ...pskOnly, keepAlive: true, maxCachedSessions: 0 })
+
+const keyOf = ({ token }: QueryEndpoint) => hash('sha256', token, 'buffer')
 
 export interface QueryServerOptions {
   /** The address to listen on. */
@@ -38,17 +48,20 @@ export async function startQueryServer(
       `queryServer.advertisedHost must be a routable address, got ${advertisedHost}`,
     )
   }
-  const server = createServer()
+  const pskCallback = () => keyOf(signEndpoint(endpoint, secret))
+  const server = createServer({ ...pskOnly, pskCallback, handshakeTimeout })
   server.maxConnections = maxConnections
   server.timeout = idleTimeoutMs
   await once(server.listen(port, host), 'listening')
   const hostname = isIPv6(advertisedHost) ? `[${advertisedHost}]` : advertisedHost
-  const endpoint = { url: `http://${hostname}:${(server.address() as AddressInfo).port}`, token }
-  const expected = signEndpoint(endpoint, secret).token
+  const endpoint: QueryEndpoint = {
+    url: `https://${hostname}:${(server.address() as AddressInfo).port}`,
+    token,
+  }
   server.on('request', (request, response) => {
-    const status = statusOf(request, expected)
-    if (status !== 200) response.writeHead(status, { connection: 'close' }).end()
-    else respond(request, response, findStore).catch(() => response.destroy())
+    if (Number(request.headers['content-length']) <= maxRequestBytes)
+      respond(request, response, findStore).catch(() => response.destroy())
+    else response.writeHead(413, { connection: 'close' }).end()
   })
   return {
     endpoint,
@@ -59,16 +72,10 @@ export async function startQueryServer(
   }
 }
 
-/** The signature covers the URL, so a rogue member of the group receives none that is of use. */
+/** The signature covers the URL, so each instance has a key of its own. */
 export function signEndpoint({ url, token }: QueryEndpoint, secret?: string): QueryEndpoint {
   if (secret === undefined) return { url, token }
   return { url, token: createHmac('sha256', secret).update(`${url} ${token}`).digest('base64url') }
-}
-
-function statusOf({ headers }: IncomingMessage, token: string): number {
-  const digest = (text = '') => hash('sha256', text, 'buffer')
-  if (!timingSafeEqual(digest(headers.authorization), digest(`Bearer ${token}`))) return 401
-  return Number(headers['content-length']) <= maxRequestBytes ? 200 : 413
 }
 
 async function respond(request: IncomingMessage, response: ServerResponse, findStore: StoreLookup) {
@@ -86,22 +93,31 @@ async function respond(request: IncomingMessage, response: ServerResponse, findS
 
 /** Throws if the response does not begin within `timeoutMs`, or is truncated. */
 export async function* queryRemote(
-  { url, token }: QueryEndpoint,
+  endpoint: QueryEndpoint,
   query: Query,
   clock: Clock,
   timeoutMs: number,
 ): AsyncGenerator<Row> {
-  const abort = new AbortController()
-  const timer = clock.setTimer(timeoutMs, () => abort.abort(new Error(`${url} did not respond`)))
-  const { status, body } = await fetch(url, {
+  const { url } = endpoint
+  const options = {
     method: 'POST',
-    headers: { authorization: `Bearer ${token}` },
-    body: JSON.stringify(query),
-    signal: abort.signal,
-  }).finally(() => timer.cancel())
-  if (status !== 200 || body === null) throw new Error(`${url} responded with status ${status}`)
+    agent,
+    pskCallback: () => ({ identity: 'naru-streams', psk: keyOf(endpoint) }),
+    checkServerIdentity: () => undefined,
+  }
+  const request = httpsRequest(url, options).end(JSON.stringify(query))
+  const timer = clock.setTimer(timeoutMs, () =>
+    request.destroy(new Error(`${url} did not respond`)),
+  )
+  const response = await new Promise<IncomingMessage>((resolve, reject) =>
+    request.on('response', resolve).on('error', reject),
+  ).finally(() => timer.cancel())
+  if (response.statusCode !== 200) {
+    response.resume()
+    throw new Error(`${url} responded with status ${response.statusCode}`)
+  }
   let partial = ''
-  for await (const chunk of body.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of response.setEncoding('utf8')) {
     const lines = (partial + chunk).split('\n')
     partial = lines.pop() as string
     for (const line of lines) yield JSON.parse(line)
