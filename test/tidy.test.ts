@@ -20,7 +20,7 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'connect', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
+  cli: ['broker', 'connect', 'mirror', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
   broker: ['client'],
   'grpc-api': ['client'],
   // Its brokers are `naru start` processes.

@@ -29,13 +29,14 @@ export async function runCurlExamples(
   }
 }
 
-/** Runs the `$` lines of a page's first console block, which must print exactly its other lines. */
+/** Runs the `$` lines of a page's first console blocks, which must print exactly the rest. */
 export async function runConsoleExamples(
   page: string,
   env: NodeJS.ProcessEnv & { readonly INIT_CWD: string },
+  { maxBlocks = 1 } = {},
 ): Promise<void> {
-  const [, session = ''] =
-    /^```console\n(.*?)^```/ms.exec(readFileSync(join(root, page), 'utf8')) ?? []
+  const blocks = readFileSync(join(root, page), 'utf8').match(/(?<=^```console\n).*?(?=^```)/gms)
+  const session = blocks?.slice(0, maxBlocks).join('') ?? ''
   const alias = `naru() { '${process.execPath}' '${root}/packages/apps/cli/bin/naru.js' "$@"; }`
   const script = [alias, ...(session.match(/(?<=^\$ ).*/gm) ?? ['false'])].join('\n')
   const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script], {

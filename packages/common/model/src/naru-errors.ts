@@ -214,6 +214,16 @@ const table = {
     'The TLS handshake failed',
     'Check that the port uses TLS, and that the certificate is trusted, current and names the host',
   ],
+  MIRROR_UNAVAILABLE: [
+    'NARU-MIR-001',
+    'The mirror worker cannot be reached',
+    'Start it with `naru mirror start`, or set --url or MIRROR_URL',
+  ],
+  MIRROR_REJECTED: [
+    'NARU-MIR-002',
+    'The mirror worker rejected the request (for example, a promotion before catching up)',
+    '`naru mirror status` shows the mirrors and their lag',
+  ],
   CONNECT_UNAVAILABLE: [
     'NARU-CON-001',
     'The Connect worker cannot be reached',

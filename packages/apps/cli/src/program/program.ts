@@ -8,6 +8,7 @@ import { addConnectCommands } from './connect-commands.ts'
 import { addDemos } from './demo-commands.ts'
 import { addEvents, addTop } from './event-commands.ts'
 import { addGroupCommands } from './group-commands.ts'
+import { addMirrorCommands } from './mirror-commands.ts'
 import { addPartitionCommands } from './partition-commands.ts'
 import { addQuorumCommands } from './quorum-commands.ts'
 import { addConsume, addProduce } from './record-commands.ts'
@@ -31,6 +32,7 @@ export function program(): Command {
   naru.commandsGroup('Run services:')
   addServiceCommands(naru)
   addConnectCommands(naru)
+  addMirrorCommands(naru)
   naru.commandsGroup('Produce and consume:')
   addProduce(naru)
   addConsume(naru)

@@ -45,4 +45,10 @@ export const services: readonly ServiceEntry[] = [
     stateKey: 'ksql.streams.state.dir',
     load: async () => (await import('@naru/sql')).sqlServer,
   },
+  {
+    name: 'mirror',
+    description: 'mirror worker',
+    defaultPort: 8084,
+    load: async () => (await import('@naru/mirror')).mirrorWorker,
+  },
 ]

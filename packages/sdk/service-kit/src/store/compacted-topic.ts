@@ -21,6 +21,8 @@ export interface CompactedTopicOptions {
   readonly replicationFactor: number
   /** Used to create the topic. Without it, the topic must have one partition: a total order. */
   readonly partitions?: number
+  /** Used to create the topic. */
+  readonly configs?: Readonly<Record<string, string>>
   /** Receives each committed record in order. If it throws, the record is logged and skipped. */
   apply(record: StoreRecord, offset: bigint): void
 }
@@ -208,9 +210,13 @@ export class CompactedTopic implements AsyncDisposable {
 
 async function ensureTopic(
   { admin }: Client,
-  { name, replicationFactor, partitions }: CompactedTopicOptions,
+  { name, replicationFactor, partitions, configs: extra }: CompactedTopicOptions,
 ): Promise<void> {
-  const configs = { 'cleanup.policy': 'compact', 'unclean.leader.election.enable': 'false' }
+  const configs = {
+    ...extra,
+    'cleanup.policy': 'compact',
+    'unclean.leader.election.enable': 'false',
+  }
   if ((await admin.findTopic(name)) === undefined) {
     const replicas = Math.min(replicationFactor, (await admin.cluster.describe()).brokers.length)
     try {

@@ -1,0 +1,41 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { MirrorStatus } from '@naru/mirror'
+import { exitCodes } from '../exit-codes.ts'
+import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
+import { topicView } from '../mirror/mirror-view.ts'
+import { escapeText, printRows, table } from '../output/output.ts'
+import type { ServiceCallOptions } from '../services/service-call.ts'
+
+interface Options extends ServiceCallOptions {
+  readonly wait?: boolean
+}
+
+export const view = topicView
+
+export async function run(name: string | undefined, options: Options): Promise<void> {
+  const { format, wait = false } = options
+  const isWaiting = (all: readonly MirrorStatus[]) =>
+    wait && all.some(({ lag }) => lag !== 0) && all.flatMap(errorsOf).length === 0
+  let mirrors = await fetchMirrors(name, options)
+  while (isWaiting(mirrors)) mirrors = await sleep(500).then(() => fetchMirrors(name, options))
+  const rows = mirrors.flatMap(({ name: mirror, topics }) => topics.map((t) => ({ mirror, ...t })))
+  const errors = mirrors.flatMap(errorsOf)
+  const text = () =>
+    table(view, rows, format) + errors.map((error) => `\n${escapeText(error)}\n`).join('')
+  await printRows(view, rows, { format, text, document: { healthy: errors.length === 0, errors } })
+  if (errors.length > 0) process.exitCode = exitCodes.unhealthy
+}
+
+async function fetchMirrors(name: string | undefined, options: Options): Promise<MirrorStatus[]> {
+  if (name === undefined) return callMirror(options, 'list mirrors', { path: '/mirrors' })
+  return [await callMirror(options, `describe mirror ${name}`, { path: mirrorPath(name) })]
+}
+
+function errorsOf({ name, error, topics }: MirrorStatus): string[] {
+  const ofTopics = topics.flatMap(({ topic, error, partitions }) => {
+    const failed = partitions.filter((entry) => entry.error !== null)
+    if (failed.length === 0) return error === null ? [] : `${name} ${topic}: ${error}`
+    return failed.map((entry) => `${name} ${topic}:${entry.partition}: ${entry.error}`)
+  })
+  return error === null ? ofTopics : [`${name}: ${error}`, ...ofTopics]
+}

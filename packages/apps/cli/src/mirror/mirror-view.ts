@@ -1,0 +1,40 @@
+import type { MirrorStatus, TopicStatus } from '@naru/mirror'
+import { printRows, type View } from '../output/output.ts'
+import { successLine } from '../output/style.ts'
+import type { ServiceCallOptions } from '../services/service-call.ts'
+
+export const mirrorView: View<MirrorStatus> = {
+  kind: 'MirrorList',
+  name: ({ name }) => name,
+  fields: [
+    { name: 'name', type: 'string', value: ({ name }) => name },
+    { name: 'mode', type: 'string', value: ({ mode }) => mode },
+    { name: 'source', type: 'string', value: ({ source }) => source },
+    { name: 'patterns', type: 'string[]', value: ({ patterns }) => patterns },
+  ],
+}
+
+export type TopicRow = TopicStatus & { readonly mirror: string }
+
+export const topicView: View<TopicRow> = {
+  kind: 'MirrorTopicList',
+  name: ({ targetTopic }) => targetTopic,
+  fields: [
+    { name: 'mirror', type: 'string', value: ({ mirror }) => mirror },
+    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'target', type: 'string', value: ({ targetTopic }) => targetTopic },
+    { name: 'state', type: 'string', value: ({ state }) => state },
+    { name: 'lag', type: 'int64', value: ({ lag }) => (lag === null ? null : BigInt(lag)) },
+    { name: 'error', type: 'string', in: 'json', value: ({ error }) => error },
+    { name: 'partitions', type: 'object[]', in: 'json', value: ({ partitions }) => partitions },
+  ],
+}
+
+export function printChange(
+  mirror: MirrorStatus,
+  change: string,
+  { format }: ServiceCallOptions,
+): Promise<void> {
+  const text = () => successLine(change)
+  return printRows(mirrorView, [mirror], { format, text, document: { applied: true } })
+}

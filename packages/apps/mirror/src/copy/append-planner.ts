@@ -1,0 +1,142 @@
+/** Turns the batches of a source log into appends with contiguous offsets. */
+import { min } from '@naru/base'
+import { mirrorAppendLimits } from '@naru/model'
+import {
+  assignOffset,
+  type BatchHeader,
+  batchesOf,
+  encodeMarker,
+  fillerBatch,
+  isControl,
+  isCrcValid,
+  magicAt,
+  type ProducerIdAndEpoch,
+  readBatchHeader,
+} from '@naru/records'
+import { DivergenceError } from '../errors.ts'
+
+const { maxBatches, maxOffsets } = mirrorAppendLimits
+
+interface PlannedBatch {
+  readonly bytes: Buffer
+  readonly baseOffset: bigint
+  readonly nextOffset: bigint
+}
+
+export class AppendPlanner {
+  #endOffset: bigint
+  /** By producer id. `hasPassedGap` means that the marker may have been in an earlier gap. */
+  readonly #orphans: Map<bigint, ProducerIdAndEpoch & { hasPassedGap?: true }>
+
+  /**
+   * `orphans` have an open transaction on the target, all of whose records the source has removed.
+   * It may have removed the marker too, so they are aborted in the next gap.
+   */
+  constructor(endOffset: bigint, orphans: readonly ProducerIdAndEpoch[] = []) {
+    this.#endOffset = endOffset
+    this.#orphans = new Map(orphans.map((producer) => [producer.producerId, { ...producer }]))
+  }
+
+  /** The log end offset of the target after the appends planned so far. */
+  get endOffset(): bigint {
+    return this.#endOffset
+  }
+
+  /** The appends that copy the complete batches in `bytes`. */
+  copy(bytes: Buffer): Generator<Buffer> {
+    return appendsOf(this.#batchesFor(bytes))
+  }
+
+  /** The appends that advance the log end to `offset` without records. */
+  skipTo(offset: bigint): Generator<Buffer> {
+    return appendsOf(this.#fill(offset))
+  }
+
+  *#batchesFor(bytes: Buffer): Generator<PlannedBatch> {
+    let nextOffset = this.#endOffset
+    for (const batch of batchesOf(bytes)) {
+      const header = readBatchHeader(batch)
+      const { baseOffset, recordCount } = header
+      // The target verifies the checksums of the batches that it receives.
+      if (magicAt(batch, 0) !== 2 || (recordCount === 0 && !isCrcValid(batch, 0, batch.length)))
+        throw new Error(`The batch at offset ${baseOffset} is corrupt or older than format v2`)
+      nextOffset = header.lastOffset + 1n
+      // An empty batch holds only producer state, which promotion discards.
+      if (recordCount === 0) continue
+      if (baseOffset < this.#endOffset) {
+        throw new DivergenceError(
+          `The source's batch at offset ${baseOffset} overlaps the target's log, which ends at ${this.#endOffset}`,
+        )
+      }
+      if (baseOffset > this.#endOffset) yield* this.#fill(baseOffset)
+      this.#resolveOrphan(header)
+      yield this.#advance(batch, nextOffset)
+    }
+    yield* this.#fill(nextOffset)
+  }
+
+  *#fill(offset: bigint): Generator<PlannedBatch> {
+    if (offset <= this.#endOffset) return
+    for (const orphan of this.#orphans.values()) {
+      orphan.hasPassedGap = true
+      if (this.#endOffset === offset) continue
+      const marker = encodeMarker({ ...orphan, isCommit: false, coordinatorEpoch: 0 }, -1n)
+      assignOffset(marker, 0, { baseOffset: this.#endOffset, leaderEpoch: -1 })
+      this.#orphans.delete(orphan.producerId)
+      yield this.#advance(marker, this.#endOffset + 1n)
+    }
+    while (this.#endOffset < offset) {
+      const baseOffset = this.#endOffset
+      const count = min(offset - baseOffset, maxOffsets - 1n)
+      const filler = fillerBatch({
+        baseOffset,
+        lastOffsetDelta: Number(count) - 1,
+        leaderEpoch: -1,
+      })
+      yield this.#advance(filler, baseOffset + count)
+    }
+  }
+
+  /** The source retains the marker of a transaction for as long as it has any of its records. */
+  #resolveOrphan({ producerId, attributes }: BatchHeader): void {
+    if (this.#orphans.get(producerId)?.hasPassedGap && !isControl(attributes)) {
+      throw new DivergenceError(
+        `The source may have compacted away a transaction marker of producer ${producerId}`,
+      )
+    }
+    this.#orphans.delete(producerId)
+  }
+
+  #advance(bytes: Buffer, nextOffset: bigint): PlannedBatch {
+    const baseOffset = this.#endOffset
+    this.#endOffset = nextOffset
+    return { bytes, baseOffset, nextOffset }
+  }
+}
+
+/** Groups batches within the broker's limits for one append. */
+function* appendsOf(batches: Iterable<PlannedBatch>): Generator<Buffer> {
+  let parts: Buffer[] = []
+  let firstOffset = 0n
+  for (const { bytes, baseOffset, nextOffset } of batches) {
+    const isFull = parts.length === maxBatches || nextOffset - firstOffset > maxOffsets
+    if (isFull && parts.length > 0) {
+      yield join(parts)
+      parts = []
+    }
+    if (parts.length === 0) firstOffset = baseOffset
+    parts.push(bytes)
+  }
+  if (parts.length > 0) yield join(parts)
+}
+
+/** Does not copy batches that are adjacent in memory, as those of a log without gaps are. */
+function join(parts: readonly Buffer[]): Buffer {
+  const { buffer, byteOffset } = parts[0] as Buffer
+  let end = byteOffset
+  for (const part of parts) {
+    if (part.buffer !== buffer || part.byteOffset !== end) return Buffer.concat(parts)
+    end += part.length
+  }
+  return Buffer.from(buffer, byteOffset, end - byteOffset)
+}

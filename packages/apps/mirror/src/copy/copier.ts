@@ -1,0 +1,242 @@
+/** Copies one worker's share of a mirror's partitions. A failure affects only its partition. */
+import { sleep } from '@naru/base'
+import {
+  type BatchConsumer,
+  type Client,
+  type FetchedBatches,
+  formatPartition,
+  LogTruncationError,
+  type TopicPartition,
+} from '@naru/client'
+import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
+import { offsetOf } from '../logs.ts'
+import { type Mirror, partitionsOf } from '../mirror.ts'
+import { shardOf } from '../shards.ts'
+import { type PartitionFailure, partitionKey } from '../store.ts'
+import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
+
+const tickMs = 250
+const maxBackoffMs = 10_000
+/** A partition counts as healthy after running for this long. */
+const recoveryMs = 3000
+/** Bounds the requests and memory of a worker that takes over many partitions. */
+const maxResuming = 16
+const fetchMaxBytes = 4 << 20
+
+interface Task extends MirroredPartition, TopicPartition {
+  /** Undefined while the task waits or resumes. */
+  copy: PartitionCopy | undefined
+  /** When a running task started, or a waiting one is due. Infinite while it resumes. */
+  sinceMs: number
+  failures: number
+}
+
+export class Copier {
+  copiedBytes = 0
+  readonly #mirror: Mirror
+  readonly #strategy: CopyStrategy
+  readonly #ownsShard: (shard: number) => boolean
+  readonly #tasks = new Map<string, Task>()
+  #consumer: BatchConsumer | undefined
+  #resuming = 0
+
+  constructor(mirror: Mirror, strategy: CopyStrategy, ownsShard: (shard: number) => boolean) {
+    this.#mirror = mirror
+    this.#strategy = strategy
+    this.#ownsShard = ownsShard
+  }
+
+  /** Of the running partitions, as of their last fetch. */
+  get lag(): number {
+    const running = this.#tasks.values().filter(({ copy }) => copy !== undefined)
+    return running.reduce((sum, task) => sum + Number(this.#consumer?.lag(task) ?? 0n), 0)
+  }
+
+  get failedPartitions(): number {
+    return [...this.#tasks.values().filter((task) => this.#storedFailure(task))].length
+  }
+
+  /** Runs until the mirror is disposed of. */
+  async run(): Promise<void> {
+    const { signal, context } = this.#mirror
+    await using _strategy = this.#strategy
+    let source: Client | undefined
+    while (source === undefined) {
+      // The synchronizer reports an unreachable source.
+      source = await this.#mirror.source().catch(() => undefined)
+      if (source === undefined) await sleep(context.clock, 4 * tickMs, signal)
+      if (signal.aborted) return
+    }
+    const { isolationLevel } = this.#strategy
+    await using consumer = source.batchConsumer({ isolationLevel, fetchMaxBytes })
+    this.#consumer = consumer
+    await Promise.all([this.#supervise(source), this.#pump(source, consumer)])
+  }
+
+  async #supervise(source: Client): Promise<void> {
+    const { signal, context } = this.#mirror
+    while (!signal.aborted) {
+      this.#reconcile()
+      for (const task of this.#tasks.values()) this.#clearRecovered(task)
+      this.#resumeDue(source)
+      await sleep(context.clock, tickMs, signal)
+    }
+  }
+
+  async #pump(source: Client, consumer: BatchConsumer): Promise<void> {
+    const { signal } = this.#mirror
+    while (!signal.aborted) {
+      const { fetched, failures } = await consumer.poll(signal)
+      for (const { error, ...at } of failures) {
+        const task = this.#tasks.get(formatPartition(at))
+        if (task !== undefined) this.#fail(task, error)
+      }
+      const writes = [...Map.groupBy(fetched, formatPartition)].flatMap(([key, batches]) => {
+        const task = this.#tasks.get(key)
+        return task?.copy === undefined ? [] : { task, copy: task.copy, batches }
+      })
+      // Checked first, so that all writes start in the same tick.
+      const topicIds = await Promise.all(writes.map(({ task }) => cachedTopicId(source, task)))
+      await Promise.all(writes.map((write, index) => this.#write(write, topicIds[index])))
+    }
+  }
+
+  async #write(
+    { task, copy, batches }: { task: Task; copy: PartitionCopy; batches: FetchedBatches[] },
+    topicId: string | undefined,
+  ): Promise<void> {
+    try {
+      if (topicId !== task.link.topicId)
+        throw new Error(`The id of topic ${task.topic} has changed`)
+      await copy.write(batches)
+      for (const { bytes } of batches) this.copiedBytes += bytes.length
+    } catch (error) {
+      this.#fail(task, error)
+    }
+  }
+
+  #reconcile(): void {
+    const owned = new Set<Task>()
+    for (const link of this.#mirror.activeLinks) {
+      for (const partition of partitionsOf(link)) {
+        const { topic } = link
+        if (!this.#ownsShard(shardOf(topic, partition))) continue
+        const key = formatPartition({ topic, partition })
+        const task = this.#tasks.get(key) ?? {
+          link,
+          topic,
+          partition,
+          copy: undefined,
+          sinceMs: 0,
+          failures: 0,
+        }
+        this.#tasks.set(key, task)
+        if (task.link.targetTopicId === link.targetTopicId) owned.add(task)
+      }
+    }
+    for (const [key, task] of this.#tasks) {
+      if (owned.has(task)) continue
+      this.#tasks.delete(key)
+      this.#consumer?.unassign(task)
+    }
+  }
+
+  #resumeDue(source: Client): void {
+    const nowMs = this.#mirror.context.clock.monotonic()
+    for (const task of this.#tasks.values()) {
+      if (this.#resuming === maxResuming || this.#mirror.signal.aborted) return
+      if (task.copy !== undefined || task.sinceMs > nowMs) continue
+      if (this.#storedFailure(task)?.isPermanent) continue
+      this.#resuming++
+      task.sinceMs = Infinity
+      void this.#resume(task, source)
+        .catch((error: unknown) => this.#fail(task, error))
+        .then(() => {
+          this.#resuming--
+          this.#resumeDue(source)
+        })
+    }
+  }
+
+  async #resume(task: Task, source: Client): Promise<void> {
+    const { link, topic, partition } = task
+    const { target, clock } = this.#mirror.context
+    if ((await source.admin.describeTopic(topic)).topicId !== link.topicId)
+      throw recreatedError(topic)
+    if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)
+      throw new Error(`Target topic ${link.targetTopic} was deleted`)
+    // In this order, progress by another worker cannot look like a truncation.
+    const start = await offsetOf(source, task, 'earliest')
+    const copy = await this.#strategy.resume(task, source, start)
+    const end = await offsetOf(source, task, 'latest')
+    const { offset, leaderEpoch } = copy
+    if (offset > end)
+      throw new DivergenceError(`The source was truncated from offset ${offset} to ${end}`)
+    if (offset < start) {
+      throw new DivergenceError(
+        `The source deleted offsets ${offset} to ${start - 1n} before they were copied`,
+      )
+    }
+    if (!this.#isCurrent(task)) return
+    task.copy = copy
+    task.sinceMs = clock.monotonic()
+    this.#consumer?.assign({ topic, partition, offset, leaderEpoch })
+  }
+
+  #fail(task: Task, cause: unknown): void {
+    if (!this.#isCurrent(task)) return
+    const { clock, random, logger } = this.#mirror.context
+    const error =
+      cause instanceof LogTruncationError
+        ? new DivergenceError(
+            `The source was truncated from offset ${cause.offset} to ${cause.divergentOffset}`,
+          )
+        : cause
+    const isPermanent = error instanceof DivergenceError
+    const backoffMs = Math.min(maxBackoffMs, tickMs * 2 ** task.failures++)
+    this.#consumer?.unassign(task)
+    task.copy = undefined
+    // Jitter separates a failing partition from those that share its transactions.
+    task.sinceMs = clock.monotonic() + backoffMs * (0.5 + random.uint32() / 2 ** 33)
+    // A single failure is expected when a leader or an owner changes.
+    if (task.failures === 1 && !isPermanent) return
+    const message = messageOf(error)
+    const stored = this.#storedFailure(task)
+    if (stored?.message === message || stored?.isPermanent) return
+    const partition = formatPartition(task)
+    logger.warn('mirror-partition-failed', { mirror: task.link.mirror, partition, reason: message })
+    this.#report(task, { message, isPermanent })
+  }
+
+  #clearRecovered(task: Task): void {
+    const runningMs = this.#mirror.context.clock.monotonic() - task.sinceMs
+    if (task.copy === undefined || runningMs < recoveryMs) return
+    if (this.#consumer?.lag(task) === undefined) return
+    task.failures = 0
+    if (this.#storedFailure(task) === undefined) return
+    task.sinceMs += runningMs
+    this.#report(task, null)
+  }
+
+  /** A report that is lost is repeated, because the stored failure still differs. */
+  #report({ link, partition }: Task, failure: PartitionFailure | null): void {
+    const { store } = this.#mirror.context
+    store.report(store.failures.record(partitionKey(link, partition), failure)).catch(() => {})
+  }
+
+  #storedFailure({ link, partition }: Task): PartitionFailure | undefined {
+    return this.#mirror.context.store.failures.get(partitionKey(link, partition))
+  }
+
+  #isCurrent(task: Task): boolean {
+    return !this.#mirror.signal.aborted && this.#tasks.get(formatPartition(task)) === task
+  }
+}
+
+/** The id of the topic from which the consumer fetches. */
+function cachedTopicId(source: Client, { topic }: TopicPartition): Promise<string | undefined> {
+  return source.topic(topic, { create: false }).then(
+    ({ topicId }) => topicId,
+    () => undefined,
+  )
+}

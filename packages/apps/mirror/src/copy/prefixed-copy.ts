@@ -1,0 +1,160 @@
+/** Copies committed records exactly once: a transaction holds them and their checkpoint. */
+import type { Client, FetchedBatches, Producer, Transaction } from '@naru/client'
+import type { RecordHeader, StoredRecord } from '@naru/records'
+import type { WorkerContext } from '../mirror.ts'
+import { shardOf } from '../shards.ts'
+import { type Checkpoint, partitionKey, stateTopic } from '../store.ts'
+import { addRecord } from './offset-runs.ts'
+import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
+
+/** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
+const transactionTimeoutMs = 30_000
+const maxBatchBytes = 128 << 10
+
+type Write = (transaction: Transaction) => Promise<void>
+
+/**
+ * The transactional producer of one shard. After a failure, another worker may have advanced any of
+ * the shard's checkpoints, so all its partitions must resume with a new writer.
+ */
+class ShardWriter {
+  readonly producer: Producer
+  readonly ready: Promise<void>
+  failure: { readonly error: unknown } | undefined
+  #next: { readonly writes: Write[]; readonly done: Promise<void> } | undefined
+
+  constructor(producer: Producer) {
+    this.producer = producer
+    this.ready = this.#guard(() => producer.initTransactions())
+  }
+
+  /** The writes of one tick share a transaction. */
+  write(write: Write): Promise<void> {
+    if (this.#next === undefined) {
+      const writes: Write[] = []
+      this.#next = { writes, done: Promise.resolve().then(() => this.#commit(writes)) }
+    }
+    this.#next.writes.push(write)
+    return this.#next.done
+  }
+
+  #commit(writes: readonly Write[]): Promise<void> {
+    this.#next = undefined
+    return this.#guard(async () => {
+      await this.producer.transaction((transaction) =>
+        Promise.all(writes.map((write) => write(transaction))),
+      )
+    })
+  }
+
+  async #guard(step: () => Promise<void>): Promise<void> {
+    if (this.failure !== undefined) throw this.failure.error
+    try {
+      await step()
+    } catch (error) {
+      this.failure = { error }
+      this.producer.close().catch(() => {})
+      throw error
+    }
+  }
+}
+
+export class PrefixedCopy implements CopyStrategy {
+  readonly isolationLevel = 'read_committed'
+  readonly #context: WorkerContext
+  readonly #writers = new Map<number, ShardWriter>()
+
+  constructor(context: WorkerContext) {
+    this.#context = context
+  }
+
+  async resume(at: MirroredPartition, _: Client, sourceStart: bigint): Promise<PartitionCopy> {
+    const { store } = this.#context
+    const writer = this.#writerOf(at)
+    // The checkpoint is final once the previous owner is fenced and its transaction has ended.
+    await writer.ready
+    await store.state.awaitTransactions()
+    const initial = { offset: Number(sourceStart), leaderEpoch: -1, runs: [] }
+    const checkpoint = structuredClone(
+      store.checkpoints.get(partitionKey(at.link, at.partition)) ?? initial,
+    )
+    return {
+      offset: BigInt(checkpoint.offset),
+      leaderEpoch: checkpoint.leaderEpoch,
+      write: (fetched) =>
+        writer.write((transaction) => this.#copy(transaction, writer, { at, checkpoint, fetched })),
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.allSettled(this.#writers.values().map(({ producer }) => producer.close()))
+  }
+
+  #writerOf({ link, partition }: MirroredPartition): ShardWriter {
+    const { target, compression } = this.#context
+    const shard = shardOf(link.topic, partition)
+    const current = this.#writers.get(shard)
+    if (current !== undefined && current.failure === undefined) return current
+    const transactionalId = `naru-mirror-${link.mirror}-${shard}`
+    const writer = new ShardWriter(
+      target.producer({
+        transactionalId,
+        transactionTimeoutMs,
+        compression,
+        bufferMemory: 4 << 20,
+      }),
+    )
+    this.#writers.set(shard, writer)
+    return writer
+  }
+
+  async #copy(
+    transaction: Transaction,
+    { producer }: ShardWriter,
+    work: { at: MirroredPartition; checkpoint: Checkpoint; fetched: readonly FetchedBatches[] },
+  ): Promise<void> {
+    const { at, checkpoint, fetched } = work
+    const { link, partition } = at
+    const target = { topic: link.targetTopic, partition }
+    const sends: { offsets: number[]; sent: Promise<bigint> }[] = []
+    for (const batches of fetched) {
+      for (const records of batchesOfRecords(batches.records())) {
+        const offsets = records.map(({ offset }) => Number(offset))
+        sends.push({ offsets, sent: transaction.sendBatch(target, records) })
+        await producer.ready()
+      }
+      checkpoint.offset = Number(batches.nextOffset)
+      checkpoint.leaderEpoch = batches.leaderEpoch
+    }
+    for (const { offsets, sent } of sends) {
+      let targetOffset = Number(await sent)
+      for (const offset of offsets) addRecord(checkpoint.runs, offset, targetOffset++)
+    }
+    const record = this.#context.store.checkpoints.record(partitionKey(link, partition), checkpoint)
+    await transaction.send({ ...record, topic: stateTopic, partition: 0 })
+  }
+}
+
+/** Regroups records by size, since a compressed source batch may exceed the target's limit. */
+function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator<StoredRecord[]> {
+  let batch: StoredRecord[] = []
+  let batchBytes = 0
+  for (const records of chunks) {
+    for (const record of records) {
+      const bytes = record.headers.reduce((sum, header) => sum + sizeOf(header), sizeOf(record))
+      if (batch.length > 0 && batchBytes + bytes > maxBatchBytes) {
+        yield batch
+        batch = []
+        batchBytes = 0
+      }
+      batch.push(record)
+      batchBytes += bytes
+    }
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** Of a record without its headers, or of a header. */
+function sizeOf({ key, value }: StoredRecord | RecordHeader): number {
+  return 32 + (key?.length ?? 0) + (value?.length ?? 0)
+}

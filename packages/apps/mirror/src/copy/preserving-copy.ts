@@ -1,0 +1,127 @@
+/** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
+import { max } from '@naru/base'
+import type { Client, ProducerView, TopicPartition } from '@naru/client'
+import { batchesOf, readBatchHeader, recordsOf } from '@naru/records'
+import { DivergenceError } from '../errors.ts'
+import { isSameRecord, offsetOf } from '../logs.ts'
+import type { WorkerContext } from '../mirror.ts'
+import { AppendPlanner } from './append-planner.ts'
+import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
+
+/** The other partitions of the mirror wait while an append is retried. */
+const appendRetryMs = 2000
+
+export class PreservingCopy implements CopyStrategy {
+  readonly isolationLevel = 'read_uncommitted'
+  readonly #target: Client
+
+  constructor({ target }: WorkerContext) {
+    this.#target = target
+  }
+
+  async resume(
+    { link: { topic }, partition }: MirroredPartition,
+    source: Client,
+    sourceStart: bigint,
+  ): Promise<PartitionCopy> {
+    const target = this.#target
+    const at = { topic, partition }
+    const start = await offsetOf(target, at, 'earliest')
+    const end = await offsetOf(target, at, 'latest')
+    const hasCopied = end > max(start, sourceStart)
+    const leaderEpoch = hasCopied ? await compareLastBatch(source, target, at, end) : -1
+    const planner = new AppendPlanner(end, await this.#orphans(source, at, sourceStart, end))
+    const isNew =
+      end < sourceStart && start === 0n && (await offsetOf(target, at, { timestamp: 0n })) === end
+    if (isNew) {
+      // The log start offset may be inside a batch.
+      const { baseOffset = sourceStart } = (await batchAt(source, at, sourceStart))?.header ?? {}
+      await this.#append(at, planner.skipTo(baseOffset))
+    }
+    return {
+      offset: isNew ? max(planner.endOffset, sourceStart) : end,
+      leaderEpoch,
+      write: async (fetched) => {
+        for (const { bytes } of fetched) await this.#append(at, planner.copy(bytes))
+      },
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  async #append(at: TopicPartition, appends: Iterable<Buffer>): Promise<void> {
+    for (const batches of appends)
+      await this.#target.withSignal(AbortSignal.timeout(appendRetryMs)).writeMirrored(at, batches)
+  }
+
+  /** The open transactions of the target, of which the source has no records below `end`. */
+  async #orphans(
+    source: Client,
+    at: TopicPartition,
+    sourceStart: bigint,
+    end: bigint,
+  ): Promise<ProducerView[]> {
+    const orphans: ProducerView[] = []
+    for (const producer of await this.#target.admin.transactions.describeProducers(at)) {
+      const { producerId, transactionStartOffset: first } = producer
+      if (first === undefined) continue
+      const range = { from: max(first, sourceStart), to: end }
+      if (!(await hasRecordsOf(producerId, source, at, range))) orphans.push(producer)
+    }
+    return orphans
+  }
+}
+
+/** The batch that contains `offset`, unless compaction has removed its records. */
+async function batchAt(client: Client, at: TopicPartition, offset: bigint) {
+  const [bytes] = batchesOf(await client.fetchBatches({ ...at, offset }, { maxBytes: 1 }))
+  if (bytes === undefined) return undefined
+  const header = readBatchHeader(bytes)
+  return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
+}
+
+/**
+ * Detects a source that was truncated and has grown again, since the target does not store the
+ * source's leader epochs. Returns the source's epoch at that batch, or -1.
+ */
+async function compareLastBatch(
+  source: Client,
+  target: Client,
+  at: TopicPartition,
+  end: bigint,
+): Promise<number> {
+  if ((await offsetOf(source, at, 'latest')) < end) return -1
+  const original = await batchAt(source, at, end - 1n)
+  if (original === undefined) return -1
+  const copy = await batchAt(target, at, end - 1n)
+  const copied = new Map(copy && recordsOf(copy.bytes).map((record) => [record.offset, record]))
+  const { baseOffset, lastOffset, leaderEpoch } = original.header
+  const isSame =
+    lastOffset === end - 1n &&
+    baseOffset === (copy?.header.baseOffset ?? baseOffset) &&
+    recordsOf(original.bytes).every((record) =>
+      isSameRecord(record, copied.get(record.offset) ?? record),
+    )
+  if (isSame) return leaderEpoch
+  throw new DivergenceError(
+    `The source was truncated: its batch at offset ${end - 1n} differs from the copy`,
+  )
+}
+
+async function hasRecordsOf(
+  producerId: bigint,
+  client: Client,
+  at: TopicPartition,
+  { from, to }: { from: bigint; to: bigint },
+): Promise<boolean> {
+  for (let offset = from; offset < to; ) {
+    const bytes = await client.fetchBatches({ ...at, offset })
+    const headers = Array.from(batchesOf(bytes), (batch) => readBatchHeader(batch))
+    const own = headers.find((header) => header.producerId === producerId && header.recordCount > 0)
+    if (own !== undefined) return own.baseOffset < to
+    const last = headers.at(-1)
+    if (last === undefined) throw new Error(`The source returned no batch at offset ${offset}`)
+    offset = last.lastOffset + 1n
+  }
+  return false
+}

@@ -1,0 +1,27 @@
+import type { Client, FetchedBatches, IsolationLevel } from '@naru/client'
+import type { Link } from '../store.ts'
+
+export interface MirroredPartition {
+  readonly link: Link
+  readonly partition: number
+}
+
+export interface SourcePosition {
+  /** The next offset to copy. */
+  readonly offset: bigint
+  /** The source's leader epoch before `offset`, or -1. Detects truncation (KIP-320). */
+  readonly leaderEpoch: number
+}
+
+/** The copying of one partition, until its first failure. */
+export interface PartitionCopy extends SourcePosition {
+  /** Writes the next batches. The calls of one tick may share a transaction. */
+  write(fetched: readonly FetchedBatches[]): Promise<void>
+}
+
+/** How a mirror writes to the target. It must tolerate a second worker on the same partition. */
+export interface CopyStrategy extends AsyncDisposable {
+  readonly isolationLevel: IsolationLevel
+  /** Finds where to continue. `sourceStart` is the source's log start offset. */
+  resume(partition: MirroredPartition, source: Client, sourceStart: bigint): Promise<PartitionCopy>
+}

@@ -1,0 +1,80 @@
+/** What a mirror copies, and under which names. */
+import { type Static, Type } from '@naru/service-kit'
+
+export const modes = ['preserve', 'prefixed'] as const
+
+/** Topic names, in which `*` matches any characters. */
+export const topicPatterns = Type.Array(Type.String({ pattern: '^[\\w.*-]{1,249}$' }), {
+  maxItems: 10_000,
+})
+
+export const mirrorRequest = Type.Object(
+  {
+    name: Type.String({ pattern: '^[a-zA-Z0-9][\\w-]{0,63}$' }),
+    source: Type.String({ minLength: 1, description: 'Bootstrap servers' }),
+    sourceConfig: Type.Optional(
+      Type.String({ description: 'The path of a client properties file on every worker' }),
+    ),
+    mode: Type.Optional(Type.Union(modes.map((mode) => Type.Literal(mode)))),
+    topics: topicPatterns,
+    groups: Type.Optional(Type.Array(Type.String())),
+  },
+  { additionalProperties: false },
+)
+
+export const definitionShape = Type.Object({
+  ...mirrorRequest.properties,
+  /** Distinguishes a mirror from a deleted one of the same name. */
+  id: Type.String(),
+  mode: Type.Union(modes.map((mode) => Type.Literal(mode))),
+  groups: Type.Array(Type.String()),
+  excludedTopics: Type.Array(Type.String()),
+})
+
+export type MirrorRequest = Static<typeof mirrorRequest>
+export type Definition = Static<typeof definitionShape>
+
+/** Takes linear time for each `*`, unlike a regular expression. */
+export function matches(pattern: string, name: string): boolean {
+  const [first = '', ...parts] = pattern.split('*')
+  const last = parts.pop()
+  if (last === undefined) return pattern === name
+  let position = first.length
+  for (const part of parts) {
+    const index = name.indexOf(part, position)
+    if (index < 0) return false
+    position = index + part.length
+  }
+  return name.startsWith(first) && name.endsWith(last) && position <= name.length - last.length
+}
+
+/** Wildcards skip topics that start with `_`, which hold the state of one cluster's services. */
+export function selectsTopic(
+  { topics, excludedTopics }: Pick<Definition, 'topics' | 'excludedTopics'>,
+  topic: string,
+): boolean {
+  if (topics.includes(topic)) return true
+  if (topic.startsWith('_') || excludedTopics.some((entry) => matches(entry, topic))) return false
+  return topics.some((pattern) => matches(pattern, topic))
+}
+
+export function withTopics(definition: Definition, patterns: readonly string[]): Definition {
+  return {
+    ...definition,
+    topics: [...new Set([...definition.topics, ...patterns])],
+    excludedTopics: definition.excludedTopics.filter((entry) => !patterns.includes(entry)),
+  }
+}
+
+export function withoutTopics(definition: Definition, patterns: readonly string[]): Definition {
+  const isRemoved = (entry: string) => patterns.some((pattern) => matches(pattern, entry))
+  return {
+    ...definition,
+    topics: definition.topics.filter((entry) => !isRemoved(entry)),
+    excludedTopics: [...new Set([...definition.excludedTopics, ...patterns])],
+  }
+}
+
+export function targetTopicOf({ name, mode }: Definition, topic: string): string {
+  return mode === 'prefixed' ? `${name}.${topic}` : topic
+}

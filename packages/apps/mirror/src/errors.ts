@@ -1,0 +1,23 @@
+import { NaruError } from '@naru/client'
+import { isError, type KafkaError } from '@naru/model'
+
+/** The source no longer continues what was copied from it, so no retry can succeed. */
+export class DivergenceError extends Error {
+  override readonly name = 'DivergenceError'
+
+  constructor(reason: string) {
+    super(`${reason}. To copy the topic again, delete it on the target`)
+  }
+}
+
+export function recreatedError(topic: string): DivergenceError {
+  return new DivergenceError(`Source topic ${topic} was deleted and recreated`)
+}
+
+export function hasKafkaError(error: unknown, expected: KafkaError): boolean {
+  return NaruError.is(error) && isError(error.kafka, expected)
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}

@@ -1,0 +1,80 @@
+import { readFile } from 'node:fs/promises'
+import { type Client, connect, securityOptions } from '@naru/client'
+import { parseProperties } from '@naru/model'
+import type { CompressionType } from '@naru/records'
+import type { ServiceContext } from '@naru/service-kit'
+import { type Definition, selectsTopic } from './definition.ts'
+import type { Link, Store } from './store.ts'
+
+/** What the mirrors of one worker share. */
+export interface WorkerContext extends Pick<ServiceContext, 'clock' | 'random' | 'logger'> {
+  readonly target: Client
+  readonly store: Store
+  readonly syncIntervalMs: number
+  /** Of the batches that prefixed mirrors write. */
+  readonly compression: CompressionType
+}
+
+/** One mirror on one worker: its current definition and its connection to the source. */
+export class Mirror implements AsyncDisposable {
+  readonly context: WorkerContext
+  readonly #initial: Definition
+  readonly #closing = new AbortController()
+  #source: Promise<Client> | undefined
+
+  constructor(context: WorkerContext, definition: Definition) {
+    this.context = context
+    this.#initial = definition
+  }
+
+  /** Selects no topics once the mirror is deleted. */
+  get definition(): Definition {
+    const current = this.context.store.mirrors.get(this.#initial.name)
+    return current?.id === this.#initial.id ? current : { ...this.#initial, topics: [] }
+  }
+
+  /** Aborted on disposal. */
+  get signal(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /** The topics that exist on the target, including removed and promoted ones. */
+  get links(): Link[] {
+    const links = this.context.store.linksOf(this.#initial.name)
+    return links.filter(({ targetTopicId }) => targetTopicId !== '')
+  }
+
+  /** The topics that are being copied. */
+  get activeLinks(): Link[] {
+    const { definition } = this
+    return this.links.filter((link) => !link.isPromoted && selectsTopic(definition, link.topic))
+  }
+
+  /** Connects on first use, and again after a failed attempt. */
+  async source(): Promise<Client> {
+    this.signal.throwIfAborted()
+    this.#source ??= this.#connect().catch((error: unknown) => {
+      this.#source = undefined
+      throw error
+    })
+    return this.#source
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort()
+    await (await this.#source?.catch(() => undefined))?.destroy()
+  }
+
+  async #connect(): Promise<Client> {
+    const { name, source, sourceConfig: file } = this.#initial
+    const { clock, random } = this.context
+    const settings = file ? parseProperties(await readFile(file, 'utf8'), file) : []
+    const security = securityOptions(Object.fromEntries(settings.map((s) => [s.name, s.value])))
+    const timeouts = { retryTimeoutMs: 10_000, unknownTopicTimeoutMs: 2000 }
+    return connect(source, { ...security, ...timeouts, clientId: `mirror-${name}`, clock, random })
+  }
+}
+
+export function partitionsOf({ partitions }: Link): number[] {
+  return Array.from({ length: partitions }, (_, partition) => partition)
+}

@@ -1,0 +1,98 @@
+/** Computes a mirror's status from both clusters and the store. */
+import { abortable } from '@naru/base'
+import type { Client } from '@naru/client'
+import { type Definition, selectsTopic, targetTopicOf } from '../definition.ts'
+import { copiedUpTo, type Offsets } from '../logs.ts'
+import { type Mirror, partitionsOf } from '../mirror.ts'
+import { type Link, partitionKey } from '../store.ts'
+
+/** Offsets are the source's. A value is null if its cluster did not respond. */
+export interface PartitionStatus {
+  readonly partition: number
+  /** The next offset to copy. */
+  readonly position: number | null
+  readonly sourceEnd: number | null
+  readonly lag: number | null
+  readonly error: string | null
+}
+
+export interface TopicStatus {
+  readonly topic: string
+  readonly targetTopic: string
+  readonly state: 'starting' | 'mirroring' | 'failed' | 'removed' | 'promoted'
+  readonly lag: number | null
+  /** Of the topic, or else of its first failed partition. */
+  readonly error: string | null
+  readonly partitions: readonly PartitionStatus[]
+}
+
+export interface MirrorStatus extends Pick<Definition, 'name' | 'mode' | 'source' | 'groups'> {
+  readonly patterns: readonly string[]
+  readonly lag: number | null
+  readonly error: string | null
+  readonly topics: readonly TopicStatus[]
+}
+
+const timeoutMs = 4000
+
+export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
+  const { definition, context, links } = mirror
+  const { id, name, mode, source, groups, topics: patterns } = definition
+  const errors = context.store.syncErrors.get(id)
+  const topicErrors = new Map(Object.entries(errors?.topics ?? {}))
+  const named = patterns.filter((pattern) => !pattern.includes('*'))
+  const selected = [...named, ...topicErrors.keys()].filter((t) => selectsTopic(definition, t))
+  const byTopic = new Map(links.map((link) => [link.topic, link]))
+  const signal = AbortSignal.timeout(timeoutMs)
+  const topics = await Promise.all(
+    [...new Set([...selected, ...byTopic.keys()])].sort().map(async (topic) => {
+      const link = byTopic.get(topic)
+      const identity = { topic, targetTopic: targetTopicOf(definition, topic) }
+      if (link?.isPromoted || !selectsTopic(definition, topic)) {
+        const state = link?.isPromoted ? 'promoted' : 'removed'
+        return { ...identity, state, lag: 0, error: null, partitions: [] } as const
+      }
+      const partitions = link === undefined ? [] : await partitionStatuses(mirror, link, signal)
+      const error = topicErrors.get(topic) ?? partitions.find(({ error }) => error)?.error ?? null
+      const state = error !== null ? 'failed' : link === undefined ? 'starting' : 'mirroring'
+      const lag = link === undefined ? null : totalLag(partitions)
+      return { ...identity, state, lag, error, partitions } as const
+    }),
+  )
+  // Before the first pass, the topics that match a wildcard are unknown.
+  const lag = errors === undefined ? null : totalLag(topics)
+  return { name, mode, source, patterns, groups, lag, error: errors?.mirror ?? null, topics }
+}
+
+async function partitionStatuses(
+  mirror: Mirror,
+  link: Link,
+  signal: AbortSignal,
+): Promise<PartitionStatus[]> {
+  const { definition, context } = mirror
+  const orUnknown = (offsets: Promise<Offsets>) => abortable(offsets, signal).catch(() => undefined)
+  const fromSource = (read: (source: Client) => Promise<Offsets>) =>
+    orUnknown(mirror.source().then((source) => read(source.withSignal(signal))))
+  const isolation = definition.mode === 'prefixed' ? 'read_committed' : 'read_uncommitted'
+  const positions = await orUnknown(copiedUpTo(mirror, link))
+  const [starts, ends] = await Promise.all([
+    fromSource((source) => source.offsets(link.topic, 'earliest', partitionsOf(link))),
+    fromSource((source) => source.offsets(link.topic, 'latest', partitionsOf(link), isolation)),
+  ])
+  return partitionsOf(link).map((partition) => {
+    const numberOf = (offsets?: Offsets) =>
+      offsets?.has(partition) ? Number(offsets.get(partition)) : null
+    const position = positions === undefined ? null : (numberOf(positions) ?? numberOf(starts))
+    const sourceEnd = numberOf(ends)
+    const lag = position === null || sourceEnd === null ? null : Math.max(0, sourceEnd - position)
+    const error = context.store.failures.get(partitionKey(link, partition))?.message ?? null
+    return { partition, position, sourceEnd, lag, error }
+  })
+}
+
+function totalLag(parts: readonly { readonly lag: number | null }[]): number | null {
+  return parts.reduce<number | null>(
+    (sum, { lag }) => (sum === null || lag === null ? null : sum + lag),
+    0,
+  )
+}

@@ -1,0 +1,121 @@
+import { ConfigError } from '@naru/model'
+import { type CompressionType, compressionTypes } from '@naru/records'
+import { compileParser, defineService, type ServiceConfig } from '@naru/service-kit'
+import { Counter, Gauge, type Registry } from 'prom-client'
+import { type Definition, mirrorRequest, modes } from './definition.ts'
+import { messageOf } from './errors.ts'
+import type { WorkerContext } from './mirror.ts'
+import { createMirror, defineMirror } from './operations/definitions.ts'
+import { addRoutes } from './routes.ts'
+import { Store } from './store.ts'
+import { Worker } from './worker.ts'
+
+const text = (documentation: string) => ({ type: 'string', default: '', documentation }) as const
+
+const keys = {
+  'mirror.name': text('A mirror to create at startup, unless one of this name exists.'),
+  'mirror.source': text("The bootstrap servers of that mirror's source."),
+  'mirror.source.config': text('A client properties file for that source.'),
+  'mirror.topics': text("That mirror's topics, separated by commas."),
+  'mirror.mode': {
+    type: 'string',
+    default: 'preserve',
+    oneOf: modes,
+    documentation: "That mirror's mode.",
+  },
+  'compression.type': {
+    type: 'string',
+    default: 'none',
+    oneOf: compressionTypes,
+    documentation: 'The codec with which prefixed mirrors write.',
+  },
+  'session.timeout.ms': {
+    type: 'int',
+    default: '10s',
+    min: 1,
+    documentation: 'Time after which the other workers take over from a silent one.',
+  },
+  'sync.interval.ms': {
+    type: 'int',
+    default: '5s',
+    min: 1,
+    documentation: 'Pause between the passes that copy topics, configs and group offsets.',
+  },
+  'storage.replication.factor': {
+    type: 'int',
+    default: '3',
+    min: 1,
+    documentation: "Of the workers' own topics. Limited to the number of brokers.",
+  },
+} as const
+
+export const mirrorWorker = defineService({
+  name: 'mirror',
+  title: 'Naru mirror worker',
+  environmentPrefix: 'MIRROR',
+  keys,
+  async start(service) {
+    const { app, config, client: target, clock, random, logger, resources, metrics } = service
+    const store = await Store.open(service, config['storage.replication.factor'])
+    const syncIntervalMs = config['sync.interval.ms']
+    const compression = config['compression.type'] as CompressionType
+    const context = { target, store, clock, random, logger, syncIntervalMs, compression }
+    const initial = initialMirror(context, config)
+    if (initial !== undefined && !store.mirrors.has(initial.name))
+      await createMirror(store, initial)
+    const worker = resources.use(new Worker(context, config['session.timeout.ms']))
+    addRoutes(app, worker)
+    addMetrics(metrics, worker)
+    const isReady = () =>
+      store.configs.isReadable && store.state.isReadable && worker.failure === undefined
+    return { isReady }
+  },
+})
+
+function initialMirror(
+  context: WorkerContext,
+  config: ServiceConfig<typeof keys>,
+): Definition | undefined {
+  const { 'mirror.name': name, 'mirror.source': source, 'mirror.topics': topics } = config
+  if (name === '' && source === '' && topics === '') return undefined
+  const request = {
+    name,
+    source,
+    sourceConfig: config['mirror.source.config'],
+    mode: config['mirror.mode'],
+    topics: topics.split(',').map((topic) => topic.trim()),
+  }
+  try {
+    return defineMirror(context, compileParser(mirrorRequest)(request))
+  } catch (error) {
+    const hint = 'Set mirror.name, mirror.source and mirror.topics'
+    throw new ConfigError('NARU-CFG-003', { message: messageOf(error), where: 'mirror.*', hint })
+  }
+}
+
+/** Each worker reports its own partitions. */
+function addMetrics(registry: Registry, worker: Worker): void {
+  const table = [
+    [Gauge, 'lag', 'lag_records', 'Source offsets that are not fetched yet.'],
+    [
+      Gauge,
+      'failedPartitions',
+      'failed_partitions',
+      'Partitions that have stopped or are failing.',
+    ],
+    [Counter, 'copiedBytes', 'copied_bytes_total', 'Bytes of the source batches that were copied.'],
+  ] as const
+  for (const [Metric, field, suffix, help] of table) {
+    const metric: Pick<Counter, 'reset' | 'inc'> = new Metric({
+      name: `naru_mirror_${suffix}`,
+      help,
+      labelNames: ['mirror'],
+      registers: [registry],
+      collect() {
+        metric.reset()
+        for (const { mirror, copier } of worker.running)
+          metric.inc({ mirror: mirror.definition.name }, copier[field])
+      },
+    })
+  }
+}

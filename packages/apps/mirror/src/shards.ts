@@ -1,0 +1,27 @@
+/** Divides the work into a fixed number of shards, which workers share through a group. */
+import { crc32c } from '@naru/base'
+import type { GroupProtocol } from '@naru/client'
+
+/** Part of the stored state: a shard's transactional id fences the writers of its checkpoints. */
+const shardCount = 16
+
+/** The partitions of a topic fall into consecutive shards, and so spread evenly over workers. */
+export function shardOf(name: string, partition = 0): number {
+  return (crc32c(Buffer.from(name)) + partition) % shardCount
+}
+
+/** A worker keeps copying during a rebalance, because both copy strategies fence zombies. */
+export function shardProtocol(onAssigned: (shards: ReadonlySet<number>) => void): GroupProtocol {
+  return {
+    protocolType: 'mirror',
+    protocols: () => [{ name: 'shards', metadata: Buffer.alloc(0) }],
+    assign({ members }) {
+      const shards = Array.from({ length: shardCount }, (_, shard) => shard)
+      const memberIds = members.map(({ memberId }) => memberId).sort()
+      const shardsOf = (index: number) => shards.filter((shard) => shard % members.length === index)
+      return new Map(memberIds.map((memberId, index) => [memberId, Buffer.from(shardsOf(index))]))
+    },
+    onAssigned: ({ assignment }) => onAssigned(new Set(assignment)),
+    onLost: () => onAssigned(new Set()),
+  }
+}

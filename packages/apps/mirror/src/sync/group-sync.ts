@@ -1,0 +1,94 @@
+/** Copies the committed offsets of consumer groups to the target. */
+import { min } from '@naru/base'
+import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { translate } from '../copy/offset-runs.ts'
+import { matches } from '../definition.ts'
+import { hasKafkaError, messageOf } from '../errors.ts'
+import { copiedUpTo, type Offsets } from '../logs.ts'
+import type { Mirror } from '../mirror.ts'
+import { type Link, partitionKey } from '../store.ts'
+
+/** By source topic. */
+type Progress = ReadonlyMap<string, { readonly link: Link; readonly copied: Offsets }>
+
+/** Tries every group, and then rejects if one has failed. */
+export async function syncGroups(mirror: Mirror, links: readonly Link[]): Promise<void> {
+  const { groups: patterns } = mirror.definition
+  if (patterns.length === 0 || links.length === 0) return
+  const source = await mirror.source()
+  const progress = await progressOf(mirror, source, links)
+  let failure: Error | undefined
+  for (const { groupId, protocolType } of await source.admin.groups.list()) {
+    const isSelected = patterns.some((pattern) => matches(pattern, groupId))
+    if (!isSelected || !['consumer', ''].includes(protocolType)) continue
+    await syncGroup(mirror, source, groupId, progress).catch((cause: unknown) => {
+      failure ??= new Error(`Cannot copy group ${groupId}: ${messageOf(cause)}`, { cause })
+    })
+  }
+  if (failure !== undefined) throw failure
+}
+
+/** Omits recreated topics, whose offsets refer to other records. */
+async function progressOf(mirror: Mirror, source: Client, links: readonly Link[]) {
+  const topicIds = new Map((await source.admin.listTopics()).map((t) => [t.name, t.topicId]))
+  const progress = new Map<string, { link: Link; copied: Offsets }>()
+  for (const link of links.filter(({ topic, topicId }) => topicIds.get(topic) === topicId))
+    progress.set(link.topic, { link, copied: await copiedUpTo(mirror, link) })
+  return progress
+}
+
+async function syncGroup(
+  mirror: Mirror,
+  source: Client,
+  groupId: string,
+  progress: Progress,
+): Promise<void> {
+  const { target, store } = mirror.context
+  const storeKey = `${mirror.definition.name}/${groupId}`
+  const lastCopied = store.copiedOffsets.get(storeKey) ?? {}
+  const committed = await source.admin.groups.offsets(groupId, { requireStable: false })
+  const translated = committed.flatMap((entry) => translateOffset(mirror, entry, progress) ?? [])
+  if (translated.length === 0) return
+  const existing = await target.admin.groups.offsets(groupId, { requireStable: false })
+  const current = new Map(existing.map((entry) => [formatPartition(entry), entry.offset]))
+  const changes = translated.filter((entry) => {
+    const offset = current.get(formatPartition(entry)) ?? -1n
+    // A rewind on the source is copied, unless it would undo the group's progress on the target.
+    return (
+      entry.offset > offset || (entry.offset < offset && Number(offset) === lastCopied[entry.key])
+    )
+  })
+  if (changes.length === 0 || (await hasMembers(target, groupId))) return
+  await target.admin.groups.commit(groupId, changes)
+  const copied = Object.fromEntries(changes.map(({ key, offset }) => [key, Number(offset)]))
+  await store.report(store.copiedOffsets.record(storeKey, { ...lastCopied, ...copied }))
+}
+
+/** The result is never beyond what has been copied, so the group skips no record. */
+function translateOffset(
+  { definition, context: { store } }: Mirror,
+  { topic, partition, offset, metadata }: CommittedOffset,
+  progress: Progress,
+): (CommittedOffset & { readonly key: string }) | undefined {
+  const { link, copied } = progress.get(topic) ?? {}
+  const end = copied?.get(partition)
+  if (link === undefined || end === undefined) return undefined
+  const key = partitionKey(link, partition)
+  if (store.failures.get(key)?.isPermanent) return undefined
+  const runs = store.checkpoints.get(key)?.runs ?? []
+  const translated =
+    definition.mode === 'preserve' ? min(offset, end) : BigInt(translate(runs, Number(offset)))
+  // The source's leader epochs mean nothing on the target.
+  return { key, topic: link.targetTopic, partition, offset: translated, leaderEpoch: -1, metadata }
+}
+
+/** The coordinator also rejects the commit if a member joins after this check. */
+async function hasMembers({ admin }: Client, groupId: string): Promise<boolean> {
+  try {
+    return (await admin.groups.describe(groupId)).members.length > 0
+  } catch (error) {
+    if (hasKafkaError(error, kafkaErrors.GROUP_ID_NOT_FOUND)) return false
+    throw error
+  }
+}

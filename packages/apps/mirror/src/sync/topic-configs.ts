@@ -1,0 +1,67 @@
+/** Decides which topic configs a mirror copies. */
+import type { TopicConfigEntry } from '@naru/client'
+import { mirrorStateConfig, topicConfigKey, validateTopicConfig } from '@naru/model'
+import type { Definition } from '../definition.ts'
+
+export interface ConfigPolicy extends Pick<Definition, 'mode'> {
+  readonly isNaruTarget: boolean
+}
+
+/** These depend on a cluster's brokers and storage. */
+const localConfigs =
+  /^(remote\.|local\.retention\.|min\.insync\.replicas$|unclean\.)|\.throttled\.replicas$/
+
+/** Copied even if the source topic inherits them: another default could lose or reject records. */
+const essentialConfigs = new Set([
+  'cleanup.policy',
+  'delete.retention.ms',
+  'max.message.bytes',
+  'message.timestamp.type',
+  'min.compaction.lag.ms',
+  'retention.bytes',
+  'retention.ms',
+])
+
+/** A prefixed copy is an ordinary write, which must keep the source's timestamps. */
+const prefixedConfigs = {
+  'message.timestamp.type': 'CreateTime',
+  'message.timestamp.before.max.ms': '9223372036854775807',
+  'message.timestamp.after.max.ms': '9223372036854775807',
+}
+
+/** Kafka's default. A prefixed copy may have larger batches than its source. */
+const minPrefixedMessageBytes = 1_048_588
+
+function isCopied(name: string, { isNaruTarget }: ConfigPolicy): boolean {
+  if (name.startsWith('naru.')) return isNaruTarget && name !== mirrorStateConfig
+  return topicConfigKey(name) !== undefined && !localConfigs.test(name)
+}
+
+/** The changes that give a target topic the source's configs. Undefined deletes an override. */
+export function configChanges(
+  source: readonly TopicConfigEntry[],
+  target: readonly TopicConfigEntry[],
+  policy: ConfigPolicy,
+): Record<string, string | undefined> {
+  const desired: Record<string, string | undefined> = {}
+  for (const { name, source: level } of target)
+    if (level === 'topic' && isCopied(name, policy)) desired[name] = undefined
+  for (const { name, value, source: level } of source) {
+    const isSet = value !== null && (level === 'topic' || essentialConfigs.has(name))
+    // Older Kafka versions allow values, such as tiny segments, that newer ones reject.
+    if (isSet && isCopied(name, policy)) desired[name] = validateTopicConfig(name, value).value
+  }
+  if (policy.mode === 'prefixed') {
+    const maxBytes = Math.max(Number(desired['max.message.bytes'] ?? 0), minPrefixedMessageBytes)
+    Object.assign(desired, prefixedConfigs, { 'max.message.bytes': String(maxBytes) })
+  }
+  const overrides = target.filter(({ source: level }) => level === 'topic')
+  const current = new Map(overrides.map(({ name, value }) => [name, value]))
+  return Object.fromEntries(
+    Object.entries(desired).filter(([name, value]) => current.get(name) !== value),
+  )
+}
+
+export function configValue(configs: readonly TopicConfigEntry[], name: string): string {
+  return configs.find((config) => config.name === name)?.value ?? ''
+}

@@ -1,0 +1,159 @@
+/** One pass that creates a mirror's target topics and updates their partitions and configs. */
+import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
+import { mirrorStateConfig } from '@naru/model'
+import { selectsTopic, targetTopicOf } from '../definition.ts'
+import { messageOf, recreatedError } from '../errors.ts'
+import type { Mirror } from '../mirror.ts'
+import { configTopic, type Link, linkKey, linkTable } from '../store.ts'
+import { type ConfigPolicy, configChanges, configValue } from './topic-configs.ts'
+
+export class TopicSync {
+  readonly #mirror: Mirror
+  readonly #source: Client
+  readonly #target: Client
+  readonly #policy: ConfigPolicy
+  readonly #sourceTopics: ReadonlyMap<string, TopicView>
+  #sourceLinks: Promise<Link[]> | undefined
+
+  private constructor(mirror: Mirror, source: Client, topics: TopicView[], isNaruTarget: boolean) {
+    this.#mirror = mirror
+    this.#source = source
+    this.#target = mirror.context.target
+    this.#policy = { mode: mirror.definition.mode, isNaruTarget }
+    this.#sourceTopics = new Map(topics.map((topic) => [topic.name, topic]))
+  }
+
+  static async begin(mirror: Mirror): Promise<TopicSync> {
+    const source = await mirror.source()
+    const topics = await source.admin.listTopics()
+    return new TopicSync(mirror, source, topics, await isNaru(mirror.context.target))
+  }
+
+  /** Returns the errors by topic. */
+  async syncAll(): Promise<Record<string, string>> {
+    const { definition, activeLinks, signal } = this.#mirror
+    const linked = new Set(activeLinks.map(({ topic }) => topic))
+    const named = definition.topics.filter((pattern) => !pattern.includes('*'))
+    const unlinked = new Set([...named, ...this.#sourceTopics.keys()]).difference(linked)
+    const errors: [string, string][] = []
+    for (const topic of [...unlinked, ...linked]) {
+      if (signal.aborted || !selectsTopic(this.#mirror.definition, topic)) continue
+      await this.sync(topic).catch((error: unknown) => errors.push([topic, messageOf(error)]))
+    }
+    return Object.fromEntries(errors)
+  }
+
+  async sync(topic: string): Promise<void> {
+    const { definition, context } = this.#mirror
+    const targetTopic = targetTopicOf(definition, topic)
+    const stored = context.store.links.get(linkKey({ mirror: definition.name, topic }))
+    const link = stored?.targetTopic === targetTopic ? stored : undefined
+    if (link?.isPromoted) return
+    const original = this.#sourceTopics.get(topic)
+    if (original === undefined)
+      throw new Error(`Source topic ${topic} does not exist, or may not be described`)
+    const copy = await this.#target.admin.findTopic(targetTopic)
+    if (link !== undefined && link.targetTopicId === copy?.topicId)
+      return this.#update(link, original, copy)
+    const origins = await this.#originsOf(topic)
+    if (origins === undefined) return
+    const { topicId } = original
+    const names = { mirror: definition.name, topic, topicId, targetTopic }
+    const pending = { ...names, targetTopicId: '', partitions: 0, origins, isPromoted: false }
+    // A mirror in the opposite direction must find the origins as soon as the topic exists.
+    if (link === undefined && copy === undefined) await this.#save(pending)
+    const created = copy === undefined ? await this.#create(pending, original) : copy
+    await this.#requireUnused(created)
+    await this.#update({ ...pending, targetTopicId: created.topicId }, original, created)
+  }
+
+  /** Returns undefined if copying the topic would return records to a cluster that has them. */
+  async #originsOf(topic: string): Promise<string[] | undefined> {
+    const { name, mode } = this.#mirror.definition
+    const { clusterId } = await this.#source.admin.cluster.describe()
+    // This ends a loop even if it passes through another tool, such as MirrorMaker.
+    if (mode === 'prefixed' && topic.split('.').slice(0, -1).includes(name)) return undefined
+    this.#sourceLinks ??= this.#readSourceLinks()
+    const upstream = (await this.#sourceLinks).find(
+      ({ targetTopic, isPromoted }) => targetTopic === topic && !isPromoted,
+    )
+    const origins = upstream?.origins ?? []
+    const target = await this.#target.admin.cluster.describe()
+    return origins.includes(target.clusterId) ? undefined : [...origins, clusterId]
+  }
+
+  async #readSourceLinks(): Promise<Link[]> {
+    if (!this.#sourceTopics.has(configTopic)) return []
+    const links = linkTable()
+    const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+    for await (const { key, value } of this.#source.consume(configTopic, options))
+      links.apply({ key: String(key), value: value && String(value) })
+    return [...links.values()]
+  }
+
+  async #create({ topic, targetTopic }: Link, { partitions }: TopicView): Promise<TopicView> {
+    const sourceConfigs = await this.#source.admin.describeTopicConfigs(topic)
+    const configs = configChanges(sourceConfigs, [], this.#policy) as Record<string, string>
+    if (this.#policy.mode === 'preserve') configs[mirrorStateConfig] = 'mirroring'
+    await this.#target.admin.createTopic(targetTopic, { partitions: partitions.length, configs })
+    return this.#target.admin.describeTopic(targetTopic)
+  }
+
+  /** An existing topic is adopted only if it is empty, as after a crash during its creation. */
+  async #requireUnused({ name }: TopicView): Promise<void> {
+    const state = configValue(
+      await this.#target.admin.describeTopicConfigs(name),
+      mirrorStateConfig,
+    )
+    const ends = await this.#target.offsets(name, 'latest')
+    const isSuitable = (state === 'mirroring') === (this.#policy.mode === 'preserve')
+    if (isSuitable && ends.values().every((end) => end === 0n)) return
+    throw new Error(`Topic ${name} already exists on the target; delete it to mirror it`)
+  }
+
+  async #update(link: Link, original: TopicView, copy: TopicView): Promise<void> {
+    if (original.topicId !== link.topicId) throw recreatedError(link.topic)
+    const { admin } = this.#target
+    const targetConfigs = await admin.describeTopicConfigs(copy.name)
+    const isPreserving = this.#policy.mode === 'preserve'
+    if (isPreserving && configValue(targetConfigs, mirrorStateConfig) !== 'mirroring') return
+    const partitions = Math.max(link.partitions, original.partitions.length)
+    if (copy.partitions.length < partitions) await admin.createPartitions(copy.name, partitions)
+    if (partitions !== link.partitions) await this.#save({ ...link, partitions })
+    const sourceConfigs = await this.#source.admin.describeTopicConfigs(link.topic)
+    const changes = configChanges(sourceConfigs, targetConfigs, this.#policy)
+    if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(copy.name, changes)
+    if (isPreserving) await this.#followLogStart(link.topic, targetConfigs)
+  }
+
+  /** Deletes the records that the source has deleted, in partitions that have copied them all. */
+  async #followLogStart(topic: string, configs: readonly TopicConfigEntry[]): Promise<void> {
+    if (configValue(configs, 'cleanup.policy') === 'compact') return
+    const sourceStarts = await this.#source.offsets(topic, 'earliest')
+    const starts = await this.#target.offsets(topic, 'earliest')
+    const advanced = [...sourceStarts].filter(([key, start]) => start > (starts.get(key) ?? start))
+    if (advanced.length === 0) return
+    const ends = await this.#target.offsets(topic, 'latest')
+    const copied = advanced.filter(([key, start]) => start <= (ends.get(key) ?? 0n))
+    await this.#target.admin.deleteRecords(topic, new Map(copied))
+  }
+
+  #save(link: Link): Promise<void> {
+    const { links, writer } = this.#mirror.context.store
+    return writer.write(() => {
+      const key = linkKey(link)
+      const owner = links
+        .values()
+        .find((other) => other.targetTopicId === link.targetTopicId && linkKey(other) !== key)
+      if (owner !== undefined && link.targetTopicId !== '')
+        throw new Error(`Topic ${link.targetTopic} belongs to mirror ${owner.mirror}`)
+      const isStale =
+        links.get(key)?.isPromoted || !selectsTopic(this.#mirror.definition, link.topic)
+      return { records: isStale ? [] : [links.record(key, link)], result: undefined }
+    })
+  }
+}
+
+export async function isNaru({ admin }: Client): Promise<boolean> {
+  return (await admin.cluster.features()).some(({ feature }) => feature === 'naru.version')
+}

@@ -1,0 +1,333 @@
+// Mirrors between two Naru clusters. test/extended/mirror-kafka.test.ts covers Apache Kafka.
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { type Client, connect } from '@naru/client'
+import { encodeBatch } from '@naru/records'
+import { type Cluster, startCluster } from '@naru/testing'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import {
+  allow,
+  basicAuth,
+  clientProperties,
+  connectAs,
+  startAclBroker,
+  superUser,
+} from '../support/acl-broker.ts'
+import { eventually } from '../support/eventually.ts'
+import {
+  commitOffset,
+  createMirror,
+  fastCoordinators,
+  recordsIn,
+  runMirrorGuides,
+  startWorker,
+  untilCaughtUp,
+  untilCommitted,
+  untilStatus,
+} from '../support/mirrors.ts'
+import { naru } from '../support/naru.ts'
+import { callJson, type ServiceProcess } from '../support/service-process.ts'
+
+const resources = new AsyncDisposableStack()
+let sourceCluster: Cluster
+let targetCluster: Cluster
+let source: Client
+let target: Client
+let worker: ServiceProcess
+
+beforeAll(async () => {
+  const config = { ...fastCoordinators, 'log.cleaner.backoff.ms': 100 }
+  const start = async () => resources.use(await startCluster({ config }))
+  ;[sourceCluster, targetCluster] = await Promise.all([start(), start()])
+  source = resources.use(await connect(sourceCluster.bootstrap))
+  target = resources.use(await connect(targetCluster.bootstrap))
+  worker = resources.use(await startWorker(targetCluster.bootstrap))
+}, 120_000)
+afterAll(() => resources.disposeAsync())
+
+const numbered = (topic: string, count: number, partitions = 1) =>
+  Array.from({ length: count }, (_, i) => {
+    return {
+      topic,
+      partition: i % partitions,
+      key: `k${i}`,
+      value: `v${i}`,
+      headers: { n: `${i}` },
+    }
+  })
+const mirror = (name: string, topics: string[], mode = 'preserve') =>
+  createMirror(worker, { name, source: sourceCluster.bootstrap, topics, mode })
+const post = (path: string, body: object = {}) =>
+  callJson(worker, `POST /mirrors/${path}`, { topics: [], ...body })
+const untilError = (name: string, text: string) =>
+  untilStatus(worker, name, ({ topics }) => topics[0]?.partitions[0]?.error?.includes(text))
+
+async function createFilled(topic: string, count: number, configs = {}): Promise<void> {
+  await source.admin.createTopic(topic, { partitions: 1, configs })
+  await source.producer({ compression: 'zstd' }).sendAll(numbered(topic, count))
+}
+
+/** Resolves once no worker copies the topic. */
+async function pause(name: string, topic: string): Promise<void> {
+  await post(`${name}/remove`, { topics: [topic] })
+  await worker.terminate('SIGTERM')
+  worker = resources.use(await startWorker(targetCluster.bootstrap))
+}
+
+it('the guides run as printed', { timeout: 120_000 }, async () => {
+  const from = { client: source, bootstrap: sourceCluster.bootstrap }
+  await runMirrorGuides(from, targetCluster.bootstrap, worker)
+})
+
+describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
+  it('copies transactions, the log start, configs, new partitions and new topics', async () => {
+    await createFilled('p-ledger', 10, { 'message.timestamp.type': 'LogAppendTime' })
+    await using producer = source.producer({ transactionalId: 'ledger' })
+    await producer.transaction((transaction) => transaction.sendAll(numbered('p-ledger', 3)))
+    const aborted = await producer.beginTransaction()
+    await aborted.sendAll(numbered('p-ledger', 2))
+    await aborted.abort()
+    await source.admin.deleteRecords('p-ledger', new Map([[0, 4n]]))
+    await mirror('p', ['p-*'])
+    await untilCaughtUp(worker, 'p')
+
+    await source.admin.createPartitions('p-ledger', 2)
+    await source.admin.alterTopicConfigs('p-ledger', { 'retention.ms': '-1' })
+    await source.admin.describeTopic('p-ledger')
+    await source.producer().sendAll(numbered('p-ledger', 4, 2))
+    await createFilled('p-later', 1)
+    await untilStatus(worker, 'p', ({ lag, topics }) => lag === 0 && topics[1]?.partitions[1])
+    await eventually('the config and the log start are copied', async () => {
+      const configs = await target.admin.describeTopicConfigs('p-ledger')
+      const isCopied = configs.some(({ name, value }) => name === 'retention.ms' && value === '-1')
+      return (isCopied && (await target.offsets('p-ledger', 'earliest')).get(0) === 4n) || undefined
+    })
+    for (const isolation of ['read_committed', 'read_uncommitted'] as const) {
+      const originals = await recordsIn(source, 'p-ledger', isolation)
+      expect(await recordsIn(target, 'p-ledger', isolation)).toEqual(originals)
+    }
+    const counts = [1, 11, 2].map((records) => ({ records, error: null }))
+    expect(await post('p/verify')).toMatchObject(counts)
+  })
+
+  it('rejects writes over Kafka and gRPC, and lets their transactions abort', async () => {
+    const record = { topic: 'p-later', value: 'local' }
+    await using grpc = await connect(targetCluster.broker(1).grpc, { protocol: 'grpc' })
+    for (const client of [target, grpc])
+      await expect(client.producer().send(record)).rejects.toThrow('read-only mirror')
+    for (const maxTransactionVersion of [1, 2] as const) {
+      await using producer = target.producer({ transactionalId: 'local', maxTransactionVersion })
+      await expect(producer.transaction((t) => t.send(record))).rejects.toThrow('read-only mirror')
+    }
+    await target.admin.transactions.fenceProducers(['local'])
+    expect(await target.offsets('p-later', 'latest')).toEqual(new Map([[0, 1n]]))
+  })
+
+  it("copies group offsets and rewinds, but not beyond the log or over the target's", async () => {
+    const copies = async (group: string, offset: bigint, expected = offset) => {
+      await commitOffset(source, group, 'p-ledger', offset)
+      return untilCommitted(target, group, 'p-ledger', expected)
+    }
+    expect(await copies('moved', 8n)).toMatchObject({ metadata: 'kept' })
+    await commitOffset(target, 'moved', 'p-ledger', 9n)
+    await copies('staying', 999n, (await target.offsets('p-ledger', 'latest')).get(0))
+    await copies('staying', 6n)
+    expect(await target.admin.groups.offsets('moved')).toMatchObject([{ offset: 9n }])
+  })
+
+  it('promotes a topic with an open transaction only if forced', async () => {
+    await using producer = source.producer({ transactionalId: 'ledger' })
+    await (await producer.beginTransaction()).send({ topic: 'p-later', value: 'open' })
+    await untilCaughtUp(worker, 'p')
+    const topics = ['p-later']
+    expect((await post('p/promote', { topics })).message).toContain('has an open transaction')
+    expect((await callJson(worker, 'DELETE /mirrors/p')).message).toContain('would stay read-only')
+    expect(await post('p/promote', { topics, force: true })).toMatchObject([{ topic: 'p-later' }])
+    await target.producer().send({ topic: 'p-later', value: 'local' })
+    expect(await recordsIn(target, 'p-later')).toMatchObject([{ value: 'v0' }, { value: 'local' }])
+  })
+
+  it('aborts a transaction whose records and marker the source has compacted away', async () => {
+    const topic = 'compacted'
+    await createFilled(topic, 5, { 'cleanup.policy': 'compact' })
+    await using producer = source.producer({ transactionalId: topic })
+    const aborted = await producer.beginTransaction()
+    await aborted.send({ topic, key: 'a', value: 'aborted' })
+    await mirror(topic, [topic])
+    await untilCaughtUp(worker, topic)
+    await pause(topic, topic)
+    await aborted.abort()
+    await producer.transaction((t) => t.send({ topic, key: 'b', value: 'committed' }))
+    const eager = { 'max.compaction.lag.ms': '1', 'delete.retention.ms': '0' }
+    await source.admin.alterTopicConfigs(topic, eager)
+    const filler = source.producer({ lingerMs: 200 })
+    await eventually('the abort marker is removed', async () => {
+      await filler.send({ topic, key: 'filler', value: '' })
+      const batches = await source.fetchBatches({ topic, partition: 0, offset: 5n })
+      return batches.readBigInt64BE(0) === 7n || undefined
+    })
+    await source.admin.alterTopicConfigs(topic, { 'max.compaction.lag.ms': undefined })
+    await post(`${topic}/add`, { topics: [topic] })
+    await untilCaughtUp(worker, topic)
+    const values = (await recordsIn(target, topic)).map(({ value }) => value)
+    expect(values.filter(Boolean)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'committed'])
+    expect(await post(`${topic}/verify`)).toMatchObject([{ error: null }])
+  })
+})
+
+describe('a prefixed mirror', { timeout: 120_000 }, () => {
+  it('copies committed records exactly once while a second worker is killed', async () => {
+    await source.admin.createTopic('clicks', { partitions: 4 })
+    await mirror('eu', ['clicks'], 'prefixed')
+    await using producer = source.producer({ transactionalId: 'clicks' })
+    const writeUntil = (description: string, isDone: () => Promise<boolean>) =>
+      eventually(description, async () => {
+        const transaction = await producer.beginTransaction()
+        await transaction.sendAll(numbered('clicks', 40, 4))
+        await transaction.abort()
+        await producer.transaction((t) => t.sendAll(numbered('clicks', 40, 4)))
+        return (await isDone()) || undefined
+      })
+    await using other = await startWorker(targetCluster.bootstrap)
+    await writeUntil('the second worker copies', async () =>
+      /copied_bytes_total{mirror="eu"} [1-9]/.test(
+        await (await fetch(`${other.url}/metrics`)).text(),
+      ),
+    )
+    await other.terminate('SIGKILL')
+    await writeUntil('more is written', async () => true)
+    await untilCaughtUp(worker, 'eu')
+    const originals = await recordsIn(source, 'clicks')
+    const copies = await eventually('all records are visible', async () => {
+      const records = await recordsIn(target, 'eu.clicks')
+      return records.length >= originals.length ? records : undefined
+    })
+    const contents = (records: typeof copies) => records.map(({ offset: _, ...rest }) => rest)
+    expect(contents(copies)).toEqual(contents(originals))
+    expect(await post('eu/verify')).toMatchObject(Array(4).fill({ error: null }))
+
+    const index = originals.findLastIndex(({ partition }) => partition === 0)
+    await commitOffset(source, 'analytics', 'clicks', originals[index]!.offset)
+    await untilCommitted(target, 'analytics', 'eu.clicks', copies[index]!.offset)
+  })
+
+  it('reports a foreign record in verify', async () => {
+    await target.producer().send({ topic: 'eu.clicks', partition: 0, value: 'foreign' })
+    await source.producer().send({ topic: 'clicks', partition: 0, value: 'next' })
+    await untilCaughtUp(worker, 'eu')
+    const { code, stdout } = await naru(['mirror', 'verify', 'eu', '--url', worker.url])
+    expect([code, stdout]).toEqual([10, expect.stringContaining('differs from its copy')])
+  })
+
+  it('does not copy records back to the cluster that they came from', async () => {
+    await target.admin.createTopic('local.clicks', { partitions: 1 })
+    await using reverse = await startWorker(sourceCluster.bootstrap, [
+      'mirror.name=us',
+      `mirror.source=${targetCluster.bootstrap}`,
+      'mirror.topics=*clicks',
+      'mirror.mode=prefixed',
+    ])
+    expect((await untilCaughtUp(reverse, 'us')).topics).toMatchObject([{ topic: 'local.clicks' }])
+  })
+})
+
+describe('a diverged source', { timeout: 120_000 }, () => {
+  it('stops a recreated topic until its copy is deleted', async () => {
+    await createFilled('recreated', 2)
+    await mirror('r', ['recreated'])
+    await untilCaughtUp(worker, 'r')
+    await source.admin.deleteTopic('recreated')
+    await createFilled('recreated', 5)
+    await untilError('r', 'was deleted and recreated')
+    expect(await recordsIn(target, 'recreated')).toHaveLength(2)
+    await target.admin.deleteTopic('recreated')
+    await untilStatus(worker, 'r', ({ lag, topics }) => lag === 0 && topics[0]?.error === null)
+    expect(await recordsIn(target, 'recreated')).toHaveLength(5)
+  })
+
+  it('stops partitions that were truncated, rewritten or deleted before their copy', async () => {
+    const [short, rewritten, expired] = ['short', 'rewritten', 'expired']
+    for (const topic of [short, rewritten, expired]) await createFilled(topic, 2)
+    const directory = dirname(sourceCluster.broker(1).logFile)
+    const backup = join(sourceCluster.directory, 'backup')
+    await sourceCluster.stop(1)
+    cpSync(directory, backup, { recursive: true })
+    await sourceCluster.restart(1)
+    await source.producer().sendAll([short, rewritten].map((topic) => ({ topic, value: 'lost' })))
+    await mirror(short, [short], 'prefixed')
+    for (const topic of [rewritten, expired]) await mirror(topic, [topic])
+    for (const name of [short, rewritten, expired]) await untilCaughtUp(worker, name)
+
+    await worker.terminate('SIGKILL')
+    await sourceCluster.kill(1)
+    rmSync(directory, { recursive: true })
+    cpSync(backup, directory, { recursive: true })
+    await sourceCluster.restart(1)
+    await source.producer().sendAll([...numbered(rewritten, 1), ...numbered(expired, 3)])
+    await source.admin.deleteRecords(expired, new Map([[0, 4n]]))
+    worker = resources.use(await startWorker(targetCluster.bootstrap))
+    await untilError(short, 'truncated from offset 3 to 2')
+    await untilError(rewritten, 'its batch at offset 2 differs from the copy')
+    await untilError(expired, 'deleted offsets 2 to 3 before they were copied')
+    const { code, stdout } = await naru(['mirror', 'status', short, '--url', worker.url])
+    expect([code, stdout]).toEqual([
+      10,
+      expect.stringContaining('short:0: The source was truncated'),
+    ])
+  })
+})
+
+it('logs in to secured clusters, and serves only administrators', {
+  timeout: 120_000,
+}, async () => {
+  await worker.terminate('SIGKILL')
+  await using broker = await startAclBroker(['reader', 'writer'], {
+    'group.min.session.timeout.ms': '1',
+  })
+  const bootstrap = broker.addresses.SASL_PLAINTEXT
+  await using root = await connectAs(superUser, bootstrap)
+  await root.admin.createTopic('orders', { partitions: 1 })
+  await root.admin.createTopic('copy', { configs: { 'naru.mirror.state': 'mirroring' } })
+  await root.producer().send({ topic: 'orders', value: 'secret' })
+  await root.admin.acls.create([
+    allow('reader', 'READ', 'TOPIC', 'orders'),
+    allow('reader', 'DESCRIBE_CONFIGS', 'TOPIC', 'orders'),
+    allow('writer', 'ALL', 'TOPIC', '*'),
+    allow('writer', 'ALL', 'TRANSACTIONAL_ID', '*'),
+  ])
+  const propertiesOf = (user: string) => {
+    const file = join(sourceCluster.directory, `${user}.properties`)
+    writeFileSync(file, clientProperties(user).join('\n'))
+    return file
+  }
+  const sourceConfig = propertiesOf('reader')
+  await using secured = await startWorker(bootstrap, clientProperties(superUser))
+  const call = (method: string, path: string, headers: object, body?: object) =>
+    fetch(secured.url + path, {
+      method,
+      headers: { ...headers, 'content-type': 'application/json' },
+      ...(body && { body: JSON.stringify(body) }),
+    })
+
+  const { paths } = await callJson(secured, 'GET /openapi.json')
+  for (const [path, methods] of Object.entries<object>(paths)) {
+    for (const method of Object.keys(methods)) {
+      expect((await call(method, path, {})).status, path).toBe(401)
+      expect((await call(method, path, basicAuth('writer'))).status, path).toBe(403)
+    }
+  }
+  const request = { name: 'm', source: bootstrap, sourceConfig, mode: 'prefixed', topics: ['*'] }
+  expect((await call('POST', '/mirrors', basicAuth(superUser), request)).status).toBe(200)
+  const sasl = ['--command-config', propertiesOf(superUser), '--url', secured.url]
+  const status = await naru(['mirror', 'status', '--wait', ...sasl])
+  expect(status).toMatchObject({ code: 0, stdout: expect.stringContaining('m.orders') })
+  await eventually('the record is visible', async () => (await recordsIn(root, 'm.orders'))[0])
+
+  await using writer = await connectAs('writer', bootstrap)
+  const batch = encodeBatch([{ key: null, value: null, headers: [], timestamp: 1n }])
+  const denied = 'CLUSTER_AUTHORIZATION_FAILED'
+  await expect(writer.writeMirrored({ topic: 'copy', partition: 0 }, batch)).rejects.toThrow(denied)
+  const promoting = { 'naru.mirror.state': 'promoting' }
+  await expect(writer.admin.alterTopicConfigs('copy', promoting)).rejects.toThrow(denied)
+  await root.writeMirrored({ topic: 'copy', partition: 0 }, batch)
+})

@@ -1,0 +1,88 @@
+/** Drives mirror workers, and reads the logs of their clusters. */
+import type { Client, IsolationLevel } from '@naru/client'
+import type { MirrorStatus } from '@naru/mirror'
+import { expect } from 'vitest'
+import { eventually } from './eventually.ts'
+import { runConsoleExamples } from './guide-examples.ts'
+import { callJson, ServiceProcess } from './service-process.ts'
+import { root } from './sources.ts'
+
+/** Broker configs that make coordinators start and sessions expire quickly. */
+export const fastCoordinators = {
+  'group.initial.rebalance.delay.ms': 0,
+  'group.min.session.timeout.ms': 1000,
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1,
+}
+
+export function startWorker(target: string, settings: readonly string[] = []) {
+  const defaults = ['sync.interval.ms=300', 'session.timeout.ms=3000']
+  return ServiceProcess.start('mirror', target, [...defaults, ...settings])
+}
+
+export async function createMirror(worker: ServiceProcess, request: object): Promise<void> {
+  expect(await callJson(worker, 'POST /mirrors', request)).not.toHaveProperty('error_code')
+}
+
+export async function untilStatus(
+  worker: ServiceProcess,
+  name: string,
+  isReached: (status: MirrorStatus) => unknown,
+): Promise<MirrorStatus> {
+  let status: MirrorStatus
+  return eventually(
+    () => `mirror ${name} leaves ${JSON.stringify(status)}`,
+    async () => {
+      status = await callJson(worker, `GET /mirrors/${name}`)
+      return status.topics && isReached(status) ? status : undefined
+    },
+  )
+}
+
+export function untilCaughtUp(worker: ServiceProcess, name: string): Promise<MirrorStatus> {
+  return untilStatus(worker, name, ({ lag, topics }) => lag === 0 && topics.length > 0)
+}
+
+export function untilCommitted(client: Client, group: string, topic: string, offset: bigint) {
+  return eventually(`group ${group} has offset ${offset} in ${topic}`, async () =>
+    (await client.admin.groups.offsets(group)).find(
+      (entry) => entry.topic === topic && entry.offset === offset,
+    ),
+  )
+}
+
+export function commitOffset(client: Client, group: string, topic: string, offset: bigint) {
+  const entry = { topic, partition: 0, offset, leaderEpoch: -1, metadata: 'kept' }
+  return client.admin.groups.commit(group, [entry])
+}
+
+/** All records of a topic, by partition and offset. */
+export async function recordsIn(
+  client: Client,
+  topic: string,
+  isolationLevel: IsolationLevel = 'read_committed',
+) {
+  await client.admin.describeTopic(topic)
+  const options = { from: 'earliest', untilEnd: true, isolationLevel } as const
+  const records = await Array.fromAsync(client.consume(topic, options), (record) => {
+    const { partition, offset, timestamp, key, value, headers } = record
+    return { partition, offset, timestamp, key: String(key), value: String(value), headers }
+  })
+  return records.sort((a, b) => a.partition - b.partition)
+}
+
+/** Runs both guides. The source must have no other topics, and the target no `orders`. */
+export async function runMirrorGuides(
+  source: { readonly client: Client; readonly bootstrap: string },
+  target: string,
+  worker: ServiceProcess,
+): Promise<void> {
+  await source.client.admin.createTopic('orders', { partitions: 1 })
+  const records = ['first', 'second', 'third'].map((value) => ({ topic: 'orders', value }))
+  await source.client.producer().sendAll(records)
+  await commitOffset(source.client, 'billing', 'orders', 2n)
+  const addresses = { KAFKA: source.bootstrap, SOURCE: source.bootstrap, NARU_BOOTSTRAP: target }
+  const env = { ...addresses, MIRROR_URL: worker.url, INIT_CWD: root }
+  for (const page of ['docs/guides/MIGRATION.md', 'docs/guides/MIRRORING.md'])
+    await runConsoleExamples(page, env, { maxBlocks: Infinity })
+}
