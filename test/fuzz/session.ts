@@ -18,9 +18,9 @@ const groupIds = Array.from({ length: 32 }, (_, index) => `group-${index}`)
 const configKeys: Record<number, readonly ConfigKey[]> = {
   [resourceTypes.topic]: topicConfigKeys,
   [resourceTypes.group]: groupConfigKeys,
-  // Connection limits would rightly lock the fuzzer out.
+  // Connection limits would rightly lock the fuzzer out, and a cordon would reject its topics.
   [resourceTypes.broker]: dynamicBrokerConfigKeys.filter(
-    ({ name }) => !name.includes('connection'),
+    ({ name }) => !/connection|cordoned/.test(name),
   ),
 }
 

@@ -6,7 +6,19 @@ import { topicConfigKeys } from './topic-config.ts'
 
 const unlimited = '9223372036854775807'
 
+export const cordonKey = 'cordoned.log.dirs'
+export const reassignmentThrottleKey = 'naru.reassignment.throttled.rate'
+
 const dynamicOnlyKeys: readonly ConfigKey[] = [
+  {
+    name: cordonKey,
+    type: 'list',
+    default: '',
+    supported: { values: '* or empty', test: (value) => value === '*' || value === '' },
+    effect: 'supported',
+    documentation:
+      'With `*`, no new replicas are placed on this broker (KIP-1066). Single directories cannot be cordoned. Per broker only, and removed when the broker is unregistered.',
+  },
   {
     name: 'follower.replication.throttled.rate',
     type: 'long',
@@ -24,6 +36,15 @@ const dynamicOnlyKeys: readonly ConfigKey[] = [
     effect: 'supported',
     documentation:
       'Maximum bytes per second sent to out-of-sync followers by leaders on this broker that are listed in `leader.replication.throttled.replicas`.',
+  },
+  {
+    name: reassignmentThrottleKey,
+    type: 'long',
+    default: unlimited,
+    min: 1,
+    effect: 'supported',
+    documentation:
+      'Maximum bytes per second that each broker receives for the replicas that reassignments add to it. Cluster-wide only. The controller deletes it within 10 seconds of the end of the last reassignment.',
   },
 ]
 

@@ -33,9 +33,11 @@ export type { ConfigKey, ConfigValuesOf } from './config-key.ts'
 export { listOf, nearestName, typedValue, validateConfigValue } from './config-key.ts'
 export {
   brokerKeyFallbacks,
+  cordonKey,
   dynamicBrokerConfigKey,
   dynamicBrokerConfigKeys,
   parseThrottleRate,
+  reassignmentThrottleKey,
 } from './dynamic-broker-config.ts'
 export { isServiceLink, keyOfVariable } from './environment.ts'
 export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'

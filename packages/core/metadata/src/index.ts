@@ -29,6 +29,7 @@ export type { ElectionType } from './partitions/elections.ts'
 export { minIsrOf } from './partitions/partition-change.ts'
 export type { PartitionResult } from './partitions/partition-results.ts'
 export { type ImbalancedPartition, imbalancedPartitions } from './partitions/preferred-leaders.ts'
+export { hasReassignments } from './partitions/reassignment.ts'
 export { directoryOf, isActive, isDirectoryOnline } from './partitions/replicas.ts'
 export type { Candidate, LogEndQuery, LogEnds } from './partitions/unclean-elections.ts'
 export {
@@ -42,6 +43,7 @@ export {
   decodeMetadataRecords,
   encodeMetadataRecords,
   MetadataRecordsWriter,
+  NewerMetadataError,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
 export {

@@ -10,7 +10,7 @@ import type {
 } from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
-import { type NodeId, parseThrottleRate } from '@naru/model'
+import { type NodeId, parseThrottleRate, reassignmentThrottleKey } from '@naru/model'
 import { BatchCacheBudget, LeaderStreams, ReplicationServer, Throttle } from '@naru/replication'
 import {
   BatchStreamer,
@@ -60,9 +60,9 @@ export function createReplication(
     const { clusterId } = image
     return { clusterId, nodeId, brokerEpoch: state.brokerEpoch, incarnationId }
   }
-  const throttles = { leader: new Throttle(clock), follower: new Throttle(clock) }
+  const { throttles, ...throttleDeps } = createThrottles(options, image)
   const streams = new LeaderStreams({
-    throttle: throttles.follower,
+    throttles,
     network,
     clock,
     logger,
@@ -88,12 +88,7 @@ export function createReplication(
     onLeadership: () => state.server?.onLeadershipChange(),
     onProposalDue: (replica) => proposals.add(replica),
     onCorruption: (replica) => state.lost?.add(replica),
-    onBrokerSettings: () => {
-      for (const side of ['leader', 'follower'] as const) {
-        const name = `${side}.replication.throttled.rate`
-        throttles[side].setRate(parseThrottleRate(brokerSetting(image, nodeId, name)))
-      }
-    },
+    ...throttleDeps,
   }
   const scheduleLagCheck = (partitions: Partitions) => {
     state.lagTimer = clock.setTimer(maxLagMs / 2, () => {
@@ -127,6 +122,24 @@ export function createReplication(
       state.server?.stop()
       for (const throttle of Object.values(throttles)) throttle.stop()
     },
+  }
+}
+
+function createThrottles({ nodeId, clock }: ReplicationOptions, image: MetadataImage) {
+  const rateOf = (name: string) => parseThrottleRate(brokerSetting(image, nodeId, name))
+  const throttles = {
+    leader: new Throttle(clock),
+    follower: new Throttle(clock),
+    reassignment: new Throttle(clock),
+  }
+  return {
+    throttles,
+    onBrokerSettings: () => {
+      throttles.leader.setRate(rateOf('leader.replication.throttled.rate'))
+      throttles.follower.setRate(rateOf('follower.replication.throttled.rate'))
+      throttles.reassignment.setRate(rateOf(reassignmentThrottleKey))
+    },
+    isReassignmentThrottled: () => Number.isFinite(rateOf(reassignmentThrottleKey)),
   }
 }
 

@@ -324,3 +324,32 @@ it('a replica throttled on both sides catches up at the lower rate', async () =>
   await env.run(16_000)
   expect(env.replicatedCount(0)).toBe(batchCount)
 })
+
+describe('the reassignment throttle', () => {
+  const throttle = (value: number | null) =>
+    setting('broker', '', 'naru.reassignment.throttled.rate', value === null ? null : String(value))
+  const adding = { ...partition(0, [leaderId]), addingReplicas: [followerId] } as MetadataRecord
+
+  it('limits only the replicas that are being added, until it is deleted', async () => {
+    const env = await TestEnvironment.start({ settings: [adding, throttle(rate)] })
+    await env.run(8_000)
+    expect(env.replicatedCount(1)).toBe(batchCount)
+    expect(env.replicatedCount(0)).toBeLessThanOrEqual(maxBatches(8_000))
+    expect(env.replicatedCount(0)).toBeGreaterThanOrEqual(6)
+    await env.applyRecords(throttle(null))
+    await env.run(200)
+    expect(env.replicatedCount(0)).toBe(batchCount)
+  })
+
+  it('is independent of the follower throttle, which applies again afterwards', async () => {
+    const settings = [adding, throttle(rate), replicas('follower', '*'), rateOf('follower', 1)]
+    const env = await TestEnvironment.start({ settings })
+    await env.run(8_000)
+    const count = env.replicatedCount(0)
+    expect(count).toBeGreaterThanOrEqual(6)
+    expect(env.replicatedCount(1)).toBeLessThanOrEqual(1)
+    await env.applyRecords(throttle(null))
+    await env.run(8_000)
+    expect(env.replicatedCount(0)).toBeLessThanOrEqual(count + 2)
+  })
+})

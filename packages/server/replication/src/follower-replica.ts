@@ -1,4 +1,5 @@
 /** A follower for one leader epoch. Appends the leader's batches and truncates divergent ones. */
+
 import { assert, type Clock } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import { kafkaErrors, type TopicId } from '@naru/model'
@@ -20,6 +21,7 @@ import type {
   Subscription,
 } from '@naru/rpc/replication'
 import { offsetsOf } from './leader-replica.ts'
+import type { FollowerQuota } from './throttle.ts'
 
 /** How often a follower with a full disk resubscribes, to learn what the leader has deleted. */
 const fullDiskBackoffMs = 3_000
@@ -72,7 +74,7 @@ export class FollowerReplica {
   /** The last log start offset received from the leader. */
   #leaderStartOffset = 0n
   #isClosed = false
-  #isThrottled = false
+  #quota: FollowerQuota | undefined
   #backoffEndMs = 0
   /** The readable end offset last reported to readers. */
   #notifiedEnd: bigint | undefined
@@ -97,14 +99,14 @@ export class FollowerReplica {
     return this.#isClosed
   }
 
-  /** Whether this broker's follower quota applies. */
-  get isThrottled(): boolean {
-    return this.#isThrottled
+  /** The quota that throttles this replica, if any. */
+  get quota(): FollowerQuota | undefined {
+    return this.#quota
   }
 
-  setThrottled(isThrottled: boolean): void {
-    if (this.#isThrottled === isThrottled) return
-    this.#isThrottled = isThrottled
+  setQuota(quota: FollowerQuota | undefined): void {
+    if (this.#quota === quota) return
+    this.#quota = quota
     if (this.#id !== undefined) this.#link?.throttleChanged(this)
   }
 

@@ -37,7 +37,7 @@ class Harness {
     const streams = new LeaderStreams({
       clock,
       logger: silentLogger,
-      throttle: new Throttle(clock),
+      throttles: { follower: new Throttle(clock), reassignment: new Throttle(clock) },
       network: {
         open: () => stream,
         listen: () => Promise.reject(new Error('listen is not supported by this fake')),

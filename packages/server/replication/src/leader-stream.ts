@@ -19,7 +19,7 @@ import type {
 import { CorruptBatchError, type FollowerReplica, type LeaderLink } from './follower-replica.ts'
 import { ReplicaCredits } from './replica-credits.ts'
 import type { BrokerIdentity } from './serving-stream.ts'
-import type { Throttle } from './throttle.ts'
+import type { FollowerThrottles } from './throttle.ts'
 
 const minBackoffMs = 20
 const maxBackoffMs = 500
@@ -40,8 +40,8 @@ export interface LeaderStreamOptions {
   readonly self: () => BrokerIdentity
   /** Undefined while the address is not known. */
   readonly addressOf: (nodeId: number) => Address | undefined
-  /** The follower replication quota, shared across all leaders. */
-  readonly throttle: Throttle
+  /** The follower replication quotas, shared across all leaders. */
+  readonly throttles: FollowerThrottles
   /** Returns a subscription id that is unique within this process. */
   readonly nextId: () => number
 }
@@ -66,7 +66,7 @@ export class LeaderStream implements LeaderLink {
 
   constructor(options: LeaderStreamOptions) {
     this.#options = options
-    this.#credits = new ReplicaCredits(options.throttle, () => this.#schedule())
+    this.#credits = new ReplicaCredits(options.throttles, () => this.#schedule())
   }
 
   get isEmpty(): boolean {

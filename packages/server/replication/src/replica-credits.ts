@@ -1,12 +1,13 @@
 /** Follower-side throttling (KIP-73): grants a leader byte credits per throttled replica. */
 import type { Credit } from '@naru/rpc/replication'
 import type { FollowerReplica } from './follower-replica.ts'
-import type { Throttle, ThrottleWaiter } from './throttle.ts'
+import type { FollowerThrottles, Throttle, ThrottleWaiter } from './throttle.ts'
 
 /** The credit value that removes the limit. */
 const unlimited = -1
 
 interface Limit {
+  readonly throttle: Throttle
   readonly waiter: ThrottleWaiter
   granted: number
   /** Granted bytes not yet received. */
@@ -14,33 +15,31 @@ interface Limit {
 }
 
 export class ReplicaCredits {
-  readonly #throttle: Throttle
+  readonly #throttles: FollowerThrottles
   readonly #onDue: () => void
   readonly #limits = new Map<FollowerReplica, Limit>()
   /** Credit updates not yet sent to the leader. */
   readonly #pending = new Map<FollowerReplica, number>()
 
   /** `onDue` is called when `take` has updates to send. */
-  constructor(throttle: Throttle, onDue: () => void) {
-    this.#throttle = throttle
+  constructor(throttles: FollowerThrottles, onDue: () => void) {
+    this.#throttles = throttles
     this.#onDue = onDue
   }
 
   /** Called for a new subscription, which the leader initially treats as unlimited. */
   begin(replica: FollowerReplica): void {
     this.end(replica)
-    if (replica.isThrottled) this.#limit(replica)
+    if (replica.quota !== undefined) this.#limit(replica, this.#throttles[replica.quota])
   }
 
-  /** The throttling of a replica was switched on or off. */
+  /** Called when the quota of a replica changes. */
   onThrottleChanged(replica: FollowerReplica): void {
-    const isLimited = this.#limits.has(replica)
-    if (replica.isThrottled === isLimited) return
-    if (!isLimited) this.#limit(replica)
-    else {
-      this.end(replica)
-      this.#enqueue(replica, unlimited)
-    }
+    const throttle = replica.quota && this.#throttles[replica.quota]
+    if (throttle === this.#limits.get(replica)?.throttle) return
+    this.end(replica)
+    if (throttle === undefined) this.#enqueue(replica, unlimited)
+    else this.#limit(replica, throttle)
   }
 
   onReceived(replica: FollowerReplica, bytes: number): void {
@@ -48,10 +47,10 @@ export class ReplicaCredits {
     if (limit === undefined || bytes === 0) return
     limit.remaining -= bytes
     if (limit.remaining > 0) return
-    this.#throttle.settle(limit.granted, limit.granted - limit.remaining)
+    limit.throttle.settle(limit.granted, limit.granted - limit.remaining)
     limit.granted = 0
     limit.remaining = 0
-    this.#throttle.request(limit.waiter)
+    limit.throttle.request(limit.waiter)
   }
 
   /** Releases the credit of a closed subscription. */
@@ -60,8 +59,8 @@ export class ReplicaCredits {
     const limit = this.#limits.get(replica)
     if (limit === undefined) return
     this.#limits.delete(replica)
-    this.#throttle.cancel(limit.waiter)
-    this.#throttle.settle(limit.remaining, 0)
+    limit.throttle.cancel(limit.waiter)
+    limit.throttle.settle(limit.remaining, 0)
   }
 
   endAll(): void {
@@ -79,7 +78,7 @@ export class ReplicaCredits {
     return credits
   }
 
-  #limit(replica: FollowerReplica): void {
+  #limit(replica: FollowerReplica, throttle: Throttle): void {
     const waiter = {
       granted: (bytes: number) => {
         limit.granted = bytes
@@ -87,10 +86,10 @@ export class ReplicaCredits {
         this.#enqueue(replica, bytes)
       },
     }
-    const limit: Limit = { waiter, granted: 0, remaining: 0 }
+    const limit: Limit = { throttle, waiter, granted: 0, remaining: 0 }
     this.#limits.set(replica, limit)
     this.#enqueue(replica, 0)
-    this.#throttle.request(waiter)
+    throttle.request(waiter)
   }
 
   #enqueue(replica: FollowerReplica, bytes: number): void {

@@ -7,6 +7,10 @@ const minGrantBytes = 1 << 20
 /** Largest grant. At high rates a small grant would be used up before the next one arrives. */
 const maxGrantBytes = 16 << 20
 
+/** `follower` limits the replicas listed in a topic config, `reassignment` those being added. */
+export type FollowerQuota = 'follower' | 'reassignment'
+export type FollowerThrottles = Readonly<Record<FollowerQuota, Throttle>>
+
 export interface ThrottleWaiter {
   /** Grants `bytes` of quota. The waiter must call `settle` afterwards. */
   granted(bytes: number): void

@@ -17,6 +17,7 @@ import {
 import { changeContext, isActive, isAvailable, isDirectoryOnline } from '../partitions/replicas.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { uncordonRecords } from './cordon.ts'
 
 /** Identifies the registration on whose behalf a command is sent. */
 export interface BrokerKey {
@@ -160,7 +161,7 @@ export function decideUnregister(
   if (changes.isPartial) return { ...changes, response: {} }
   const { brokerEpoch } = broker
   const last: MetadataRecord = { type: 'unregisterBroker', nodeId, brokerEpoch }
-  return { records: [...changes.records, last], response: {} }
+  return { records: [...changes.records, ...uncordonRecords(image, nodeId), last], response: {} }
 }
 
 /** Whether a broker's replica is in the ISR, ELR or last known ELR. */

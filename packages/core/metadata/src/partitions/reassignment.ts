@@ -1,5 +1,6 @@
 /** Partition reassignment (KIP-455). Old replicas are removed once all new ones are in the ISR. */
 import { isError, kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
+import { validateNewReplicas } from '../brokers/cordon.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
@@ -37,6 +38,14 @@ export function decideReassignment(
   })
 }
 
+export function hasReassignments({ topics }: MetadataImage): boolean {
+  return topics.values().some(({ partitions }) => partitions.some(isReassigning))
+}
+
+function isReassigning({ addingReplicas, removingReplicas }: PartitionImage): boolean {
+  return addingReplicas.length + removingReplicas.length > 0
+}
+
 interface Reassignment {
   readonly topic: string
   readonly before: PartitionImage
@@ -50,15 +59,14 @@ function reassign(
   { settings }: DecideContext,
 ): Result<PartitionImage> {
   const { topic, before } = entry
-  const isInProgress = before.addingReplicas.length + before.removingReplicas.length > 0
-  if (entry.replicas === null && !isInProgress) {
+  if (entry.replicas === null && !isReassigning(before)) {
     const message = `No reassignment is in progress for ${topic}-${before.partition}`
     return kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS.withMessage(message)
   }
   // The original replicas. A new reassignment replaces any in progress and starts from these.
   const base = before.replicas.filter((id) => !before.addingReplicas.includes(id))
   const target = entry.replicas ?? base
-  const targetError = validateTarget(image, base, target)
+  const targetError = validateTarget(image, before.replicas, target)
   if (targetError !== undefined) {
     return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(targetError)
   }
@@ -74,14 +82,14 @@ function reassign(
 
 function validateTarget(
   image: MetadataImage,
-  base: readonly NodeId[],
+  current: readonly NodeId[],
   target: readonly NodeId[],
 ): string | undefined {
   if (target.length === 0) return 'Replica assignment must not be empty'
   if (new Set(target).size !== target.length)
     return `Replica assignment must not contain duplicate brokers, got [${target.join(', ')}]`
-  const unknownId = target.find((id) => !base.includes(id) && !image.brokers.has(id))
-  return unknownId === undefined ? undefined : `Broker ${unknownId} is not registered`
+  const added = target.filter((id) => !current.includes(id))
+  return validateNewReplicas(image, added)
 }
 
 /** Target replicas come first, since the first replica is the preferred leader. */

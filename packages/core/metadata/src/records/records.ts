@@ -220,6 +220,15 @@ function encodingAt(type: RecordType, level: number): RecordEncoding {
   return { index, version, codec: codecs[index]?.[version] as Codec<object> }
 }
 
+/** The log has a record of a `naru.version` level that this build does not support. */
+export class NewerMetadataError extends DecodeError {
+  constructor(record: string, version: number) {
+    super(
+      `The metadata was written by a newer version of Naru: this one cannot read version ${version} of record ${record}`,
+    )
+  }
+}
+
 /** Throws DecodeError if the bytes are corrupt or have a newer version. */
 export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
   const reader = new ByteReader(bytes)
@@ -231,7 +240,7 @@ export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
     const type = types[index]
     const codec = codecs[index]?.[version]
     if (type === undefined || codec === undefined) {
-      throw new DecodeError(`Metadata record ${type ?? 'of unknown type'} has version ${version}`)
+      throw new NewerMetadataError(type ?? `type ${index}`, version)
     }
     // Mutates the decoded object: a copy would account for a third of the decoding time.
     records.push(Object.assign(codec.read(reader), { type }) as MetadataRecord)

@@ -1,9 +1,12 @@
 /** Validates changes of dynamic broker configs and applies them to partitions. */
 import {
+  cordonKey,
   dynamicBrokerConfigKey,
   isError,
+  type KafkaError,
   kafkaErrors,
   type Result,
+  reassignmentThrottleKey,
   resourceTypes,
   validateConfigValue,
 } from '@naru/model'
@@ -15,6 +18,7 @@ import { minIsrOf } from '../partitions/partition-change.ts'
 import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
+import { validateScalingEnabled } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
@@ -61,6 +65,8 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
       `Broker-level ${name} cannot be altered; set it cluster-wide or per topic`,
     )
   }
+  const rejection = validateScalingKey(image, broker, name)
+  if (rejection !== undefined) return rejection
   const current = image.configs.get(configKey(resourceTypes.broker, broker))?.get(name)
   const rawValue = applyOperation(
     change,
@@ -75,6 +81,21 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
   return validated.problem === undefined
     ? validated.value
     : INVALID_REQUEST.withMessage(validated.problem)
+}
+
+function validateScalingKey(
+  image: MetadataImage,
+  broker: string,
+  name: string,
+): KafkaError | undefined {
+  if (name !== cordonKey && name !== reassignmentThrottleKey) return undefined
+  if (name === cordonKey && broker === '') {
+    return INVALID_CONFIG.withMessage(`${name} must be set per broker, not cluster-wide`)
+  }
+  if (name === reassignmentThrottleKey && broker !== '') {
+    return INVALID_CONFIG.withMessage(`${name} must be set cluster-wide, not per broker`)
+  }
+  return validateScalingEnabled(image)
 }
 
 /** A view of the image after cluster-wide config records. */

@@ -23,6 +23,8 @@ export const transactionsLevel = 3
 export const securityLevel = 4
 /** The `naru.version` level that introduced mirror topics and the producer reset marker. */
 export const mirrorsLevel = 5
+/** The level at which every broker honors cordons and the reassignment throttle. */
+const scalingLevel = 5
 const latestLevel = mirrorsLevel
 
 export const supportedFeatures: readonly SupportedFeature[] = [
@@ -60,6 +62,10 @@ export function validateSecurityEnabled(
 
 export function validateMirrorsEnabled(image: MetadataImage): KafkaError | undefined {
   return validateLevel(image, mirrorsLevel, 'Mirror topics')
+}
+
+export function validateScalingEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, scalingLevel, 'Cordons and reassignment throttles')
 }
 
 function validateLevel(image: MetadataImage, required: number, subject: string) {

@@ -13,6 +13,7 @@ import {
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
+import { isCordoned, validateNewReplicas } from '../brokers/cordon.ts'
 import type { ControllerSettings, TopicDefaults } from '../controller-settings.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
@@ -146,7 +147,9 @@ function assign(
 
 /** Brokers that new replicas may be placed on: a fenced one would start out of sync (KIP-841). */
 function activeBrokers(image: MetadataImage): BrokerImage[] {
-  return [...image.brokers.values()].filter(isActive)
+  return [...image.brokers.values()].filter(
+    (broker) => isActive(broker) && !isCordoned(image, broker.nodeId),
+  )
 }
 
 function defaultFactor(defaults: TopicDefaults, brokers: number): number {
@@ -202,8 +205,8 @@ function validateAssignment(
     if (new Set(replicas).size !== replicas.length) {
       return invalid(`Replica assignment of partition ${partition} contains duplicate brokers`)
     }
-    const unknownId = replicas.find((nodeId) => !image.brokers.has(nodeId))
-    if (unknownId !== undefined) return invalid(`Broker ${unknownId} is not registered`)
+    const problem = validateNewReplicas(image, replicas)
+    if (problem !== undefined) return invalid(problem)
     if (!replicas.some((nodeId) => isActive(image.brokers.get(nodeId) as BrokerImage))) {
       return invalid(
         `All brokers assigned to partition ${partition} are fenced or in controlled shutdown`,
@@ -290,7 +293,9 @@ export function decideCreatePartitions(
     return kafkaErrors.INVALID_PARTITIONS.withMessage(message)
   }
   if (added > maxPartitionsPerRequest) return tooManyPartitions(added)
-  const replicationFactor = topic.partitions[0]?.replicas.length ?? 1
+  // During a reassignment, the replicas include both the old and the new ones.
+  const [first] = topic.partitions
+  const replicationFactor = first ? first.replicas.length - first.removingReplicas.length : 1
   if (request.assignments !== null && request.assignments.length !== added) {
     const message = `Expected ${added} assignments for the new partitions of ${request.name}, got ${request.assignments.length}`
     return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(message)

@@ -1,6 +1,7 @@
 import { FileSystemError, TransportError } from '@naru/base'
 import { MetadataStoreError, SessionError } from '@naru/consensus'
 import { LogDirectoryError } from '@naru/log'
+import { NewerMetadataError } from '@naru/metadata'
 import type { NaruErrorName, Result } from '@naru/model'
 import { DirectoryValidationError } from '../storage/validation.ts'
 
@@ -28,6 +29,11 @@ export function toStartupError(error: unknown): StartupError | undefined {
   }
   if (error instanceof MetadataStoreError || error instanceof DirectoryValidationError) {
     return new StartupError(error.code, error, error.hint)
+  }
+  if (error instanceof NewerMetadataError) {
+    const hint =
+      'Run a Naru version that supports the feature levels shown by: naru cluster features'
+    return new StartupError('UNSUPPORTED_DIRECTORY', error, hint)
   }
   if (error instanceof SessionError) return new StartupError(error.kafka, error, error.hint)
   return undefined

@@ -26,6 +26,7 @@ import type { PendingProposal, RaftNode } from '../quorum/raft-node.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
 import { rejectOversized } from './payload-limit.ts'
+import { ThrottleExpiry } from './throttle-expiry.ts'
 import { UncleanElections } from './unclean-elections.ts'
 
 export interface ActiveControllerOptions {
@@ -67,6 +68,7 @@ export class ActiveController {
   #sessions: ControllerSessions | undefined
   #rebalance: LeaderRebalance | undefined
   #elections: UncleanElections | undefined
+  #throttleExpiry: ThrottleExpiry | undefined
   #lastProposal: PendingProposal | undefined
   /** Pending while a multi-batch decision is in progress. */
   #multiBatchDecision: Promise<void> | undefined
@@ -123,6 +125,7 @@ export class ActiveController {
   onMetadataApplied(records: readonly MetadataRecord[]): void {
     this.#sessions?.onMetadataApplied(records)
     this.#elections?.onMetadataApplied(records)
+    this.#throttleExpiry?.onMetadataApplied(records)
   }
 
   stop(): void {
@@ -130,6 +133,7 @@ export class ActiveController {
     this.#sessions?.stop()
     this.#rebalance?.stop()
     this.#elections?.stop()
+    this.#throttleExpiry?.stop()
   }
 
   async #activate(): Promise<MetadataImage> {
@@ -152,6 +156,7 @@ export class ActiveController {
     const { nodeId, image, clock, settings, sessions, rebalanceIntervalMs, logEnds } = this.#options
     const shared = { clock, image, submit: (command: Command) => this.submit(command) }
     this.#sessions = new ControllerSessions({ ...sessions, ...shared, nodeId })
+    this.#throttleExpiry = new ThrottleExpiry(shared)
     if (rebalanceIntervalMs !== undefined) {
       this.#rebalance = new LeaderRebalance({ ...shared, intervalMs: rebalanceIntervalMs })
     }

@@ -50,6 +50,7 @@ export interface ReplicaDependencies extends RoleDependencies {
   onCorruption(replica: LocalReplica): void
   /** Called when dynamic broker configs change. */
   onBrokerSettings(): void
+  isReassignmentThrottled(): boolean
 }
 
 export class LocalReplica {
@@ -363,7 +364,10 @@ export class LocalReplica {
     this.deps.follow(this.#followerReplica)
   }
 
-  /** Throttles the replicas listed in the topic config (KIP-73). In-sync followers are exempt. */
+  /**
+   * Throttles the replicas that a reassignment adds, and those listed in the topic config (KIP-73).
+   * In-sync followers are exempt.
+   */
   #throttle(): void {
     const { partition, config } = this
     const { nodeId } = this.deps
@@ -371,9 +375,14 @@ export class LocalReplica {
       this.#leaderReplica.isThrottled = config.throttledLeaders.has(partition, nodeId)
     }
     const isInSync = this.#assignment?.isr.includes(nodeId) ?? false
-    this.#followerReplica?.setThrottled(
-      !isInSync && config.throttledFollowers.has(partition, nodeId),
-    )
+    this.#followerReplica?.setQuota(isInSync ? undefined : this.#catchUpQuota())
+  }
+
+  #catchUpQuota(): FollowerReplica['quota'] {
+    const { nodeId } = this.deps
+    const isAdding = this.#assignment?.addingReplicas?.includes(nodeId) ?? false
+    if (isAdding && this.deps.isReassignmentThrottled()) return 'reassignment'
+    return this.config.throttledFollowers.has(this.partition, nodeId) ? 'follower' : undefined
   }
 
   #onMoved(): void {

@@ -111,6 +111,7 @@ class TestEnvironment {
         },
         onCorruption: (replica) => this.corruptReplicas.push(replica),
         onBrokerSettings() {},
+        isReassignmentThrottled: () => false,
       },
       configOf: (topic) => configs.of(topic),
       isRegistered: () => this.isRegistered,

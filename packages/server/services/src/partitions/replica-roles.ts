@@ -14,6 +14,7 @@ import type { PartitionState } from './partition-state.ts'
 /** The partition's state in the metadata. */
 export interface PartitionAssignment extends PartitionRegistration {
   readonly leader: NodeId
+  readonly addingReplicas?: readonly NodeId[]
 }
 
 export interface RoleDependencies {

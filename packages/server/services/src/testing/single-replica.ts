@@ -76,6 +76,7 @@ export async function startReplica(
     isTrusted: () => true,
     onProposalDue() {},
     onBrokerSettings() {},
+    isReassignmentThrottled: () => false,
     onCorruption() {},
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
