@@ -54,6 +54,21 @@ const table = {
     'The command was interrupted before it completed',
     'Records reported as written were acknowledged; rerun the command for the rest',
   ],
+  PLAN_REJECTED: [
+    'NARU-SCL-001',
+    'The moves would not keep the replication factor, do not fit the disks, or include an offline partition',
+    'Add brokers or disk space, or restore the partition',
+  ],
+  MOVES_CANCELLED: [
+    'NARU-SCL-002',
+    'Another client cancelled or replaced the moves',
+    'Run the command again to plan from the current assignment',
+  ],
+  NOT_DRAINED: [
+    'NARU-SCL-003',
+    'A broker still has replicas after its moves have completed',
+    'Run the command again, as a user who may describe every topic',
+  ],
   BROKER_EXITED: [
     'NARU-DEV-001',
     'A broker started by `naru dev` exited unexpectedly',

@@ -1,9 +1,10 @@
 /** State of the record demos: a topic, a producer, a consumer and the cluster event feed. */
 import { type Client, connect } from '@naru/client'
 import { Failure } from '../failure.ts'
+import { findPersistent, metadataDelayMs } from '../scaling/retry.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import { EventFeed } from './event-feed.ts'
-import { NumberedLoad } from './numbered-load.ts'
+import { type LoadOptions, NumberedLoad } from './numbered-load.ts'
 import { auditRecords, mergeAudits, type RecordAudit } from './record-audit.ts'
 import { RecordReader, storedNumbers } from './record-reader.ts'
 
@@ -11,6 +12,8 @@ import { RecordReader, storedNumbers } from './record-reader.ts'
 export const replicas = 3
 export const perSecond = 100
 const readTimeoutMs = 10_000
+
+export type LoadShape = Pick<LoadOptions, 'partitions' | 'valueBytes' | 'backlog'>
 
 /** Final outcome of the produced records. */
 export interface RecordsReport extends RecordAudit {
@@ -26,9 +29,13 @@ export async function connectToDemoCluster(cluster: DemoCluster): Promise<Client
   const client = resources.use(
     await connect(cluster.bootstrap, { ...cluster.security, clientId, retryTimeoutMs: 60_000 }),
   )
-  const { brokers } = await client.admin.cluster.describe()
-  const alive = brokers.filter(({ isFenced }) => !isFenced).length
-  if (alive < replicas) {
+  // A broker that has just become ready may still be fenced in the metadata of another.
+  const alive = await findPersistent(async () => {
+    const { brokers } = await client.admin.cluster.describe()
+    const count = brokers.filter(({ isFenced }) => !isFenced).length
+    return count < replicas ? count : undefined
+  }, metadataDelayMs)
+  if (alive !== undefined) {
     const message = `The demo requires at least ${replicas} live brokers, found ${alive}`
     throw new Failure('NO_RECOVERY', message)
   }
@@ -43,23 +50,25 @@ export class DemoContext implements AsyncDisposable {
   readonly load: NumberedLoad
   readonly events: EventFeed
   readonly #reader: RecordReader
+  readonly #partitions: number
 
-  private constructor(cluster: DemoCluster, client: Client, topic: string) {
+  private constructor(cluster: DemoCluster, client: Client, topic: string, shape: LoadShape) {
+    this.#partitions = shape.partitions ?? 1
     this.cluster = cluster
     this.client = client
     this.topic = topic
     this.events = new EventFeed(client)
-    this.load = new NumberedLoad(client.producer(), { topic, perSecond })
+    this.load = new NumberedLoad(client.producer(), { ...shape, topic, perSecond })
     this.#reader = new RecordReader(cluster, topic)
   }
 
-  static async create(cluster: DemoCluster): Promise<DemoContext> {
+  static async create(cluster: DemoCluster, shape: LoadShape = {}): Promise<DemoContext> {
     await using resources = new AsyncDisposableStack()
     const client = resources.use(await connectToDemoCluster(cluster))
     const topic = `naru-demo-${Date.now().toString(36)}`
-    await client.admin.createTopic(topic, { partitions: 1, replicas })
-    const context = resources.use(new DemoContext(cluster, client, topic))
-    await context.load.waitForAcks(perSecond / 10)
+    await client.admin.createTopic(topic, { partitions: shape.partitions ?? 1, replicas })
+    const context = resources.use(new DemoContext(cluster, client, topic, shape))
+    await context.load.waitForAcks(shape.backlog ?? perSecond / 10)
     resources.move()
     return context
   }
@@ -73,13 +82,14 @@ export class DemoContext implements AsyncDisposable {
     await this.load.flush()
     const { acknowledged, failures } = this.load
     const numbers = acknowledged.map(({ number }) => number)
-    await this.#reader.waitFor(numbers.at(-1) ?? -1, readTimeoutMs)
+    const lastByPartition = new Map(numbers.map((number) => [number % this.#partitions, number]))
+    await this.#reader.waitFor([...lastByPartition.values()], readTimeoutMs)
     await this.#reader.stop()
     const { failure } = this.#reader
     return {
       ...mergeAudits(
-        auditRecords(numbers, this.#reader.numbers),
-        auditRecords(numbers, await storedNumbers(this.client, this.topic)),
+        auditRecords(numbers, this.#reader.numbers, this.#partitions),
+        auditRecords(numbers, await storedNumbers(this.client, this.topic), this.#partitions),
       ),
       acknowledged: numbers.length,
       errors: failure === undefined ? failures : [...failures, failure],

@@ -13,6 +13,12 @@ export interface LoadOptions {
   readonly perSecond: number
   /** Wait for each acknowledgement before sending the next record. */
   readonly isAwaited?: boolean
+  /** Record `n` goes to partition `n % partitions`. By default, the producer chooses. */
+  readonly partitions?: number
+  /** Values are padded with spaces to this size. */
+  readonly valueBytes?: number
+  /** The number of records to send at once at the start. */
+  readonly backlog?: number
 }
 
 /** Produces sequentially numbered records at a fixed rate and tracks their outcomes. */
@@ -65,16 +71,20 @@ export class NumberedLoad {
 
   /** Derives the number of due records from the clock, because timers fire late under load. */
   #sendDue(): void {
-    const { perSecond, isAwaited = false } = this.#options
-    const due = ((performance.now() - this.#startMs) * perSecond) / 1000
+    const { perSecond, isAwaited = false, backlog = 0 } = this.#options
+    const due = backlog + ((performance.now() - this.#startMs) * perSecond) / 1000
     while (this.#next < due && !(isAwaited && this.#inFlight > 0)) void this.#send(this.#next++)
   }
 
   async #send(number: number): Promise<void> {
+    const { topic, partitions, valueBytes = 0 } = this.#options
+    const record = { topic, value: String(number).padEnd(valueBytes) }
     const sentMs = Date.now()
     this.#inFlight++
     try {
-      await this.#producer.send({ topic: this.#options.topic, value: String(number) })
+      await this.#producer.send(
+        partitions === undefined ? record : { ...record, partition: number % partitions },
+      )
       this.acknowledged.push({ number, sentMs, atMs: Date.now() })
     } catch (error) {
       this.failures.push(error)

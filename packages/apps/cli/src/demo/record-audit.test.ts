@@ -30,3 +30,7 @@ it('mergeAudits() deduplicates findings', () => {
   const second = { lost: [2, 3], duplicated: [5], outOfOrder: [] }
   expect(mergeAudits(first, second)).toEqual({ lost: [1, 2, 3], duplicated: [5], outOfOrder: [4] })
 })
+
+it('checks the order within each partition', () => {
+  expect(auditRecords([0, 1, 2, 3], [1, 3, 2, 0], 2).outOfOrder).toEqual([0])
+})

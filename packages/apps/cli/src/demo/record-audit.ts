@@ -1,4 +1,4 @@
-/** Compares consumed records with acknowledged ones. Assumes a single producer and partition. */
+/** Compares consumed records with acknowledged ones. Assumes a single producer. */
 export interface RecordAudit {
   /** Acknowledged but never read. */
   readonly lost: readonly number[]
@@ -7,19 +7,22 @@ export interface RecordAudit {
   readonly outOfOrder: readonly number[]
 }
 
+/** Record `n` is in partition `n % partitions`, and is ordered only within it. */
 export function auditRecords(
   acknowledged: readonly number[],
   read: readonly number[],
+  partitions = 1,
 ): RecordAudit {
   const seen = new Set<number>()
   const duplicated: number[] = []
   const outOfOrder: number[] = []
-  let last = -1
+  const lastByPartition = new Map<number, number>()
   for (const number of read) {
+    const last = lastByPartition.get(number % partitions) ?? -1
     if (seen.has(number)) duplicated.push(number)
     else if (number < last) outOfOrder.push(number)
     seen.add(number)
-    last = Math.max(last, number)
+    lastByPartition.set(number % partitions, Math.max(last, number))
   }
   return { lost: acknowledged.filter((number) => !seen.has(number)), duplicated, outOfOrder }
 }

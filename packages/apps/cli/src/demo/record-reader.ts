@@ -18,10 +18,11 @@ export class RecordReader {
     this.#reading = this.#read(cluster, topic)
   }
 
-  /** Resolves once record `number` has been read, or after `timeoutMs`. */
-  async waitFor(number: number, timeoutMs: number): Promise<void> {
-    const isReached = () => (this.numbers.at(-1) ?? -1) >= number || undefined
-    const description = `record ${number}`
+  /** Resolves once all `numbers` have been read, or after `timeoutMs`. */
+  async waitFor(numbers: readonly number[], timeoutMs: number): Promise<void> {
+    const isReached = () =>
+      numbers.every((number) => this.numbers.lastIndexOf(number) >= 0) || undefined
+    const description = 'the last records'
     await this.#conditions.until(isReached, { description, timeoutMs }).catch(() => {})
   }
 

@@ -9,7 +9,7 @@ import { type ClientConfigOptions, clientConfig } from '../security/client-confi
 import { interruptSignal } from '../terminal/interruption.ts'
 import { findComposeCluster } from './compose-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
-import { DemoContext, perSecond } from './demo-context.ts'
+import { DemoContext, type LoadShape, perSecond } from './demo-context.ts'
 import { findRunningCluster } from './running-cluster.ts'
 import { startTemporaryCluster } from './temporary-cluster.ts'
 
@@ -21,6 +21,9 @@ export interface DemoOptions extends ClientConfigOptions {
   /** Secure the temporary cluster. */
   readonly secure?: boolean
   readonly format: Format
+  /** Further temporary brokers, numbered from 4, which the scenario starts. */
+  readonly spareIds?: readonly number[]
+  readonly shape?: LoadShape
 }
 
 /** The address published by the repository's docker-compose.yml. */
@@ -40,7 +43,7 @@ export function runDemo(
   scenario: (context: DemoContext, printProgress: (text: string) => void) => Promise<void>,
 ): Promise<void> {
   return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
-    await using context = await DemoContext.create(cluster)
+    await using context = await DemoContext.create(cluster, options.shape)
     printProgress(`${cluster.description} · ${perSecond} numbered records/s, acks=all\n\n`)
     await untilInterrupted(scenario(context, printProgress))
     await context.deleteTopic()
@@ -91,7 +94,7 @@ function openCluster(options: DemoOptions): Promise<DemoCluster> {
   const { bootstrap, compose, secure = false } = options
   const security = () => clientConfig(options).security()
   if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap, security())
-  if (bootstrap === undefined) return startTemporaryCluster(secure)
+  if (bootstrap === undefined) return startTemporaryCluster(secure, options.spareIds)
   return findRunningCluster(bootstrap, security())
 }
 

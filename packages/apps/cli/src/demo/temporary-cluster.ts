@@ -4,9 +4,16 @@ import type { DemoCluster } from './demo-cluster.ts'
 
 const brokers = 3
 
-export async function startTemporaryCluster(isSecure: boolean): Promise<DemoCluster> {
+export async function startTemporaryCluster(
+  isSecure: boolean,
+  spareIds: readonly number[] = [],
+): Promise<DemoCluster> {
   const startedAt = performance.now()
-  const cluster = await launchTemporaryCluster({ brokers, isSecure })
+  const cluster = await launchTemporaryCluster({
+    brokers: brokers + spareIds.length,
+    spareIds,
+    isSecure,
+  })
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
   return {
     bootstrap: cluster.bootstrap,

@@ -16,6 +16,8 @@ interface Exited {
 }
 
 export interface LocalClusterOptions extends LaunchOptions {
+  /** Ids of the brokers that only `restart` starts. */
+  readonly spareIds?: readonly number[]
   /** Called after every startup, including restarts. */
   readonly onReady?: (ready: ReadyBroker) => void
   /** Called after every exit, including requested ones. `running` counts the remaining brokers. */
@@ -33,7 +35,7 @@ export class LocalCluster implements BrokerControl {
   constructor(specs: readonly BrokerSpec[], options: LocalClusterOptions = {}) {
     this.#specs = specs
     this.#options = options
-    for (const spec of specs) this.#launch(spec)
+    for (const spec of specs) if (!options.spareIds?.includes(spec.nodeId)) this.#launch(spec)
   }
 
   /** Resolves when all brokers are ready, or as soon as one exits. */

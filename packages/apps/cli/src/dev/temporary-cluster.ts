@@ -15,6 +15,8 @@ export { maxBrokers, type TemporaryService }
 
 export interface TemporaryClusterOptions {
   readonly brokers: number
+  /** Ids of the brokers that are configured, but not started. They must not be voters. */
+  readonly spareIds?: readonly number[]
   /** Returns a broker's config overrides, as `key=value`. */
   readonly settingsOf?: (nodeId: number) => readonly string[]
   readonly startupTimeoutMs?: number
@@ -45,6 +47,7 @@ export interface TemporaryCluster extends AsyncDisposable {
 /** Starts brokers on free ports, in a temporary directory. Disposal kills them and deletes it. */
 export async function launchTemporaryCluster({
   brokers: count,
+  spareIds = [],
   settingsOf = () => [],
   startupTimeoutMs = 60_000,
   isSecure = false,
@@ -61,7 +64,12 @@ export async function launchTemporaryCluster({
     }),
   )
   writeFiles(specs)
-  const control = new LocalCluster(specs, { env: isolatedEnv(), reaperPipe, startupTimeoutMs })
+  const control = new LocalCluster(specs, {
+    env: isolatedEnv(),
+    reaperPipe,
+    startupTimeoutMs,
+    spareIds,
+  })
   stack.defer(async () => {
     await control.stopAll(0)
   })

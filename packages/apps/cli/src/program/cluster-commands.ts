@@ -3,11 +3,12 @@ import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { featureLevel, integer } from './options.ts'
+import { addDecommission, addRebalance } from './scaling-commands.ts'
 
 export function addClusterCommands(naru: Command): void {
   const cluster = naru
     .command('cluster')
-    .description('the cluster: info, health, id, features, upgrade')
+    .description('the cluster: info, health, id, features, upgrade, rebalance')
   const info = () => import('../commands/cluster-info.ts')
   defineClientCommand(
     cluster.command('info').description('show the cluster id, controller and brokers'),
@@ -59,10 +60,11 @@ export function addClusterCommands(naru: Command): void {
     'naru cluster upgrade --dry-run',
     'naru cluster upgrade --feature naru.version=3 --yes',
   ])
+  addRebalance(cluster)
 }
 
 export function addBrokerViews(naru: Command): void {
-  const broker = naru.command('broker').description('brokers: list, describe')
+  const broker = naru.command('broker').description('brokers: list, describe, decommission')
   const list = () => import('../commands/broker-list.ts')
   const listCommand = broker.command('list').description('list brokers, including fenced ones')
   defineClientCommand(listCommand, formats, list, [
@@ -76,4 +78,5 @@ export function addBrokerViews(naru: Command): void {
     .description('describe a broker and its replicas')
     .argument('<id>', 'broker id', integer('id', 0))
   defineClientCommand(describeCommand, formats, describe, ['naru broker describe 1'])
+  addDecommission(broker)
 }

@@ -5,11 +5,12 @@ import { addClientConfig, type CommandLoader, defineCommand } from './command-vi
 import { integer } from './options.ts'
 
 const formats = ['table', 'json', 'tsv'] as const
+const secureDescription = 'give the temporary brokers TLS, SASL and ACLs'
 
 export function addDemos(naru: Command): void {
   const demo = naru
     .command('demo')
-    .description('inject faults: failover, rolling-restart, exactly-once, pipeline')
+    .description('inject faults: failover, rolling-restart, exactly-once, pipeline, scale-out')
   const failover = () => import('../commands/demo-failover.ts')
   const command = demo
     .command('failover')
@@ -49,10 +50,23 @@ export function addDemos(naru: Command): void {
   defineCommand(pipeline, formats, () => import('../commands/demo-pipeline.ts'), [
     'naru demo pipeline',
   ])
+  addScaleOut(demo)
+}
+
+function addScaleOut(demo: Command): void {
+  const command = demo
+    .command('scale-out')
+    .description('go from 3 to 5 to 3 temporary brokers under load; fails on a lost record')
+    .option('--kill', 'also kill a broker (SIGKILL) during each round of moves')
+    .option('--secure', secureDescription)
+  defineCommand(command, formats, () => import('../commands/demo-scale-out.ts'), [
+    'naru demo scale-out',
+    'naru demo scale-out --kill',
+  ])
 }
 
 function addSecurity(command: Command): Command {
-  const secure = new Option('--secure', 'give the temporary brokers TLS, SASL and ACLs')
+  const secure = new Option('--secure', secureDescription)
   return addClientConfig(command).addOption(secure.conflicts(['bootstrap', 'compose']))
 }
 

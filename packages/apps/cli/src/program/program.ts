@@ -38,7 +38,9 @@ export function program(): Command {
   addConsume(naru)
   addSchemaCommands(naru)
   naru.commandsGroup('Manage a cluster:')
-  const topic = naru.command('topic').description('topics: create, list, describe, set, delete')
+  const topic = naru
+    .command('topic')
+    .description('topics: create, list, describe, set, set-replicas, delete')
   addTopicCommands(topic)
   addPartitionCommands(naru)
   addGroupCommands(naru)

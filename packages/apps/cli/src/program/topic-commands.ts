@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { integer, keyValue } from './options.ts'
+import { addSetReplicas } from './scaling-commands.ts'
 
 export function addTopicCommands(topic: Command): void {
   const create = () => import('../commands/topic-create.ts')
@@ -60,6 +61,8 @@ function addTopicChanges(topic: Command): void {
     const configs = settings.reduce((previous, text) => parse(text, previous), {})
     await (await set()).run(name, configs, options)
   })
+
+  addSetReplicas(topic)
 
   const remove = () => import('../commands/topic-delete.ts')
   const deleteCommand = topic

@@ -1,0 +1,77 @@
+import { type Admin, brokerError } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
+import { withClient } from '../connection.ts'
+import { warn } from '../output/style.ts'
+import {
+  checkDrained,
+  fetchVoterChanges,
+  handOverVotes,
+  setCordon,
+  unregisterWhenStopped,
+} from '../scaling/decommission.ts'
+import { withRetries } from '../scaling/retry.ts'
+import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
+
+export { planView as view } from '../scaling/plan-view.ts'
+
+interface DecommissionOptions extends ScalingOptions {
+  /** Return once the brokers can be stopped. */
+  readonly drainOnly?: boolean
+}
+
+export function run(ids: readonly number[], options: DecommissionOptions): Promise<void> {
+  const nodeIds = [...new Set(ids)]
+  const subject = nameOf(nodeIds)
+  return withClient(options, `decommission ${subject}`, async ({ admin }) => {
+    const fenced = await requireBrokers(admin, nodeIds)
+    const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds }, options)
+    if (options.cancel === true) {
+      if (fenced.length > 0)
+        warn(`cannot uncordon ${nameOf(fenced)} while fenced; cancel again after the restart`)
+      if (options.dryRun !== true) await setCordon(admin, nodeIds, false)
+      return command.cancel()
+    }
+    if (!(await command.review(await command.plan(), await otherSteps(admin, nodeIds, options))))
+      return
+    await setCordon(admin, nodeIds, true)
+    // Partitions may have been created between the first plan and the cordon.
+    const plan = await command.plan()
+    if (!(await command.execute(plan))) return
+    await checkDrained(admin, nodeIds)
+    await handOverVotes(admin, nodeIds)
+    if (options.drainOnly === true) return command.report(plan, `drained ${subject}; safe to stop`)
+    await unregisterWhenStopped(admin, nodeIds, (running) => {
+      process.stderr.write(`  drained; waiting for you to stop ${nameOf(running)}\n`)
+    })
+    await command.report(plan, `decommissioned ${subject}`)
+  })
+}
+
+/** Returns the ids that are fenced. Accepts a subset, as an earlier run may have removed some. */
+async function requireBrokers(admin: Admin, nodeIds: readonly number[]): Promise<number[]> {
+  const { brokers } = await withRetries(() => admin.cluster.describe())
+  const known = brokers.filter(({ nodeId }) => nodeIds.includes(nodeId))
+  const unknown = nodeIds.filter((id) => !known.some(({ nodeId }) => nodeId === id))
+  const message = `not registered: ${nameOf(unknown)}`
+  if (known.length === 0) {
+    throw brokerError(kafkaErrors.BROKER_ID_NOT_REGISTERED, `decommission ${nameOf(nodeIds)}`, {
+      message,
+    })
+  }
+  if (unknown.length > 0) warn(message)
+  return known.filter(({ isFenced }) => isFenced).map(({ nodeId }) => nodeId)
+}
+
+async function otherSteps(
+  admin: Admin,
+  nodeIds: readonly number[],
+  { drainOnly = false }: DecommissionOptions,
+): Promise<string[]> {
+  const changes = await fetchVoterChanges(admin, nodeIds)
+  const steps = changes.map(({ kind, node }) => `${kind} voter ${node.nodeId}`)
+  return drainOnly ? steps : [...steps, `unregister ${nameOf(nodeIds)}`]
+}
+
+function nameOf(nodeIds: readonly number[]): string {
+  return `${nodeIds.length === 1 ? 'broker' : 'brokers'} ${nodeIds.join(', ')}`
+}

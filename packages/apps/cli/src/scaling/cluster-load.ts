@@ -1,0 +1,66 @@
+/** Reads the planner's input from the cluster. */
+import { type Admin, type BrokerView, formatPartition, type LogDirectoryView } from '@naru/client'
+import { cordonKey } from '@naru/model'
+import type { ClusterLoad } from './planner/layout.ts'
+import { withRetries } from './retry.ts'
+
+/** A plan leaves the rest of the free space for the records that arrive during the moves. */
+const usableShare = 0.9
+
+export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
+  return withRetries(async () => {
+    const { brokers: views } = await admin.cluster.describe()
+    const states = await Promise.all(views.map((view) => fetchBroker(admin, view)))
+    const partitions = await admin.partitions.list()
+    const sizes = new Map<string, number>()
+    for (const replica of states
+      .flatMap(({ directories }) => directories)
+      .flatMap(({ replicas }) => replicas)) {
+      const name = formatPartition(replica)
+      sizes.set(name, Math.max(sizes.get(name) ?? 0, Number(replica.sizeBytes)))
+    }
+    const sizeOf = (name: string) => sizes.get(name) ?? 0
+    const reassignments = await admin.partitions.reassignments()
+    return {
+      brokers: states.map(({ nodeId, rack, isEligible, directories }) => {
+        const pendingBytes = reassignments
+          .filter(({ adding }) => adding.includes(nodeId))
+          .reduce(
+            (sum, { totalBytes, copiedBytes, adding }) =>
+              sum + (totalBytes - copiedBytes) / adding.length,
+            0,
+          )
+        const freeBytes = Math.max(0, usableShare * freeSpace(directories) - pendingBytes)
+        return { nodeId, rack, isEligible, freeBytes }
+      }),
+      partitions: partitions.map(({ topic, partition, leader, replicas, removing, isr }) => ({
+        topic,
+        partition,
+        replicas: replicas.filter((nodeId) => !removing.includes(nodeId)),
+        isr: leader < 0 ? [] : isr,
+        sizeBytes: sizeOf(formatPartition({ topic, partition })),
+      })),
+    }
+  })
+}
+
+export async function isCordoned(admin: Admin, nodeId: number): Promise<boolean> {
+  const [config] = await admin.configs.describe({ kind: 'broker', name: String(nodeId) }, [
+    cordonKey,
+  ])
+  return config?.value === '*'
+}
+
+async function fetchBroker(admin: Admin, { nodeId, rack, isFenced }: BrokerView) {
+  const directories = isFenced ? [] : await admin.cluster.logDirectories(nodeId)
+  const isEligible = !isFenced && !(await isCordoned(admin, nodeId))
+  return { nodeId, rack, isEligible, directories }
+}
+
+/** New replicas go to a broker's directories in turn, so the fullest one sets the limit. */
+function freeSpace(directories: readonly LogDirectoryView[]): number {
+  const free = directories
+    .filter(({ failure }) => failure === undefined)
+    .map(({ usableBytes }) => Number(usableBytes ?? Number.POSITIVE_INFINITY))
+  return free.length === 0 ? 0 : Math.min(...free) * free.length
+}

@@ -1,0 +1,111 @@
+/** The flow that the scaling commands share: plan, confirm, start, follow, and cancel. */
+import type { Admin } from '@naru/client'
+import type { ChangeOptions } from '../connection.ts'
+import { printRows } from '../output/output.ts'
+import { pluralize, printHint, successLine } from '../output/style.ts'
+import { confirm } from '../terminal/confirmation.ts'
+import { fetchClusterLoad } from './cluster-load.ts'
+import { cancelMoves, finishMoves, ongoingMoves, startMoves } from './moves.ts'
+import { describeMoves, formatPlan, planView, progressPrinter } from './plan-view.ts'
+import { type Goal, type Plan, planMoves } from './planner/plan.ts'
+
+export interface ScalingOptions extends ChangeOptions {
+  /** Bytes per second and broker; Infinity for no limit. */
+  readonly throttle?: number
+  /** False returns once the moves have started. */
+  readonly wait: boolean
+  readonly cancel?: boolean
+}
+
+export class ScalingCommand {
+  readonly #admin: Admin
+  readonly #goal: Goal
+  readonly #options: ScalingOptions
+
+  constructor(admin: Admin, goal: Goal, options: ScalingOptions) {
+    this.#admin = admin
+    this.#goal = goal
+    this.#options = options
+  }
+
+  /** Runs a command that consists only of moves. `outcome` describes the state that they reach. */
+  async run(outcome: string): Promise<void> {
+    if (this.#options.cancel === true) return this.cancel()
+    const plan = await this.plan()
+    if (!(await this.review(plan))) return
+    if (await this.execute(plan)) await this.report(plan, outcome)
+  }
+
+  /** Counts moves in progress as done, so a second run plans only what the first did not start. */
+  async plan(): Promise<Plan> {
+    return planMoves(await fetchClusterLoad(this.#admin), this.#goal)
+  }
+
+  /** Prints the plan and asks for confirmation. Returns false after a dry run. */
+  async review(plan: Plan, otherSteps: readonly string[] = []): Promise<boolean> {
+    const { format, dryRun = false } = this.#options
+    const steps = [...(plan.moves.length > 0 ? [describeMoves(plan.moves)] : []), ...otherSteps]
+    const ongoing = await ongoingMoves(this.#admin, this.#goal)
+    this.print(formatPlan(plan, format))
+    if (ongoing.length > 0) this.print(`${pluralize(ongoing.length, 'partition')} already moving\n`)
+    if (dryRun) {
+      const text = () =>
+        steps.length === 0 ? 'nothing to move\n' : steps.map((step) => `would ${step}\n`).join('')
+      await printRows(planView, [plan], { format, text, document: { applied: false } })
+    } else if (steps.length > 0) {
+      await confirm(this.#options, steps.join(', then '), {
+        expectedInput: 'y',
+        prompt: 'Continue? (y/n)',
+      })
+    }
+    return !dryRun
+  }
+
+  /** Returns false if the command ends without waiting for the moves. */
+  async execute(plan: Plan): Promise<boolean> {
+    const { moves } = plan
+    await startMoves(this.#admin, moves, this.#options.throttle)
+    if (!this.#options.wait) {
+      await this.report(
+        plan,
+        `started ${pluralize(moves.length, 'move')}; run the command again to follow and finish`,
+      )
+      return false
+    }
+    if (moves.length > 0)
+      printHint('The moves continue if this command is interrupted; --cancel stops them')
+    const onProgress = progressPrinter((line) => process.stderr.write(line))
+    await finishMoves(this.#admin, { goal: this.#goal, moves }, onProgress)
+    return true
+  }
+
+  async cancel(): Promise<void> {
+    const { format, dryRun = false } = this.#options
+    const ongoing = await ongoingMoves(this.#admin, this.#goal)
+    if (!dryRun) await cancelMoves(this.#admin, ongoing)
+    const moves = ongoing.map(({ topic, partition, target, replicas }) => {
+      return { topic, partition, before: target, after: replicas, copies: 0, copyBytes: 0 }
+    })
+    const count = pluralize(moves.length, 'move')
+    const text = () => (dryRun ? `would cancel ${count}\n` : successLine(`cancelled ${count}`))
+    await printRows(planView, [{ moves, brokers: [] }], {
+      format,
+      text,
+      document: { applied: !dryRun },
+    })
+  }
+
+  report(plan: Plan, outcome: string): Promise<void> {
+    const text = () => successLine(outcome)
+    return printRows(planView, [plan], {
+      format: this.#options.format,
+      text,
+      document: { applied: true },
+    })
+  }
+
+  /** Prints intermediate output, which machine-readable formats omit. */
+  print(text: string): void {
+    if (['table', 'wide'].includes(this.#options.format)) process.stdout.write(text)
+  }
+}
