@@ -24,6 +24,7 @@ export interface HttpServerOptions {
   readonly logger: Logger
   readonly isReady: () => boolean
   readonly access: AccessOptions
+  readonly beforeAuthentication?: (request: HttpRequest) => void
   /** The PEM key and certificate chain. Undefined for plain HTTP. */
   readonly tls?: { readonly key?: string; readonly cert?: string } | undefined
 }
@@ -69,6 +70,10 @@ export async function createHttpServer(
     assert(route.config?.access !== undefined, `${route.method} ${route.url} must declare access`)
     const response = { default: errorResponse, ...(route.schema?.response as object) }
     route.schema = { ...route.schema, response }
+  })
+  app.addHook('onRequest', (request, _, done) => {
+    options.beforeAuthentication?.(request)
+    done()
   })
   enforceAccess(app, options.access)
   limitRequests(app, config, clock)

@@ -12,7 +12,7 @@ import {
   type ServiceKeys,
 } from './config.ts'
 import { createHttpServer } from './http-server.ts'
-import type { HttpApp } from './routes.ts'
+import type { HttpApp, HttpRequest } from './routes.ts'
 import {
   type AccessRules,
   anonymousCaller,
@@ -60,6 +60,8 @@ export interface ServiceContext<Keys = unknown> {
 export interface ServiceHooks {
   /** Completes startup. `url` is the advertised address. */
   onListening?(url: string): Promise<void>
+  /** Runs first for every request. May reject it, or set its Authorization header. */
+  beforeAuthentication?(request: HttpRequest): void
   /** Reported at `/healthz/ready`. */
   isReady?(): boolean
 }
@@ -114,12 +116,15 @@ export async function startService<Keys extends ServiceKeys>(
   const isReady = () => started !== undefined && (started.isReady?.() ?? true)
   const access = { anonymous: anonymousCaller(client), sessions, rules: definition.accessRules }
   const server = { title, config, clock, logger, isReady, access, tls: tls.identity }
-  const { app, metrics } = await createHttpServer(server)
+  const { app, metrics } = await createHttpServer({
+    ...server,
+    beforeAuthentication: (request) => hooks.beforeAuthentication?.(request),
+  })
   stack.defer(() => withDeadline(drain(app), () => app.server.closeAllConnections()))
   const { signal } = stack.adopt(new AbortController(), (shutdown) => shutdown.abort())
 
   const context = { app, config, client, clock, random, logger, metrics, signal, resources }
-  const hooks = await definition.start({
+  const hooks: ServiceHooks = await definition.start({
     ...context,
     openClient,
     ownHeaders,
