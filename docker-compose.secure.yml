@@ -49,6 +49,7 @@ services:
       <<: *cluster
       KAFKA_ADVERTISED_LISTENERS: SASL_SSL://broker-3:9092,HOST://localhost:9094
 
+  console: *service
   registry: *service
   rest: *service
   connect: *service

@@ -1,4 +1,5 @@
-# Three brokers: docker compose up --wait
+# Three brokers and the web console: docker compose up --wait
+# Console: http://localhost:8080
 # Bootstrap servers: localhost:9092, :9093 and :9094 from the host; broker-1:9092, broker-2:9092
 # and broker-3:9092 from the compose network.
 # With services: docker compose --profile registry up --wait (or --profile all)
@@ -68,6 +69,21 @@ services:
       NARU_GRPC_LISTENERS: :9194
     ports: ['127.0.0.1:9094:19092', '127.0.0.1:9194:9194', '127.0.0.1:9394:9392']
     volumes: ['broker-3:/data']
+
+  console:
+    <<: *service
+    command: [console, start, --host, 0.0.0.0]
+    environment:
+      NARU_BOOTSTRAP: broker-1:9092,broker-2:9092,broker-3:9092
+      # The address that the console logs when it is ready.
+      CONSOLE_HOST_NAME: localhost
+      CONSOLE_SCHEMA_REGISTRY_URL: http://registry:8081
+      CONSOLE_CONNECT_URL: http://connect:8083
+      CONSOLE_MIRROR_URL: http://mirror:8084
+      CONSOLE_SQL_URL: http://sql:8088
+    ports: ['127.0.0.1:8080:8080']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8080']
 
   registry:
     <<: *service

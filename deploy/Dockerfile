@@ -15,6 +15,10 @@ RUN npm ci --omit=dev --workspaces --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
 COPY . .
+# The console serves public/ if it has no sources. Its build tools are not needed afterwards.
+RUN node_modules/.bin/vite build packages/apps/console/ui --outDir=../public --base=./ \
+ && rm -r packages/apps/console/ui node_modules/.bin/vite node_modules/.bin/rolldown \
+      node_modules/vite node_modules/rolldown node_modules/@rolldown node_modules/lightningcss*
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
 RUN mkdir -p /system/tmp node_modules/.cache \
  && ldd /usr/local/bin/node $(find node_modules -name '*.node') 2>/dev/null \

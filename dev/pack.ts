@@ -18,7 +18,7 @@ const dist = join(import.meta.dirname, '../dist')
 const destination = resolve(process.env['INIT_CWD'] ?? '.', values.destination ?? dist)
 
 using staging = mkdtempDisposableSync(join(tmpdir(), 'naru-pack-'))
-const directories = buildPackages([...packages, ...optional], staging.path)
+const directories = await buildPackages([...packages, ...optional], staging.path)
 if (destination === dist && names.length === 0) {
   // Tarballs of an earlier version would also match `npm install dist/*.tgz`.
   for (const file of globSync('**/naru-*.tgz', { cwd: dist })) rmSync(join(dist, file))

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, globSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { buildUi } from '../packages/apps/console/src/assets/ui-build.ts'
 
 const root = join(import.meta.dirname, '..')
 const publicPackages = [
@@ -72,13 +73,18 @@ function withDependencies(names: readonly string[]): Workspace[] {
 }
 
 /** Returns the package directories. They mirror the sources, so relative paths stay valid. */
-export function buildPackages(packages: readonly Workspace[], staging: string): string[] {
+export async function buildPackages(
+  packages: readonly Workspace[],
+  staging: string,
+): Promise<string[]> {
   // The compiler may skip a module that it first reaches through a workspace link in node_modules,
   // so every module has to be a root file.
   const modules = tsc(packages.flatMap(entryPointsOf), staging, ['--listFilesOnly'])
     .split('\n')
     .filter((file) => packages.some(({ path }) => file.startsWith(join(root, path, '/'))))
   tsc(modules, staging)
+  const webConsole = packages.find(({ name }) => name === '@naru/console')
+  if (webConsole !== undefined) await buildUi(join(staging, webConsole.path, 'public'))
   return packages.map((workspace) => {
     const directory = join(staging, workspace.path)
     cpSync(join(root, workspace.path, 'README.md'), join(directory, 'README.md'))

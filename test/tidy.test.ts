@@ -20,7 +20,7 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'connect', 'mirror', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
+  cli: ['broker', 'connect', 'console', 'mirror', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
   broker: ['client'],
   'grpc-api': ['client'],
   // Its brokers are `naru start` processes.
@@ -168,7 +168,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.ts$|\.(test|contract)\.ts$|^(dev\/(generate-docs|pack)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(generate-docs|pack)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)

@@ -64,9 +64,12 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
 
 it('fails when acknowledged records are deleted, and restarts the killed broker through its launcher', async () => {
   const port = (await leasePorts(3)).basePort
-  const launcher = startNaru(['dev', '--directory', directory, '--port', String(port), '--json'], {
-    timeoutMs: maxRunMs,
-  })
+  const launcher = startNaru(
+    ['dev', '--no-console', '--directory', directory, '--port', String(port), '--json'],
+    {
+      timeoutMs: maxRunMs,
+    },
+  )
   await launcher.until('cluster-ready')
   const bootstrap = `localhost:${port}`
   const demo = naru(['demo', 'failover', '-b', bootstrap, '--format', 'json'], {
@@ -107,9 +110,12 @@ it('exits with the broker error when every record is rejected', async () => {
 
 it('performs a rolling restart without errors while `naru top` shows the load', async () => {
   const port = (await leasePorts(3)).basePort
-  const launcher = startNaru(['dev', '--directory', directory, '--port', String(port), '--json'], {
-    timeoutMs: maxRunMs,
-  })
+  const launcher = startNaru(
+    ['dev', '--no-console', '--directory', directory, '--port', String(port), '--json'],
+    {
+      timeoutMs: maxRunMs,
+    },
+  )
   await launcher.until('cluster-ready')
   const format = ['-b', `localhost:${port}`, '--format', 'json']
   const demo = naru(['demo', 'rolling-restart', ...format], { timeoutMs: maxRunMs })

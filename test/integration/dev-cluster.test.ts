@@ -37,7 +37,7 @@ interface Event {
 }
 
 function start(...flags: string[]) {
-  const launcher = startNaru(['dev', '--directory', directory, ...flags])
+  const launcher = startNaru(['dev', '--no-console', '--directory', directory, ...flags])
   launchers.push(launcher)
   return launcher
 }
@@ -165,7 +165,7 @@ it.each([
   ['the launcher', process.execPath, ['packages/apps/cli/bin/naru.js', 'dev']],
   ['the parent of the start script', 'sh', ['-c', 'sh -c "$0 $*"; exit', startScript]],
 ])('SIGKILL of %s stops the broker and keeps its log', async (_, program, args) => {
-  const flags = ['-n', '1', '--directory', directory, '--port', String(port)]
+  const flags = ['-n', '1', '--no-console', '--directory', directory, '--port', String(port)]
   const child = spawn(program, [...args, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill())
   const lines = createInterface(child.stdout)

@@ -17,7 +17,14 @@ afterEach(() => {
 })
 
 it('kills a broker, shows the resulting events, restarts it and quits', async () => {
-  const args = ['dev', '--directory', directory, '--port', String((await leasePorts(3)).basePort)]
+  const args = [
+    'dev',
+    '--no-console',
+    '--directory',
+    directory,
+    '--port',
+    String((await leasePorts(3)).basePort),
+  ]
   const { child, exited, until, output } = startNaruOnTerminal(args, { timeoutMs: 100_000 })
   const press = (keys: string) => child.stdin.write(keys)
   await until('k kill a broker')

@@ -5,6 +5,7 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { servicePort } from '../../packages/apps/cli/src/dev/port-layout.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { freePort, occupyPort } from '../support/ports.ts'
 
@@ -20,7 +21,7 @@ afterEach(() => {
 
 /** Starts one broker. See dev-cluster.test.ts for multi-broker tests. */
 const start = (...flags: string[]) =>
-  startNaru(['dev', '-n', '1', '--directory', directory, ...flags])
+  startNaru(['dev', '-n', '1', '--no-console', '--directory', directory, ...flags])
 
 function fileOf(nodeId: number): string {
   return join(directory, `broker-${nodeId}`, 'server.properties')
@@ -46,6 +47,24 @@ it('prints example commands and preserves the port and data across restarts', as
   expect(first.stdout).toContain(`npx naru consume orders -o start -n 1 -b localhost:${port}\n`)
   expect(first.stdout).toContain('stopped; data is preserved')
   expect(await dev()).toMatchObject({ code: 0, topics: 'kept\n' })
+})
+
+it('serves the console on another port if its own is in use', async () => {
+  const port = await freePort()
+  // If this fails, the port is in use already.
+  await using _other = net
+    .createServer()
+    .listen(servicePort(8080, port), '127.0.0.1')
+    .on('error', () => {})
+  const flags = ['-n', '1', '--no-json', '--port', String(port), '--directory', directory]
+  const { child, exited, until, output } = startNaru(['dev', ...flags], { timeoutMs: 120_000 })
+  await until('Press Ctrl-C to stop')
+  const url = /Console +(\S+)/.exec(output.stdout)?.[1]
+  expect(url).not.toContain(`:${servicePort(8080, port)}`)
+  const killing = await fetch(`${url}/api/brokers/1/kill`, { method: 'POST' })
+  expect(await killing.json()).toMatchObject({ message: 'Broker 1 is the last one running' })
+  child.kill('SIGINT')
+  expect(await exited).toMatchObject({ code: 0 })
 })
 
 it('does not overwrite an existing config file', async () => {

@@ -19,9 +19,12 @@ let launcher: ReturnType<typeof startNaru>
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'naru-readme-'))
   port = (await leasePorts(3)).basePort
-  launcher = startNaru(['dev', '--port', String(port), '--directory', directory, '--json'], {
-    timeoutMs: 300_000,
-  })
+  launcher = startNaru(
+    ['dev', '--no-console', '--port', String(port), '--directory', directory, '--json'],
+    {
+      timeoutMs: 300_000,
+    },
+  )
   await launcher.until('cluster-ready')
 })
 

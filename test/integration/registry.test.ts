@@ -28,7 +28,14 @@ beforeAll(async () => {
   ]
   writeFileSync(join(directory, 'registry.properties'), properties.join('\n'))
   launcher = startNaru(
-    ['dev', '-n1', `--port=${broker.basePort}`, `--directory=${directory}`, '--with=registry'],
+    [
+      'dev',
+      '--no-console',
+      '-n1',
+      `--port=${broker.basePort}`,
+      `--directory=${directory}`,
+      '--with=registry',
+    ],
     {
       env: {
         NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0',

@@ -35,7 +35,14 @@ beforeAll(async () => {
   }
   const { basePort } = await leasePorts(1)
   launcher = startNaru(
-    ['dev', '-n1', `--port=${basePort}`, `--directory=${directory}`, '--with=registry,rest'],
+    [
+      'dev',
+      '--no-console',
+      '-n1',
+      `--port=${basePort}`,
+      `--directory=${directory}`,
+      '--with=registry,rest',
+    ],
     { env: { NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0' }, timeoutMs: 600_000 },
   )
   await launcher.until('cluster-ready')

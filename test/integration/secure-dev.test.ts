@@ -15,7 +15,9 @@ it('naru dev --secure prints settings that work, and naru user manages users', a
   await using ports = await leasePorts(1)
   const { path: directory } = temporary
   const flags = ['--directory', directory, '--port', String(ports.basePort), '--with', 'registry']
-  const dev = startNaru(['dev', '--secure', '-n', '1', '--no-json', ...flags], { timeoutMs })
+  const dev = startNaru(['dev', '--no-console', '--secure', '-n', '1', '--no-json', ...flags], {
+    timeoutMs,
+  })
   await using _ = {
     async [Symbol.asyncDispose]() {
       dev.child.kill('SIGINT')

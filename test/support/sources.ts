@@ -49,7 +49,7 @@ function filesIn(directory: string): SourceFile[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const absolute = join(directory, entry.name)
     if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : filesIn(absolute)
-    if (!entry.name.endsWith('.ts')) return []
+    if (!/\.tsx?$/.test(entry.name)) return []
     const path = relative(root, absolute)
     const packageName = /^packages\/[^/]+\/([^/]+)\//.exec(path)?.[1]
     const isTest = /\.(test|contract)\.ts$|\/src\/testing\//.test(path) || path.startsWith('test/')

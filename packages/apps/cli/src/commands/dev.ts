@@ -6,9 +6,10 @@ import { brokerCount, checkNotRunning, findBrokers } from '../dev/existing-broke
 import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { LocalCluster } from '../dev/local-cluster.ts'
 import { installServices, LocalServices } from '../dev/local-services.ts'
+import { supervisorChannel } from '../dev/supervisor-channel.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { prepareSecurity } from '../security/dev-security.ts'
-import type { ServiceEntry } from '../services/service-table.ts'
+import { devServices, type ServiceEntry } from '../services/service-table.ts'
 import { resolveUserPath } from '../working-directory.ts'
 
 export interface DevOptions {
@@ -18,6 +19,8 @@ export interface DevOptions {
   readonly port?: number
   readonly directory: string
   readonly with?: readonly ServiceEntry[]
+  /** Defaults to true. */
+  readonly console?: boolean
   readonly secure?: boolean
   /** Defaults to text on a terminal and JSON otherwise. */
   readonly json?: boolean
@@ -58,7 +61,8 @@ export async function dev(options: DevOptions): Promise<void> {
       if (shouldReport()) report.onBrokerExit(exit, running)
     },
   })
-  const services = new LocalServices(options.with ?? [], {
+  const services = new LocalServices(devServices(options), {
+    supervisor: supervisorChannel(cluster),
     directory,
     commandConfig: security?.commandConfig,
     onExit: report.onServiceExit,

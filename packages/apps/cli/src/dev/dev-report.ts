@@ -139,7 +139,9 @@ export function readyText(
     const state = `leader ${leaderId} · epoch ${leaderEpoch} · ${readyVoters}/${voters.length} voters`
     lines.push(`  ${check} quorum     ${state}`)
   }
-  for (const { name, url } of services) lines.push(`  ${check} ${name.padEnd(10)} ${url}`)
+  for (const { name, url } of services)
+    if (name !== 'console') lines.push(`  ${check} ${name.padEnd(10)} ${url}`)
+  const consoleUrl = services.find(({ name }) => name === 'console')?.url
   const bootstrap = bootstrapOf(brokers[0])
   const bootstrapFlag = bootstrap === `localhost:${defaultPort}` ? '' : ` -b ${bootstrap}`
   const secure = securityDirectory && clientCommands(securityDirectory, bootstrap)
@@ -149,7 +151,7 @@ export function readyText(
     : `kcat -b ${bootstrap} -L`
   return `${lines.join('\n')}        ready in ${(readyMs / 1000).toFixed(1)} s
 
-  Bootstrap    ${bootstrap}${login}
+${consoleUrl ? `  Console      ${consoleUrl}\n` : ''}  Bootstrap    ${bootstrap}${login}
 
   Try          npx naru topic create orders -p 3${bootstrapFlag}
                echo hello | npx naru produce orders${bootstrapFlag}

@@ -68,6 +68,15 @@ export class ForkedServer<Ready, Identity = object> {
     if (this.#process.connected) this.#process.disconnect()
   }
 
+  onMessage(listener: (message: unknown) => void): void {
+    this.#process.on('message', listener)
+  }
+
+  /** Drops the message if the server has exited. */
+  send(message: object): void {
+    this.#process.send(message, () => {})
+  }
+
   kill(): void {
     this.#process.kill('SIGKILL')
   }

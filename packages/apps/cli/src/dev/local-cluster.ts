@@ -24,7 +24,12 @@ export interface LocalClusterOptions extends LaunchOptions {
   readonly onExit?: (exit: BrokerExit, running: number) => void
 }
 
+const maxRecordedExits = 100
+
 export class LocalCluster implements BrokerControl {
+  /** When brokers were killed or seen to exit, in epoch milliseconds. */
+  readonly exits: { readonly nodeId: number; readonly atMs: number }[] = []
+  readonly #killTimes = new WeakMap<LocalBroker, number>()
   readonly #specs: readonly BrokerSpec[]
   readonly #options: LocalClusterOptions
   /** The latest process of each broker by node id, in start order. */
@@ -74,6 +79,7 @@ export class LocalCluster implements BrokerControl {
   async kill(nodeId: number): Promise<number> {
     const broker = this.#brokers.get(nodeId)
     const atMs = Date.now()
+    if (broker !== undefined) this.#killTimes.set(broker, atMs)
     broker?.kill()
     await broker?.exited
     return atMs
@@ -130,6 +136,8 @@ export class LocalCluster implements BrokerControl {
     this.#brokers.set(spec.nodeId, broker)
     void broker.ready.then((ready) => onReady?.(ready))
     void broker.exited.then((exit) => {
+      const atMs = this.#killTimes.get(broker) ?? Date.now()
+      if (this.exits.push({ nodeId: spec.nodeId, atMs }) > maxRecordedExits) this.exits.shift()
       const running = this.#running.length
       onExit?.(exit, running)
       if (running === 0) this.#allExited.resolve({ state: 'exited', exit })

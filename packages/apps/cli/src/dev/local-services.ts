@@ -8,6 +8,7 @@ import type { ServiceEntry } from '../services/service-table.ts'
 import { readProperties } from '../settings.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { ForkedServer } from './forked-server.ts'
+import { isListening } from './free-port.ts'
 import type { ReadyBroker } from './local-broker.ts'
 import { servicePort } from './port-layout.ts'
 
@@ -31,6 +32,11 @@ interface ClusterAddress {
 interface LocalServicesOptions {
   /** Holds NAME.log and the optional NAME.properties. */
   readonly directory: string
+  /** Gives a built-in service control of the brokers. */
+  readonly supervisor: {
+    readonly env: NodeJS.ProcessEnv
+    serve(server: ForkedServer<unknown>): void
+  }
   /** The properties with which services log in to a secured cluster. */
   readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
@@ -52,6 +58,8 @@ export class LocalServices {
   readonly #entries: readonly ServiceEntry[]
   readonly #options: LocalServicesOptions
   readonly #servers = new Map<string, ForkedServer<unknown>>()
+  /** Replace the port layout. */
+  readonly #listeners = new Map<ServiceEntry, string>()
   #isStopping = false
 
   constructor(entries: readonly ServiceEntry[], options: LocalServicesOptions) {
@@ -66,8 +74,11 @@ export class LocalServices {
       bootstrap: ports.map((port) => `localhost:${port}`).join(),
       basePort: ports[0] ?? 0,
     }
-    return Promise.all(this.#entries.map((entry) => this.#launch(entry, cluster))).then(
-      (services) => ({ state: 'serving', services }),
+    const starting = this.#entries.map((entry) =>
+      entry.isBuiltIn ? this.#launchBuiltIn(entry, cluster) : this.#launch(entry, cluster),
+    )
+    return Promise.all(starting).then(
+      (services) => ({ state: 'serving', services: services.flat() }),
       (failure) => ({ state: 'failed', failure }),
     )
   }
@@ -85,14 +96,34 @@ export class LocalServices {
     )
   }
 
+  async #launchBuiltIn(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService[]> {
+    try {
+      const port = servicePort(entry.defaultPort, cluster.basePort)
+      if (port < 1024 || (await isListening(port))) this.#listeners.set(entry, 'http://127.0.0.1:0')
+      if (this.#isStopping) return []
+      const service = await this.#launch(entry, cluster)
+      this.#listeners.set(entry, service.url)
+      return [service]
+    } catch (failure) {
+      if (!this.#isStopping) process.stderr.write(failureText(failure as Failure))
+      return []
+    }
+  }
+
   async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
     const { name } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
     const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
     const { commandConfig } = this.#options
+    const supervisor = entry.isBuiltIn ? this.#options.supervisor : undefined
     const env = { ...process.env, NARU_PROFILE: '', NARU_COMMAND_CONFIG: commandConfig }
-    const server = new ForkedServer<{ url: string }>(command, {}, { env })
+    const server = new ForkedServer<{ url: string }>(
+      command,
+      {},
+      { env: { ...env, ...supervisor?.env } },
+    )
     this.#servers.set(name, server)
+    supervisor?.serve(server)
     const exited = server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)
       throw serviceExitFailure(entry, exit)
@@ -133,7 +164,11 @@ export class LocalServices {
     const file = this.#configFileOf(entry)
     const settings = file === undefined ? [] : readProperties(file)
     const configured = settings.findLast(({ name }) => name === 'listeners')
-    return configured?.value ?? `http://127.0.0.1:${servicePort(entry.defaultPort, basePort)}`
+    return (
+      configured?.value ??
+      this.#listeners.get(entry) ??
+      `http://127.0.0.1:${servicePort(entry.defaultPort, basePort)}`
+    )
   }
 
   #configFileOf({ name }: ServiceEntry): string | undefined {

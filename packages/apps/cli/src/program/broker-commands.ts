@@ -20,6 +20,7 @@ export function addBrokerCommands(naru: Command): void {
     )
     .option('--directory <path>', 'data directory', '.naru')
     .option('--with <services>', `also run services: ${serviceChoices.join(', ')}`, serviceList)
+    .option('--no-console', 'do not run the web console')
     .option('--secure', 'create the cluster with TLS, an admin user and ACLs')
     .option('--json', 'print a line of JSON for each event (the default without a terminal)')
     .option('--no-json', 'print text')

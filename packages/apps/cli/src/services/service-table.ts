@@ -12,6 +12,11 @@ export interface ServiceEntry {
   readonly usesOptionalPackages?: boolean
   /** The config key that `naru dev` sets to a directory for local state. */
   readonly stateKey?: string
+  /**
+   * Whether `naru dev` starts it unasked. It then takes any free port if its own is in use, its
+   * failure does not stop the cluster, and it may kill and restart brokers.
+   */
+  readonly isBuiltIn?: boolean
   load(): Promise<ServiceDefinition>
 }
 
@@ -51,4 +56,30 @@ export const services: readonly ServiceEntry[] = [
     defaultPort: 8084,
     load: async () => (await import('@naru/mirror')).mirrorWorker,
   },
+  {
+    name: 'console',
+    description: 'web console',
+    defaultPort: 8080,
+    links: {
+      registry: 'schema.registry.url',
+      connect: 'connect.url',
+      mirror: 'mirror.url',
+      sql: 'sql.url',
+    },
+    isBuiltIn: true,
+    async load() {
+      const { connectSupervisor } = await import('../dev/supervisor-channel.ts')
+      return (await import('@naru/console')).webConsole(connectSupervisor())
+    },
+  },
 ]
+
+/** The services that `naru dev` starts with these options. */
+export function devServices(options: {
+  with?: readonly ServiceEntry[]
+  console?: boolean
+}): ServiceEntry[] {
+  return services.filter((entry) =>
+    entry.isBuiltIn ? options.console !== false : options.with?.includes(entry),
+  )
+}

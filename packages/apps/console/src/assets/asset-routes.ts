@@ -1,0 +1,32 @@
+import { extname } from 'node:path'
+import { type HttpApp, HttpError, type HttpReply } from '@naru/service-kit'
+import { loadUi } from './ui-build.ts'
+
+const contentTypes: Readonly<Record<string, string>> = {
+  '.css': 'text/css; charset=utf-8',
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.svg': 'image/svg+xml',
+}
+const options = { config: { access: 'public' }, schema: { hide: true } } as const
+
+/** Serves the UI from memory, so that no request names a path on disk. */
+export function addAssets(app: HttpApp): void {
+  let files: ReturnType<typeof loadUi> | undefined
+  const send = async (path: string, reply: HttpReply) => {
+    files ??= loadUi().catch((cause: unknown) => {
+      files = undefined
+      throw new HttpError(500, 'Cannot build the pages of the console; see its log', { cause })
+    })
+    const content = (await files).get(path)
+    if (content === undefined) throw new HttpError(404, 'HTTP 404 Not Found')
+    // The name of an asset has the hash of its content.
+    if (path.startsWith('assets/'))
+      void reply.header('cache-control', 'max-age=31536000, immutable')
+    return reply.type(contentTypes[extname(path)] ?? 'application/octet-stream').send(content)
+  }
+  app.get('/', options, (_, reply) => send('index.html', reply))
+  app.get<{ Params: { name: string } }>('/assets/:name', options, ({ params }, reply) =>
+    send(`assets/${params.name}`, reply),
+  )
+}

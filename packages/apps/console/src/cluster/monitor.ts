@@ -1,0 +1,88 @@
+import { type Clock, sleep } from '@naru/base'
+import type { Client } from '@naru/client'
+import {
+  type ClusterSample,
+  type ClusterSnapshot,
+  clusterSnapshot,
+  sampleCluster,
+} from '@naru/monitoring'
+import type { Caller } from '@naru/service-kit'
+import type { HistoryPoint } from '../api-types.ts'
+import { historyPoint } from './summaries.ts'
+
+const minIntervalMs = 1000
+/** A request waits this long for a sample, and then gets the previous one. */
+const maxWaitMs = 3000
+const historyMs = 15 * 60_000
+
+export interface Observation {
+  readonly sample: ClusterSample
+  readonly snapshot: ClusterSnapshot
+  readonly isStale: boolean
+}
+
+/** Each caller has its own monitor, which sees only what the caller's ACLs allow. */
+export class Monitors {
+  readonly #monitors = new WeakMap<Caller, Monitor>()
+  readonly #clock: Clock
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  of(caller: Caller): Monitor {
+    const monitor = this.#monitors.get(caller) ?? new Monitor(caller.client, this.#clock)
+    this.#monitors.set(caller, monitor)
+    return monitor
+  }
+}
+
+/** Samples the cluster on demand, so that a console without open pages sends no requests. */
+export class Monitor {
+  history: readonly HistoryPoint[] = []
+  latest: Observation | undefined
+  readonly #client: Client
+  readonly #clock: Clock
+  #sampling: Promise<Observation> | undefined
+  #expiresAtMs = 0
+
+  constructor(client: Client, clock: Clock) {
+    this.#client = client
+    this.#clock = clock
+  }
+
+  /** Rejects only if there has never been a sample. */
+  async observe(): Promise<Observation> {
+    const latest = this.latest
+    if (latest !== undefined && this.#clock.monotonic() < this.#expiresAtMs) return latest
+    this.#sampling ??= this.#sample().finally(() => {
+      this.#sampling = undefined
+    })
+    if (latest === undefined) return this.#sampling
+    const waiting = new AbortController()
+    const fresh = await Promise.race([
+      this.#sampling.catch(() => undefined),
+      sleep(this.#clock, maxWaitMs, waiting.signal),
+    ])
+    waiting.abort()
+    return fresh ?? { ...latest, isStale: true }
+  }
+
+  /** Makes the next observation reflect a change that the caller has just made. */
+  invalidate(): void {
+    this.#expiresAtMs = 0
+  }
+
+  async #sample(): Promise<Observation> {
+    const sample = await sampleCluster(this.#client, this.#clock)
+    const previous = this.latest?.sample
+    const snapshot = clusterSnapshot(previous ?? sample, sample)
+    if (previous !== undefined) {
+      const recent = this.history.filter(({ atMs }) => atMs > sample.nowMs - historyMs)
+      this.history = [...recent, historyPoint(sample.nowMs, snapshot, sample.topics)]
+    }
+    this.#expiresAtMs = this.#clock.monotonic() + minIntervalMs
+    this.latest = { sample, snapshot, isStale: false }
+    return this.latest
+  }
+}

@@ -1,0 +1,37 @@
+import type { Access, ServiceContext } from '@naru/service-kit'
+import type { Monitors } from './cluster/monitor.ts'
+import type { consoleKeys } from './config.ts'
+import type { EventStreams } from './http/event-streams.ts'
+
+export interface BrokerExit {
+  readonly nodeId: number
+  /** Epoch milliseconds. */
+  readonly atMs: number
+}
+
+/** The launcher of a local cluster, which owns the brokers' processes. */
+export interface Supervisor {
+  status(): Promise<{ readonly running: readonly number[]; readonly exits: readonly BrokerExit[] }>
+  kill(nodeId: number): Promise<void>
+  restart(nodeId: number): Promise<void>
+}
+
+/** Has no client, so that no route can use the console's own permissions by accident. */
+export interface ConsoleContext
+  extends Pick<ServiceContext<typeof consoleKeys>, 'app' | 'config' | 'clock' | 'resources'> {
+  readonly monitors: Monitors
+  readonly streams: EventStreams
+  readonly supervisor: Supervisor | undefined
+}
+
+/** The route options for each kind of access. */
+export const requires = {
+  /** The brokers or the called service authorize each request, or filter its result. */
+  user: { access: { operation: 'describe', resources: [] } satisfies Access },
+  cluster: (operation: Access['operation']) => ({
+    access: { operation, resources: [{ type: 'cluster' }] },
+  }),
+  topic: (operation: Access['operation']) => ({
+    access: { operation, resources: [{ type: 'topic', param: 'topic' }] },
+  }),
+}

@@ -1,0 +1,28 @@
+import { serdes } from '@naru/client'
+import { expect, it, vi } from 'vitest'
+import { PayloadDecoder } from './payloads.ts'
+
+const loadCodec = vi.fn(() => Promise.reject(new Error('Schema not found')))
+const decoder = new PayloadDecoder(loadCodec)
+
+it.each([
+  ['auto', Buffer.from('{"id":9223372036854775807}'), 'JSON', '{"id":9223372036854775807}'],
+  ['auto', Buffer.from('{a\n'), 'text', '{a\n'],
+  ['auto', Buffer.from([0xff, 1]), 'hex', 'ff01'],
+  ['auto', serdes.int64.serialize(7n), 'hex', '0000000000000007'],
+  ['int64', serdes.int64.serialize(2n ** 63n - 1n), 'int64', '9223372036854775807'],
+  ['int32', Buffer.from('a'), 'hex', '61'],
+] as const)('decodes as %s: %o', async (requested, data, format, text) => {
+  expect(await decoder.decode(data, requested)).toMatchObject({ format, text })
+})
+
+it('bounds the lookups for data that only looks schema-encoded', async () => {
+  for (let id = 1; id <= 500; id++) {
+    const data = Buffer.concat([Buffer.of(0), serdes.int32.serialize((id % 250) + 1)])
+    expect(await decoder.decode(data, 'auto')).toMatchObject({
+      format: 'hex',
+      problem: expect.any(String),
+    })
+  }
+  expect(loadCodec).toHaveBeenCalledTimes(100)
+})

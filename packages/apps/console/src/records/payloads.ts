@@ -1,0 +1,85 @@
+/** Renders keys and values as text. JSON is never re-serialized, so numbers stay exact. */
+import { isUtf8 } from 'node:buffer'
+import { serdes } from '@naru/client'
+import { schemaIdOf } from '@naru/serdes'
+import type { Codec } from '@naru/serdes/isolated'
+import type { Payload } from '../api-types.ts'
+
+export const payloadFormats = ['auto', 'text', 'hex', 'int32', 'int64', 'double'] as const
+export type PayloadFormat = (typeof payloadFormats)[number]
+
+const schemaFormats = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' } as const
+const controlCharacter = /[^\P{Cc}\t\n\r]/u
+/** Binary data that starts with the magic byte could otherwise cause a lookup per record. */
+const maxSchemas = 100
+
+/** Decodes the records of one request. */
+export class PayloadDecoder {
+  readonly #loadCodec: (id: number) => Promise<Codec>
+  readonly #codecs = new Map<number, Promise<Codec>>()
+
+  constructor(loadCodec: (id: number) => Promise<Codec>) {
+    this.#loadCodec = loadCodec
+  }
+
+  /** Falls back to hex, with the reason, if the data does not have the format. */
+  async decode(data: Buffer | null, format: PayloadFormat): Promise<Payload | null> {
+    if (data === null) return null
+    try {
+      if (format === 'auto') return await this.#detect(data)
+      if (format === 'hex') return hex(data)
+      const value = format === 'text' ? data : serdes[format].deserialize(data)
+      return payload(data, format, String(value))
+    } catch (error) {
+      return { ...hex(data), problem: (error as Error).message }
+    }
+  }
+
+  async #detect(data: Buffer): Promise<Payload> {
+    const schemaId = schemaIdOf(data)
+    // Registries start at id 1, whereas every small int64 looks like id 0.
+    if (!schemaId) return detectText(data)
+    const codec = await this.#codec(schemaId)
+    const json = payload(data, schemaFormats[codec.schemaType], await codec.toJson(data))
+    return { ...json, isJson: true, schemaId }
+  }
+
+  #codec(id: number): Promise<Codec> {
+    const known = this.#codecs.get(id)
+    if (known !== undefined) return known
+    if (this.#codecs.size >= maxSchemas) throw new Error(`More than ${maxSchemas} schema ids`)
+    const codec = this.#loadCodec(id)
+    this.#codecs.set(id, codec)
+    return codec
+  }
+}
+
+export function detectText(data: Buffer): Payload {
+  const text = isUtf8(data) ? data.toString() : undefined
+  if (text === undefined || controlCharacter.test(text)) return hex(data)
+  return isJson(text)
+    ? { ...payload(data, 'JSON', text), isJson: true }
+    : payload(data, 'text', text)
+}
+
+export function truncate(content: Payload | null, maxLength: number): Payload | null {
+  if (content === null || content.text.length <= maxLength) return content
+  // A slice would keep the whole text in memory.
+  return { ...content, text: structuredClone(content.text.slice(0, maxLength)), isTruncated: true }
+}
+
+function isJson(text: string): boolean {
+  try {
+    return /^\s*[[{]/.test(text) && JSON.parse(text) !== undefined
+  } catch {
+    return false
+  }
+}
+
+function hex(data: Buffer): Payload {
+  return payload(data, 'hex', data.toString('hex'))
+}
+
+function payload({ length }: Buffer, format: string, text: string): Payload {
+  return { format, isJson: false, text, sizeBytes: length, isTruncated: false }
+}

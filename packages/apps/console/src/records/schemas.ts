@@ -1,0 +1,55 @@
+import type { Clock } from '@naru/base'
+import { LoadingCache, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import { type Codec, CodecCompiler } from '@naru/serdes/isolated'
+import { type Caller, fetchWith, HttpError } from '@naru/service-kit'
+import { serviceUnavailable } from '../http/errors.ts'
+
+const cacheCapacity = 200
+
+/** Reads schemas as the caller, and shares only the compiled codecs between callers. */
+export class Schemas implements Disposable {
+  readonly #url: string
+  readonly #clock: Clock
+  readonly #codecs: LoadingCache<Codec>
+  readonly #compiler: CodecCompiler
+
+  constructor(url: string, clock: Clock) {
+    this.#url = url
+    this.#clock = clock
+    this.#codecs = new LoadingCache(clock, cacheCapacity)
+    this.#compiler = new CodecCompiler(clock)
+  }
+
+  async codec(caller: Caller, id: number): Promise<Codec> {
+    const registry = this.#registry(caller)
+    const schema = await registry.getSchema(id)
+    return this.#codecs.get(id, async () =>
+      this.#compiler.codec({ id, source: await registry.resolve(schema) }),
+    )
+  }
+
+  /** Encodes JSON with the latest schema of the subject. */
+  async encode(caller: Caller, subject: string, json: string): Promise<Buffer> {
+    const registry = this.#registry(caller)
+    try {
+      const { id } = await registry.getVersion(subject)
+      return await (await this.codec(caller, id)).fromJson(json)
+    } catch (error) {
+      const status = error instanceof SchemaRegistryError && error.retriable ? 424 : 422
+      throw new HttpError(
+        status,
+        `Cannot encode with subject ${subject}: ${(error as Error).message}`,
+      )
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#compiler[Symbol.dispose]()
+  }
+
+  #registry({ headers }: Caller): SchemaRegistryClient {
+    if (this.#url === '') throw serviceUnavailable('The console has no schema.registry.url')
+    const fetch = fetchWith(async () => headers)
+    return new SchemaRegistryClient({ urls: this.#url, clock: this.#clock, fetch, retries: 1 })
+  }
+}

@@ -1,0 +1,96 @@
+import { type Caller, HttpError, type Static, Type } from '@naru/service-kit'
+import type { RecordDetails } from '../api-types.ts'
+import { type ConsoleContext, requires } from '../context.ts'
+import { detectText, PayloadDecoder } from '../records/payloads.ts'
+import { Schemas } from '../records/schemas.ts'
+import {
+  formatsShape,
+  offsetShape,
+  readOptions,
+  searchRecords,
+  searchShape,
+} from '../records/search.ts'
+import { topicParams } from './topic-routes.ts'
+
+const partitionShape = Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 })
+const recordParams = Type.Object({
+  ...topicParams.properties,
+  partition: partitionShape,
+  offset: offsetShape,
+})
+/** With `useSchema`, the text is JSON for the latest schema of `TOPIC-key` or `TOPIC-value`. */
+const content = Type.Union([
+  Type.Object({ text: Type.String(), useSchema: Type.Optional(Type.Boolean()) }),
+  Type.Null(),
+])
+const newRecord = Type.Object({
+  key: content,
+  value: content,
+  partition: Type.Optional(partitionShape),
+  headers: Type.Optional(Type.Record(Type.String(), Type.String())),
+})
+
+export function addRecordRoutes({ app, config, clock, resources, streams }: ConsoleContext): void {
+  const schemas = resources.use(new Schemas(config['schema.registry.url'], clock))
+  const decoderFor = (caller: Caller) => new PayloadDecoder((id) => schemas.codec(caller, id))
+
+  app.post(
+    '/api/topics/:topic/search',
+    { config: requires.topic('read'), schema: { params: topicParams, body: searchShape } },
+    ({ caller, params, body }, reply) =>
+      streams.serve(reply, (signal) =>
+        searchRecords(params.topic, body, { caller, decoder: decoderFor(caller), clock, signal }),
+      ),
+  )
+
+  app.get(
+    '/api/topics/:topic/records/:partition/:offset',
+    {
+      config: { ...requires.topic('read'), isRepeatable: true },
+      schema: { params: recordParams, querystring: formatsShape },
+    },
+    async ({ caller, params, query }): Promise<RecordDetails> => {
+      const { key, value, headers, timestamp } = await readRecord(caller, params)
+      const decoder = decoderFor(caller)
+      return {
+        partition: params.partition,
+        offset: params.offset,
+        timestampMs: Number(timestamp),
+        key: await decoder.decode(key, query.keyFormat ?? 'auto'),
+        value: await decoder.decode(value, query.valueFormat ?? 'auto'),
+        headers: headers.map((header) => ({
+          key: header.key,
+          value: header.value && detectText(header.value),
+        })),
+      }
+    },
+  )
+
+  app.post(
+    '/api/topics/:topic/records',
+    { config: requires.topic('write'), schema: { params: topicParams, body: newRecord } },
+    async ({ caller, params: { topic }, body }) => {
+      const encode = (part: 'key' | 'value') => {
+        const { text = null, useSchema = false } = body[part] ?? {}
+        return useSchema && text !== null ? schemas.encode(caller, `${topic}-${part}`, text) : text
+      }
+      // Otherwise the producer might create the topic.
+      await caller.client.admin.describeTopic(topic)
+      const record = { ...body, topic, key: await encode('key'), value: await encode('value') }
+      await using producer = caller.client.producer()
+      const { partition, offset } = await producer.send(record)
+      return { partition, offset: String(offset) }
+    },
+  )
+}
+
+async function readRecord(
+  { client }: Caller,
+  { topic, partition, offset }: Static<typeof recordParams>,
+) {
+  const from = BigInt(offset)
+  const range = { partitions: [partition], from, until: from + 1n }
+  for await (const record of client.consume(topic, { ...readOptions, ...range }))
+    if (record.offset === from) return record
+  throw new HttpError(404, `Partition ${topic}:${partition} has no record at offset ${offset}`)
+}

@@ -1,0 +1,32 @@
+import type { Session } from '../api-types.ts'
+import { type ConsoleContext, requires } from '../context.ts'
+import type { SessionCookie } from '../http/session-cookie.ts'
+import { configuredServices } from './service-routes.ts'
+
+export function addSessionRoutes({ app, config }: ConsoleContext, cookie: SessionCookie): void {
+  const options = { config: requires.user }
+  app.get(
+    '/api/session',
+    options,
+    ({ caller }): Session => ({
+      principal: caller.isAuthenticated ? caller.principal : undefined,
+      services: configuredServices(config),
+    }),
+  )
+
+  // Exchanges the request's Authorization header, which the cluster has accepted, for a cookie.
+  app.post('/api/session', options, ({ caller, headers, protocol }, reply) => {
+    const { authorization } = caller.headers
+    // A cookie must not renew itself beyond `session.timeout.ms`.
+    if (authorization !== undefined && cookie.open(headers.cookie) !== authorization) {
+      const isHttps = protocol === 'https' || headers.origin?.startsWith('https:') === true
+      void reply.header('set-cookie', cookie.seal(authorization, isHttps))
+    }
+    return {}
+  })
+
+  app.delete('/api/session', options, (_, reply) => {
+    void reply.header('set-cookie', cookie.clear())
+    return {}
+  })
+}

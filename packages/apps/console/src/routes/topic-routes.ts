@@ -1,0 +1,90 @@
+import { HttpError, Type } from '@naru/service-kit'
+import type { Config, Topic, TopicSummary } from '../api-types.ts'
+import { topicSummaries } from '../cluster/summaries.ts'
+import { type ConsoleContext, requires } from '../context.ts'
+
+export const topicParams = Type.Object({ topic: Type.String({ minLength: 1, maxLength: 249 }) })
+
+const count = Type.Optional(Type.Integer({ minimum: 1, maximum: 32_767 }))
+const newTopic = Type.Object({
+  name: topicParams.properties.topic,
+  partitions: count,
+  replicas: count,
+  configs: Type.Optional(Type.Record(Type.String(), Type.String())),
+})
+/** Null resets a config to its default. */
+const configChanges = Type.Record(Type.String(), Type.Union([Type.String(), Type.Null()]))
+
+export function addTopicRoutes({ app, monitors }: ConsoleContext): void {
+  const schema = { params: topicParams }
+  app.get('/api/topics', { config: requires.user }, async ({ caller }): Promise<TopicSummary[]> => {
+    const { sample, snapshot } = await monitors.of(caller).observe()
+    return topicSummaries(sample, snapshot)
+  })
+
+  app.post(
+    '/api/topics',
+    { config: requires.user, schema: { body: newTopic } },
+    async ({ caller, body }) => {
+      const { name, partitions = -1, replicas = -1, configs = {} } = body
+      const created = await caller.client.admin.createTopic(name, { partitions, replicas, configs })
+      monitors.of(caller).invalidate()
+      return created
+    },
+  )
+
+  app.get(
+    '/api/topics/:topic',
+    { config: requires.topic('describe'), schema },
+    async ({ caller, params }): Promise<Topic> => {
+      const { admin } = caller.client
+      const view = await admin.findTopic(params.topic)
+      if (view === undefined) throw new HttpError(404, `Topic ${params.topic} does not exist`)
+      const [bounds, { sample, snapshot }] = await Promise.all([
+        admin.availableOffsets(view),
+        monitors.of(caller).observe(),
+      ])
+      const logs = sample.progress.filter(({ topic }) => topic === view.name)
+      const sizes = new Map(logs.map(({ partition, sizeBytes }) => [partition, sizeBytes]))
+      return {
+        rate: snapshot.topics.find(({ topic }) => topic === view.name)?.rate,
+        partitions: view.partitions.map((entry) => ({
+          ...entry,
+          start: bounds.get(entry.partition)?.start.toString(),
+          end: bounds.get(entry.partition)?.end.toString(),
+          sizeBytes: sizes.get(entry.partition),
+        })),
+      }
+    },
+  )
+
+  app.delete(
+    '/api/topics/:topic',
+    { config: requires.topic('delete'), schema },
+    async ({ caller, params }) => {
+      await caller.client.admin.deleteTopic(params.topic)
+      monitors.of(caller).invalidate()
+      return {}
+    },
+  )
+
+  app.get(
+    '/api/topics/:topic/configs',
+    { config: requires.topic('describe-configs'), schema },
+    ({ caller, params }): Promise<Config[]> =>
+      caller.client.admin.configs.describe({ kind: 'topic', name: params.topic }),
+  )
+
+  app.patch(
+    '/api/topics/:topic/configs',
+    { config: requires.topic('alter-configs'), schema: { ...schema, body: configChanges } },
+    async ({ caller, params, body }) => {
+      const changes = Object.entries(body).map(([name, value]) => [name, value ?? undefined])
+      await caller.client.admin.configs.alter(
+        { kind: 'topic', name: params.topic },
+        Object.fromEntries(changes),
+      )
+      return {}
+    },
+  )
+}

@@ -1,0 +1,97 @@
+import { type Clock, sleep } from '@naru/base'
+import type { ClusterEvent } from '@naru/client'
+import { type ClusterState, eventCause, eventSubject, eventText } from '@naru/monitoring'
+import type { Caller } from '@naru/service-kit'
+import type { Timeline } from '../api-types.ts'
+import type { Monitor } from '../cluster/monitor.ts'
+import type { BrokerExit, Supervisor } from '../context.ts'
+import { failoversOf } from './failovers.ts'
+import { countsOf, phasesOf, type TimedEvent } from './tracks.ts'
+
+const historyMs = 24 * 3_600_000
+const maxEvents = 50_000
+const maxListedEvents = 500
+const frameIntervalMs = 200
+
+export function buildTimeline(
+  { cluster, topics }: Pick<ClusterState, 'cluster' | 'topics'>,
+  events: readonly ClusterEvent[],
+  exits: readonly BrokerExit[],
+): Omit<Timeline, 'nowMs' | 'running'> {
+  const timed = events.filter((event): event is TimedEvent => event.timestampMs !== undefined)
+  const counts = countsOf(
+    cluster.brokers.map(({ nodeId }) => nodeId),
+    topics,
+    timed,
+  )
+  const controllers = timed.flatMap((event) =>
+    event.type === 'quorumLeaderElected' ? [{ atMs: event.timestampMs, nodeId: event.nodeId }] : [],
+  )
+  return {
+    tracks: cluster.brokers.map((broker) => ({
+      nodeId: broker.nodeId,
+      phases: phasesOf(broker, timed, exits),
+      counts: counts.get(broker.nodeId) ?? [],
+    })),
+    controllers: controllers.length > 0 ? controllers : [{ atMs: 0, nodeId: cluster.controller }],
+    failovers: failoversOf(timed, exits),
+    events: events
+      .slice(-maxListedEvents)
+      .reverse()
+      .map((event) => ({
+        atMs: event.timestampMs,
+        type: event.type,
+        subject: eventSubject(event),
+        text: eventText(event),
+        cause: eventCause(event),
+      })),
+  }
+}
+
+interface Sources {
+  readonly caller: Caller
+  readonly monitor: Monitor
+  readonly supervisor: Supervisor | undefined
+  readonly clock: Clock
+}
+
+/** Yields the whole timeline whenever it changes. */
+export async function* watchTimeline(
+  { caller, monitor, supervisor, clock }: Sources,
+  signal: AbortSignal,
+): AsyncGenerator<Timeline> {
+  const events: ClusterEvent[] = []
+  let received = 0
+  let failure: unknown
+  const read = async () => {
+    const request = { maxAgeMs: historyMs, follow: true, signal }
+    for await (const event of caller.client.admin.cluster.events(request)) {
+      received++
+      if (events.push(event) > maxEvents) events.splice(0, maxEvents / 10)
+    }
+  }
+  read().catch((error: unknown) => {
+    failure = error
+  })
+  // Sampling stalls while the quorum has no leader, which is when the timeline matters most.
+  let { sample } = await monitor.observe()
+  let version: string | undefined
+  while (!signal.aborted) {
+    await sleep(clock, frameIntervalMs, signal)
+    if (failure !== undefined) throw failure
+    await caller.requireCluster('DESCRIBE')
+    sample = monitor.latest?.sample ?? sample
+    const status = await supervisor?.status()
+    const current = [
+      received,
+      status?.running,
+      sample.topics.length,
+      sample.cluster.brokers.length,
+    ].join()
+    if (current === version) continue
+    version = current
+    monitor.observe().catch(() => {})
+    const timeline = buildTimeline(sample, events, status?.exits ?? [])
+    yield { ...timeline, nowMs: clock.now(), running: status?.running }
+  }
+}

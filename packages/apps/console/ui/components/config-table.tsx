@@ -1,0 +1,72 @@
+import type { ComponentChildren } from 'preact'
+import type { Config } from '../../src/api-types.ts'
+import { matches } from '../lib/format.ts'
+import { useQuery } from '../lib/query.ts'
+import { useParam } from '../lib/router.ts'
+import { Search } from './controls.tsx'
+import { Card } from './layout.tsx'
+import { Badge, Loaded } from './status.tsx'
+import { type Column, Table } from './table.tsx'
+
+const sourceLabels: Readonly<Record<string, string>> = {
+  allBrokers: 'all brokers',
+  brokerFile: 'config file',
+}
+
+const columns: Column<Config>[] = [
+  {
+    title: 'Name',
+    variant: 'wrap',
+    cell: ({ name, documentation }) => (
+      <>
+        <span class="mono">{name}</span>
+        <small>{documentation?.replaceAll('`', '')}</small>
+      </>
+    ),
+  },
+  {
+    title: 'Value',
+    variant: 'mono wrap',
+    cell: ({ value, isSensitive }) => (isSensitive ? '••••••' : value || '–'),
+  },
+  {
+    title: 'Source',
+    cell: ({ source = 'unknown' }) => (
+      <Badge tone={source === 'default' ? 'neutral' : 'info'}>
+        {sourceLabels[source] ?? source}
+      </Badge>
+    ),
+  },
+]
+
+/** Lists the configs that differ from their defaults first. */
+export function ConfigTable({
+  url,
+  action,
+}: {
+  url: string
+  action?: (config: Config) => ComponentChildren
+}) {
+  const filter = useParam('q')
+  const rank = ({ source }: Config) => (source === 'topic' ? 0 : source === 'default' ? 2 : 1)
+  return (
+    <Card title="Configuration" actions={<Search label="Filter configs" />}>
+      <Loaded query={useQuery<Config[]>(url, 10_000)}>
+        {(configs) => (
+          <Table
+            label="Configs"
+            columns={
+              action
+                ? [...columns, { title: 'Actions', variant: 'actions', cell: action }]
+                : columns
+            }
+            rows={configs
+              .filter(({ name }) => matches(name, filter))
+              .sort((a, b) => rank(a) - rank(b))}
+            rowKey={({ name }) => name}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}

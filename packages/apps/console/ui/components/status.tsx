@@ -1,0 +1,66 @@
+import type { ComponentChildren } from 'preact'
+import type { Query } from '../lib/query.ts'
+import { Icon } from './icon.tsx'
+
+export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral'
+
+const tones: Readonly<Record<string, Tone>> = Object.fromEntries(
+  Object.entries({
+    good: 'active alive healthy stable running mirroring allow recovered live',
+    warn: 'under-replicated paused starting stopping restarting unassigned preparingrebalance completingrebalance reconciling assigning recovering',
+    bad: 'offline fenced unreachable down failed error deny',
+  }).flatMap(([tone, states]) => states.split(' ').map((state) => [state, tone as Tone])),
+)
+
+export function Badge({
+  tone = 'neutral',
+  children,
+}: {
+  tone?: Tone
+  children: ComponentChildren
+}) {
+  return <span class={`badge ${tone}`}>{children}</span>
+}
+
+export function State({ value }: { value: string }) {
+  const words = value.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase()
+  return <span class={`badge state ${tones[value.toLowerCase()] ?? 'neutral'}`}>{words}</span>
+}
+
+export function Notice({ tone = 'bad', children }: { tone?: Tone; children: ComponentChildren }) {
+  return (
+    <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+      <Icon name={tone === 'good' ? 'check' : 'warning'} />
+      <div>{children}</div>
+    </div>
+  )
+}
+
+/** Shows the last data of a query, below its error if the latest request has failed. */
+export function Loaded<T>({
+  query,
+  children,
+}: {
+  query: Query<T>
+  children: (data: T) => ComponentChildren
+}) {
+  const { data, error } = query
+  return (
+    <>
+      {error && <Notice tone={data === undefined ? 'bad' : 'warn'}>{error.message}</Notice>}
+      {data !== undefined && children(data)}
+      {data === undefined && !error && <div class="loading" role="status" aria-label="Loading" />}
+    </>
+  )
+}
+
+export function Meter({ fraction, label }: { fraction: number; label: ComponentChildren }) {
+  return (
+    <span class="meter">
+      {label}
+      <span aria-hidden="true">
+        <span style={{ width: `${Math.min(1, fraction || 0) * 100}%` }} />
+      </span>
+    </span>
+  )
+}

@@ -1,0 +1,45 @@
+const integer = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 })
+const byteUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+
+/** A string is an exact 64-bit integer. */
+export function formatCount(value: number | string | bigint | undefined): string {
+  if (value === undefined) return '–'
+  return integer.format(typeof value === 'string' ? BigInt(value) : value)
+}
+
+export function formatCompact(value: number): string {
+  return compact.format(value)
+}
+
+export function formatBytes(bytes: number | undefined): string {
+  if (bytes === undefined) return '–'
+  const exponent = Math.min(byteUnits.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return `${Number((bytes / 1024 ** exponent).toFixed(exponent === 0 ? 0 : 1))} ${byteUnits[exponent]}`
+}
+
+export function formatMs(ms: number): string {
+  return `${integer.format(ms)} ms`
+}
+
+export function plural(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Local time as `2026-01-31T09:05:00.000`, which is also the format of a date input. */
+export function localIso(ms: number): string {
+  const date = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
+  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().slice(0, -1)
+}
+
+export function formatTimestamp(ms: number | undefined): string {
+  return ms === undefined || ms < 0 ? '–' : localIso(ms).replace('T', ' ')
+}
+
+export function formatTime(ms: number): string {
+  return localIso(ms).slice(11, 19)
+}
+
+export function matches(text: string, filter: string): boolean {
+  return text.toLowerCase().includes(filter.toLowerCase())
+}

@@ -1,0 +1,87 @@
+import { useState } from 'preact/hooks'
+import { Code } from '../../components/code.tsx'
+import { Button } from '../../components/controls.tsx'
+import { Dialog, FormButton } from '../../components/dialog.tsx'
+import { Notice, State } from '../../components/status.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { path } from '../../lib/api.ts'
+import { mutate } from '../../lib/query.ts'
+import { setParams } from '../../lib/router.ts'
+
+interface Task {
+  readonly id: number
+  readonly state: string
+  readonly worker_id: string | null
+  readonly trace?: string
+}
+
+export interface Connector {
+  readonly info: { readonly config: Readonly<Record<string, string>> }
+  readonly status: {
+    readonly name: string
+    readonly type: string
+    readonly connector: { readonly state: string; readonly trace?: string }
+    readonly tasks: readonly Task[]
+  }
+}
+
+const taskColumns: Column<Task>[] = [
+  { title: 'Task', cell: ({ id }) => id },
+  { title: 'State', cell: ({ state }) => <State value={state} /> },
+  { title: 'Worker', variant: 'mono', cell: (task) => task.worker_id ?? '–' },
+]
+
+export function ConnectorDrawer({ connector: { info, status } }: { connector: Connector }) {
+  const [failure, setFailure] = useState('')
+  const url = path`/connect/connectors/${status.name}`
+  const act = (method: string, action: string) => () => {
+    setFailure('')
+    mutate(method, `${url}/${action}`).catch(({ message }: Error) => setFailure(message))
+  }
+  const close = () => setParams({ connector: '' })
+  const isPaused = ['PAUSED', 'STOPPED'].includes(status.connector.state)
+  const trace = [status.connector, ...status.tasks].find((part) => part.trace)?.trace
+  return (
+    <Dialog title={status.name} variant="drawer" onClose={close}>
+      <div class="form">
+        <div class="cluster">
+          <Button
+            label={isPaused ? 'Resume' : 'Pause'}
+            icon={isPaused ? 'play' : 'pause'}
+            onClick={act('PUT', isPaused ? 'resume' : 'pause')}
+          />
+          <Button
+            label="Restart"
+            icon="restart"
+            onClick={act('POST', 'restart?includeTasks=true')}
+          />
+          <FormButton
+            button={{ label: 'Delete', variant: 'danger' }}
+            title={`Delete ${status.name}`}
+            submitLabel="Delete connector"
+            isDestructive
+            onSubmit={() => mutate('DELETE', url).then(close)}
+          >
+            <p>This stops the connector and deletes its config. Its topics remain.</p>
+          </FormButton>
+          <State value={status.connector.state} />
+        </div>
+        {failure && <Notice>{failure}</Notice>}
+        {trace && <Notice>{trace.split('\n')[0]}</Notice>}
+        <h3>Tasks</h3>
+        <div class="card">
+          <Table
+            label="Tasks"
+            prefix="task-"
+            columns={taskColumns}
+            rows={status.tasks}
+            rowKey={({ id }) => id}
+            empty="No tasks"
+          />
+        </div>
+        <h3>Config</h3>
+        <Code text={JSON.stringify(info.config)} language="json" />
+      </div>
+    </Dialog>
+  )
+}

@@ -1,0 +1,112 @@
+import { Field, Search } from '../../components/controls.tsx'
+import { type Fields, FormButton, parsePairs } from '../../components/dialog.tsx'
+import { Page } from '../../components/layout.tsx'
+import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
+import { Badge, State } from '../../components/status.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { path } from '../../lib/api.ts'
+import { matches } from '../../lib/format.ts'
+import { mutate } from '../../lib/query.ts'
+import { useParam } from '../../lib/router.ts'
+import { type Connector, ConnectorDrawer } from './connector-drawer.tsx'
+
+function Tasks({ tasks }: { tasks: Connector['status']['tasks'] }) {
+  const count = (state: string) => tasks.filter((task) => task.state === state).length
+  if (count('FAILED') > 0)
+    return <Badge tone="bad">{`${count('FAILED')} of ${tasks.length} failed`}</Badge>
+  return <>{`${count('RUNNING')} of ${tasks.length} running`}</>
+}
+
+const columns: Column<Connector>[] = [
+  {
+    title: 'Name',
+    sortBy: ({ status }) => status.name,
+    cell: ({ status: { name } }) => <a href={path`#/connectors?connector=${name}`}>{name}</a>,
+  },
+  { title: 'State', cell: ({ status }) => <State value={status.connector.state} /> },
+  { title: 'Type', cell: ({ status }) => <Badge>{status.type}</Badge> },
+  {
+    title: 'Class',
+    variant: 'mono',
+    cell: ({ info }) => info.config['connector.class']?.split('.').at(-1),
+  },
+  {
+    title: 'Topics',
+    variant: 'narrow',
+    cell: ({ info: { config } }) =>
+      config['topics'] ??
+      config['topics.regex'] ??
+      config['topic'] ??
+      config['topic.prefix'] ??
+      '–',
+  },
+  { title: 'Tasks', cell: ({ status }) => <Tasks tasks={status.tasks} /> },
+]
+
+export function Connectors() {
+  const query = useServiceQuery<Record<string, Connector>>(
+    'connect',
+    '/connectors?expand=status&expand=info',
+  )
+  const filter = useParam('q')
+  const selected = useParam('connector')
+  return (
+    <Page
+      title="Connectors"
+      description="They copy data between topics and other systems."
+      actions={query.data && <CreateConnector />}
+    >
+      <ServiceLoaded service="connect" query={query}>
+        {(byName) => {
+          const connectors = Object.values(byName)
+          const open = connectors.find(({ status }) => status.name === selected)
+          return (
+            <div class="card">
+              <header>
+                <Search label="Filter connectors" />
+              </header>
+              <Table
+                label="Connectors"
+                columns={columns}
+                rows={connectors.filter(({ status }) => matches(status.name, filter))}
+                rowKey={({ status }) => status.name}
+                empty="No connectors"
+              />
+              {open && <ConnectorDrawer connector={open} />}
+            </div>
+          )
+        }}
+      </ServiceLoaded>
+    </Page>
+  )
+}
+
+function CreateConnector() {
+  const create = (field: Fields) =>
+    mutate('POST', '/connect/connectors', {
+      name: field('name'),
+      config: parsePairs(field('config')),
+    })
+  return (
+    <FormButton
+      button={{ label: 'Create connector', icon: 'plus', variant: 'primary' }}
+      title="Create a connector"
+      variant="wide"
+      submitLabel="Create"
+      onSubmit={create}
+    >
+      <Field label="Name">
+        <input name="name" required />
+      </Field>
+      <Field label="Config" hint="One name=value per line">
+        <textarea
+          name="config"
+          rows={10}
+          spellcheck={false}
+          placeholder={'connector.class=FileStreamSink\ntopics=orders\nfile=orders.txt'}
+          required
+        />
+      </Field>
+    </FormButton>
+  )
+}

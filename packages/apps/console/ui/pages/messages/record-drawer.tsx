@@ -1,0 +1,73 @@
+import type { Payload, RecordDetails } from '../../../src/api-types.ts'
+import { Code } from '../../components/code.tsx'
+import { Dialog } from '../../components/dialog.tsx'
+import { Badge, Loaded, Notice } from '../../components/status.tsx'
+import { Table } from '../../components/table.tsx'
+import { path } from '../../lib/api.ts'
+import { formatBytes, formatTimestamp } from '../../lib/format.ts'
+import { useQuery } from '../../lib/query.ts'
+import { setParams } from '../../lib/router.ts'
+import type { Search } from './use-records.ts'
+
+const maxHeaderLength = 1000
+
+export function RecordDrawer({ topic, id, search }: { topic: string; id: string; search: Search }) {
+  const [partition = '', offset = ''] = id.split('/')
+  const url = path`/topics/${topic}/records/${partition}/${offset}?keyFormat=${search.keyFormat}&valueFormat=${search.valueFormat}`
+  return (
+    <Dialog
+      title={`Partition ${partition}, offset ${offset}`}
+      variant="drawer"
+      onClose={() => setParams({ record: '' })}
+    >
+      <div class="form">
+        <Loaded query={useQuery<RecordDetails>(url, Infinity)}>
+          {({ timestampMs, key, value, headers }) => (
+            <>
+              <p class="muted">{formatTimestamp(timestampMs)}</p>
+              <Part title="Key" payload={key} />
+              <Part title="Value" payload={value} />
+              <h3>Headers</h3>
+              <div class="card">
+                <Table
+                  label="Headers"
+                  prefix="header-"
+                  rows={headers}
+                  rowKey={(header) => headers.indexOf(header)}
+                  empty="None"
+                  columns={[
+                    {
+                      title: 'Name',
+                      variant: 'mono wrap',
+                      cell: (header) => header.key.slice(0, maxHeaderLength),
+                    },
+                    {
+                      title: 'Value',
+                      variant: 'mono wrap',
+                      cell: (header) => header.value?.text.slice(0, maxHeaderLength) ?? 'null',
+                    },
+                  ]}
+                />
+              </div>
+            </>
+          )}
+        </Loaded>
+      </div>
+    </Dialog>
+  )
+}
+
+function Part({ title, payload }: { title: string; payload: Payload | null }) {
+  return (
+    <>
+      <div class="cluster">
+        <h3>{title}</h3>
+        <Badge>{payload?.format ?? 'null'}</Badge>
+        {payload?.schemaId && <Badge tone="info">Schema {payload.schemaId}</Badge>}
+        {payload && <small>{formatBytes(payload.sizeBytes)}</small>}
+      </div>
+      {payload?.problem && <Notice tone="warn">Cannot decode it: {payload.problem}</Notice>}
+      {payload && <Code text={payload.text} language={payload.isJson ? 'json' : 'text'} />}
+    </>
+  )
+}

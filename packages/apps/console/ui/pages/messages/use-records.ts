@@ -1,0 +1,77 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { RecordsFrame, TopicRecord } from '../../../src/api-types.ts'
+import { type ApiError, path, retrying, stream } from '../../lib/api.ts'
+
+export interface Search {
+  readonly from: 'newest' | 'oldest' | { timestampMs: number } | { offset: string }
+  readonly partition: number | undefined
+  readonly filter: string
+  readonly keyFormat: string
+  readonly valueFormat: string
+}
+
+export interface Results {
+  readonly records: readonly TopicRecord[]
+  readonly scanned: number
+  readonly remaining: number
+  readonly isReading: boolean
+  readonly error: ApiError | undefined
+}
+
+/** Beyond this number, the records that were read first are dropped. */
+const maxRecords = 5000
+const recordsPerLoad = 500
+const initial: Results = {
+  records: [],
+  scanned: 0,
+  remaining: 0,
+  isReading: true,
+  error: undefined,
+}
+
+/**
+ * From `newest`, follows the topic unless paused. Otherwise reads until `loadMore` is needed. Each
+ * request continues at the position of the last frame, so neither a pause nor a failure of a broker
+ * or the console leaves a gap. The search must not change; remount instead.
+ */
+export function useRecords(topic: string, search: Search, isPaused: boolean) {
+  const [results, setResults] = useState(initial)
+  const [loads, setLoads] = useState(0)
+  const position = useRef<RecordsFrame['position'] | undefined>(undefined)
+  const { current: fixed } = useRef(search)
+  useEffect(() => {
+    const update = (changes: Partial<Results>) => setResults((last) => ({ ...last, ...changes }))
+    const hasStarted = position.current !== undefined
+    update({ isReading: !(isPaused && hasStarted) })
+    if (isPaused && hasStarted) return undefined
+    const ending = new AbortController()
+    const { signal } = ending
+    const read = async () => {
+      const from = position.current ? { position: position.current } : fixed.from
+      const range = fixed.from === 'newest' ? { follow: !isPaused } : { limit: recordsPerLoad }
+      const body = { ...fixed, ...range, from }
+      for await (const frame of stream<RecordsFrame>('POST', path`/topics/${topic}/search`, {
+        body,
+        signal,
+      })) {
+        if (signal.aborted) return
+        position.current = frame.position
+        setResults((last) => append(last, frame))
+      }
+      update({ isReading: false })
+    }
+    void retrying(read, signal, (error) => update({ error, isReading: false }))
+    return () => ending.abort()
+  }, [topic, fixed, isPaused, loads])
+  return { ...results, loadMore: () => setLoads(loads + 1) }
+}
+
+function append(last: Results, { records, scanned, remaining }: RecordsFrame): Results {
+  return {
+    records: [...last.records, ...records].slice(-maxRecords),
+    scanned: last.scanned + scanned,
+    remaining,
+    isReading: true,
+    error: undefined,
+  }
+}

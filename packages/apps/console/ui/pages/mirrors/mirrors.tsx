@@ -1,0 +1,94 @@
+import { Code } from '../../components/code.tsx'
+import { Card, Empty, Page } from '../../components/layout.tsx'
+import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
+import { Badge, Notice, State } from '../../components/status.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { path } from '../../lib/api.ts'
+import { formatCount } from '../../lib/format.ts'
+
+interface MirroredTopic {
+  readonly topic: string
+  readonly targetTopic: string
+  readonly state: string
+  readonly lag: number | null
+  readonly error: string | null
+  readonly partitions: readonly unknown[]
+}
+
+interface Mirror {
+  readonly name: string
+  readonly mode: string
+  readonly source: string
+  readonly error: string | null
+  readonly topics: readonly MirroredTopic[]
+}
+
+const columns: Column<MirroredTopic>[] = [
+  { title: 'Source topic', sortBy: ({ topic }) => topic, cell: ({ topic }) => topic },
+  {
+    title: 'Local topic',
+    cell: ({ targetTopic }) => <a href={path`#/topics/${targetTopic}`}>{targetTopic}</a>,
+  },
+  {
+    title: 'State',
+    variant: 'wrap',
+    cell: ({ state, error }) => (
+      <>
+        <State value={state} />
+        {error && <small>{error}</small>}
+      </>
+    ),
+  },
+  { title: 'Partitions', variant: 'number', cell: ({ partitions }) => partitions.length },
+  {
+    title: 'Lag',
+    variant: 'number',
+    sortBy: ({ lag }) => lag ?? 0,
+    cell: ({ lag }) => formatCount(lag ?? undefined),
+  },
+]
+
+const noMirrors = (
+  <div class="card">
+    <Empty icon="mirrors" title="No mirrors yet">
+      <p>Copy topics from another cluster into this one:</p>
+      <Code text="npx naru mirror create east --source HOST:PORT --topics orders" />
+    </Empty>
+  </div>
+)
+
+export function Mirrors() {
+  return (
+    <Page title="Mirrors" description="Topics that are replicated from other clusters.">
+      <ServiceLoaded service="mirror" query={useServiceQuery<Mirror[]>('mirror', '/mirrors')}>
+        {(mirrors) =>
+          mirrors.length === 0
+            ? noMirrors
+            : mirrors.map((mirror) => <MirrorCard key={mirror.name} mirror={mirror} />)
+        }
+      </ServiceLoaded>
+    </Page>
+  )
+}
+
+function MirrorCard({ mirror: { name, mode, source, error, topics } }: { mirror: Mirror }) {
+  const origin = (
+    <>
+      <span class="muted">from {source}</span>
+      <Badge tone="info">{mode}</Badge>
+    </>
+  )
+  return (
+    <Card title={name} actions={origin}>
+      {error && <Notice>{error}</Notice>}
+      <Table
+        label={`Topics of ${name}`}
+        prefix={`${name}-`}
+        columns={columns}
+        rows={topics}
+        rowKey={({ topic }) => topic}
+        empty="No topic matches"
+      />
+    </Card>
+  )
+}

@@ -1,0 +1,77 @@
+import { useContext } from 'preact/hooks'
+import type { Cluster, HistoryPoint } from '../../../src/api-types.ts'
+import { Chart } from '../../components/chart.tsx'
+import { Card, Page, Stats } from '../../components/layout.tsx'
+import { Loaded, Notice } from '../../components/status.tsx'
+import { ClusterContext } from '../../lib/contexts.ts'
+import { formatBytes, formatCompact, formatCount } from '../../lib/format.ts'
+import { useQuery } from '../../lib/query.ts'
+import { BrokerTable } from '../brokers/broker-table.tsx'
+
+export function Overview() {
+  const query = useContext(ClusterContext)
+  const points = useQuery<HistoryPoint[]>('/cluster/history', 1500).data ?? []
+  return (
+    <Page title="Overview" description={query.data && `Cluster ${query.data.clusterId}`}>
+      <Loaded query={query}>
+        {(cluster) => (
+          <>
+            <Health cluster={cluster} />
+            <Stats
+              items={{
+                'Brokers alive': `${cluster.brokers.filter(({ state }) => state === 'alive').length} of ${cluster.brokers.length}`,
+                Topics: formatCount(cluster.topics),
+                Partitions: formatCount(cluster.partitions),
+                'Under-replicated': formatCount(cluster.underReplicated),
+                'Records in': `${formatCompact(cluster.rate.records)}/s`,
+                'Size on leaders': formatBytes(cluster.sizeBytes),
+              }}
+            />
+            <div class="columns">
+              <Card title="Records written per second">
+                <Chart
+                  label="Records per second, by leader"
+                  points={points}
+                  format={formatCompact}
+                  series={Object.fromEntries(
+                    cluster.brokers.map(({ nodeId }) => [
+                      `Broker ${nodeId}`,
+                      ({ byBroker }: HistoryPoint) => byBroker[nodeId],
+                    ]),
+                  )}
+                />
+              </Card>
+              <Card title="Bytes written per second">
+                <Chart
+                  label="Bytes per second"
+                  points={points}
+                  format={formatBytes}
+                  series={{ 'All topics': ({ bytes }) => bytes }}
+                />
+              </Card>
+            </div>
+            <Card title="Brokers" actions={<a href="#/timeline">Failover timeline</a>}>
+              <BrokerTable brokers={cluster.brokers} />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  )
+}
+
+function Health({ cluster: { isStale, isHealthy, summary } }: { cluster: Cluster }) {
+  if (isStale) {
+    return (
+      <Notice>
+        <strong>No response.</strong> The cluster may have lost its quorum; this is its last known
+        state.
+      </Notice>
+    )
+  }
+  return (
+    <Notice tone={isHealthy ? 'good' : 'warn'}>
+      <strong>{isHealthy ? 'Healthy.' : 'Degraded.'}</strong> {summary}
+    </Notice>
+  )
+}

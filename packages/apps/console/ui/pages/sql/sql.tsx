@@ -1,0 +1,140 @@
+import { useState } from 'preact/hooks'
+import { Card, Page } from '../../components/layout.tsx'
+import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
+import { Badge, Notice, State } from '../../components/status.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { plural } from '../../lib/format.ts'
+import { setParams, useParam } from '../../lib/router.ts'
+import { Editor } from './editor.tsx'
+import { type Outcome, type Row, useStatement } from './use-statement.ts'
+
+interface Source {
+  readonly name: string
+  readonly type: string
+  readonly topic: string
+}
+
+type Catalog = [
+  { streams: Source[] },
+  { tables: Source[] },
+  { queries: { id: string; state: string; queryType: string; queryString: string }[] },
+]
+
+const listing = { ksql: 'SHOW STREAMS; SHOW TABLES; SHOW QUERIES;' }
+const maxCellLength = 500
+
+export function Sql() {
+  const catalog = useServiceQuery<Catalog>('sql', '/ksql', listing)
+  // A link only fills the editor. It never runs a statement.
+  const [text, setText] = useState(useParam('sql'))
+  const isFromBeginning = useParam('earliest') !== ''
+  const { outcome, run, stop } = useStatement()
+  const start = (sql: string) => {
+    setParams({ sql: text, page: '' })
+    void run(sql, isFromBeginning ? { 'auto.offset.reset': 'earliest' } : {})
+  }
+  return (
+    <Page
+      title="SQL"
+      description="Query streams and tables. A query with EMIT CHANGES runs until you stop it."
+    >
+      <ServiceLoaded service="sql" query={catalog}>
+        {(lists) => (
+          <div class="columns with-aside">
+            <div class="stack">
+              <Editor
+                text={text}
+                isRunning={outcome?.isRunning === true}
+                onEdit={setText}
+                onRun={start}
+                onStop={stop}
+              />
+              {outcome && <Results outcome={outcome} />}
+            </div>
+            <CatalogLists catalog={lists} onPick={setText} />
+          </div>
+        )}
+      </ServiceLoaded>
+    </Page>
+  )
+}
+
+function Results({ outcome: { isRunning, columns, rows, messages, error } }: { outcome: Outcome }) {
+  const cellText = (json = '') =>
+    (json.startsWith('"') ? JSON.parse(json) : json).slice(0, maxCellLength)
+  const tableColumns = columns.map(
+    (title, index): Column<Row> => ({
+      title,
+      variant: /^-?\d/.test(rows[0]?.cells[index] ?? '') ? 'mono number' : 'mono',
+      cell: ({ cells }) => cellText(cells[index]),
+    }),
+  )
+  const count = Math.max(rows[0]?.number ?? 0, rows.at(-1)?.number ?? 0)
+  const status = (
+    <>
+      <span class="muted">
+        {plural(count, 'row')}
+        {count > rows.length && `, the last ${rows.length} shown`}
+      </span>
+      {isRunning && <State value="live" />}
+    </>
+  )
+  return (
+    <>
+      {messages.length > 0 && <Notice tone="good">{messages.join('\n')}</Notice>}
+      {error && <Notice>{error}</Notice>}
+      {(isRunning || columns.length > 0 || (messages.length === 0 && !error)) && (
+        <Card title="Results" actions={status}>
+          <Table
+            label="Results"
+            columns={tableColumns}
+            rows={rows}
+            rowKey={({ number }) => number}
+            empty={isRunning ? 'Waiting for rows…' : 'No rows'}
+          />
+        </Card>
+      )}
+    </>
+  )
+}
+
+function CatalogLists({
+  catalog: [{ streams }, { tables }, { queries }],
+  onPick,
+}: {
+  catalog: Catalog
+  onPick: (sql: string) => void
+}) {
+  const persistent = queries.filter(({ queryType }) => queryType === 'PERSISTENT')
+  return (
+    <div class="stack">
+      <Card title="Streams and tables">
+        <div class="choices">
+          {[...streams, ...tables].map(({ name, type, topic }) => (
+            <button
+              key={name}
+              type="button"
+              onClick={() => onPick(`SELECT * FROM \`${name}\` EMIT CHANGES;`)}
+            >
+              <span>
+                {name} <small>{topic}</small>
+              </span>
+              <Badge tone={type === 'TABLE' ? 'info' : 'neutral'}>{type.toLowerCase()}</Badge>
+            </button>
+          ))}
+        </div>
+      </Card>
+      <Card title="Persistent queries">
+        <div class="choices">
+          {persistent.map(({ id, state }) => (
+            <button key={id} type="button" onClick={() => onPick(`EXPLAIN ${id};`)}>
+              <span>{id}</span>
+              <State value={state} />
+            </button>
+          ))}
+          {persistent.length === 0 && <p class="empty">None</p>}
+        </div>
+      </Card>
+    </div>
+  )
+}

@@ -1,0 +1,115 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { stream } from '../../lib/api.ts'
+import { mutate } from '../../lib/query.ts'
+import { elementsOf } from '../../lib/syntax.ts'
+
+/** Cells are JSON text, so that BIGINT and DECIMAL values stay exact. */
+export interface Row {
+  readonly number: number
+  readonly cells: readonly string[]
+}
+
+export interface Outcome {
+  readonly isRunning: boolean
+  readonly columns: readonly string[]
+  readonly rows: readonly Row[]
+  readonly messages: readonly string[]
+  readonly error: string
+}
+
+type Entity = Readonly<Record<string, unknown>> & {
+  readonly commandStatus?: { readonly message: string }
+  readonly sourceDescription?: {
+    readonly fields: readonly { name: string; schema: { type: string }; type?: string }[]
+  }
+}
+
+const maxRows = 1000
+const idle: Outcome = { isRunning: false, columns: [], rows: [], messages: [], error: '' }
+
+/** Runs one query, or any number of other statements. Starting another stops the previous one. */
+export function useStatement() {
+  const [outcome, setOutcome] = useState<Outcome>()
+  const running = useRef<AbortController | undefined>(undefined)
+  useEffect(() => () => running.current?.abort(), [])
+  const stop = () => {
+    running.current?.abort()
+    setOutcome((last) => last && { ...last, isRunning: false })
+  }
+  const run = async (text: string, properties: object) => {
+    stop()
+    running.current = new AbortController()
+    const { signal } = running.current
+    const update = (changes: Partial<Outcome>) => {
+      if (!signal.aborted) setOutcome((last) => ({ ...idle, ...last, ...changes }))
+    }
+    update({ ...idle, isRunning: true })
+    const sql = /;\s*$/.test(text) ? text : `${text}\n;`
+    try {
+      if (/^(\s|--.*\n)*SELECT\b/i.test(sql)) await select({ sql, properties }, signal, update)
+      else
+        update(
+          outcomeOf(
+            await mutate('POST', '/sql/ksql', { ksql: sql, streamsProperties: properties }),
+          ),
+        )
+    } catch (error) {
+      update({ error: (error as Error).message })
+    }
+    update({ isRunning: false })
+  }
+  return { outcome, run, stop }
+}
+
+/** The response has one JSON value per line: a header, the rows, and possibly an error. */
+async function select(
+  body: object,
+  signal: AbortSignal,
+  update: (changes: Partial<Outcome>) => void,
+) {
+  let pending = ''
+  let rows: Row[] = []
+  let count = 0
+  for await (const chunk of stream<string>('POST', '/sql/query-stream', { body, signal })) {
+    const lines = (pending + chunk).split('\n')
+    pending = lines.pop() ?? ''
+    for (const line of lines) {
+      if (line.startsWith('[')) rows.push({ number: ++count, cells: elementsOf(line) })
+      if (!line.startsWith('{')) continue
+      const { columnNames, message } = JSON.parse(line)
+      update(columnNames ? { columns: columnNames } : { error: message })
+    }
+    rows = rows.slice(-maxRows)
+    update({ rows: rows.toReversed() })
+  }
+  update({ rows })
+}
+
+/** Lists the messages of all statements, and the rows of the last. */
+function outcomeOf(entities: readonly Entity[]): Partial<Outcome> {
+  const messages = entities.flatMap(({ commandStatus }) => commandStatus?.message ?? [])
+  const last = entities.at(-1)
+  if (last === undefined || last.commandStatus)
+    return { messages: messages.length > 0 ? messages : ['Done'] }
+  const items = itemsOf(last)
+  const columns = [...new Set(items.flatMap(Object.keys))]
+  const rows = items.map((item, index) => ({
+    number: index + 1,
+    cells: columns.map((name) => JSON.stringify(Reflect.get(item, name) ?? null)),
+  }))
+  return { messages, columns, rows }
+}
+
+function itemsOf({ '@type': _, statementText, warnings, ...members }: Entity): readonly object[] {
+  const fields = members.sourceDescription?.fields
+  if (fields)
+    return fields.map(({ name, schema, type = '' }) => ({
+      column: name,
+      type: schema.type,
+      role: type,
+    }))
+  const [first] = Object.values(members)
+  if (Array.isArray(first)) return first
+  const entries = Object.entries(typeof first === 'object' && first !== null ? first : members)
+  return entries.map(([property, value]) => ({ property, value }))
+}

@@ -1,0 +1,113 @@
+import type { Failover, FailoverStep } from '../../../src/api-types.ts'
+import { Card, Empty } from '../../components/layout.tsx'
+import { Badge, State } from '../../components/status.tsx'
+import { formatMs, formatTime, plural } from '../../lib/format.ts'
+import { setParams } from '../../lib/router.ts'
+
+const causes = { exit: 'exited', shutdown: 'shut down', failure: 'failed' } as const
+
+interface BreakdownProps {
+  failovers: readonly Failover[]
+  selected: Failover | undefined
+  canKill: boolean
+}
+
+export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
+  if (selected === undefined) {
+    return (
+      <div class="card">
+        <Empty icon="timeline" title="No failovers in the last 24 hours">
+          <p>
+            {canKill
+              ? 'Kill a broker above, and watch the others take over.'
+              : 'When a broker fails or stops, its failover is broken down here.'}
+          </p>
+        </Empty>
+      </div>
+    )
+  }
+  const { nodeId, kind, durationMs, steps, offlinePartitions } = selected
+  const stage = (name: FailoverStep['stage']) => steps.filter((step) => step.stage === name)
+  return (
+    <div class="columns with-aside">
+      <Card
+        title={`Broker ${nodeId} ${causes[kind]}: failover in ${formatMs(durationMs)}`}
+        actions={
+          <>
+            {offlinePartitions > 0 && (
+              <Badge tone="bad">{plural(offlinePartitions, 'partition')} went offline</Badge>
+            )}
+            <State value={selected.isRecovered ? 'recovered' : 'recovering'} />
+          </>
+        }
+      >
+        <Waterfall title="Failover" steps={stage('failover')} startMs={0} />
+        <Waterfall title="Recovery" steps={stage('recovery')} startMs={durationMs} />
+        {kind === 'failure' && (
+          <p class="footnote">
+            Times count from the detection. The cluster cannot know when the broker stopped
+            responding.
+          </p>
+        )}
+      </Card>
+      <Card title="Failovers">
+        <div class="choices">
+          {failovers.map((failover) => (
+            <button
+              key={failover.id}
+              type="button"
+              aria-pressed={failover === selected}
+              onClick={() => setParams({ failover: failover.id })}
+            >
+              <span>
+                Broker {failover.nodeId} {causes[failover.kind]}
+                <small>{`${formatTime(failover.startMs)} · ${plural(failover.movedLeaders, 'leader')} moved`}</small>
+              </span>
+              <strong>{formatMs(failover.durationMs)}</strong>
+            </button>
+          ))}
+        </div>
+      </Card>
+    </div>
+  )
+}
+
+/** Each bar is the wait for its step. A stage has its own scale. */
+function Waterfall({
+  title,
+  steps,
+  startMs,
+}: {
+  title: string
+  steps: readonly FailoverStep[]
+  startMs: number
+}) {
+  if (steps.length === 0) return null
+  const totalMs = Math.max(1, (steps.at(-1)?.elapsedMs ?? 0) - startMs)
+  return (
+    <div class={`waterfall ${title.toLowerCase()}`}>
+      <h3>{title}</h3>
+      <ol>
+        {steps.map(({ label, detail, elapsedMs }, index) => {
+          const previousMs = steps[index - 1]?.elapsedMs ?? startMs
+          const style = {
+            left: `${((previousMs - startMs) / totalMs) * 100}%`,
+            width: `${((elapsedMs - previousMs) / totalMs) * 100}%`,
+          }
+          return (
+            <li key={label}>
+              <strong>{formatMs(elapsedMs)}</strong>
+              <span>
+                {label} <small>{detail}</small>
+              </span>
+              <div aria-hidden="true">
+                <i style={style} />
+              </div>
+              <small>+{formatMs(elapsedMs - previousMs)}</small>
+            </li>
+          )
+        })}
+      </ol>
+    </div>
+  )
+}

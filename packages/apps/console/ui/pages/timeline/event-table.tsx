@@ -1,0 +1,44 @@
+import type { TimelineEvent } from '../../../src/api-types.ts'
+import { Badge, type Tone } from '../../components/status.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { formatTimestamp } from '../../lib/format.ts'
+
+const tones: Readonly<Record<string, Tone>> = {
+  brokerFenced: 'bad',
+  directoriesFailed: 'bad',
+  uncleanElection: 'bad',
+  brokerShuttingDown: 'warn',
+  eventsMissing: 'warn',
+  isrShrunk: 'warn',
+  brokerUnfenced: 'good',
+  isrExpanded: 'good',
+  leaderElected: 'info',
+  quorumLeaderElected: 'info',
+}
+
+const columns: Column<TimelineEvent>[] = [
+  { title: 'Time', variant: 'mono', cell: ({ atMs }) => formatTimestamp(atMs) },
+  {
+    title: 'Event',
+    cell: ({ type }) => (
+      <Badge tone={tones[type] ?? 'neutral'}>
+        {type.replace(/[A-Z]/g, ' $&').toLowerCase().replace('isr', 'ISR')}
+      </Badge>
+    ),
+  },
+  { title: 'Subject', cell: ({ subject }) => subject },
+  { title: 'Details', variant: 'fill', cell: ({ text }) => text },
+  { title: 'Cause', cell: ({ cause }) => <span class="muted">{cause}</span> },
+]
+
+export function EventTable({ events }: { events: readonly TimelineEvent[] }) {
+  return (
+    <Table
+      label="Events"
+      columns={columns}
+      rows={events}
+      rowKey={(event) => events.indexOf(event)}
+      empty="No events in the last 24 hours"
+    />
+  )
+}

@@ -1,0 +1,97 @@
+import { useState } from 'preact/hooks'
+import type { Failover, Timeline } from '../../../src/api-types.ts'
+import { Card, Page } from '../../components/layout.tsx'
+import { Loaded, Notice } from '../../components/status.tsx'
+import { mutate } from '../../lib/query.ts'
+import { setParams, useParam } from '../../lib/router.ts'
+import { Breakdown } from './breakdown.tsx'
+import { EventTable } from './event-table.tsx'
+import { type BrokerAction, type Span, Tracks } from './tracks.tsx'
+import { useTimeline } from './use-timeline.ts'
+
+const minute = 60_000
+const ranges: Readonly<Record<string, number>> = {
+  '1m': minute,
+  '15m': 15 * minute,
+  '1h': 60 * minute,
+  '24h': 1440 * minute,
+}
+
+export function FailoverTimeline() {
+  const query = useTimeline()
+  const range = useParam('range', 'auto')
+  const selectedId = useParam('failover')
+  const [failure, setFailure] = useState('')
+  const act: BrokerAction = (nodeId, action) => {
+    setFailure('')
+    setParams({ failover: '' })
+    mutate('POST', `/brokers/${nodeId}/${action}`).catch(({ message }: Error) =>
+      setFailure(message),
+    )
+  }
+  return (
+    <Page
+      title="Failover timeline"
+      description="Who led what and when, from the cluster's own metadata log."
+      actions={<RangeChoice current={range} />}
+    >
+      {failure && <Notice>{failure}</Notice>}
+      <Loaded query={query}>
+        {(timeline) => {
+          const selected =
+            timeline.failovers.find(({ id }) => id === selectedId) ?? timeline.failovers[0]
+          return (
+            <>
+              <Tracks
+                timeline={timeline}
+                span={spanOf(range, timeline, selected)}
+                selected={selected}
+                onAction={act}
+              />
+              <Breakdown
+                failovers={timeline.failovers}
+                selected={selected}
+                canKill={timeline.running !== undefined}
+              />
+              <Card title="Events">
+                <EventTable events={timeline.events} />
+              </Card>
+            </>
+          )
+        }}
+      </Loaded>
+    </Page>
+  )
+}
+
+function RangeChoice({ current }: { current: string }) {
+  return (
+    <fieldset class="segmented" aria-label="Time range">
+      {['auto', 'failover', ...Object.keys(ranges)].map((range) => (
+        <button
+          key={range}
+          type="button"
+          aria-pressed={range === current}
+          onClick={() => setParams({ range })}
+        >
+          {range}
+        </button>
+      ))}
+    </fieldset>
+  )
+}
+
+/** `auto` fits the failovers of the last 15 minutes, and `failover` the selected one. */
+function spanOf(
+  range: string,
+  { nowMs, failovers }: Timeline,
+  selected: Failover | undefined,
+): Span {
+  if (range === 'failover' && selected !== undefined) {
+    const lengthMs = Math.max(100, selected.steps.at(-1)?.elapsedMs ?? 0)
+    return { fromMs: selected.startMs - lengthMs / 5, toMs: selected.startMs + lengthMs * 1.2 }
+  }
+  const oldest = failovers.findLast(({ startMs }) => startMs > nowMs - 15 * minute)
+  const fittedMs = Math.max(minute / 2, (nowMs - (oldest?.startMs ?? nowMs)) * 1.2)
+  return { fromMs: nowMs - (ranges[range] ?? fittedMs), toMs: nowMs }
+}

@@ -1,0 +1,34 @@
+import { useEffect, useState } from 'preact/hooks'
+import type { Timeline } from '../../../src/api-types.ts'
+import { type ApiError, retrying, stream } from '../../lib/api.ts'
+import type { Query } from '../../lib/query.ts'
+
+const tickMs = 500
+
+/** `nowMs` advances between frames, on the server's clock. */
+export function useTimeline(): Query<Timeline> {
+  const [frame, setFrame] = useState<{ timeline: Timeline; receivedMs: number }>()
+  const [error, setError] = useState<ApiError>()
+  const [, tick] = useState(0)
+  useEffect(() => {
+    const ending = new AbortController()
+    const { signal } = ending
+    const read = async () => {
+      for await (const timeline of stream<Timeline>('GET', '/timeline', { signal })) {
+        setFrame({ timeline, receivedMs: performance.now() })
+        setError(undefined)
+      }
+    }
+    void retrying(read, signal, setError)
+    const timer = setInterval(() => tick(performance.now()), tickMs)
+    return () => {
+      ending.abort()
+      clearInterval(timer)
+    }
+  }, [])
+  const data = frame && {
+    ...frame.timeline,
+    nowMs: frame.timeline.nowMs + performance.now() - frame.receivedMs,
+  }
+  return { data, error }
+}
