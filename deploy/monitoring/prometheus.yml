@@ -16,6 +16,8 @@ scrape_configs:
       - { type: A, names: [registry], port: 8081 }
       - { type: A, names: [rest], port: 8082 }
       - { type: A, names: [connect], port: 8083 }
+      - { type: A, names: [mirror], port: 8084 }
       - { type: A, names: [sql], port: 8088 }
+      - { type: A, names: [console], port: 8080 }
     relabel_configs:
       - { source_labels: [__meta_dns_name], target_label: instance }

@@ -31,11 +31,15 @@ export class ServerProcess {
   readonly exited: Promise<number | null>
 
   /** `args` are appended to `program`, which defaults to `naru start`. */
-  constructor(args: readonly string[], program: readonly string[] = defaultEntryPoint) {
+  constructor(
+    args: readonly string[],
+    program: readonly string[] = defaultEntryPoint,
+    env: NodeJS.ProcessEnv = {},
+  ) {
     const startedAt = performance.now()
     this.#child = spawn(process.execPath, [...throughputFlags, ...program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: brokerEnvironment(),
+      env: { ...brokerEnvironment(), ...env },
     })
     // A broker exits when the IPC channel closes. A suspended one cannot, so also kill it on exit.
     this.#child.channel?.unref()

@@ -10,8 +10,7 @@ export interface Series {
   readonly value: readonly [time: number, value: string]
 }
 
-const program = async (name: string) =>
-  `${await fromDebian('prometheus')}/usr/bin/${name}`
+const program = async (name: string) => `${await fromDebian('prometheus')}/usr/bin/${name}`
 
 export async function promtool(args: readonly string[], input = ''): Promise<string> {
   return run(await program('promtool'), args, { input })

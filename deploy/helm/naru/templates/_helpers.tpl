@@ -1,0 +1,87 @@
+{{/* Leaves room for a component suffix and a revision hash within the 63 characters of a label. */}}
+{{- define "naru.name" -}}
+{{- $name := contains "naru" .Release.Name | ternary .Release.Name (print .Release.Name "-naru") }}
+{{- if gt (len $name) 40 }}
+{{- fail (printf "The release name must yield at most 40 characters, got %s" $name) }}
+{{- end }}
+{{- $name }}
+{{- end }}
+
+{{- define "naru.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "naru.image" -}}
+{{- $image := .Values.image -}}
+image: {{ required "image.repository must be set" $image.repository }}:{{ $image.tag | default .Chart.AppVersion }}
+imagePullPolicy: {{ $image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* Takes (list ROOT COMPONENT). */}}
+{{- define "naru.selector" -}}
+app.kubernetes.io/name: naru
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* Takes (list ROOT COMPONENT NAME). */}}
+{{- define "naru.metadata" -}}
+{{- $root := first . -}}
+name: {{ last . }}
+namespace: {{ $root.Release.Namespace | quote }}
+labels:
+  {{- include "naru.selector" (initial .) | nindent 2 }}
+  app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+{{- end }}
+
+{{/* The pod settings of all workloads. Takes (list ROOT VALUES). */}}
+{{- define "naru.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+imagePullSecrets:
+  {{- range (first .).Values.image.pullSecrets }}
+  - name: {{ . }}
+  {{- end }}
+nodeSelector: {{ toJson (last .).nodeSelector }}
+tolerations: {{ toJson (last .).tolerations }}
+{{- end }}
+
+{{/* Takes whether the port named `http` uses TLS. */}}
+{{- define "naru.probes" -}}
+{{- $scheme := ternary "HTTPS" "HTTP" . -}}
+startupProbe:
+  httpGet: { path: /healthz/live, port: http, scheme: {{ $scheme }} }
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 150
+livenessProbe:
+  httpGet: { path: /healthz/live, port: http, scheme: {{ $scheme }} }
+  timeoutSeconds: 5
+  failureThreshold: 6
+readinessProbe:
+  httpGet: { path: /healthz/ready, port: http, scheme: {{ $scheme }} }
+  periodSeconds: 5
+  timeoutSeconds: 5
+{{- end }}
+
+{{/* Formats a map as a properties file. toJson keeps large numbers out of exponent notation. */}}
+{{- define "naru.properties" -}}
+{{- range $key, $value := . }}
+{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end }}
+
+{{- define "naru.clientProtocol" -}}
+{{- if .Values.auth.usersSecret }}SASL_SSL{{ else if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end }}

@@ -1,0 +1,162 @@
+{{- $name := include "naru.name" . }}
+{{- $broker := .Values.broker }}
+{{- $zones := .Values.zones }}
+{{- $config := include "naru.brokerConfig" . }}
+{{- $selector := include "naru.selector" (list . "broker") | fromYaml | toJson }}
+{{- $host := printf "$(POD_NAME).%s-brokers.%s" $name (include "naru.domain" .) }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
+data:
+  server.properties: | {{- $config | nindent 4 }}
+---
+# For bootstrapping.
+apiVersion: v1
+kind: Service
+metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
+spec:
+  selector: {{ $selector }}
+  ports:
+    - { name: kafka, port: 9092 }
+    - { name: grpc, port: 9192 }
+---
+# Gives each broker a DNS name, before it is ready: it needs the quorum to become ready.
+apiVersion: v1
+kind: Service
+metadata: {{- include "naru.metadata" (list . "broker" (print $name "-brokers")) | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ $selector }}
+  ports:
+    - { name: kafka, port: 9092 }
+    - { name: grpc, port: 9192 }
+    - { name: http, port: 9392 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ $selector }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
+spec:
+  serviceName: {{ $name }}-brokers
+  replicas: {{ $broker.replicas }}
+  # No broker is ready until the other voters run.
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ $broker.minReadySeconds }}
+  updateStrategy: { type: {{ $broker.updateStrategy }} }
+  selector:
+    matchLabels: {{ $selector }}
+  template:
+    metadata:
+      labels: {{ $selector }}
+      annotations: {{ merge (dict "checksum/config" (sha256sum $config)) $broker.podAnnotations | toJson }}
+    spec:
+      {{- include "naru.pod" (list . $broker) | nindent 6 }}
+      terminationGracePeriodSeconds: {{ $broker.terminationGracePeriodSeconds }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := printf "{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: %s } }" $selector }}
+          {{- if $broker.requireDistinctNodes }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ $term }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - { weight: 100, podAffinityTerm: {{ $term }} }
+          {{- end }}
+      {{- if $zones.enabled }}
+      serviceAccountName: {{ $name }}
+      topologySpreadConstraints:
+        - topologyKey: {{ $zones.nodeLabel }}
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{ $selector }}
+      initContainers:
+        - name: rack
+          {{- include "naru.image" . | nindent 10 }}
+          command: [node, /opt/naru/deploy/node-rack.js]
+          args:
+            - $(NODE_NAME)
+            - {{ $zones.nodeLabel }}
+            - /etc/naru/api
+            - /etc/naru/config/server.properties
+            - /etc/naru/rack/server.properties
+          env:
+            - name: NODE_NAME
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+          resources: {{ toJson $broker.resources }}
+          volumeMounts:
+            - { name: api, mountPath: /etc/naru/api, readOnly: true }
+            - { name: config, mountPath: /etc/naru/config, readOnly: true }
+            - { name: rack, mountPath: /etc/naru/rack }
+      {{- end }}
+      containers:
+        - name: broker
+          {{- include "naru.image" . | nindent 10 }}
+          args: [start, -c, /etc/naru/config/server.properties]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: KAFKA_NODE_ID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+            - name: KAFKA_ADVERTISED_LISTENERS
+              value: CLIENT://{{ $host }}:9092,BROKER://{{ $host }}:9093
+            - name: NARU_INTERNAL_ADVERTISED_LISTENERS
+              value: {{ $host }}:9292
+            - name: NARU_GRPC_ADVERTISED_LISTENERS
+              value: {{ $host }}:9192
+            {{- with .Values.auth.usersSecret }}
+            - name: NARU_BOOTSTRAP_USERS
+              valueFrom: { secretKeyRef: { name: {{ . }}, key: users } }
+            {{- end }}
+            {{- with $broker.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - { name: kafka, containerPort: 9092 }
+            - { name: forwarding, containerPort: 9093 }
+            - { name: grpc, containerPort: 9192 }
+            - { name: internal, containerPort: 9292 }
+            - { name: http, containerPort: 9392 }
+          {{- include "naru.probes" (ne .Values.tls.secretName "") | nindent 10 }}
+          resources: {{ toJson $broker.resources }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+            - { name: {{ $zones.enabled | ternary "rack" "config" }}, mountPath: /etc/naru/config, readOnly: true }
+            {{- if .Values.tls.secretName }}
+            - { name: tls, mountPath: /etc/naru/tls, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        - { name: config, configMap: { name: {{ $name }} } }
+        {{- with .Values.tls.secretName }}
+        - { name: tls, secret: { secretName: {{ . }} } }
+        {{- end }}
+        {{- if $zones.enabled }}
+        - { name: rack, emptyDir: {} }
+        # Only the init container mounts the token.
+        - name: api
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $broker.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ $broker.storage.size }} }

@@ -1,0 +1,91 @@
+# See docs/guides/KUBERNETES.md.
+image:
+  # Required: where you pushed the image of deploy/Dockerfile.
+  repository: ''
+  # Default: the chart's appVersion.
+  tag: ''
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+clusterDomain: cluster.local
+
+broker:
+  replicas: 3
+  # Brokers 0 to voters - 1 form the first quorum. Do not change it after installation.
+  voters: 3
+  # Entries of server.properties, such as `num.partitions: 6`.
+  config: {}
+  env: []
+  storage:
+    size: 100Gi
+    # Default: the cluster's default class.
+    className: ''
+  resources:
+    requests: { cpu: 1, memory: 1Gi }
+  # Time for a restarted broker to rejoin the ISRs before the next one is stopped.
+  minReadySeconds: 30
+  # RollingUpdate, or OnDelete to restart the brokers yourself.
+  updateStrategy: RollingUpdate
+  terminationGracePeriodSeconds: 120
+  # Whether two brokers must not share a node. Otherwise that is only avoided.
+  requireDistinctNodes: true
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+
+zones:
+  # Spreads the brokers evenly over zones, and sets broker.rack to each one's zone.
+  # Creates a ClusterRole that may get nodes.
+  enabled: false
+  nodeLabel: topology.kubernetes.io/zone
+
+tls:
+  # A Secret with the brokers' certificate. Enables TLS on all listeners.
+  secretName: ''
+  # Its entry with the private key and the certificate chain.
+  keystoreKey: tls-combined.pem
+  # Its entry with the certificate authority.
+  caKey: ca.crt
+
+auth:
+  # A Secret whose entry `users` is `name:password,...`: the SCRAM users of a new cluster.
+  # Enables SASL and ACLs, and requires TLS.
+  usersSecret: ''
+  superUsers: ['User:admin']
+
+# Each service can override these.
+serviceDefaults:
+  enabled: false
+  replicas: 1
+  # Entries of its properties file.
+  config: {}
+  env: []
+  # A Secret whose entry `client.properties` has its SASL settings. Required with auth.
+  credentialsSecret: ''
+  # A Secret with a certificate for HTTPS, in the format of tls.secretName.
+  tlsSecret: ''
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+
+# `links` names the config key that receives the URL of another service, if that one is enabled.
+services:
+  registry:
+    port: 8081
+  rest:
+    port: 8082
+    links: { registry: schema.registry.url }
+  connect:
+    port: 8083
+    links: { registry: schema.registry.url }
+  mirror:
+    port: 8084
+  sql:
+    port: 8088
+    links: { registry: ksql.schema.registry.url, connect: ksql.connect.url }
+    config: { ksql.streams.state.dir: /data/sql }
+  console:
+    port: 8080
+    links: { registry: schema.registry.url, connect: connect.url, mirror: mirror.url, sql: sql.url }
