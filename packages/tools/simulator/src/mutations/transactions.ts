@@ -110,6 +110,7 @@ export const transactionMutations: readonly Mutation[] = [
     file: services('cleanup/compaction-task'),
     from: 'role.lastStableOffset',
     to: 'role.highWatermark',
+    detectedBy: participantTests,
   },
   {
     rule: 'compaction discards aborted records',
