@@ -13,6 +13,7 @@ scrape_configs:
   # A service that is not running has no DNS name, so it does not count as down.
   - job_name: naru-services
     dns_sd_configs:
+      - { type: A, names: [console], port: 8080 }
       - { type: A, names: [registry], port: 8081 }
       - { type: A, names: [rest], port: 8082 }
       - { type: A, names: [connect], port: 8083 }

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { ServerProcess } from './server-process.ts'
 import { root } from './sources.ts'
 
-/** `naru NAME start` on a free port. */
+/** `naru NAME start`, by default on a free port. */
 export class ServiceProcess extends ServerProcess implements AsyncDisposable {
   url = ''
 
@@ -11,6 +11,7 @@ export class ServiceProcess extends ServerProcess implements AsyncDisposable {
     name: string,
     bootstrap: string,
     settings: readonly string[] = [],
+    port = 0,
   ): Promise<ServiceProcess> {
     const service = new ServiceProcess(
       [
@@ -19,7 +20,7 @@ export class ServiceProcess extends ServerProcess implements AsyncDisposable {
         '-b',
         bootstrap,
         '--port',
-        '0',
+        String(port),
         ...settings.flatMap((setting) => ['--set', setting]),
       ],
       [join(root, 'packages/apps/cli/bin/naru.js')],

@@ -95,6 +95,6 @@ export async function launchTemporaryCluster({
 /** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure this one. */
 function isolatedEnv(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env)
-  const prefixes = /^(KAFKA|_?NARU|SCHEMA_REGISTRY|CONNECT|KSQL)_/
+  const prefixes = /^(KAFKA|_?NARU|SCHEMA_REGISTRY|CONNECT|CONSOLE|KSQL)_/
   return Object.fromEntries(entries.filter(([name]) => !prefixes.test(name)))
 }

@@ -2,7 +2,13 @@
 
 import { pluralize } from '@naru/base'
 import { formatAddress, type TopicView } from '@naru/client'
-import { type ClusterSample, type ClusterSnapshot, healthChecks, isHealthy } from '@naru/monitoring'
+import {
+  type ClusterSample,
+  type ClusterSnapshot,
+  type HealthCheck,
+  healthChecks,
+  isHealthy,
+} from '@naru/monitoring'
 import type { Cluster, HistoryPoint, Rate, TopicSummary } from '../api-types.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
@@ -39,14 +45,13 @@ export function clusterSummary(
 ): Omit<Cluster, 'isStale'> {
   const checks = healthChecks(sample)
   const partitions = sum(sample.topics, (topic) => topic.partitions.length)
-  const problems = checks.filter(({ status }) => status === 'failing')
   const brokers = pluralize(snapshot.brokers.length, 'broker')
   return {
     clusterId: sample.cluster.clusterId,
     isHealthy: isHealthy(checks),
     summary: isHealthy(checks)
       ? `${brokers} alive, ${pluralize(partitions, 'partition')}, every replica in sync.`
-      : `${problems.map(({ check, detail }) => (check === 'quorum' ? `Quorum: ${detail}` : detail)).join('; ')}.`,
+      : describeProblems(sample, checks),
     brokers: snapshot.brokers.map((broker) => {
       const { nodeId, rack, state, quorum, leaders, replicas, inSync, rate, lag } = broker
       const address = formatAddress(broker)
@@ -58,6 +63,14 @@ export function clusterSummary(
     sizeBytes: sum(sample.progress, ({ sizeBytes }) => sizeBytes),
     rate: totalRate(snapshot),
   }
+}
+
+function describeProblems({ quorum }: ClusterSample, checks: readonly HealthCheck[]): string {
+  // The other checks would describe outdated metadata.
+  if ('reason' in quorum && quorum.isFailure)
+    return `The quorum is unavailable (${quorum.reason}), so failed leaders cannot be replaced.`
+  const problems = checks.filter(({ status }) => status === 'failing').toReversed()
+  return `${problems.map(({ check, detail }) => (check === 'quorum' ? `quorum ${detail}` : detail)).join('; ')}.`
 }
 
 export function topicSummaries(sample: ClusterSample, snapshot: ClusterSnapshot): TopicSummary[] {

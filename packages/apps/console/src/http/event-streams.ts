@@ -24,11 +24,7 @@ export class EventStreams {
    * first value is an ordinary error response.
    */
   async serve(reply: HttpReply, source: (signal: AbortSignal) => AsyncIterable<unknown>) {
-    if (this.#count >= this.#maxStreams)
-      throw new HttpError(429, `${this.#maxStreams} streams are already open (max.streams)`)
-    using resources = new DisposableStack()
-    this.#count++
-    resources.defer(() => void this.#count--)
+    using resources = this.reserve()
     const signal = this.#signalOf(reply, resources)
     const { raw } = reply
     try {
@@ -47,6 +43,16 @@ export class EventStreams {
         error instanceof HttpError ? error : new HttpError(503, 'The stream was interrupted')
       raw.end(`event: error\ndata: ${JSON.stringify({ status, message })}\n\n`)
     }
+  }
+
+  /** Counts as a stream until it is disposed of, for other requests that hold record batches. */
+  reserve(): DisposableStack {
+    if (this.#count >= this.#maxStreams)
+      throw new HttpError(429, `${this.#maxStreams} streams are already open (max.streams)`)
+    const resources = new DisposableStack()
+    this.#count++
+    resources.defer(() => void this.#count--)
+    return resources
   }
 
   /** Aborts when the client disconnects, the console shuts down or the stream ends. */

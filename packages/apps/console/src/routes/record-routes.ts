@@ -50,6 +50,7 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
       schema: { params: recordParams, querystring: formatsShape },
     },
     async ({ caller, params, query }): Promise<RecordDetails> => {
+      using _slot = streams.reserve()
       const { key, value, headers, timestamp } = await readRecord(caller, params)
       const decoder = decoderFor(caller)
       return {

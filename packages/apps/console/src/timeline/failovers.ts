@@ -49,10 +49,14 @@ function failoverOf(
   })
   const leaders = [...new Set(moved.map(({ leaderId }) => leaderId))].sort()
   const failover = stepsOf('failover', [
-    ['Process exited', `Broker ${nodeId} was killed or crashed`, kind === 'exit' ? 0 : undefined],
+    ['Process exited', 'Killed or crashed', kind === 'exit' ? 0 : undefined],
     ['Shutdown requested', 'Controlled shutdown', kind === 'shutdown' ? 0 : undefined],
     ['Controller elected', `Broker ${times.controller} leads the quorum`, times.controllerMs],
-    ['Broker fenced', times.fenceReason, times.fencedMs],
+    [
+      'Broker fenced',
+      times.fenceReason.replace(/^./, (first) => first.toUpperCase()),
+      times.fencedMs,
+    ],
     [
       'Leaders elected',
       `${pluralize(moved.length, 'partition')} moved to broker ${leaders.join(' and ')}`,
@@ -74,7 +78,7 @@ function failoverOf(
       ...failover,
       ...stepsOf('recovery', [
         ['Registered again', 'The process has restarted', since(recovery.registeredMs)],
-        ['Broker unfenced', 'It has caught up with the metadata', since(recovery.unfencedMs)],
+        ['Broker unfenced', 'Its metadata is current', since(recovery.unfencedMs)],
         [
           'Back in sync',
           `${pluralize(recovery.replicas, 'replica')} rejoined the ISR`,

@@ -1,7 +1,7 @@
 import { useContext, useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
 import { ThemeContext } from '../lib/contexts.ts'
-import { formatTime } from '../lib/format.ts'
+import { formatBytes, formatTime } from '../lib/format.ts'
 
 interface ChartProps<Point> {
   label: string
@@ -14,6 +14,7 @@ interface ChartProps<Point> {
 const height = 190
 const seriesColors = 6
 const minSpanMs = 30_000
+const byteSteps = Array.from({ length: 45 }, (_, exponent) => 2 ** exponent)
 
 export function Chart<Point extends { readonly atMs: number }>({
   label,
@@ -90,7 +91,8 @@ function optionsOf(
       },
       {
         ...axis,
-        size: 72,
+        size: 64,
+        ...(format === formatBytes && { incrs: byteSteps }),
         space: 36,
         grid: { stroke: token('border'), width: 1 },
         values: (_, ticks) => ticks.map(format),

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import type { Config } from '../../src/api-types.ts'
-import { matches } from '../lib/format.ts'
+import { formatBytes, formatDuration, matches } from '../lib/format.ts'
 import { useQuery } from '../lib/query.ts'
 import { useParam } from '../lib/router.ts'
 import { Search } from './controls.tsx'
@@ -11,6 +11,14 @@ import { type Column, Table } from './table.tsx'
 const sourceLabels: Readonly<Record<string, string>> = {
   allBrokers: 'all brokers',
   brokerFile: 'config file',
+}
+
+/** Restates a large number of milliseconds or bytes. */
+function withUnit({ name, value }: Config): string | undefined {
+  const number = Number(value)
+  if (!Number.isSafeInteger(number) || number < 10_000) return undefined
+  if (name.endsWith('.ms')) return formatDuration(number)
+  return name.endsWith('.bytes') ? formatBytes(number) : undefined
 }
 
 const columns: Column<Config>[] = [
@@ -27,7 +35,12 @@ const columns: Column<Config>[] = [
   {
     title: 'Value',
     variant: 'mono wrap',
-    cell: ({ value, isSensitive }) => (isSensitive ? '••••••' : value || '–'),
+    cell: (config) => (
+      <>
+        {config.isSensitive ? '••••••' : config.value || '–'}
+        <small>{withUnit(config)}</small>
+      </>
+    ),
   },
   {
     title: 'Source',
@@ -48,7 +61,7 @@ export function ConfigTable({
   action?: (config: Config) => ComponentChildren
 }) {
   const filter = useParam('q')
-  const rank = ({ source }: Config) => (source === 'topic' ? 0 : source === 'default' ? 2 : 1)
+  const rank = ({ source = '' }: Config) => ['brokerFile', 'default'].indexOf(source)
   return (
     <Card title="Configuration" actions={<Search label="Filter configs" />}>
       <Loaded query={useQuery<Config[]>(url, 10_000)}>

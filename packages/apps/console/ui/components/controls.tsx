@@ -55,6 +55,8 @@ type Choices = readonly string[] | Readonly<Record<string, string>>
 /** The keys of a record are the values, and its values the labels. */
 export function Options({ of }: { of: Choices }) {
   const entries = Array.isArray(of) ? of.map((value) => [value, value]) : Object.entries(of)
+  // A record lists its integer keys first, but the empty choice belongs at the top.
+  entries.sort(([a], [b]) => Number(b === '') - Number(a === ''))
   return entries.map(([value, label]) => (
     <option key={value} value={value}>
       {label}

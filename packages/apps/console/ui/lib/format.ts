@@ -22,6 +22,20 @@ export function formatMs(ms: number): string {
   return `${integer.format(ms)} ms`
 }
 
+export function formatDuration(ms: number): string {
+  const units = { day: 86_400_000, hour: 3_600_000, minute: 60_000 }
+  const [unit, unitMs] = Object.entries(units).find(([, length]) => ms >= length) ?? [
+    'second',
+    1000,
+  ]
+  return (ms / unitMs).toLocaleString('en', {
+    style: 'unit',
+    unit,
+    unitDisplay: 'long',
+    maximumFractionDigits: 1,
+  })
+}
+
 export function plural(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -18,7 +18,7 @@ export function Produce({ topic }: { topic: string }) {
   }
   const encodings = (part: string) => ({
     text: 'As typed',
-    schema: `JSON, with the schema of ${topic}-${part}`,
+    schema: `Schema of ${topic}-${part}`,
   })
   return (
     <FormButton

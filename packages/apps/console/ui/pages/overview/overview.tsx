@@ -64,8 +64,8 @@ function Health({ cluster: { isStale, isHealthy, summary } }: { cluster: Cluster
   if (isStale) {
     return (
       <Notice>
-        <strong>No response.</strong> The cluster may have lost its quorum; this is its last known
-        state.
+        <strong>No response.</strong> The cluster may have lost its quorum. Last known state:{' '}
+        {summary}
       </Notice>
     )
   }

@@ -91,7 +91,7 @@ function Waterfall({
         {steps.map(({ label, detail, elapsedMs }, index) => {
           const previousMs = steps[index - 1]?.elapsedMs ?? startMs
           const style = {
-            left: `${((previousMs - startMs) / totalMs) * 100}%`,
+            left: `min(${((previousMs - startMs) / totalMs) * 100}%, 100% - 3px)`,
             width: `${((elapsedMs - previousMs) / totalMs) * 100}%`,
           }
           return (
@@ -103,7 +103,7 @@ function Waterfall({
               <div aria-hidden="true">
                 <i style={style} />
               </div>
-              <small>+{formatMs(elapsedMs - previousMs)}</small>
+              <small>{elapsedMs > previousMs && `+${formatMs(elapsedMs - previousMs)}`}</small>
             </li>
           )
         })}

@@ -1,0 +1,90 @@
+// The console on a plaintext cluster: mirrors and outages.
+import { type Client, connect } from '@naru/client'
+import { startCluster } from '@naru/testing'
+import type { Page } from 'playwright-core'
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { audit, openBrowser } from '../support/console/browser.ts'
+import { callJson, ServiceProcess } from '../support/service-process.ts'
+
+const resources = new AsyncDisposableStack()
+let cluster: Awaited<ReturnType<typeof startCluster>>
+let client: Client
+let mirror: ServiceProcess
+let service: ServiceProcess
+let browser: Awaited<ReturnType<typeof openBrowser>>
+let page: Page
+let port: number
+
+async function startConsole(): Promise<void> {
+  const args = [`mirror.url=${mirror.url}`, 'sql.url=http://127.0.0.1:1']
+  service = resources.use(await ServiceProcess.start('console', cluster.bootstrap, args, port))
+}
+
+beforeAll(async () => {
+  cluster = resources.use(await startCluster({ brokers: 3, startupTimeoutMs: 120_000 }))
+  client = resources.use(
+    await connect(cluster.bootstrap, { retryTimeoutMs: 120_000, requestTimeoutMs: 60_000 }),
+  )
+  mirror = resources.use(await ServiceProcess.start('mirror', cluster.bootstrap))
+  port = resources.use(await leasePorts(1)).basePort
+  await startConsole()
+  browser = resources.use(await openBrowser(service.url))
+  page = await browser.context.newPage()
+})
+afterEach(() => expect(browser.problems.splice(0)).toEqual([]))
+afterAll(() => resources.disposeAsync())
+
+const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
+
+it('shows the state and lag of mirrored topics', async () => {
+  await using source = await startCluster({ startupTimeoutMs: 120_000 })
+  await using remote = await connect(source.bootstrap)
+  for (const topic of ['orders', 'payments'])
+    await remote.admin.createTopic(topic, { partitions: 3 })
+  await callJson(mirror, 'POST /mirrors', {
+    name: 'eu',
+    source: source.bootstrap,
+    topics: ['orders', 'payments'],
+    mode: 'prefixed',
+  })
+  await page.goto('/#/mirrors')
+  await page.getByRole('row', { name: /eu\.payments mirroring/i }).waitFor()
+  await audit(page, 'mirrors')
+  await mirror.terminate('SIGKILL')
+})
+
+it('explains a service that does not respond, and a cluster without an authorizer', async () => {
+  await page.goto('/#/sql')
+  await see('The SQL server is not running')
+  await page.goto('/#/security?tab=acls')
+  await see('This cluster has no authorizer')
+})
+
+it('a live tail continues without a gap after a restart of the console', async () => {
+  await client.admin.createTopic('sequence', { partitions: 1, replicas: 3 })
+  await using producer = client.producer()
+  await producer.send({ topic: 'sequence', value: 'before' })
+  await page.goto('/#/topics/sequence')
+  await see('1 message')
+  await service.terminate('SIGKILL')
+  await producer.send({ topic: 'sequence', value: 'during' })
+  await startConsole()
+  await see('2 messages')
+  expect(await page.locator('td.fill').allTextContents()).toEqual(['during', 'before'])
+})
+
+it('keeps working through the loss of the quorum, and has no buttons to kill brokers', async () => {
+  await page.goto('/#/timeline')
+  await see('Broker 3')
+  expect(await page.getByRole('button', { name: 'Kill' }).count()).toBe(0)
+  expect((await page.request.post('/api/brokers/1/kill')).status()).toBe(404)
+  await cluster.kill(1)
+  await see(/Broker 1 failed: failover in/)
+  await cluster.kill(2)
+  await page.goto('/#/')
+  await see('1 of 3')
+  await audit(page, 'overview-no-quorum')
+  await Promise.all([cluster.restart(1), cluster.restart(2)])
+  await see('every replica in sync')
+})

@@ -1,0 +1,362 @@
+// Chromium against the console of `naru dev --secure`, with the registry, Connect and SQL.
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { get } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Client, connect, isSecurityProperty, securityOptions } from '@naru/client'
+import { consoleKeys } from '@naru/console'
+import type { Page } from 'playwright-core'
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { readProperties } from '../../packages/apps/cli/src/settings.ts'
+import { audit, openBrowser } from '../support/console/browser.ts'
+import { openShop, shipmentSchemas } from '../support/console/shop.ts'
+import { eventually } from '../support/eventually.ts'
+import { startNaru } from '../support/naru.ts'
+import { root } from '../support/sources.ts'
+
+vi.setConfig({ testTimeout: 240_000 })
+
+const resources = new AsyncDisposableStack()
+const directory = mkdtempSync(join(tmpdir(), 'naru-console-'))
+let browser: Awaited<ReturnType<typeof openBrowser>>
+let page: Page
+let client: Client
+let origin: string
+let admin: { username: string; password: string }
+
+beforeAll(async () => {
+  resources.defer(() => rmSync(directory, { recursive: true, force: true }))
+  const { basePort } = resources.use(await leasePorts(3))
+  const services = ['registry', 'connect', 'sql', 'console']
+  const servicePort = resources.use(await leasePorts(services.length)).basePort
+  for (const [index, name] of services.entries())
+    writeFileSync(
+      join(directory, `${name}.properties`),
+      `listeners=http://127.0.0.1:${servicePort + index}`,
+    )
+  appendFileSync(join(directory, 'connect.properties'), `\nfile.allowed.paths=${directory}`)
+  const launcher = startNaru(
+    ['dev', '--secure', `--port=${basePort}`, `--directory=${directory}`, `--with=${services}`],
+    {
+      env: {
+        NARU_GROUP_INITIAL_REBALANCE_DELAY_MS: '0',
+        NARU_OFFSETS_TOPIC_NUM_PARTITIONS: '3',
+        NARU_TRANSACTION_STATE_LOG_NUM_PARTITIONS: '3',
+      },
+      timeoutMs: 1_200_000,
+    },
+  )
+  resources.defer(async () => {
+    launcher.child.kill('SIGTERM')
+    await launcher.exited
+  })
+  await launcher.until('cluster-ready')
+  const ready = JSON.parse(launcher.output.stdout.trim().split('\n').at(-1)!)
+  origin = ready.services.at(-1).url
+  const properties = readProperties(ready.security.client).filter(({ name }) =>
+    isSecurityProperty(name),
+  )
+  const security = securityOptions(
+    Object.fromEntries(properties.map(({ name, value }) => [name, value])),
+  )
+  admin = security.sasl as typeof admin
+  client = resources.adopt(
+    await connect(ready.bootstrap, { ...security, clientId: 'shop', retryTimeoutMs: 120_000 }),
+    (client) => client.destroy(),
+  )
+  resources.use(await openShop(client))
+  browser = resources.use(await openBrowser(origin))
+  page = await browser.context.newPage()
+}, 300_000)
+afterEach(() => expect(browser.problems.splice(0)).toEqual([]))
+afterAll(() => resources.disposeAsync(), 120_000)
+
+const visit = (path: string) => page.goto(`/#${path}`)
+const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
+const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click()
+const control = (name: string) => page.locator(`form [name="${name}"]`)
+
+/** Fills in the open dialog and waits until it has closed. */
+async function submit(fields: Record<string, string>): Promise<void> {
+  for (const [name, value] of Object.entries(fields)) await control(name).fill(value)
+  await page.locator('form [type=submit]').click()
+  await page.locator('form').waitFor({ state: 'detached' })
+}
+
+async function runSql(sql: string): Promise<void> {
+  await page.getByRole('textbox', { name: 'SQL' }).fill(sql)
+  await page.keyboard.press('Control+Enter')
+}
+
+it('requires a login, and keeps the credentials from scripts', async () => {
+  await visit('/')
+  await control('username').fill(admin.username)
+  await control('password').fill('wrong')
+  await page.keyboard.press('Enter')
+  await see('The credentials are invalid')
+  await audit(page, 'login')
+  await submit({ password: admin.password })
+  await see('every replica in sync')
+  expect(await browser.context.cookies()).toMatchObject([{ httpOnly: true, sameSite: 'Strict' }])
+})
+
+it('rejects other hosts and other origins', async () => {
+  const statusOf = (path: string, headers: Record<string, string>) =>
+    new Promise((resolve) =>
+      get(origin + path, { headers }, (response) => resolve(response.resume().statusCode)),
+    )
+  const authorization = `Basic ${btoa(`${admin.username}:${admin.password}`)}`
+  expect(await statusOf('/api/topics', { authorization })).toBe(200)
+  expect(await statusOf('/api/topics', { authorization, host: 'rebound.example' })).toBe(403)
+  expect(await statusOf('/api/topics', { authorization, origin: 'http://127.0.0.1:1' })).toBe(403)
+})
+
+it('creates, configures and deletes a topic', async () => {
+  await visit('/topics')
+  await see('page-views')
+  await audit(page, 'topics')
+  await click('Create topic')
+  await audit(page, 'topic-create')
+  await submit({ name: 'scratch', partitions: '2' })
+  await page.getByRole('link', { name: 'Configuration' }).click()
+  await page.keyboard.press('/')
+  await page.getByRole('searchbox').fill('retention')
+  await click('Edit retention.ms')
+  await submit({ value: '123456' })
+  await see('123456')
+  await audit(page, 'topic-configs')
+  await click('Delete')
+  await submit({ name: 'scratch' })
+  await eventually(
+    'the deletion',
+    async () => !(await client.admin.findTopic('scratch')) || undefined,
+  )
+})
+
+it('registers schemas, shows their difference, and round-trips an int64 through Avro', async () => {
+  await visit('/schemas')
+  await click('Register schema')
+  await submit({ subject: 'shipments-value', schema: shipmentSchemas[0]! })
+  await click('New version')
+  await submit({ schema: shipmentSchemas[1]! })
+  await see('"express"')
+  await page.getByLabel('Compare with').selectOption('1')
+  await page.locator('ins', { hasText: 'express' }).waitFor()
+  await audit(page, 'schema-diff')
+  await visit('/schemas')
+  await see('shipments-value')
+  await audit(page, 'schemas')
+
+  await visit('/topics/shipments')
+  await click('Produce')
+  await control('value-encoding').selectOption('schema')
+  await audit(page, 'produce')
+  await submit({
+    key: 'ada',
+    value: '{"id":9223372036854775807,"carrier":"DHL","express":true}',
+    headers: 'trace=7f3a',
+  })
+  await page.getByRole('row', { name: /9223372036854775807.*Avro/ }).click()
+  await page.getByRole('dialog').getByText('"id": 9223372036854775807').waitFor()
+  await audit(page, 'record')
+})
+
+it('shows markup as text, seeks by time, filters, and opens a record of 1 MB', async () => {
+  const markup = '<img src=x onerror=alert(1)>'
+  const large = JSON.stringify(Array.from({ length: 77_000 }, (_, id) => ({ id: id + 10_000 })))
+  const secondMs = Date.now() - 60_000
+  const values = ['early', markup, large]
+  await using producer = client.producer()
+  for (const [index, value] of values.entries())
+    await producer.send({
+      topic: 'inventory',
+      partition: 0,
+      value,
+      timestamp: BigInt(secondMs + index - 1),
+    })
+  await visit('/topics/inventory?from=oldest')
+  await see('3 messages')
+  await see(markup)
+  expect(await page.locator('main img').count()).toBe(0)
+  await page.getByRole('searchbox').fill('ONERROR')
+  await see('1 message · 3 read')
+  await visit(`/topics/inventory?from=time&time=${secondMs}&record=0/2`)
+  await see('Only the beginning is shown')
+  await page.keyboard.press('Escape')
+  await see('2 messages')
+})
+
+it('is usable with the keyboard, and restores a view from its URL', async () => {
+  await page.keyboard.press('Control+k')
+  await page.getByRole('textbox', { name: 'Page or topic' }).pressSequentially('orders')
+  await page.locator('dialog [aria-current=true]', { hasText: 'orders' }).waitFor()
+  await page.keyboard.press('Enter')
+  await see('espresso machine')
+  await page.getByRole('button', { name: 'Pause' }).press('Enter')
+  await see('paused')
+  await page.reload()
+  await see('paused')
+  await see('espresso machine')
+  await audit(page, 'messages')
+})
+
+it('resets offsets exactly as previewed', async () => {
+  await visit('/groups')
+  await see('billing')
+  await audit(page, 'groups')
+  await page.getByRole('link', { name: 'reporting' }).click()
+  await click('Reset offsets')
+  await page.getByLabel('Reset to').selectOption('latest')
+  await click('Preview')
+  await see(/Skips \d/)
+  const before = await client.admin.groups.offsets('reporting')
+  expect(before.map(({ offset }) => offset)).toEqual(before.map(() => 0n))
+  await audit(page, 'group-reset')
+  const previewed = await page.locator('dialog td:nth-child(3)').allTextContents()
+  await submit({})
+  const after = await client.admin.groups.offsets('reporting')
+  expect(after.map(({ offset }) => offset.toLocaleString('en'))).toEqual(previewed)
+  await audit(page, 'group')
+})
+
+it('creates and pauses a connector', async () => {
+  await visit('/connectors')
+  await click('Create connector')
+  const config = [
+    'connector.class=FileStreamSink',
+    'topics=payments',
+    `file=${directory}/payments.txt`,
+    ...['key', 'value'].map(
+      (part) => `${part}.converter=org.apache.kafka.connect.storage.StringConverter`,
+    ),
+  ]
+  await submit({ name: 'payments-archive', config: config.join('\n') })
+  await see('1 of 1 running')
+  await audit(page, 'connectors')
+  await page.getByRole('link', { name: 'payments-archive' }).click()
+  await click('Pause')
+  await page.getByRole('button', { name: 'Resume' }).waitFor()
+  await audit(page, 'connector')
+})
+
+it('runs SQL statements and a push query', async () => {
+  await visit('/sql')
+  await runSql(
+    "CREATE STREAM orders (id BIGINT, customer STRING, item STRING, total DECIMAL(8, 2)) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON')",
+  )
+  await see('Stream created')
+  await runSql('SELECT * FROM missing;')
+  await see('MISSING does not exist')
+  await runSql(
+    '-- Large orders, as they arrive\nSELECT customer, item, total, 9223372036854775807 - id AS token\nFROM orders\nWHERE total > 20\nEMIT CHANGES;',
+  )
+  await page
+    .getByRole('cell', { name: /^92233720368547\d{5}$/ })
+    .nth(8)
+    .waitFor()
+  await audit(page, 'sql')
+  await click('Stop')
+})
+
+it('says how to start a service that is not running', async () => {
+  await visit('/mirrors')
+  await see('npm start -- --with mirror')
+  await audit(page, 'mirrors-not-running')
+})
+
+it('a live tail has no gap when its leader is killed, and the timeline explains the failover', async () => {
+  await client.admin.createTopic('sequence', { partitions: 1, replicas: 3 })
+  const { leader } = (await client.admin.describeTopic('sequence')).partitions[0]!
+  const tail = await browser.context.newPage()
+  await tail.goto('/#/topics/sequence')
+  await using producer = client.producer()
+  let sent = 0
+  const send = async (count: number) => {
+    for (const end = sent + count; sent < end; sent++)
+      await producer.send({ topic: 'sequence', value: String(sent) })
+  }
+  await send(10)
+  await tail.getByText('10 messages').waitFor()
+  await visit('/timeline')
+  const kill = page.getByRole('button', { name: `Kill broker ${leader}` })
+  await kill.waitFor()
+  await Promise.all([send(80), kill.click()])
+  await see(new RegExp(`Broker ${leader} exited: failover in [\\d,]+ ms`))
+  await send(10)
+  await tail.getByText('100 messages', { exact: true }).waitFor()
+  const values: number[] = []
+  for (let number = 1; number <= 4; number++) {
+    await tail.goto(`/#/topics/sequence?page=${number}`)
+    await tail.getByText(`${number * 25} of 100`).waitFor()
+    values.push(...(await tail.locator('td.fill').allTextContents()).map(Number))
+  }
+  expect(values.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 100 }, (_, index) => index))
+  await tail.close()
+
+  await visit('/')
+  await see(`down: ${leader}`)
+  await audit(page, 'overview-degraded')
+  await visit('/topics/orders?tab=partitions')
+  await see('under-replicated')
+  await audit(page, 'partitions')
+  await visit('/timeline')
+  await click(`Restart broker ${leader}`)
+  await see('Back in sync')
+  await see('Leaders elected')
+  await see('Cluster healthy')
+  await audit(page, 'timeline')
+})
+
+it('shows the brokers and the progress of a reassignment', async () => {
+  await visit('/')
+  await see('every replica in sync')
+  await audit(page, 'overview')
+  await client.admin.createTopic('moving', {
+    assignments: [{ partition: 0, replicas: [1] }],
+    configs: { 'follower.replication.throttled.replicas': '*' },
+  })
+  await using producer = client.producer()
+  for (let count = 0; count < 8; count++)
+    await producer.send({ topic: 'moving', value: 'x'.repeat(900_000) })
+  await client.admin.configs.alter(
+    { kind: 'broker', name: '2' },
+    { 'follower.replication.throttled.rate': '1000' },
+  )
+  await client.admin.partitions.reassign({ topic: 'moving', partition: 0 }, [2])
+  await visit('/brokers')
+  await see('Rebalancing 1 partition')
+  await audit(page, 'brokers')
+  await page.getByRole('link', { name: 'Broker 2' }).click()
+  await see('follower.replication.throttled.rate')
+  await audit(page, 'broker')
+})
+
+it('a new user sees only what its ACLs allow', async () => {
+  await visit('/security')
+  await click('Create user')
+  await submit({ name: 'alice', password: 'sécret' })
+  await page.getByRole('link', { name: 'alice' }).waitFor()
+  await audit(page, 'users')
+  await page.getByRole('link', { name: 'ACLs' }).click()
+  await click('Create ACL')
+  await submit({ principal: 'User:alice', resourceName: 'orders' })
+  await page.getByRole('cell', { name: 'User:alice' }).waitFor()
+  await audit(page, 'acls')
+
+  await click('Log out')
+  await submit({ username: 'alice', password: 'sécret' })
+  await see('User:alice is not authorized')
+  await visit('/topics')
+  await see('orders')
+  expect(await page.locator('tbody a').allTextContents()).toEqual(['orders'])
+  await visit('/topics/orders')
+  await see('espresso machine')
+  const killing = await page.request.post('/api/brokers/1/kill')
+  expect(killing.status()).toBe(403)
+})
+
+it('the guide lists every config key', () => {
+  const text = readFileSync(join(root, 'docs/guides/CONSOLE.md'), 'utf8')
+  expect(Object.keys(consoleKeys).filter((key) => !text.includes(`| \`${key}\` |`))).toEqual([])
+})
