@@ -5,22 +5,23 @@ import { jsonReport, textReport } from '../dev/dev-report.ts'
 import { brokerCount, checkNotRunning, findBrokers } from '../dev/existing-brokers.ts'
 import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { LocalCluster } from '../dev/local-cluster.ts'
-import { installServices, LocalServices } from '../dev/local-services.ts'
+import {
+  installServices,
+  LocalServices,
+  type ServiceSelection,
+  selectServices,
+} from '../dev/local-services.ts'
 import { supervisorChannel } from '../dev/supervisor-channel.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { prepareSecurity } from '../security/dev-security.ts'
-import { devServices, type ServiceEntry } from '../services/service-table.ts'
 import { resolveUserPath } from '../working-directory.ts'
 
-export interface DevOptions {
+export interface DevOptions extends ServiceSelection {
   /** Defaults to the existing number of brokers, or 3. */
   readonly brokers?: number
   /** Kafka port of broker 1. Defaults to its configured port, or 9092 on first startup. */
   readonly port?: number
   readonly directory: string
-  readonly with?: readonly ServiceEntry[]
-  /** Defaults to true. */
-  readonly console?: boolean
   readonly secure?: boolean
   /** Defaults to text on a terminal and JSON otherwise. */
   readonly json?: boolean
@@ -61,7 +62,7 @@ export async function dev(options: DevOptions): Promise<void> {
       if (shouldReport()) report.onBrokerExit(exit, running)
     },
   })
-  const services = new LocalServices(devServices(options), {
+  const services = new LocalServices(selectServices(options), {
     supervisor: supervisorChannel(cluster),
     directory,
     commandConfig: security?.commandConfig,

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { serviceFlags } from '@naru/platform/v8-flags'
 import { Failure, failureText } from '../failure.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
-import type { ServiceEntry } from '../services/service-table.ts'
+import { type ServiceEntry, services as serviceTable } from '../services/service-table.ts'
 import { readProperties } from '../settings.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { ForkedServer } from './forked-server.ts'
@@ -41,6 +41,18 @@ interface LocalServicesOptions {
   readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
   readonly onExit: (name: string, exit: ProcessExit) => void
+}
+
+export interface ServiceSelection {
+  readonly with?: readonly ServiceEntry[]
+  /** Defaults to true. */
+  readonly console?: boolean
+}
+
+export function selectServices(selection: ServiceSelection): ServiceEntry[] {
+  return serviceTable.filter((entry) =>
+    entry.isBuiltIn ? selection.console !== false : selection.with?.includes(entry),
+  )
 }
 
 /** Call it before any child process loads modules, so that none of them installs concurrently. */

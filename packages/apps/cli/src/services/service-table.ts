@@ -73,13 +73,3 @@ export const services: readonly ServiceEntry[] = [
     },
   },
 ]
-
-/** The services that `naru dev` starts with these options. */
-export function devServices(options: {
-  with?: readonly ServiceEntry[]
-  console?: boolean
-}): ServiceEntry[] {
-  return services.filter((entry) =>
-    entry.isBuiltIn ? options.console !== false : options.with?.includes(entry),
-  )
-}
