@@ -1,0 +1,156 @@
+// A rolling upgrade from the oldest supported commit, which is installed from the Git history.
+import { execFile } from 'node:child_process'
+import { globSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { type Client, connect } from '@naru/client'
+import { supportedFeatures } from '@naru/metadata'
+import { Kafka, logLevel } from 'kafkajs'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { AckRecorder } from '../support/ack-recorder.ts'
+import type { ClusterBroker } from '../support/cluster-broker.ts'
+import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
+import { auditRecords } from '../support/record-audit.ts'
+import { prepareCluster } from '../support/reported-cluster.ts'
+import { root } from '../support/sources.ts'
+
+const oldestCommit = '7ff3c6d1'
+const oldestLevel = 2
+const latestLevel = supportedFeatures.find(({ name }) => name === 'naru.version')?.max
+const topic = 'orders'
+const partitions = 3
+
+const checkout = mkdtempSync(join(tmpdir(), 'naru-oldest-'))
+const oldest = [join(checkout, 'packages/cli/bin/naru.js'), 'start']
+const current = undefined
+
+beforeAll(async () => {
+  const install = 'npm ci --omit=dev --no-audit --no-fund --ignore-scripts'
+  const script = `git -C "$0" archive ${oldestCommit} | tar -x && ${install}`
+  await promisify(execFile)('sh', ['-c', script, root], { cwd: checkout })
+}, 600_000)
+
+afterAll(() => rmSync(checkout, { recursive: true, force: true }))
+
+async function levelOf({ admin }: Client): Promise<number | undefined> {
+  return (await admin.cluster.features()).find(({ feature }) => feature === 'naru.version')?.level
+}
+
+/** The condition for stopping the next broker. */
+async function awaitInSync(broker: ClusterBroker): Promise<void> {
+  await using client = await connect(broker.bootstrap)
+  await eventually('all replicas are in sync', async () => {
+    const all = await client.admin.partitions.list()
+    return all.every(({ isr, replicas }) => isr.length === replicas.length) || undefined
+  })
+}
+
+/** Writes one aborted and one committed record to a partition that `leader` leads. */
+async function writeTransactions(client: Client, leader: ClusterBroker): Promise<void> {
+  const assignments = [{ partition: 0, replicas: [...new Set([leader.id, 1, 2, 3])] }]
+  await client.admin.createTopic('ledger', { assignments })
+  const producer = client.producer({ transactionalId: 'billing' })
+  const aborted = producer.transaction(async (tx) => {
+    await tx.send({ topic: 'ledger', value: 'aborted' })
+    throw new Error('declined')
+  })
+  await expect(aborted).rejects.toThrow('declined')
+  await producer.transaction(async (tx) => {
+    await tx.send({ topic: 'ledger', value: 'paid' })
+  })
+}
+
+/** Replaces a broker with the old code, which must exit, and repairs it. Returns its output. */
+async function startOldest(broker: ClusterBroker): Promise<string> {
+  await broker.kill()
+  broker.entryPoint = oldest
+  broker.launch()
+  expect(await broker.waitForExit(60_000)).toBe(1)
+  // The remedy in docs/guides/UPGRADES.md: the old code writes snapshots without the abort index.
+  for (const file of globSync(join(broker.dataDirectory, '*-*/*.snapshot'))) rmSync(file)
+  return broker.process.tail
+}
+
+/** Starts a group member that commits as it reads. Returns the positions that it has seen. */
+async function startGroupMember(bootstrap: string): Promise<Set<string>> {
+  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: 'billing', retry: { retries: 20 } })
+  onTestFinished(() => consumer.disconnect(), 60_000)
+  const seen = new Set<string>()
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({
+    eachBatch: async ({ batch }) => {
+      for (const { offset } of batch.messages) seen.add(`${batch.partition}@${offset}`)
+    },
+  })
+  return seen
+}
+
+it('rolls forward, back and forward under load, finalizes, and then rejects the old code', async () => {
+  await using cluster = await prepareCluster({ settings: { 'log.segment.bytes': '1048576' } })
+  const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
+  for (const broker of cluster.brokers) broker.entryPoint = oldest
+  await cluster.startAll()
+  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
+  await client.admin.createTopic(topic, { partitions, replicas: 3 })
+  const recorder = new AckRecorder(client, { topic, partitions })
+  recorder.start()
+  const seen = await startGroupMember(cluster.bootstrap)
+  const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
+  let restarts = 0
+  const roll = async (
+    broker: ClusterBroker,
+    version: typeof oldest | undefined,
+    how: 'stop' | 'kill' = 'stop',
+  ) => {
+    await broker[how]()
+    broker.entryPoint = version
+    await broker.start()
+    await awaitInSync(broker)
+    // Makes the restarted broker lead, and forward a command to or receive one as the controller.
+    await using direct = await connect(broker.bootstrap, { requestTimeoutMs: 60_000 })
+    await direct.admin.partitions.elect('preferred', null)
+    await direct.admin.createTopic(`created-${++restarts}`, { partitions: 1, replicas: 3 })
+    await recorder.until(recorder.acknowledged + 1_000)
+  }
+
+  await recorder.until(1_000)
+  await roll(first, current)
+  await roll(second, current)
+  expect((await upgrade()).stderr).toMatch(/supports 1 to 2|does not support/)
+  await roll(third, current)
+  expect(await levelOf(client)).toBe(oldestLevel)
+
+  // After SIGKILL, the old code has to replay the journal that the current code wrote.
+  await roll(second, oldest, 'kill')
+  await roll(third, oldest)
+  await roll(second, current, 'kill')
+  await roll(third, current)
+  expect(await upgrade()).toMatchObject({ code: 0 })
+  await eventually(
+    'the level is final',
+    async () => (await levelOf(client)) === latestLevel || undefined,
+  )
+  await writeTransactions(client, third)
+
+  expect(await startOldest(third)).toContain(`The cluster is at naru.version ${latestLevel}, but`)
+  await roll(third, current, 'kill')
+  // Once the metadata has a record of a later level, the old code fails before it can register.
+  await using direct = await connect(third.bootstrap)
+  await direct.admin.quotas.alter({ user: 'alice' }, { producer_byte_rate: 1_000 })
+  expect(await startOldest(third)).toContain('Metadata record of unknown type')
+  await roll(third, current, 'kill')
+
+  const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+  const ledger = await Array.fromAsync(client.consume('ledger', options))
+  expect(ledger.map(({ value }) => String(value))).toEqual(['paid'])
+  const acks = await recorder.stop()
+  expect(await auditRecords(cluster.bootstrap, topic, acks)).toEqual([])
+  await eventually(
+    'the group has read every record',
+    () => seen.size === recorder.acknowledged || undefined,
+  )
+  console.log(`${recorder.acknowledged} records acknowledged across ${restarts} restarts`)
+}, 600_000)
