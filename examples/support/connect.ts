@@ -1,5 +1,6 @@
 /** Calls of Connect's REST API. */
 import { ExampleError, waitFor } from './example.ts'
+import { postJson } from './http.ts'
 
 export type ConnectorConfig = Readonly<Record<string, string>>
 
@@ -9,12 +10,7 @@ export async function createConnector(
   name: string,
   config: ConnectorConfig,
 ): Promise<void> {
-  const response = await fetch(`${workerUrl}/connectors`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ name, config }),
-  })
-  if (!response.ok) throw new ExampleError(`Cannot create ${name}: ${await response.text()}`)
+  await postJson(`${workerUrl}/connectors`, { name, config })
   await waitFor(`connector ${name}`, async () => {
     const status = await fetch(`${workerUrl}/connectors/${name}/status`)
     const { tasks = [] } = (await status.json()) as { tasks?: { state: string; trace: string }[] }

@@ -43,6 +43,13 @@ describe.each([
     corruption: corrupt('stringify', '"distance":1750}', '"distance":1751}'),
   },
   {
+    name: 'regions',
+    script: example('regions'),
+    success: 'the national arrivals of',
+    midway: 'killed the western cluster',
+    corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
+  },
+  {
     name: 'cdc without containers',
     script: join(import.meta.dirname, 'cdc-example/main.ts'),
     success: 'a replay of the S3 archive has',
