@@ -109,6 +109,14 @@ services:
     healthcheck:
       test: [CMD, node, /opt/naru/deploy/probe.js, '8083']
 
+  mirror:
+    <<: *service
+    profiles: [mirror, all]
+    command: [mirror, start, --host, 0.0.0.0]
+    ports: ['127.0.0.1:8084:8084']
+    healthcheck:
+      test: [CMD, node, /opt/naru/deploy/probe.js, '8084']
+
   sql:
     <<: *service
     profiles: [sql, all]
