@@ -23,7 +23,7 @@ interface Measurement {
   readonly pssMb: number
 }
 
-const setups = { brokers: [], all: ['--with=all'] }
+const setups = { brokers: ['--no-console'], all: ['--with=all'] }
 
 export const view: View<Measurement & { readonly readyRatio: number }> = {
   kind: 'PlatformBenchmark',
