@@ -8,7 +8,7 @@ import { connectors } from './connectors.ts'
 import type { Servers } from './servers.ts'
 import { type Row, type Table, Targets } from './targets.ts'
 
-const slowly = { intervalMs: 1000 }
+const slowly = { intervalMs: 2000, timeoutMs: 240_000 }
 
 export async function runScenario(servers: Servers): Promise<void> {
   const { flights } = await loadFlights()
