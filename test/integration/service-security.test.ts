@@ -66,6 +66,8 @@ beforeAll(async () => {
     start('connect'),
   ])
   services.set('registry', follower).set('rest', proxy).set('connect', worker)
+  const links = [`schema.registry.url=${url}`, `connect.url=${worker.url}`]
+  services.set('console', await start('console', links))
   await call('registry', 'owner', 'POST /subjects/hidden-value/versions', { schema: '"long"' })
 }, 240_000)
 afterAll(() => resources.disposeAsync())
@@ -92,6 +94,12 @@ async function call(
 describe.for([
   { service: 'connect', unrestricted: /^$/, publicRoute: 'GET /health' },
   {
+    service: 'console',
+    // Listings show what the user may see. The SQL server and mirror worker are not configured.
+    unrestricted:
+      /\/api\/(session|cluster|sql|mirror)|^GET \/api\/(topics|groups|registry\/schemas)$/,
+  },
+  {
     service: 'registry',
     /** These need a user, and return only what it may see. */
     unrestricted:
@@ -112,6 +120,9 @@ describe.for([
     )
     const values: Record<string, string> = { cluster_id: clusterId, subject: 'missing-value' }
     const bodies: Record<string, object> = {
+      'POST /api/topics': { name: 'created-in-console' },
+      'POST /api/groups/{group}/reset-plan': { to: 'latest' },
+      'PUT /api/groups/{group}/offsets': [{ topic: 'orders', partition: 0, after: '0' }],
       'POST /v3/clusters/{cluster_id}/topics': { topic_name: 'created' },
       'PATCH /v3/clusters/{cluster_id}/topics/{topic_name}': { partitions_count: 1 },
     }
@@ -146,7 +157,7 @@ describe.for([
   })
 
   it('accepts a token, and rejects wrong credentials', async () => {
-    const line = service === 'rest' ? 'GET /topics' : 'GET /'
+    const line = { rest: 'GET /topics', console: 'GET /api/topics' }[service] ?? 'GET /'
     const statusWith = async (authorization: string) =>
       (await call(service, { authorization }, line)).status
     expect(await statusWith(`Bearer ${await broker.pki.token('owner')}`)).toBe(200)

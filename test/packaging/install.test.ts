@@ -96,7 +96,7 @@ it('declarations accept a valid program and reject an invalid one', () => {
 })
 
 it('runs the client, the CLI, gRPC, compaction and a failover', () => {
-  expect(run('node', ['--test-reporter=tap', 'main.ts'])).toContain('# pass 6\n')
+  expect(run('node', ['--test-reporter=tap', 'main.ts'])).toContain('# pass 7\n')
 })
 
 it('runs naru demo pipeline', () => {

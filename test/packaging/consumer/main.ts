@@ -1,6 +1,6 @@
 // A user's program. The packaging test copies it to a project that has installed the tarballs.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,6 +28,17 @@ await test('client produces and consumes', async () => {
 await test('CLI consumes', () => {
   const args = ['consume', 'orders', '-o', 'start', '-n', '1', '-f', '%v', '-b', cluster.bootstrap]
   assert.equal(execFileSync('node_modules/.bin/naru', args, { encoding: 'utf8' }), 'first')
+})
+
+await test('console serves its prebuilt pages', async (context) => {
+  const service = fork(
+    'node_modules/.bin/naru',
+    ['console', 'start', '--port=0', '-b', cluster.bootstrap],
+    { silent: true },
+  )
+  context.after(() => service.kill())
+  const [{ url }] = await once(service, 'message')
+  assert.match(await (await fetch(url)).text(), /assets\/index-.+\.js/)
 })
 
 await test('client calls the gRPC API', async () => {
