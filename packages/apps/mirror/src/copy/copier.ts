@@ -39,6 +39,8 @@ export class Copier {
   readonly #tasks = new Map<string, Task>()
   #consumer: BatchConsumer | undefined
   #resuming = 0
+  /** The writes in flight. */
+  #round: Promise<unknown> = Promise.resolve()
 
   constructor(mirror: Mirror, strategy: CopyStrategy, ownsShard: (shard: number) => boolean) {
     this.#mirror = mirror
@@ -91,14 +93,19 @@ export class Copier {
         const task = this.#tasks.get(formatPartition(at))
         if (task !== undefined) this.#fail(task, error)
       }
-      const writes = [...Map.groupBy(fetched, formatPartition)].flatMap(([key, batches]) => {
-        const task = this.#tasks.get(key)
-        return task?.copy === undefined ? [] : { task, copy: task.copy, batches }
-      })
-      // Checked first, so that all writes start in the same tick.
-      const topicIds = await Promise.all(writes.map(({ task }) => cachedTopicId(source, task)))
-      await Promise.all(writes.map((write, index) => this.#write(write, topicIds[index])))
+      this.#round = this.#writeAll(source, fetched)
+      await this.#round
     }
+  }
+
+  async #writeAll(source: Client, fetched: readonly FetchedBatches[]): Promise<void> {
+    const writes = [...Map.groupBy(fetched, formatPartition)].flatMap(([key, batches]) => {
+      const task = this.#tasks.get(key)
+      return task?.copy === undefined ? [] : { task, copy: task.copy, batches }
+    })
+    // Looked up first, so that all writes start in the same tick.
+    const topicIds = await Promise.all(writes.map(({ task }) => cachedTopicId(source, task)))
+    await Promise.all(writes.map((write, index) => this.#write(write, topicIds[index])))
   }
 
   async #write(
@@ -161,6 +168,8 @@ export class Copier {
   async #resume(task: Task, source: Client): Promise<void> {
     const { link, topic, partition } = task
     const { target, clock } = this.#mirror.context
+    // A task that was dropped and created again may still have a write in flight.
+    await this.#round
     if ((await source.admin.describeTopic(topic)).topicId !== link.topicId)
       throw recreatedError(topic)
     if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)

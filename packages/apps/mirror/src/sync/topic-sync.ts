@@ -1,6 +1,6 @@
 /** One pass that creates a mirror's target topics and updates their partitions and configs. */
 import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
-import { mirrorStateConfig } from '@naru/model'
+import { mirrorStateConfig, zeroTopicId } from '@naru/model'
 import { selectsTopic, targetTopicOf } from '../definition.ts'
 import { messageOf, recreatedError } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
@@ -100,7 +100,8 @@ export class TopicSync {
   }
 
   /** An existing topic is adopted only if it is empty, as after a crash during its creation. */
-  async #requireUnused({ name }: TopicView): Promise<void> {
+  async #requireUnused({ name, topicId }: TopicView): Promise<void> {
+    if (topicId === zeroTopicId) throw new Error('The target must support topic ids (KIP-516)')
     const state = configValue(
       await this.#target.admin.describeTopicConfigs(name),
       mirrorStateConfig,

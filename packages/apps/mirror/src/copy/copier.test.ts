@@ -1,0 +1,58 @@
+import { silentLogger } from '@naru/base'
+import type { BatchPoll } from '@naru/client'
+import { SeededRandom, SimulatedClock } from '@naru/fakes'
+import { expect, it } from 'vitest'
+import type { Mirror } from '../mirror.ts'
+import { Copier } from './copier.ts'
+import type { CopyStrategy } from './strategy.ts'
+
+const link = { topic: 'orders', topicId: 'source', targetTopicId: 'target', partitions: 1 }
+
+it('does not resume a regained partition while its previous write is in flight', async () => {
+  const clock = new SimulatedClock()
+  const poll = Promise.withResolvers<BatchPoll>()
+  const polls = [poll.promise, new Promise(() => {})]
+  const consumer = {
+    assign() {},
+    unassign() {},
+    lag: () => 0n,
+    poll: () => polls.shift(),
+    async [Symbol.asyncDispose]() {},
+  }
+  const source = {
+    batchConsumer: () => consumer,
+    topic: async () => link,
+    offsets: async () => new Map([[0, 0n]]),
+    admin: { describeTopic: async () => link },
+  }
+  const target = { admin: { findTopic: async () => ({ topicId: link.targetTopicId }) } }
+  const store = { failures: new Map() }
+  const mirror = {
+    signal: new AbortController().signal,
+    activeLinks: [link],
+    source: async () => source,
+    context: { clock, random: new SeededRandom(1), logger: silentLogger, target, store },
+  } as unknown as Mirror
+  const write = Promise.withResolvers<void>()
+  let resumes = 0
+  const strategy: CopyStrategy = {
+    isolationLevel: 'read_committed',
+    async resume() {
+      resumes++
+      return { offset: 0n, leaderEpoch: -1, write: () => write.promise }
+    },
+    async [Symbol.asyncDispose]() {},
+  }
+  let isOwner = true
+  const advance = () => clock.drive(new Promise<void>((resolve) => clock.setTimer(1000, resolve)))
+
+  void new Copier(mirror, strategy, () => isOwner).run()
+  await advance()
+  const fetched = { topic: 'orders', partition: 0, nextOffset: 1n, leaderEpoch: 0 }
+  poll.resolve({ fetched: [{ ...fetched, bytes: Buffer.of(), records: () => [] }], failures: [] })
+  for (isOwner of [true, false, true]) await advance()
+  expect(resumes).toBe(1)
+  write.resolve()
+  await advance()
+  expect(resumes).toBe(2)
+})
