@@ -51,6 +51,7 @@ export function program(): Command {
   addSqlBench(bench)
   addCdcBench(bench)
   addPlatformBench(bench)
+  addMirrorBench(bench)
   return bench
 }
 
@@ -255,6 +256,24 @@ function addPlatformBench(bench: Command): void {
     .addOption(durationOption('--idle', 'time before the memory is measured', '15s'))
   defineCommand(command, formats, () => import('./commands/platform.ts'), [
     'npm run bench -- platform',
+  ])
+}
+
+function addMirrorBench(bench: Command): void {
+  const modes = ['preserve', 'prefixed']
+  const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
+  const command = bench
+    .command('mirror')
+    .description('measure a mirror between temporary brokers, optionally beside MirrorMaker 2')
+    .addOption(new Option('--mode <name...>', 'modes to measure').choices(modes).default(modes))
+    .option('--records <n>', 'records in the backlog', integer('--records', 1, 1e9), 6_000_000)
+    .addOption(
+      new Option('--compression <codec>', 'of the records').choices(codecs).default('zstd'),
+    )
+    .option('--mm2-libs <directory>', 'also run MirrorMaker 2 from the jars of connect-mirror')
+    .option('--java-flags <flags>', 'flags for the JVM')
+  defineCommand(command, formats, () => import('./commands/mirror.ts'), [
+    'npm run bench -- mirror --mm2-libs /opt/kafka/libs',
   ])
 }
 

@@ -1,10 +1,8 @@
 /** Connect workers that run one connector, with the same converters. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { entryPoint, Failure } from '@naru/cli/toolkit'
 import { serviceFlags } from '@naru/platform/v8-flags'
+import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'
 
 export type Config = Readonly<Record<string, string>>
@@ -33,7 +31,7 @@ export async function startNaruWorker({ bootstrap }: Cluster, config: Config): P
 }
 
 /** `libraries` holds the jars of Debezium and of Kafka's `connect-runtime`. */
-export async function startJavaWorker(
+export function startJavaWorker(
   { bootstrap, directory }: Cluster,
   config: Config,
   libraries: string,
@@ -50,35 +48,7 @@ export async function startJavaWorker(
     'producer.batch.size': String(1 << 19),
   }
   // Naru does not write the context headers either.
-  const files = [worker, { ...config, 'extended.headers.enabled': 'false' }].map(
-    async (settings, index) => {
-      const file = join(directory, `connect-${index}.properties`)
-      await writeFile(
-        file,
-        Object.entries(settings)
-          .map((entry) => entry.join('='))
-          .join('\n'),
-      )
-      return file
-    },
-  )
-  const options = [
-    ...flags,
-    '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
-    '-cp',
-    join(libraries, '*'),
-  ]
+  const configs = [worker, { ...config, 'extended.headers.enabled': 'false' }]
   const main = 'org.apache.kafka.connect.cli.ConnectStandalone'
-  const child = spawn('java', [...options, main, ...(await Promise.all(files))], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  })
-  await once(child, 'spawn')
-  const exited = once(child, 'exit')
-  return {
-    pid: child.pid as number,
-    async [Symbol.asyncDispose]() {
-      child.kill('SIGKILL')
-      await exited
-    },
-  }
+  return startJava({ main, libraries, flags, configs, directory })
 }

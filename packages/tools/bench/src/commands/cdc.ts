@@ -1,16 +1,9 @@
 /** Compares PostgresSource with Debezium, each in its own Connect worker, on a temporary broker. */
-import { scheduler } from 'node:timers/promises'
 import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import {
-  Failure,
-  type Format,
-  interruptSignal,
-  printHint,
-  printRows,
-  type View,
-} from '@naru/cli/toolkit'
+import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli/toolkit'
 import { type Client, connect } from '@naru/client'
 import pg from 'pg'
+import { measureBacklog } from '../backlog.ts'
 import {
   type Cluster,
   type Config,
@@ -18,7 +11,6 @@ import {
   startNaruWorker,
   type Worker,
 } from '../cdc/workers.ts'
-import { cpuSeconds, residentMb } from '../process-usage.ts'
 import type { Measurement } from '../streams/measure.ts'
 
 interface Options {
@@ -35,8 +27,6 @@ type Row = Measurement & { readonly workload: string; readonly connector: string
 type StartWorker = (cluster: Cluster, config: Config) => Promise<Worker>
 
 const rowsPerTransaction = 1000
-const sampleIntervalMs = 100
-const stallTimeoutMs = 120_000
 
 export const view: View<Row> = {
   kind: 'CdcBenchReport',
@@ -142,38 +132,13 @@ function connectorConfig(url: URL, { schemas = false }: Options): Config {
   }
 }
 
-/** Rates cover the first record in the topic to the last. Memory covers the worker's whole life. */
 async function measure(
   client: Client,
   { pid }: Worker,
-  rows: number,
+  records: number,
   signal: AbortSignal,
 ): Promise<Measurement> {
   const topic = await client.admin.describeTopic('bench.public.orders')
-  const sample = async () => ({
-    count: Number((await client.admin.offsets(topic)).get(0)?.end),
-    timeMs: performance.now(),
-    cpuS: await cpuSeconds(pid),
-  })
-  let first = await sample()
-  let last = first
-  let peakRssMb = 0
-  while (last.count < rows) {
-    await scheduler.wait(sampleIntervalMs, { signal })
-    peakRssMb = Math.max(await residentMb(pid), peakRssMb)
-    const next = await sample()
-    if (next.count === 0) first = next
-    if (next.count > last.count) last = next
-    if (next.timeMs - last.timeMs > stallTimeoutMs) {
-      throw new Failure(
-        'SERVICE_EXITED',
-        `The connector stalled after ${last.count} of ${rows} rows`,
-      )
-    }
-  }
-  return {
-    recordsPerS: (rows * 1000) / (last.timeMs - first.timeMs),
-    recordsPerCpuS: rows / (last.cpuS - first.cpuS),
-    peakRssMb,
-  }
+  const written = async () => Number((await client.admin.offsets(topic)).get(0)?.end)
+  return measureBacklog(pid, { records, written }, signal)
 }
