@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { type Client, connect } from '@naru/client'
 import { supportedFeatures } from '@naru/metadata'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
@@ -74,10 +74,9 @@ async function startOldest(broker: ClusterBroker): Promise<string> {
 }
 
 /** Starts a group member that commits as it reads. Returns the positions that it has seen. */
-async function startGroupMember(bootstrap: string): Promise<Set<string>> {
+async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncDisposable> {
   const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
   const consumer = kafka.consumer({ groupId: 'billing', retry: { retries: 20 } })
-  onTestFinished(() => consumer.disconnect(), 60_000)
   const seen = new Set<string>()
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({
@@ -85,7 +84,7 @@ async function startGroupMember(bootstrap: string): Promise<Set<string>> {
       for (const { offset } of batch.messages) seen.add(`${batch.partition}@${offset}`)
     },
   })
-  return seen
+  return Object.assign(seen, { [Symbol.asyncDispose]: () => consumer.disconnect() })
 }
 
 it('rolls forward, back and forward under load, finalizes, and then rejects the old code', async () => {
@@ -97,7 +96,7 @@ it('rolls forward, back and forward under load, finalizes, and then rejects the 
   await client.admin.createTopic(topic, { partitions, replicas: 3 })
   const recorder = new AckRecorder(client, { topic, partitions })
   recorder.start()
-  const seen = await startGroupMember(cluster.bootstrap)
+  await using seen = await startGroupMember(cluster.bootstrap)
   const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
   let restarts = 0
   const roll = async (
