@@ -1,0 +1,57 @@
+// Large inputs must not freeze a page. Prints the longest time for which each page was blocked.
+import { connect } from '@naru/client'
+import { apis } from '@naru/protocol'
+import { startCluster } from '@naru/testing'
+import { expect, it } from 'vitest'
+import { openBrowser } from '../support/console/browser.ts'
+import { WireClient } from '../support/wire-client.ts'
+
+it('renders one page of 5,000 topics, and the beginning of a 1 MB record', async () => {
+  await using cluster = await startCluster({ startupTimeoutMs: 120_000 })
+  await using client = await connect(cluster.bootstrap, {
+    retryTimeoutMs: 120_000,
+    requestTimeoutMs: 120_000,
+  })
+  const { url } = await cluster.startService('console')
+  await using browser = await openBrowser(url)
+  const page = await browser.context.newPage()
+  const see = (text: string) => page.getByText(text).first().waitFor()
+  const names = Array.from({ length: 5000 }, (_, index) => `topic-${index}`)
+  await using wire = new WireClient(cluster.bootstrap, { requestTimeoutMs: 120_000 })
+  for (let start = 0; start < names.length; start += 500) {
+    const topics = names.slice(start, start + 500).map((name) => ({
+      name,
+      numPartitions: 1,
+      replicationFactor: 1,
+      assignments: [],
+      configs: [],
+    }))
+    await wire.request(apis.createTopics, 5, { topics, timeoutMs: 120_000, validateOnly: false })
+  }
+  console.log(`Created ${names.length} topics`)
+  await using producer = client.producer()
+  const value = JSON.stringify(Array.from({ length: 77_000 }, (_, id) => ({ id: id + 10_000 })))
+  await producer.send({ topic: 'topic-4999', value })
+  await page.goto('/')
+  await page.evaluate(`longest = 0
+    new PerformanceObserver((list) => {
+      for (const { duration } of list.getEntries()) longest = Math.max(longest, duration)
+    }).observe({ type: 'longtask' })`)
+  const report = async (view: string) =>
+    console.log(
+      `${view}: longest task above 50 ms: ${await page.evaluate('[longest, longest = 0][0]')} ms`,
+    )
+
+  await page.goto('/#/topics?q=topic-&sort=-Name')
+  await see('1–25 of 5,000')
+  expect(await page.locator('tbody tr').count()).toBe(25)
+  await report('topics')
+  await page.getByRole('link', { name: 'topic-4999' }).click()
+  await page.getByRole('button', { name: 'Open record 0/0' }).click()
+  await see('Only the beginning is shown')
+  await report('record')
+  await page.goto('/#/timeline')
+  await see('topic created')
+  await report('timeline')
+  expect(browser.problems).toEqual([])
+})
