@@ -17,7 +17,7 @@ import {
   noProducerId,
   readBatchHeader,
 } from './batch-header.ts'
-import { decodeMarker } from './control-batch.ts'
+import { decodeMarker, producerResetMarker } from './control-batch.ts'
 import { isKeyed } from './keyed-producer.ts'
 
 /** Compaction holds offsets in doubles. */
@@ -70,6 +70,9 @@ function problemOf(batch: Buffer, header: BatchHeader, expectedOffset: bigint): 
   const needsAllocatedId = isTransactional(attributes) || isControl(attributes)
   if (needsAllocatedId ? producerId < 0n || isKeyed(producerId) : producerId < noProducerId)
     return `has the invalid producer id ${producerId}`
+  // No marker could end this transaction.
+  if (producerId === producerResetMarker.producerId && needsAllocatedId && !isControl(attributes))
+    return `has the reserved producer id ${producerId}`
   return isControl(attributes) && !isReadableControlBatch(batch, header)
     ? 'is a malformed control batch'
     : undefined

@@ -85,6 +85,7 @@ it.each<[string, () => Buffer[]]>([
   ['too many offsets', () => [filler(0n, 2 ** 31), batch(2n ** 31n)]],
   ['too many batches', () => Array.from({ length: 10_001 }, (_, i) => filler(BigInt(i), 1))],
   ['a transaction without a producer', () => [batch(0n, { isTransactional: true })]],
+  ['a reserved producer id', () => [batch(0n, inTransaction(producerResetMarker.producerId))]],
   ['a marker without a producer', () => [marker(0n, -1n, true)]],
 ])('rejects an append with %s as a whole', async (_, batches) => {
   expect(await mirror(...batches())).toBe('INVALID_RECORD')
