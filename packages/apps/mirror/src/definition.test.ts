@@ -37,3 +37,9 @@ it('excludes a removed topic from wildcards until it is added again', () => {
   expect(selected(added)).toEqual(['orders-1', 'users'])
   expect(selected(withoutTopics(added, ['*']))).toEqual([])
 })
+
+it('selects a pattern that is added after a wider one was removed', () => {
+  const definition = withTopics(withoutTopics(all, ['*', 'orders-test']), ['orders-*'])
+  const topics = ['orders-1', 'orders-test', 'users']
+  expect(topics.filter((topic) => selectsTopic(definition, topic))).toEqual(['orders-1'])
+})

@@ -54,8 +54,17 @@ export function selectsTopic(
   topic: string,
 ): boolean {
   if (topics.includes(topic)) return true
-  if (topic.startsWith('_') || excludedTopics.some((entry) => matches(entry, topic))) return false
-  return topics.some((pattern) => matches(pattern, topic))
+  if (topic.startsWith('_')) return false
+  const exclusions = excludedTopics.filter((entry) => matches(entry, topic))
+  // A removal drops the patterns that it covers, so such a pattern was added later.
+  return topics.some(
+    (pattern) => matches(pattern, topic) && exclusions.every((entry) => matches(entry, pattern)),
+  )
+}
+
+/** A command without patterns applies to all topics. */
+export function isRequested(patterns: readonly string[], topic: string): boolean {
+  return patterns.length === 0 || patterns.some((pattern) => matches(pattern, topic))
 }
 
 export function withTopics(definition: Definition, patterns: readonly string[]): Definition {
