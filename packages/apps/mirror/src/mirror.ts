@@ -1,9 +1,8 @@
-import { readFile } from 'node:fs/promises'
-import { type Client, connect, securityOptions } from '@naru/client'
-import { parseProperties } from '@naru/model'
+import { type Client, connect } from '@naru/client'
 import type { CompressionType } from '@naru/records'
 import type { ServiceContext } from '@naru/service-kit'
 import { type Definition, selectsTopic } from './definition.ts'
+import { readSourceConfig } from './source-config.ts'
 import type { Link, Store } from './store.ts'
 
 /** What the mirrors of one worker share. */
@@ -68,8 +67,7 @@ export class Mirror implements AsyncDisposable {
   async #connect(): Promise<Client> {
     const { name, source, sourceConfig: file } = this.#initial
     const { clock, random } = this.context
-    const settings = file ? parseProperties(await readFile(file, 'utf8'), file) : []
-    const security = securityOptions(Object.fromEntries(settings.map((s) => [s.name, s.value])))
+    const security = file ? await readSourceConfig(file, source) : {}
     const timeouts = { retryTimeoutMs: 10_000, unknownTopicTimeoutMs: 2000 }
     return connect(source, { ...security, ...timeouts, clientId: `mirror-${name}`, clock, random })
   }

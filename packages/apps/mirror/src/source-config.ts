@@ -1,0 +1,31 @@
+/** Reads the client properties of a source. A caller of the API chooses the file and the source. */
+import { readFile, stat } from 'node:fs/promises'
+import { type SecurityOptions, securityOptions } from '@naru/client'
+import { parseProperties } from '@naru/model'
+
+const maxFileBytes = 1 << 20
+
+/** Rejects a `source` that the file's `bootstrap.servers`, if it has one, does not list. */
+export async function readSourceConfig(file: string, source: string): Promise<SecurityOptions> {
+  const stats = await stat(file)
+  if (!stats.isFile() || stats.size > maxFileBytes)
+    throw new Error(`${file} must be a regular file of at most ${maxFileBytes} bytes`)
+  const properties = propertiesOf(await readFile(file, 'utf8'), file)
+  const allowed = addressesOf(properties['bootstrap.servers'] ?? source)
+  const foreign = addressesOf(source).find((address) => !allowed.includes(address))
+  if (foreign !== undefined) throw new Error(`bootstrap.servers in ${file} must list ${foreign}`)
+  return securityOptions(properties)
+}
+
+function propertiesOf(text: string, file: string): Record<string, string> {
+  try {
+    return Object.fromEntries(parseProperties(text, file).map(({ name, value }) => [name, value]))
+  } catch {
+    // The parser's error quotes the line, which may be a secret.
+    throw new Error(`${file} must have only key=value lines`)
+  }
+}
+
+function addressesOf(servers: string): string[] {
+  return servers.split(',').map((address) => address.trim())
+}
