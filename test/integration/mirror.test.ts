@@ -18,6 +18,7 @@ import {
   commitOffset,
   createMirror,
   fastCoordinators,
+  joinGroup,
   recordsIn,
   runMirrorGuides,
   startWorker,
@@ -65,6 +66,18 @@ const untilError = (name: string, text: string) =>
 async function createFilled(topic: string, count: number, configs = {}): Promise<void> {
   await source.admin.createTopic(topic, { partitions: 1, configs })
   await source.producer({ compression: 'zstd' }).sendAll(numbered(topic, count))
+}
+
+/** Resolves once a pass that began after the call has ended. The topic must be mirrored. */
+async function untilSynced(topic: string): Promise<void> {
+  const read = async (client: Client) =>
+    (await client.admin.describeTopicConfigs(topic)).find(({ name }) => name === 'retention.ms')
+  // The first change may be copied by a pass that has already begun.
+  for (let pass = 0; pass < 3; pass++) {
+    const value = String(Number((await read(source))?.value) + 1)
+    await source.admin.alterTopicConfigs(topic, { 'retention.ms': value })
+    await eventually('a pass', async () => (await read(target))?.value === value || undefined)
+  }
 }
 
 /** Resolves once no worker copies the topic. */
@@ -135,6 +148,12 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     expect(await target.admin.groups.offsets('moved')).toMatchObject([{ offset: 9n }])
   })
 
+  it('copies the offsets of a Streams application', async () => {
+    await (await joinGroup(source, 'app', 'naru-streams'))[Symbol.asyncDispose]()
+    await commitOffset(source, 'app', 'p-ledger', 5n)
+    await untilCommitted(target, 'app', 'p-ledger', 5n)
+  })
+
   it('promotes a topic with an open transaction only if forced', async () => {
     await using producer = source.producer({ transactionalId: 'ledger' })
     await (await producer.beginTransaction()).send({ topic: 'p-later', value: 'open' })
@@ -172,6 +191,53 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     const values = (await recordsIn(target, topic)).map(({ value }) => value)
     expect(values.filter(Boolean)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'committed'])
     expect(await post(`${topic}/verify`)).toMatchObject([{ error: null }])
+  })
+})
+
+describe('a promotion', { timeout: 120_000 }, () => {
+  const rejectionOf = async (body: object) => (await post('m/promote', body)).message
+
+  it('fails, as does verify, if a selected topic has no copy', async () => {
+    await target.admin.createTopic('m-taken', { partitions: 1 })
+    for (const topic of ['m-busy', 'm-deleted', 'm-ended', 'm-taken']) await createFilled(topic, 2)
+    await mirror('m', ['m-*'])
+    await untilStatus(worker, 'm', ({ topics }) => topics.filter((t) => t.lag === 0).length === 3)
+    await untilStatus(worker, 'm', ({ topics }) => topics[3]?.error)
+    const reason = expect.stringContaining('m-taken already exists on the target')
+    expect(await rejectionOf({})).toEqual(reason)
+    const uncopied = { topic: 'm-taken', partition: null, records: 0, error: reason }
+    expect(await post('m/verify')).toContainEqual(uncopied)
+    const metrics = await (await fetch(`${worker.url}/metrics`)).text()
+    expect(metrics).toContain('naru_mirror_sync_errors{mirror="m"} 1')
+  })
+
+  it('fails if members on the target prevent copying the offsets of a group', async () => {
+    await using _member = await joinGroup(target, 'busy')
+    await commitOffset(source, 'busy', 'm-busy', 1n)
+    expect(await rejectionOf({ topics: ['m-busy'] })).toContain('Group busy has members')
+  })
+
+  it('fails if another topic has replaced the copy', async () => {
+    const topics = ['m-deleted']
+    await post('m/remove', { topics })
+    await untilSynced('m-busy')
+    await target.admin.deleteTopic('m-deleted')
+    await target.admin.createTopic('m-deleted', { partitions: 1 })
+    expect(await rejectionOf({ topics })).toBe('Target topic m-deleted was deleted')
+  })
+
+  it("that was interrupted keeps the source's offsets from skipping local records", async () => {
+    const topic = 'm-ended'
+    await target.admin.alterTopicConfigs(topic, { 'naru.mirror.state': 'promoting' })
+    await target.writeMirrored({ topic, partition: 0 }, Buffer.alloc(0))
+    await target.admin.alterTopicConfigs(topic, { 'naru.mirror.state': undefined })
+    await target.producer().send({ topic, value: 'local' })
+    await commitOffset(source, 'late', topic, 4n)
+    await commitOffset(source, 'late', 'm-busy', 1n)
+    await untilCommitted(target, 'late', 'm-busy', 1n)
+    expect((await target.admin.groups.offsets('late')).map(({ offset }) => offset)).not.toContain(
+      4n,
+    )
   })
 })
 
@@ -217,6 +283,40 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     await untilCaughtUp(worker, 'eu')
     const { code, stdout } = await naru(['mirror', 'verify', 'eu', '--url', worker.url])
     expect([code, stdout]).toEqual([10, expect.stringContaining('differs from its copy')])
+  })
+
+  it("copies a topic that is named with its prefix, and no offset below the copy's start", async () => {
+    await createFilled('us.eu.views', 3)
+    await post('eu/add', { topics: ['us.eu.views'] })
+    await untilCaughtUp(worker, 'eu')
+    await target.admin.deleteRecords('eu.us.eu.views', new Map([[0, 2n]]))
+    await commitOffset(source, 'slow', 'us.eu.views', 1n)
+    await untilCommitted(target, 'slow', 'eu.us.eu.views', 2n)
+  })
+
+  it('copies a topic from the start if its copy is deleted while records arrive', async () => {
+    await createFilled('live', 2)
+    await mirror('again', ['live'], 'prefixed')
+    await untilCaughtUp(worker, 'again')
+    const { topicId } = await target.admin.describeTopic('again.live')
+    await target.admin.deleteTopic('again.live')
+    await source.producer().send({ topic: 'live', value: 'v2' })
+    await eventually('the topic is recreated', async () => {
+      const copy = await target.admin.findTopic('again.live')
+      return copy?.topicId === topicId ? undefined : copy
+    })
+    const records = await eventually('the records are copied', async () => {
+      const copies = await recordsIn(target, 'again.live')
+      return copies.length >= 3 ? copies : undefined
+    })
+    expect(records.map(({ value }) => value)).toEqual(['v0', 'v1', 'v2'])
+  })
+
+  it('leaves no topics to a successor of the other mode', async () => {
+    await callJson(worker, 'DELETE /mirrors/again')
+    await mirror('again', [])
+    expect(await callJson(worker, 'GET /mirrors/again')).toMatchObject({ topics: [] })
+    expect(await callJson(worker, 'DELETE /mirrors/again')).toEqual({})
   })
 
   it('does not copy records back to the cluster that they came from', async () => {
@@ -269,6 +369,10 @@ describe('a diverged source', { timeout: 120_000 }, () => {
     await untilError(short, 'truncated from offset 3 to 2')
     await untilError(rewritten, 'its batch at offset 2 differs from the copy')
     await untilError(expired, 'deleted offsets 2 to 3 before they were copied')
+    expect((await post(`${expired}/verify`))[0].error).toContain('before they were copied')
+    await source.admin.deleteRecords(rewritten, new Map([[0, 3n]]))
+    await untilSynced(rewritten)
+    expect(await recordsIn(target, rewritten)).toHaveLength(3)
     const { code, stdout } = await naru(['mirror', 'status', short, '--url', worker.url])
     expect([code, stdout]).toEqual([
       10,

@@ -56,6 +56,28 @@ export function commitOffset(client: Client, group: string, topic: string, offse
   return client.admin.groups.commit(group, [entry])
 }
 
+/** Resolves once the group has the member, which leaves when it is disposed of. */
+export async function joinGroup(client: Client, groupId: string, protocolType = 'consumer') {
+  const joined = Promise.withResolvers<void>()
+  const membership = client.groupMembership(
+    { groupId },
+    {
+      protocolType,
+      protocols: () => [{ name: 'none', metadata: Buffer.alloc(0) }],
+      assign: () => new Map(),
+      onAssigned: () => joined.resolve(),
+    },
+  )
+  const running = membership.run()
+  await Promise.race([joined.promise, running])
+  return {
+    async [Symbol.asyncDispose]() {
+      membership.stop()
+      await running
+    },
+  }
+}
+
 /** All records of a topic, by partition and offset. */
 export async function recordsIn(
   client: Client,

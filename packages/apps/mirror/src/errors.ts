@@ -14,6 +14,10 @@ export function recreatedError(topic: string): DivergenceError {
   return new DivergenceError(`Source topic ${topic} was deleted and recreated`)
 }
 
+export function deletedError(topic: string): Error {
+  return new Error(`Target topic ${topic} was deleted`)
+}
+
 export function hasKafkaError(error: unknown, expected: KafkaError): boolean {
   return NaruError.is(error) && isError(error.kafka, expected)
 }

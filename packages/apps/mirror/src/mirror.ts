@@ -1,7 +1,7 @@
 import { type Client, connect } from '@naru/client'
 import type { CompressionType } from '@naru/records'
 import type { ServiceContext } from '@naru/service-kit'
-import { type Definition, selectsTopic } from './definition.ts'
+import { type Definition, selectsTopic, targetTopicOf } from './definition.ts'
 import { readSourceConfig } from './source-config.ts'
 import type { Link, Store } from './store.ts'
 
@@ -39,8 +39,7 @@ export class Mirror implements AsyncDisposable {
 
   /** The topics that exist on the target, including removed and promoted ones. */
   get links(): Link[] {
-    const links = this.context.store.linksOf(this.#initial.name)
-    return links.filter(({ targetTopicId }) => targetTopicId !== '')
+    return linksOf(this.context.store, this.#initial).filter((link) => link.targetTopicId !== '')
   }
 
   /** The topics that are being copied. */
@@ -71,6 +70,13 @@ export class Mirror implements AsyncDisposable {
     const timeouts = { retryTimeoutMs: 10_000, unknownTopicTimeoutMs: 2000 }
     return connect(source, { ...security, ...timeouts, clientId: `mirror-${name}`, clock, random })
   }
+}
+
+/** Omits the links that a deleted mirror of the same name, but of the other mode, has left. */
+export function linksOf({ links }: Store, definition: Definition): Link[] {
+  const isOwn = ({ mirror, topic, targetTopic }: Link) =>
+    mirror === definition.name && targetTopic === targetTopicOf(definition, topic)
+  return [...links.values().filter(isOwn)]
 }
 
 export function partitionsOf({ partitions }: Link): number[] {

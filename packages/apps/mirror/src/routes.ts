@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream'
 import { sleep } from '@naru/base'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
-import { matches, mirrorRequest, topicPatterns } from './definition.ts'
+import { isRequested, matches, mirrorRequest, topicPatterns } from './definition.ts'
 import { type Mirror, partitionsOf } from './mirror.ts'
 import * as definitions from './operations/definitions.ts'
 import { promote } from './operations/promote.ts'
 import { statusOf } from './operations/status.ts'
-import { type Verification, verifyPartition } from './operations/verify.ts'
+import { uncopiedTopics, verifyPartition } from './operations/verify.ts'
 import type { Link } from './store.ts'
 import type { Worker } from './worker.ts'
 
@@ -73,8 +73,8 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
   )
   app.post('/mirrors/:name/verify', changingTopics, async ({ params, body }, reply) => {
     const mirror = await find(params.name)
-    const links = select(mirror, body.topics)
-    return reply.type('application/json').send(Readable.from(verifyAll(mirror, links)))
+    const results = verifyAll(mirror, select(mirror, body.topics), body.topics)
+    return reply.type('application/json').send(Readable.from(results))
   })
 }
 
@@ -83,19 +83,21 @@ function select(mirror: Mirror, patterns: readonly string[]): Link[] {
   const { links, activeLinks, definition } = mirror
   const unknown = patterns.find((pattern) => !links.some(({ topic }) => matches(pattern, topic)))
   const selected =
-    patterns.length === 0
-      ? activeLinks
-      : links.filter(({ topic }) => patterns.some((pattern) => matches(pattern, topic)))
+    patterns.length === 0 ? activeLinks : links.filter(({ topic }) => isRequested(patterns, topic))
   if (unknown === undefined && selected.length > 0)
     return selected.sort((a, b) => (a.topic < b.topic ? -1 : 1))
   throw new HttpError(404, `Mirror ${definition.name} is not copying ${unknown ?? 'any topic'}`)
 }
 
 /** Yields a JSON array, preceded by whitespace that keeps the connection from timing out. */
-async function* verifyAll(mirror: Mirror, links: readonly Link[]): AsyncGenerator<string> {
+async function* verifyAll(
+  mirror: Mirror,
+  links: readonly Link[],
+  patterns: readonly string[],
+): AsyncGenerator<string> {
   using stack = new DisposableStack()
   const { signal } = stack.adopt(new AbortController(), (request) => request.abort())
-  const results: Verification[] = []
+  const results = uncopiedTopics(mirror, patterns)
   for (const link of links) {
     for (const partition of partitionsOf(link)) {
       const pending = verifyPartition(mirror, { link, partition }, signal)

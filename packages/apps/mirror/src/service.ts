@@ -103,6 +103,7 @@ function addMetrics(registry: Registry, worker: Worker): void {
       'failed_partitions',
       'Partitions that have stopped or are failing.',
     ],
+    [Gauge, 'syncErrors', 'sync_errors', 'Errors in copying topics, configs and group offsets.'],
     [Counter, 'copiedBytes', 'copied_bytes_total', 'Bytes of the source batches that were copied.'],
   ] as const
   for (const [Metric, field, suffix, help] of table) {

@@ -124,10 +124,6 @@ export class Store {
     return store
   }
 
-  linksOf(mirror: string): Link[] {
-    return [...this.links.values().filter((link) => link.mirror === mirror)]
-  }
-
   /** Writes to the state topic. The tables change once the record is read back. */
   async report(record: StoreRecord): Promise<void> {
     await this.#producer.send({ ...record, topic: stateTopic, partition: 0 })

@@ -6,7 +6,7 @@ import type { ServiceCallOptions } from '../services/service-call.ts'
 
 export const view: View<Verification> = {
   kind: 'MirrorVerification',
-  name: ({ topic, partition }) => `${topic}:${partition}`,
+  name: ({ topic, partition }) => (partition === null ? topic : `${topic}:${partition}`),
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },

@@ -1,6 +1,7 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
 import type { Client, FetchedBatches, Producer, Transaction } from '@naru/client'
 import type { RecordHeader, StoredRecord } from '@naru/records'
+import { deletedError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { shardOf } from '../shards.ts'
 import { type Checkpoint, partitionKey, stateTopic } from '../store.ts'
@@ -101,6 +102,7 @@ export class PrefixedCopy implements CopyStrategy {
         transactionalId,
         transactionTimeoutMs,
         compression,
+        allowAutoTopicCreation: false,
         bufferMemory: 4 << 20,
       }),
     )
@@ -130,6 +132,9 @@ export class PrefixedCopy implements CopyStrategy {
       let targetOffset = Number(await sent)
       for (const offset of offsets) addRecord(checkpoint.runs, offset, targetOffset++)
     }
+    // The producer writes by name, and a recreated topic must be copied from the start.
+    const { topicId } = await this.#context.target.topic(link.targetTopic, { create: false })
+    if (topicId !== link.targetTopicId) throw deletedError(link.targetTopic)
     const record = this.#context.store.checkpoints.record(partitionKey(link, partition), checkpoint)
     await transaction.send({ ...record, topic: stateTopic, partition: 0 })
   }

@@ -11,7 +11,7 @@ import {
   withTopics,
 } from '../definition.ts'
 import { messageOf } from '../errors.ts'
-import { Mirror, type WorkerContext } from '../mirror.ts'
+import { linksOf, Mirror, type WorkerContext } from '../mirror.ts'
 import { linkKey, type Store } from '../store.ts'
 import { isNaru } from '../sync/topic-sync.ts'
 
@@ -62,7 +62,7 @@ export function removeTopics(
 ): Promise<void> {
   return update(store, () => {
     const before = requireMirror(store, name)
-    const links = store.linksOf(name)
+    const links = linksOf(store, before)
     const known = [...before.topics, ...links.map(({ topic }) => topic)]
     const unknown = patterns.find(
       (pattern) => !known.some((entry) => matches(pattern, entry) || matches(entry, pattern)),
@@ -81,7 +81,8 @@ export function removeTopics(
 export async function deleteMirror({ store, target }: WorkerContext, name: string): Promise<void> {
   const topicIds = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId))
   await update(store, () => {
-    const links = requireMirror(store, name).mode === 'preserve' ? store.linksOf(name) : []
+    const definition = requireMirror(store, name)
+    const links = definition.mode === 'preserve' ? linksOf(store, definition) : []
     const readOnly = links.find((link) => !link.isPromoted && topicIds.has(link.targetTopicId))
     if (readOnly !== undefined) {
       const message = `Topic ${readOnly.topic} would stay read-only; promote it, or remove it from the mirror and delete it`

@@ -2,11 +2,12 @@
 import { abortable, sleep } from '@naru/base'
 import { kafkaErrors, mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
-import { hasKafkaError, messageOf } from '../errors.ts'
+import { isRequested } from '../definition.ts'
+import { deletedError, hasKafkaError, messageOf } from '../errors.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, linkKey, partitionKey } from '../store.ts'
 import { syncGroups } from '../sync/group-sync.ts'
-import { configValue } from '../sync/topic-configs.ts'
+import { mirrorStateOf } from '../sync/topic-configs.ts'
 import { TopicSync } from '../sync/topic-sync.ts'
 
 export interface Promotion {
@@ -15,6 +16,8 @@ export interface Promotion {
 }
 
 export interface PromotionOptions {
+  /** The patterns that selected the links. */
+  readonly topics: readonly string[]
   /** Promotes topics that have not caught up, or whose source is unreachable. */
   readonly force?: boolean
   /** Only checks that the topics can be promoted. */
@@ -31,7 +34,7 @@ const propagationTimeoutMs = 30_000
 export async function promote(
   mirror: Mirror,
   links: readonly Link[],
-  { force = false, dryRun = false }: PromotionOptions,
+  { topics, force = false, dryRun = false }: PromotionOptions,
 ): Promise<Promotion[]> {
   const { name, mode } = mirror.definition
   if (mode === 'prefixed')
@@ -41,9 +44,12 @@ export async function promote(
   for (const link of pending)
     if ((await stateOf(mirror, link)) === 'mirroring') mirroring.push(link)
   if (!force && mirroring.length > 0) {
-    await finishCopying(mirror, mirroring).catch((error: unknown) => {
+    try {
+      await finishSync(mirror, pending, topics)
+      await finishCopying(mirror, mirroring)
+    } catch (error) {
       throw new HttpError(409, `${messageOf(error)}. A forced promotion skips this check`)
-    })
+    }
   } else if (!dryRun) {
     await abortable(syncGroups(mirror, mirroring), AbortSignal.timeout(forcedSyncMs)).catch(
       () => {},
@@ -53,13 +59,26 @@ export async function promote(
   return links.map(({ topic, partitions }) => ({ topic, partitions }))
 }
 
-async function stateOf({ context }: Mirror, { topic }: Link): Promise<string> {
-  return configValue(await context.target.admin.describeTopicConfigs(topic), mirrorStateConfig)
+/** Rejects if the copy was deleted: a topic of the same name does not have its records. */
+async function stateOf({ context: { target } }: Mirror, link: Link): Promise<string> {
+  if ((await target.admin.findTopic(link.topic))?.topicId !== link.targetTopicId)
+    throw new HttpError(409, deletedError(link.topic).message)
+  return mirrorStateOf(target, link.topic)
+}
+
+/** Rejects if `links` lack a requested topic or partition of the source. */
+async function finishSync(mirror: Mirror, links: readonly Link[], patterns: readonly string[]) {
+  const sync = await TopicSync.begin(mirror)
+  const known = new Map(links.map(({ topic, partitions }) => [topic, partitions]))
+  const requested = sync.selectedTopics.filter((topic) => isRequested(patterns, topic))
+  for (const topic of new Set([...known.keys(), ...requested])) await sync.sync(topic)
+  const added = mirror.activeLinks.find(
+    ({ topic, partitions }) => isRequested(patterns, topic) && known.get(topic) !== partitions,
+  )
+  if (added !== undefined) throw new Error(`Topic ${added.topic} has new partitions; try again`)
 }
 
 async function finishCopying(mirror: Mirror, links: readonly Link[]): Promise<void> {
-  const sync = await TopicSync.begin(mirror)
-  for (const { topic } of links) await sync.sync(topic)
   let isQuiet = false
   let before: string | undefined
   for (let attempt = 1; !isQuiet; attempt++) {
@@ -72,16 +91,20 @@ async function finishCopying(mirror: Mirror, links: readonly Link[]): Promise<vo
     if (!isQuiet && attempt === catchUpAttempts)
       throw new Error(problem ?? 'The source is still receiving records; stop its producers')
   }
-  await syncGroups(mirror, links)
+  const [group] = await syncGroups(mirror, links)
+  if (group !== undefined)
+    throw new Error(`Group ${group} has members on the target; stop them to copy its offsets`)
 }
 
 async function progressOf(mirror: Mirror, link: Link) {
   const { target, store } = mirror.context
   const { topic } = link
   const source = await mirror.source()
-  const ends = await target.offsets(topic, 'latest')
-  const stableEnds = await target.offsets(topic, 'latest', undefined, 'read_committed')
-  const sourceEnds = await source.offsets(topic, 'latest')
+  // The metadata that a client has cached may lack new partitions.
+  const partitions = partitionsOf(link)
+  const ends = await target.offsets(topic, 'latest', partitions)
+  const stableEnds = await target.offsets(topic, 'latest', partitions, 'read_committed')
+  const sourceEnds = await source.offsets(topic, 'latest', partitions)
   const problems = [...sourceEnds].flatMap(([partition, sourceEnd]) => {
     const subject = `Partition ${topic}:${partition}`
     const failure = store.failures.get(partitionKey(link, partition))

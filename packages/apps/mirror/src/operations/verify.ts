@@ -2,13 +2,17 @@
 import { max, min } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
 import type { StoredRecord } from '@naru/records'
+import { isRequested, selectsTopic } from '../definition.ts'
 import { messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
 import { configValue } from '../sync/topic-configs.ts'
 
-export interface Verification extends TopicPartition {
+export interface Verification {
+  readonly topic: string
+  /** Null for a topic that has no copy. */
+  readonly partition: number | null
   /** The number of records that are identical. */
   readonly records: number
   /** The first difference, or why the comparison failed. */
@@ -27,13 +31,23 @@ type Records = AsyncIterator<StoredRecord, undefined>
 
 const isolationLevel = 'read_committed'
 
+/** The requested topics that could not be created on the target. */
+export function uncopiedTopics(mirror: Mirror, patterns: readonly string[]): Verification[] {
+  const { definition, context, links } = mirror
+  const copied = new Set(links.map(({ topic }) => topic))
+  return Object.entries(context.store.syncErrors.get(definition.id)?.topics ?? {})
+    .filter(([topic]) => !copied.has(topic))
+    .filter(([topic]) => selectsTopic(definition, topic) && isRequested(patterns, topic))
+    .map(([topic, error]) => ({ topic, partition: null, records: 0, error }))
+}
+
 /** Covers what has been copied and what both clusters still retain. */
 export async function verifyPartition(
   mirror: Mirror,
   { link, partition }: { link: Link; partition: number },
   signal: AbortSignal,
 ): Promise<Verification> {
-  const { target } = mirror.context
+  const { target, store } = mirror.context
   const original = { topic: link.topic, partition }
   const copy = { topic: link.targetTopic, partition }
   let records = 0
@@ -48,7 +62,8 @@ export async function verifyPartition(
       await using copies = read(target, copy, span.target, signal)
       await compare(originals, copies, { ...span, isCompacted }, () => records++)
     }
-    return { ...original, records, error: null }
+    const failure = link.isPromoted ? undefined : store.failures.get(partitionKey(link, partition))
+    return { ...original, records, error: failure?.isPermanent ? failure.message : null }
   } catch (error) {
     return { ...original, records, error: messageOf(error) }
   }

@@ -1,5 +1,5 @@
 /** Decides which topic configs a mirror copies. */
-import type { TopicConfigEntry } from '@naru/client'
+import type { Client, TopicConfigEntry } from '@naru/client'
 import { mirrorStateConfig, topicConfigKey, validateTopicConfig } from '@naru/model'
 import type { Definition } from '../definition.ts'
 
@@ -60,6 +60,10 @@ export function configChanges(
   return Object.fromEntries(
     Object.entries(desired).filter(([name, value]) => current.get(name) !== value),
   )
+}
+
+export async function mirrorStateOf({ admin }: Client, topic: string): Promise<string> {
+  return configValue(await admin.describeTopicConfigs(topic), mirrorStateConfig)
 }
 
 export function configValue(configs: readonly TopicConfigEntry[], name: string): string {

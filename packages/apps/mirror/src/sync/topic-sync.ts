@@ -3,9 +3,9 @@ import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
 import { selectsTopic, targetTopicOf } from '../definition.ts'
 import { messageOf, recreatedError } from '../errors.ts'
-import type { Mirror } from '../mirror.ts'
-import { configTopic, type Link, linkKey, linkTable } from '../store.ts'
-import { type ConfigPolicy, configChanges, configValue } from './topic-configs.ts'
+import { type Mirror, partitionsOf } from '../mirror.ts'
+import { configTopic, type Link, linkKey, linkTable, partitionKey } from '../store.ts'
+import { type ConfigPolicy, configChanges, configValue, mirrorStateOf } from './topic-configs.ts'
 
 export class TopicSync {
   readonly #mirror: Mirror
@@ -29,12 +29,19 @@ export class TopicSync {
     return new TopicSync(mirror, source, topics, await isNaru(mirror.context.target))
   }
 
+  /** The topics that the mirror names, and those of the source that match its wildcards. */
+  get selectedTopics(): string[] {
+    const { definition } = this.#mirror
+    const named = definition.topics.filter((pattern) => !pattern.includes('*'))
+    const candidates = new Set([...named, ...this.#sourceTopics.keys()])
+    return [...candidates].filter((topic) => selectsTopic(definition, topic))
+  }
+
   /** Returns the errors by topic. */
   async syncAll(): Promise<Record<string, string>> {
-    const { definition, activeLinks, signal } = this.#mirror
+    const { activeLinks, signal } = this.#mirror
     const linked = new Set(activeLinks.map(({ topic }) => topic))
-    const named = definition.topics.filter((pattern) => !pattern.includes('*'))
-    const unlinked = new Set([...named, ...this.#sourceTopics.keys()]).difference(linked)
+    const unlinked = new Set(this.selectedTopics).difference(linked)
     const errors: [string, string][] = []
     for (const topic of [...unlinked, ...linked]) {
       if (signal.aborted || !selectsTopic(this.#mirror.definition, topic)) continue
@@ -56,23 +63,30 @@ export class TopicSync {
     if (link !== undefined && link.targetTopicId === copy?.topicId)
       return this.#update(link, original, copy)
     const origins = await this.#originsOf(topic)
-    if (origins === undefined) return
+    if (origins === undefined) {
+      if (!definition.topics.includes(topic)) return
+      throw new Error(`Source topic ${topic} is a copy of a topic of the target`)
+    }
     const { topicId } = original
     const names = { mirror: definition.name, topic, topicId, targetTopic }
     const pending = { ...names, targetTopicId: '', partitions: 0, origins, isPromoted: false }
     // A mirror in the opposite direction must find the origins as soon as the topic exists.
     if (link === undefined && copy === undefined) await this.#save(pending)
     const created = copy === undefined ? await this.#create(pending, original) : copy
-    await this.#requireUnused(created)
+    if (created.topicId === zeroTopicId)
+      throw new Error('The target must support topic ids (KIP-516)')
+    // A new topic may already hold aborted records that were meant for its deleted predecessor.
+    if (copy !== undefined) await this.#requireUnused(copy)
     await this.#update({ ...pending, targetTopicId: created.topicId }, original, created)
   }
 
   /** Returns undefined if copying the topic would return records to a cluster that has them. */
   async #originsOf(topic: string): Promise<string[] | undefined> {
-    const { name, mode } = this.#mirror.definition
+    const { name, mode, topics } = this.#mirror.definition
     const { clusterId } = await this.#source.admin.cluster.describe()
     // This ends a loop even if it passes through another tool, such as MirrorMaker.
-    if (mode === 'prefixed' && topic.split('.').slice(0, -1).includes(name)) return undefined
+    const hasPrefix = mode === 'prefixed' && topic.split('.').slice(0, -1).includes(name)
+    if (hasPrefix && !topics.includes(topic)) return undefined
     this.#sourceLinks ??= this.#readSourceLinks()
     const upstream = (await this.#sourceLinks).find(
       ({ targetTopic, isPromoted }) => targetTopic === topic && !isPromoted,
@@ -100,12 +114,8 @@ export class TopicSync {
   }
 
   /** An existing topic is adopted only if it is empty, as after a crash during its creation. */
-  async #requireUnused({ name, topicId }: TopicView): Promise<void> {
-    if (topicId === zeroTopicId) throw new Error('The target must support topic ids (KIP-516)')
-    const state = configValue(
-      await this.#target.admin.describeTopicConfigs(name),
-      mirrorStateConfig,
-    )
+  async #requireUnused({ name }: TopicView): Promise<void> {
+    const state = await mirrorStateOf(this.#target, name)
     const ends = await this.#target.offsets(name, 'latest')
     const isSuitable = (state === 'mirroring') === (this.#policy.mode === 'preserve')
     if (isSuitable && ends.values().every((end) => end === 0n)) return
@@ -124,17 +134,21 @@ export class TopicSync {
     const sourceConfigs = await this.#source.admin.describeTopicConfigs(link.topic)
     const changes = configChanges(sourceConfigs, targetConfigs, this.#policy)
     if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(copy.name, changes)
-    if (isPreserving) await this.#followLogStart(link.topic, targetConfigs)
+    if (isPreserving) await this.#followLogStart({ ...link, partitions }, targetConfigs)
   }
 
   /** Deletes the records that the source has deleted, in partitions that have copied them all. */
-  async #followLogStart(topic: string, configs: readonly TopicConfigEntry[]): Promise<void> {
+  async #followLogStart(link: Link, configs: readonly TopicConfigEntry[]): Promise<void> {
     if (configValue(configs, 'cleanup.policy') === 'compact') return
-    const sourceStarts = await this.#source.offsets(topic, 'earliest')
-    const starts = await this.#target.offsets(topic, 'earliest')
+    const { topic } = link
+    const { failures } = this.#mirror.context.store
+    // After a truncation, the copy has records that the source has lost.
+    const running = partitionsOf(link).filter((p) => !failures.has(partitionKey(link, p)))
+    const sourceStarts = await this.#source.offsets(topic, 'earliest', running)
+    const starts = await this.#target.offsets(topic, 'earliest', running)
     const advanced = [...sourceStarts].filter(([key, start]) => start > (starts.get(key) ?? start))
     if (advanced.length === 0) return
-    const ends = await this.#target.offsets(topic, 'latest')
+    const ends = await this.#target.offsets(topic, 'latest', running)
     const copied = advanced.filter(([key, start]) => start <= (ends.get(key) ?? 0n))
     await this.#target.admin.deleteRecords(topic, new Map(copied))
   }
