@@ -11,7 +11,14 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
   return withRetries(async () => {
     const { brokers: views } = await admin.cluster.describe()
     const states = await Promise.all(views.map((view) => fetchBroker(admin, view)))
+    // A moving partition lists its old and its new replicas. Its move may start or end at any time,
+    // so the moves are read on both sides, or that union could pass for the assignment.
+    const earlier = await admin.partitions.reassignments()
     const partitions = await admin.partitions.list()
+    const reassignments = await admin.partitions.reassignments()
+    const targets = new Map(
+      [...earlier, ...reassignments].map((move) => [formatPartition(move), move.target]),
+    )
     const sizes = new Map<string, number>()
     for (const replica of states
       .flatMap(({ directories }) => directories)
@@ -20,7 +27,6 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
       sizes.set(name, Math.max(sizes.get(name) ?? 0, Number(replica.sizeBytes)))
     }
     const sizeOf = (name: string) => sizes.get(name) ?? 0
-    const reassignments = await admin.partitions.reassignments()
     return {
       brokers: states.map(({ nodeId, rack, isEligible, directories }) => {
         const pendingBytes = reassignments
@@ -33,10 +39,10 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
         const freeBytes = Math.max(0, usableShare * freeSpace(directories) - pendingBytes)
         return { nodeId, rack, isEligible, freeBytes }
       }),
-      partitions: partitions.map(({ topic, partition, leader, replicas, removing, isr }) => ({
+      partitions: partitions.map(({ topic, partition, leader, replicas, isr }) => ({
         topic,
         partition,
-        replicas: replicas.filter((nodeId) => !removing.includes(nodeId)),
+        replicas: targets.get(formatPartition({ topic, partition })) ?? replicas,
         isr: leader < 0 ? [] : isr,
         sizeBytes: sizeOf(formatPartition({ topic, partition })),
       })),

@@ -19,7 +19,11 @@ export function setCordon(admin: Admin, nodeIds: readonly number[], isOn: boolea
 }
 
 /** Also checks the disks, because the metadata omits topics that the caller may not describe. */
-export async function checkDrained(admin: Admin, nodeIds: readonly number[]): Promise<void> {
+export async function checkDrained(
+  admin: Admin,
+  nodeIds: readonly number[],
+  timeoutMs = deletionTimeoutMs,
+): Promise<void> {
   const remaining = await findPersistent(async () => {
     const partitions = await admin.partitions.list()
     const live = await liveBrokers(admin, nodeIds)
@@ -31,7 +35,7 @@ export async function checkDrained(admin: Admin, nodeIds: readonly number[]): Pr
       if (partition !== undefined) return { nodeId, partition }
     }
     return undefined
-  }, deletionTimeoutMs)
+  }, timeoutMs)
   if (remaining === undefined) return
   const message = `Broker ${remaining.nodeId} still has a replica of ${formatPartition(remaining.partition)}`
   throw new Failure('NOT_DRAINED', message)
@@ -83,6 +87,8 @@ export async function unregisterWhenStopped(
   const initial = await running()
   if (initial.length > 0) onWait(initial)
   while ((await running()).length > 0) await nextPoll()
+  // The wait is unbounded. If the decommission was cancelled meanwhile, this is only a restart.
+  await checkDrained(admin, nodeIds, 0)
   for (const nodeId of nodeIds) {
     await withRetries(() => admin.cluster.unregisterBroker(nodeId)).catch((error: unknown) => {
       if (!NaruError.is(error) || error.kafka?.name !== 'BROKER_ID_NOT_REGISTERED') throw error

@@ -8,7 +8,6 @@ import {
   formatPartition,
   type PartitionOutcome,
   type ReassignmentView,
-  type TopicPartition,
 } from '@naru/client'
 import {
   type KafkaError,
@@ -67,12 +66,16 @@ export async function finishMoves(
   const targets = new Map(moves.map((move) => [formatPartition(move), move.after]))
   const unreached = await findPersistent(async () => {
     await followMoves(admin, goal, (progress) => {
-      for (const move of progress.ongoing) targets.set(formatPartition(move), move.target)
+      // Another command may redirect a move, but must not undo the replication factor.
+      for (const move of progress.ongoing) {
+        if (goal.kind !== 'replicationFactor' || move.target.length === goal.factor)
+          targets.set(formatPartition(move), move.target)
+      }
       onProgress(progress)
     })
     return (await admin.partitions.list()).find((partition) => {
       const target = targets.get(formatPartition(partition)) ?? partition.replicas
-      return target.toSorted().join() !== partition.replicas.toSorted().join()
+      return !sameMembers(target, partition.replicas)
     })
   }, metadataDelayMs)
   if (unreached !== undefined) {
@@ -113,8 +116,8 @@ export async function electPreferred(
 }
 
 /** Returns unfinished moves to their original replicas, with the current leader as preferred. */
-export async function cancelMoves(admin: Admin, moves: readonly TopicPartition[]): Promise<void> {
-  const names = new Set(moves.map(formatPartition))
+export async function cancelMoves(admin: Admin, moves: readonly ReassignmentView[]): Promise<void> {
+  const originals = new Map(moves.map((move) => [formatPartition(move), move.replicas]))
   const cancellations = moves.map(({ topic, partition }) => ({
     topic,
     partition,
@@ -125,10 +128,8 @@ export async function cancelMoves(admin: Admin, moves: readonly TopicPartition[]
     checkOutcomes(outcomes, 'cancel the move of', kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS)
     // A reassignment overwrites the order of the replicas, which would shift the leaders later.
     const reordered = (await admin.partitions.list())
-      .filter(
-        (view) =>
-          names.has(formatPartition(view)) && view.adding.length + view.removing.length === 0,
-      )
+      .filter(({ adding, removing }) => adding.length + removing.length === 0)
+      .filter((view) => sameMembers(view.replicas, originals.get(formatPartition(view)) ?? []))
       .filter(({ leader, replicas }) => replicas.indexOf(leader) > 0)
       .map(({ topic, partition, leader, replicas }) => {
         return { topic, partition, replicas: [leader, ...replicas.filter((id) => id !== leader)] }
@@ -148,13 +149,20 @@ async function followMoves(
     if (ongoing.length === 0) return
     const { brokers } = await withRetries(() => admin.cluster.describe())
     const awaitedBrokers = brokers
-      .filter(
-        ({ nodeId, isFenced }) => isFenced && ongoing.some(({ adding }) => adding.includes(nodeId)),
-      )
+      .filter(({ nodeId, isFenced }) => isFenced && ongoing.some((move) => awaits(move, nodeId)))
       .map(({ nodeId }) => nodeId)
     onProgress({ ongoing, awaitedBrokers })
     await nextPoll()
   }
+}
+
+/** After its copies, a move waits until `min.insync.replicas` of its target are in sync. */
+function awaits(move: ReassignmentView, nodeId: number): boolean {
+  return (move.copiedBytes < move.totalBytes ? move.adding : move.target).includes(nodeId)
+}
+
+function sameMembers(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((nodeId) => b.includes(nodeId))
 }
 
 function setThrottle(admin: Admin, rate: number): Promise<void> {

@@ -31,8 +31,10 @@ export class ScalingCommand {
   /** Runs a command that consists only of moves. `outcome` describes the state that they reach. */
   async run(outcome: string): Promise<void> {
     if (this.#options.cancel === true) return this.cancel()
-    const plan = await this.plan()
-    if (!(await this.review(plan))) return
+    const reviewed = await this.plan()
+    if (!(await this.review(reviewed))) return
+    // The prompt may have been open for hours. An old plan would undo the changes since then.
+    const plan = this.#options.yes === true ? reviewed : await this.plan()
     if (await this.execute(plan)) await this.report(plan, outcome)
   }
 

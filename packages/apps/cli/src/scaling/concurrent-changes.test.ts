@@ -1,0 +1,102 @@
+// The scaling commands read the cluster in several requests, between which it may change.
+import type { Admin } from '@naru/client'
+import { expect, it, vi } from 'vitest'
+import { fetchClusterLoad } from './cluster-load.ts'
+import { unregisterWhenStopped } from './decommission.ts'
+import { cancelMoves, finishMoves } from './moves.ts'
+import { ScalingCommand } from './scaling-command.ts'
+
+vi.mock('./retry.ts', () => ({
+  metadataDelayMs: 0,
+  nextPoll: async () => {},
+  withRetries: (step: () => unknown) => step(),
+  findPersistent: (find: () => unknown) => find(),
+}))
+
+const id = { topic: 'orders', partition: 0 }
+/** Replaces broker 1 with broker 4, and has copied everything. */
+const move = {
+  ...id,
+  replicas: [1, 2, 3],
+  target: [4, 2, 3],
+  adding: [4],
+  removing: [1],
+  totalBytes: 9,
+  copiedBytes: 9,
+}
+
+/** Brokers 1 to 4 with one partition. Tests change `state` to act as the brokers. */
+function setUp(replicas: number[]) {
+  const state = { replicas, leader: 2, fenced: [] as number[] }
+  const brokers = () =>
+    [1, 2, 3, 4].map((nodeId) => ({ nodeId, rack: null, isFenced: state.fenced.includes(nodeId) }))
+  const partitions = {
+    list: async () => [{ ...id, ...state, isr: state.replicas, adding: [], removing: [] }],
+    reassignments: vi.fn(async (): Promise<(typeof move)[]> => []),
+    reassignAll: vi.fn(async (_: readonly { replicas?: number[] }[]) => []),
+    elect: async () => [],
+  }
+  const cluster = {
+    describe: async () => ({ brokers: brokers() }),
+    logDirectories: async () => [],
+    unregisterBroker: vi.fn(async () => {}),
+  }
+  const admin = { partitions, cluster, configs: { describe: async () => [] } } as unknown as Admin
+  const requested = () => partitions.reassignAll.mock.calls.flat(2).map((entry) => entry.replicas)
+  return { admin, state, partitions, cluster, requested }
+}
+
+it('plans from the target of a move that ends while the cluster is read', async () => {
+  const { admin, state, partitions } = setUp([4, 2, 3, 1])
+  const { list } = partitions
+  partitions.reassignments.mockResolvedValue([move])
+  partitions.list = () =>
+    list().finally(() => {
+      state.replicas = move.target
+      partitions.reassignments.mockResolvedValue([])
+    })
+  expect((await fetchClusterLoad(admin)).partitions).toMatchObject([{ replicas: move.target }])
+})
+
+it('does not undo a change of the replication factor made during the prompt', async () => {
+  const { admin, state, requested } = setUp([1, 2])
+  const options = { format: 'name', wait: false } as ConstructorParameters<typeof ScalingCommand>[2]
+  const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds: [1] }, options)
+  vi.spyOn(command, 'report').mockResolvedValue()
+  vi.spyOn(command, 'review').mockImplementation(async () => {
+    state.replicas = [1, 2, 3]
+    return true
+  })
+  await command.run('')
+  expect(requested().map((replicas) => replicas?.toSorted())).toEqual([[2, 3, 4]])
+})
+
+it('does not reassign to the union of replicas that a cancelled move still shows', async () => {
+  const { admin, requested } = setUp([4, 2, 3, 1])
+  await cancelMoves(admin, [move])
+  expect(requested()).toEqual([undefined])
+})
+
+it('fails a change of the replication factor that another move has replaced', async () => {
+  const { admin, partitions } = setUp(move.target)
+  partitions.reassignments.mockResolvedValueOnce([move])
+  const goal = { kind: 'replicationFactor', topic: id.topic, factor: 4 } as const
+  const moves = [{ ...id, before: [1, 2, 3], after: [1, 2, 3, 4], copies: 1, copyBytes: 9 }]
+  await expect(finishMoves(admin, { goal, moves }, () => {})).rejects.toThrow('or replaced')
+})
+
+it('names a fenced broker that keeps a copied move below the minimum ISR', async () => {
+  const { admin, state, partitions } = setUp(move.target)
+  state.fenced = [1, 3]
+  partitions.reassignments.mockResolvedValueOnce([move])
+  const onProgress = vi.fn()
+  await finishMoves(admin, { goal: { kind: 'rebalance' }, moves: [] }, onProgress)
+  expect(onProgress).toHaveBeenCalledWith({ ongoing: [move], awaitedBrokers: [3] })
+})
+
+it('does not unregister a broker that received a replica before it stopped', async () => {
+  const { admin, state, cluster } = setUp([2])
+  const onWait = () => Object.assign(state, { replicas: [4], fenced: [4] })
+  await expect(unregisterWhenStopped(admin, [4], onWait)).rejects.toThrow('still has a replica')
+  expect(cluster.unregisterBroker).not.toHaveBeenCalled()
+})
