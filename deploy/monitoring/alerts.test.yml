@@ -6,6 +6,7 @@ tests:
     interval: 30s
     input_series:
       - { series: 'up{job="naru",instance="1"}', values: 1 0 1+0x8 0+0x20 }
+      - { series: 'up{job="naru",instance="3"}', values: 1+0x30 }
       - { series: 'up{job="other",instance="2"}', values: 0+0x30 }
       - series: kafka_controller_kafkacontroller_fencedbrokercount{job="naru"}
         values: 0 1 0+0x8 1+0x20
@@ -21,6 +22,17 @@ tests:
           - { labels: '{alertname="NaruTargetDown"}', value: 1 }
           - { labels: '{alertname="NaruBrokerFenced"}', value: 1 }
           - { labels: '{alertname="NaruUnderReplicated"}', value: 1 }
+
+  - name: the loss of every broker is critical
+    interval: 1m
+    input_series:
+      - { series: 'up{job="naru",instance="1"}', values: 1 0+0x5 }
+      - { series: 'up{job="naru",instance="2"}', values: 1 0+0x5 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NaruAllTargetsDown"}', value: 1 }
 
   - name: an unavailable cluster is not hidden by a healthy one
     interval: 1m

@@ -10,6 +10,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot be scraped'
 
+      # The other critical alerts need a broker that reports.
+      - alert: NaruAllTargetsDown
+        expr: max by (job) (up{job=~".*naru.*"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No target of {{ $labels.job }} can be scraped'
+
       - alert: NaruBrokerFenced
         expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
         for: 1m

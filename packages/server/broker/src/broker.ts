@@ -94,6 +94,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
+  metrics.attachMetadata(metadata)
 
   health.stage = 'recovering'
   const local = await startPartitions(options, metadata, {

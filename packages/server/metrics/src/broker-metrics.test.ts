@@ -1,4 +1,6 @@
+import type { MetadataRuntime } from '@naru/consensus'
 import { SimulatedClock } from '@naru/fakes'
+import { emptyImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { anonymous, type InterceptedRequest, RequestPipeline } from '@naru/pipeline'
 import { expect, it } from 'vitest'
@@ -34,6 +36,24 @@ it('reports a broker that is still recovering', async () => {
       'naru_memory_pool_used_bytes 7',
       'naru_connections{listener="a \\"quoted\\"\\nname"} 2',
       '# TYPE naru_event_loop_delay_seconds histogram',
+    ]),
+  )
+})
+
+it('reports no active controller while it waits for a quorum', async () => {
+  expect(await setUp().scrape()).toContain(
+    'kafka_controller_kafkacontroller_activecontrollercount 0',
+  )
+})
+
+it('reports the cluster from a controller that is still recovering', async () => {
+  const { metrics, scrape } = setUp()
+  const quorum = { controllerId: 1, controllerEpoch: 1, voterIds: [1], lastIndex: 0n }
+  metrics.attachMetadata({ image: emptyImage(), ...quorum } as unknown as MetadataRuntime)
+  expect(await scrape()).toEqual(
+    expect.arrayContaining([
+      'kafka_controller_kafkacontroller_activecontrollercount 1',
+      'kafka_controller_kafkacontroller_offlinepartitionscount 0',
     ]),
   )
 })

@@ -1,6 +1,5 @@
 import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
 import type { TimelineEvent } from '@naru/metadata'
-import type { NodeId } from '@naru/model'
 import type { BrokerHealth } from '@naru/services'
 import { ClusterMetrics, type ClusterSources } from './cluster-metrics.ts'
 import { DurationHistogram } from './counters/duration-histogram.ts'
@@ -8,13 +7,14 @@ import { RequestCounters } from './counters/request-counters.ts'
 import { TopicCounters } from './counters/topic-counters.ts'
 import { backlogOperation } from './lag/backlog-protocol.ts'
 import { memoize } from './memoize.ts'
+import { MetadataMetrics } from './metadata-metrics.ts'
 import { Samples } from './samples.ts'
 
 /** Bounds the cost of scrapes, however many scrapers there are. */
 const scrapeMaxAgeMs = 1_000
 
 export interface BrokerMetricsOptions {
-  readonly nodeId: NodeId
+  readonly nodeId: number
   readonly clock: Clock
   /** Per metric whose labels clients choose. */
   readonly maxSeries: number
@@ -32,6 +32,7 @@ export class BrokerMetrics implements AsyncDisposable {
   readonly scrape: () => Promise<Buffer>
   readonly #options: BrokerMetricsOptions
   readonly #syncs = { journal: new DurationHistogram(), segment: new DurationHistogram() }
+  #metadata: MetadataMetrics | undefined
   #cluster: ClusterMetrics | undefined
   #exposition: ReturnType<typeof loadExposition> | undefined
 
@@ -42,7 +43,12 @@ export class BrokerMetrics implements AsyncDisposable {
     this.scrape = memoize(options.clock, scrapeMaxAgeMs, () => this.#scrape())
   }
 
-  /** Called once the logs are recovered. Earlier events are a replay of history. */
+  /** Called once the metadata has caught up. Earlier events are a replay of history. */
+  attachMetadata(metadata: ClusterSources['metadata']): void {
+    this.#metadata = new MetadataMetrics(this.#options.nodeId, metadata)
+  }
+
+  /** Called once the logs are recovered. */
   attach(sources: ClusterSources): void {
     this.#cluster = new ClusterMetrics({ ...this.#options, ...sources })
   }
@@ -53,7 +59,7 @@ export class BrokerMetrics implements AsyncDisposable {
   onEvents(events: readonly TimelineEvent[]): void {
     for (const event of events) {
       if (event.type === 'topicDeleted') this.traffic.onTopicDeleted(event.topic)
-      else this.#cluster?.events.record(event)
+      else this.#metadata?.events.record(event)
     }
   }
 
@@ -73,6 +79,11 @@ export class BrokerMetrics implements AsyncDisposable {
     this.#exposition ??= loadExposition(clock)
     const exposition = await this.#exposition
     const samples = new Samples(maxSeries)
+    const slicer = new TimeSlicer(clock)
+    // Brokers that start without a quorum get no further, and an absent series fires no alert.
+    if (this.#metadata === undefined)
+      samples.set('kafka_controller_kafkacontroller_activecontrollercount', 0)
+    else await this.#metadata.collect(samples, slicer)
     if (this.#cluster !== undefined) {
       await this.#cluster.collect(samples)
       this.traffic.collect(samples, this.#cluster.topics)
@@ -84,7 +95,7 @@ export class BrokerMetrics implements AsyncDisposable {
       samples.add('naru_connections', { listener }, count)
     for (const [kind, histogram] of Object.entries(this.#syncs))
       samples.addHistogram('naru_fsync_duration_seconds', { kind }, histogram)
-    return exposition.format(samples, new TimeSlicer(clock))
+    return exposition.format(samples, slicer)
   }
 }
 

@@ -1,13 +1,10 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { NodeId } from '@naru/model'
 import type { GroupCoordinators, Partitions } from '@naru/services'
-import { EventCounters } from './counters/event-counters.ts'
 import { BacklogService } from './lag/backlog-service.ts'
 import { ConsumerLag, collectLag, type LagReport } from './lag/consumer-lag.ts'
 import { memoize } from './memoize.ts'
 import type { Samples } from './samples.ts'
-import { collectCluster, collectQuorum } from './scrape/cluster-gauges.ts'
 import { type DiskOptions, diskCollector } from './scrape/disk-gauges.ts'
 import { collectReplicas } from './scrape/replica-gauges.ts'
 
@@ -22,14 +19,12 @@ export interface ClusterSources extends Omit<DiskOptions, 'clock'> {
 }
 
 export interface ClusterMetricsOptions extends ClusterSources {
-  readonly nodeId: NodeId
   readonly clock: Clock
   readonly maxSeries: number
 }
 
-/** The metrics of the quorum, the replicas, the disks and the groups. */
+/** The metrics of the replicas, the disks and the groups. */
 export class ClusterMetrics {
-  readonly events: EventCounters
   readonly backlogs: BacklogService
   readonly #options: ClusterMetricsOptions
   readonly #slicer: TimeSlicer
@@ -37,10 +32,9 @@ export class ClusterMetrics {
   readonly #collectDisks: (samples: Samples) => Promise<void>
 
   constructor(options: ClusterMetricsOptions) {
-    const { nodeId, metadata, clock } = options
+    const { clock } = options
     const slicer = new TimeSlicer(clock)
     const lag = new ConsumerLag({ ...options, slicer })
-    this.events = new EventCounters(nodeId, metadata)
     this.backlogs = new BacklogService({ ...options, slicer })
     this.#options = options
     this.#slicer = slicer
@@ -53,13 +47,10 @@ export class ClusterMetrics {
   }
 
   async collect(samples: Samples): Promise<void> {
-    const { nodeId, metadata, partitions } = this.#options
+    const { metadata, partitions } = this.#options
     const { image } = metadata
     collectLag(samples, await this.#measureLag())
     await this.#collectDisks(samples)
-    this.events.collect(samples)
-    collectQuorum(samples, nodeId, metadata)
-    if (metadata.controllerId === nodeId) await collectCluster(samples, image, this.#slicer)
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
   }
 }
