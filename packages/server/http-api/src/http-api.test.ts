@@ -3,7 +3,7 @@ import net from 'node:net'
 import { silentLogger, unlimitedConnections } from '@naru/base'
 import { RequestPipeline } from '@naru/pipeline'
 import type { HealthReport } from '@naru/services'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { createHttpApi, type HttpApi } from './http-api.ts'
 import type { Health } from './routes.ts'
 
@@ -51,6 +51,15 @@ it('serves metrics in the Prometheus text format', async () => {
   const response = await request('/metrics')
   expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
   expect(await response.text()).toBe('naru_broker_ready 1\n')
+})
+
+it('disconnects the oldest of many scrapers that do not read', async () => {
+  const large = Buffer.alloc(32 << 20)
+  using _ = vi.spyOn(metrics, 'scrape').mockImplementation(async () => large.subarray())
+  const unread: Response[] = []
+  while (unread.length < 11) unread.push(await request('/metrics'))
+  await expect(unread[0]?.bytes()).rejects.toThrow()
+  expect((await unread[1]?.bytes())?.length).toBe(large.length)
 })
 
 it('responds 200 when healthy, and otherwise 503 with the reasons', async () => {

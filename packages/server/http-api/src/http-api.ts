@@ -6,6 +6,7 @@ import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { type Authenticator, type RequestPipeline, throttleTimeHeader } from '@naru/pipeline'
 import { listenOn } from '@naru/platform'
 import type { TlsAcceptor } from '@naru/platform/tls'
+import { ResponseBacklog } from './response-backlog.ts'
 import { type Reply, type Route, type RouteSources, routes } from './routes.ts'
 
 /** An ESM import evaluates every lazy export, including WebSocket, which adds 90 ms to startup. */
@@ -38,8 +39,9 @@ const subjects = new WeakMap<Socket, string | undefined>()
 export async function createHttpApi(options: HttpApiOptions): Promise<HttpApi> {
   const { address, quota, tls, logger } = options
   const { maxHeaderBytes: maxHeaderSize, requestTimeoutMs: requestTimeout } = limits
+  const backlog = new ResponseBacklog()
   const server = createServer({ maxHeaderSize, requestTimeout }, (request, response) => {
-    handleRequest(options, request, response).catch((error: unknown) => {
+    handleRequest({ ...options, backlog }, request, response).catch((error: unknown) => {
       logger.error('http-failed', { path: request.url, err: error })
       response.destroy()
     })
@@ -67,7 +69,7 @@ export async function createHttpApi(options: HttpApiOptions): Promise<HttpApi> {
 }
 
 async function handleRequest(
-  { pipeline, authenticator, ...sources }: HttpApiOptions,
+  { pipeline, authenticator, backlog, ...sources }: HttpApiOptions & { backlog: ResponseBacklog },
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
@@ -101,6 +103,7 @@ async function handleRequest(
     const reply = exchange.denial ? deny(exchange.denial) : await serve(sources, route, request)
     exchange.complete(reply.statusCode === 200 ? 'completed' : 'failed')
     if (exchange.throttleTimeMs > 0) response.setHeader(throttleTimeHeader, exchange.throttleTimeMs)
+    if (Buffer.isBuffer(reply.body)) backlog.add(request.socket, reply.body)
     send(response, reply)
   } catch (error) {
     exchange.complete('failed')
