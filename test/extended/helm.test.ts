@@ -79,6 +79,11 @@ it.for([
   await expect(kubernetes.helm(args)).rejects.toThrow(message)
 })
 
+it('paces restarts by the catch-up of replicas', async () => {
+  const manifests = await kubernetes.helm(['template', chart, '--set', 'image.repository=naru'])
+  expect(manifests).toMatch(/readinessProbe:\s+httpGet: { path: \/healthz\/caught-up,/)
+})
+
 it('runs three voters, an observer and every service in plaintext', async () => {
   const broker = {
     replicas: 4,

@@ -22,8 +22,6 @@ broker:
     className: ''
   resources:
     requests: { cpu: 1, memory: 1Gi }
-  # Time for a restarted broker to rejoin the ISRs before the next one is stopped.
-  minReadySeconds: 30
   # RollingUpdate, or OnDelete to restart the brokers yourself.
   updateStrategy: RollingUpdate
   terminationGracePeriodSeconds: 120

@@ -57,9 +57,9 @@ nodeSelector: {{ toJson (last .).nodeSelector }}
 tolerations: {{ toJson (last .).tolerations }}
 {{- end }}
 
-{{/* Takes whether the port named `http` uses TLS. */}}
+{{/* Takes (list WHETHER_PORT_HTTP_USES_TLS READINESS_PROBE). */}}
 {{- define "naru.probes" -}}
-{{- $scheme := ternary "HTTPS" "HTTP" . -}}
+{{- $scheme := ternary "HTTPS" "HTTP" (first .) -}}
 startupProbe:
   httpGet: { path: /healthz/live, port: http, scheme: {{ $scheme }} }
   periodSeconds: 2
@@ -70,7 +70,7 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: { path: /healthz/ready, port: http, scheme: {{ $scheme }} }
+  httpGet: { path: /healthz/{{ last . }}, port: http, scheme: {{ $scheme }} }
   periodSeconds: 5
   timeoutSeconds: 5
 {{- end }}

@@ -49,7 +49,6 @@ spec:
   replicas: {{ $broker.replicas }}
   # No broker is ready until the other voters run.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ $broker.minReadySeconds }}
   updateStrategy: { type: {{ $broker.updateStrategy }} }
   selector:
     matchLabels: {{ $selector }}
@@ -127,7 +126,8 @@ spec:
             - { name: grpc, containerPort: 9192 }
             - { name: internal, containerPort: 9292 }
             - { name: http, containerPort: 9392 }
-          {{- include "naru.probes" (ne .Values.tls.secretName "") | nindent 10 }}
+          # Readiness paces restarts: Parallel may ignore minReadySeconds (kubernetes#119234).
+          {{- include "naru.probes" (list (ne .Values.tls.secretName "") "caught-up") | nindent 10 }}
           resources: {{ toJson $broker.resources }}
           volumeMounts:
             - { name: data, mountPath: /data }

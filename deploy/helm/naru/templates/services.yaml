@@ -104,7 +104,7 @@ spec:
             {{- end }}
           ports:
             - { name: http, containerPort: {{ $service.port }} }
-          {{- include "naru.probes" (eq $service.scheme "https") | nindent 10 }}
+          {{- include "naru.probes" (list (eq $service.scheme "https") "ready") | nindent 10 }}
           resources: {{ toJson $service.resources }}
           volumeMounts:
             - { name: data, mountPath: /data }

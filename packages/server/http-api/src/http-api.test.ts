@@ -23,11 +23,13 @@ let reports: Health
 beforeEach(async () => {
   reports = {
     readiness: () => healthy,
+    catchUp: () => recovering,
     clusterHealth: async () => healthy,
     checkSafeToStop: async () => healthy,
   }
   const health: Health = {
     readiness: () => reports.readiness(),
+    catchUp: () => reports.catchUp(),
     clusterHealth: () => reports.clusterHealth(),
     checkSafeToStop: () => reports.checkSafeToStop(),
   }
@@ -64,6 +66,7 @@ it('disconnects the oldest of many scrapers that do not read', async () => {
 
 it('responds 200 when healthy, and otherwise 503 with the reasons', async () => {
   expect((await request('/healthz/ready?from=probe')).status).toBe(200)
+  expect((await request('/healthz/caught-up')).status).toBe(503)
   reports = { ...reports, readiness: () => recovering }
   const response = await request('/healthz/ready')
   expect(response.status).toBe(503)

@@ -1,7 +1,10 @@
 import { type Action, onCluster } from '@naru/pipeline'
 import type { BrokerHealth, HealthReport } from '@naru/services'
 
-export type Health = Pick<BrokerHealth, 'readiness' | 'clusterHealth' | 'checkSafeToStop'>
+export type Health = Pick<
+  BrokerHealth,
+  'readiness' | 'catchUp' | 'clusterHealth' | 'checkSafeToStop'
+>
 
 export interface RouteSources {
   readonly health: Health
@@ -33,6 +36,10 @@ export const routes: Readonly<Record<string, Route>> = {
     handle: ({ health }) => toReply({ ...health.readiness(), isHealthy: true }),
   },
   '/healthz/ready': { actions: unrestricted, handle: ({ health }) => toReply(health.readiness()) },
+  '/healthz/caught-up': {
+    actions: unrestricted,
+    handle: ({ health }) => toReply(health.catchUp()),
+  },
   '/healthz/cluster': {
     actions: describeCluster,
     handle: async ({ health }) => toReply(await health.clusterHealth()),

@@ -1,4 +1,4 @@
-import { emptyImage, type MetadataImage, replay } from '@naru/metadata'
+import { emptyImage, type MetadataImage, type PartitionImage, replay } from '@naru/metadata'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { BrokerHealth } from './broker-health.ts'
@@ -93,7 +93,7 @@ function register(isFenced: boolean): void {
     rack: null,
     metadataDirectory: topicId,
     endpoints: [],
-    directories: [],
+    directories: [topicId],
     features: [],
   })
   replay(image, {
@@ -137,6 +137,39 @@ describe('readiness()', () => {
     expect(health.readiness().status).toBe('fenced')
     health.stage = 'stopping'
     expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'stopping' })
+  })
+})
+
+describe('catchUp()', () => {
+  const change = (partition: number, changes: Partial<PartitionImage>) => {
+    const before = image.topics.get('orders')?.partitions[partition] as PartitionImage
+    replay(image, { type: 'partition', ...before, ...changes })
+  }
+
+  it('fails until a started broker has rejoined its ISRs, and ignores later lag', () => {
+    addPartition(0, [1, 2, 3], [2, 3])
+    expect(health.catchUp().status).toBe('starting')
+    join()
+    register(false)
+    expect(health.catchUp()).toMatchObject({ isHealthy: false, status: 'catching-up' })
+    change(0, { isr: [1, 2, 3] })
+    expect(health.catchUp().isHealthy).toBe(true)
+    change(0, { isr: [2, 3] })
+    expect(health.catchUp().isHealthy).toBe(true)
+    register(true)
+    expect(health.catchUp().status).toBe('fenced')
+  })
+
+  it('does not wait for offline, moving or foreign replicas', () => {
+    addPartition(0, [1, 2], [])
+    addPartition(1, [2, 3], [2])
+    for (const partition of [2, 3, 4]) addPartition(partition, [1, 2], [2])
+    change(2, { addingReplicas: [1] })
+    change(3, { removingReplicas: [1] })
+    change(4, { directories: ['failed', topicId] })
+    join()
+    register(false)
+    expect(health.catchUp().isHealthy).toBe(true)
   })
 })
 

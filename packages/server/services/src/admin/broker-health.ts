@@ -2,6 +2,7 @@
 import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'
+import { isDirectoryOnline } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { shutdownBlockers } from './stop-safety.ts'
@@ -35,6 +36,7 @@ export class BrokerHealth {
   readonly #clock: Clock
   #recovery: (RecoveryProgress & { readonly sinceMs: number }) | undefined
   #access: ClusterAccess | undefined
+  #hasCaughtUp = false
 
   constructor({ nodeId, clock }: { readonly nodeId: number; readonly clock: Clock }) {
     this.#nodeId = nodeId
@@ -64,6 +66,20 @@ export class BrokerHealth {
     return { isHealthy: false, status: 'fenced', reasons: [reason] }
   }
 
+  /**
+   * Like `readiness`, but after a start it also waits until the broker has rejoined its ISRs, so
+   * that an orchestrator does not stop the next broker too early. Later lag does not count.
+   */
+  catchUp(): HealthReport {
+    const readiness = this.readiness()
+    if (!readiness.isHealthy || this.#hasCaughtUp) return readiness
+    const lagging = this.#countLaggingReplicas()
+    this.#hasCaughtUp = lagging === 0
+    if (this.#hasCaughtUp) return readiness
+    const reasons = [`Replicas that are not in sync yet: ${lagging}`]
+    return { isHealthy: false, status: 'catching-up', reasons }
+  }
+
   /** Whether all partitions can be written and read, as far as this broker knows. */
   async clusterHealth(): Promise<HealthReport> {
     if (this.#access === undefined) return this.readiness()
@@ -91,6 +107,23 @@ export class BrokerHealth {
     if (this.#access === undefined) return false
     const { image, isRegistered } = this.#access.metadata
     return isRegistered && image.brokers.get(this.#nodeId)?.isFenced === false
+  }
+
+  /** Omits replicas that cannot catch up, and those that a reassignment adds or removes. */
+  #countLaggingReplicas(): number {
+    const nodeId = this.#nodeId
+    const image = this.#access?.metadata.image
+    const broker = image?.brokers.get(nodeId)
+    if (image === undefined || broker === undefined) return 0
+    let count = 0
+    for (const { partitions } of image.topics.values()) {
+      for (const partition of partitions) {
+        const { leader, isr, addingReplicas, removingReplicas } = partition
+        if (leader < 0 || isr.includes(nodeId) || !isDirectoryOnline(broker, partition)) continue
+        if (!addingReplicas.includes(nodeId) && !removingReplicas.includes(nodeId)) count++
+      }
+    }
+    return count
   }
 
   #stageReport(stage: keyof typeof stages): HealthReport {
