@@ -21,7 +21,8 @@ export function webConsole(supervisor?: Supervisor) {
     async start({ app, config, client, clock, signal, resources }) {
       const { clusterId } = await client.admin.cluster.describe()
       const cookie = new SessionCookie(clusterId, config, clock)
-      const guard = browserGuard([config['host.name'], ...config['allowed.hosts'].split(',')])
+      const hostNames = config['allowed.hosts'].split(',')
+      let guard = browserGuard(hostNames)
       const monitors = new Monitors(clock)
       const streams = new EventStreams(config['max.streams'], clock, signal)
       addSecurityHeaders(app)
@@ -33,8 +34,13 @@ export function webConsole(supervisor?: Supervisor) {
         addApi({ app: api, config, clock, resources, monitors, streams, supervisor }, cookie)
       })
       return {
-        beforeAuthentication({ headers, routeOptions }) {
+        async onListening(url) {
+          guard = browserGuard([URL.parse(url)?.hostname ?? '', ...hostNames])
+        },
+        beforeAuthentication({ method, headers, routeOptions }) {
           guard(routeOptions.url, headers)
+          // A cookie must not renew itself beyond `session.timeout.ms`.
+          if (method === 'POST' && routeOptions.url === '/api/session') return
           const authorization = headers.authorization ?? cookie.open(headers.cookie)
           if (authorization !== undefined) headers.authorization = authorization
         },

@@ -17,16 +17,20 @@ export function addSessionRoutes({ app, config }: ConsoleContext, cookie: Sessio
   // Exchanges the request's Authorization header, which the cluster has accepted, for a cookie.
   app.post('/api/session', options, ({ caller, headers, protocol }, reply) => {
     const { authorization } = caller.headers
-    // A cookie must not renew itself beyond `session.timeout.ms`.
-    if (authorization !== undefined && cookie.open(headers.cookie) !== authorization) {
+    if (authorization !== undefined) {
       const isHttps = protocol === 'https' || headers.origin?.startsWith('https:') === true
       void reply.header('set-cookie', cookie.seal(authorization, isHttps))
     }
     return {}
   })
 
-  app.delete('/api/session', options, (_, reply) => {
-    void reply.header('set-cookie', cookie.clear())
-    return {}
-  })
+  // Logging out must also work while the cluster cannot verify the credentials.
+  app.delete(
+    '/api/session',
+    { config: { access: 'public' }, schema: { hide: true } },
+    (_, reply) => {
+      void reply.header('set-cookie', cookie.clear())
+      return {}
+    },
+  )
 }
