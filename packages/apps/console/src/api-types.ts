@@ -113,7 +113,9 @@ export interface TopicRecord {
 }
 
 export interface RecordDetails extends TopicRecord {
+  /** The first of `headerCount` headers, with long names and values truncated. */
   readonly headers: readonly { readonly key: string; readonly value: Payload | null }[]
+  readonly headerCount: number
 }
 
 export interface RecordsFrame {

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type Clock, sleep } from '@naru/base'
-import { HttpError, type HttpReply } from '@naru/service-kit'
+import { type Caller, HttpError, type HttpReply } from '@naru/service-kit'
 import { toConsoleError } from './errors.ts'
 
 /** Well below `idle.timeout.ms`, and the timeouts of common proxies. */
@@ -11,7 +11,8 @@ export class EventStreams {
   readonly #maxStreams: number
   readonly #clock: Clock
   readonly #shutdown: AbortSignal
-  #count = 0
+  /** The principal of each open stream. */
+  readonly #owners: string[] = []
 
   constructor(maxStreams: number, clock: Clock, shutdown: AbortSignal) {
     this.#maxStreams = maxStreams
@@ -24,7 +25,7 @@ export class EventStreams {
    * first value is an ordinary error response.
    */
   async serve(reply: HttpReply, source: (signal: AbortSignal) => AsyncIterable<unknown>) {
-    using resources = this.reserve()
+    using resources = this.reserve(reply.request.caller)
     const signal = this.#signalOf(reply, resources)
     const { raw } = reply
     try {
@@ -46,12 +47,16 @@ export class EventStreams {
   }
 
   /** Counts as a stream until it is disposed of, for other requests that hold record batches. */
-  reserve(): DisposableStack {
-    if (this.#count >= this.#maxStreams)
+  reserve({ principal, isAuthenticated }: Caller): DisposableStack {
+    const owners = this.#owners
+    if (owners.length >= this.#maxStreams)
       throw new HttpError(429, `${this.#maxStreams} streams are already open (max.streams)`)
+    const own = owners.filter((owner) => owner === principal).length
+    if (isAuthenticated && own >= this.#maxStreams / 2)
+      throw new HttpError(429, `${principal} already has ${own} open streams (half of max.streams)`)
     const resources = new DisposableStack()
-    this.#count++
-    resources.defer(() => void this.#count--)
+    owners.push(principal)
+    resources.defer(() => void owners.splice(owners.indexOf(principal), 1))
     return resources
   }
 

@@ -1,9 +1,10 @@
 import { serdes } from '@naru/client'
+import type { Codec } from '@naru/serdes/isolated'
 import { expect, it, vi } from 'vitest'
 import { PayloadDecoder } from './payloads.ts'
 
 const loadCodec = vi.fn(() => Promise.reject(new Error('Schema not found')))
-const decoder = new PayloadDecoder(loadCodec)
+const decoder = new PayloadDecoder(loadCodec, { monotonic: () => 0 })
 
 it.each([
   ['auto', Buffer.from('{"id":9223372036854775807}'), 'JSON', '{"id":9223372036854775807}'],
@@ -25,4 +26,24 @@ it('bounds the lookups for data that only looks schema-encoded', async () => {
     })
   }
   expect(loadCodec).toHaveBeenCalledTimes(100)
+})
+
+it('decodes a schema again after an outage of the registry', async () => {
+  let nowMs = 0
+  const codec = { schemaType: 'AVRO', toJson: async () => '1' } as unknown as Codec
+  const load = vi.fn(async () => codec).mockRejectedValueOnce(new Error('No response'))
+  const tail = new PayloadDecoder(load, { monotonic: () => nowMs })
+  const formats = []
+  for (nowMs of [0, 1000, 60_000, 120_000])
+    formats.push((await tail.decode(Buffer.of(0, 0, 0, 0, 1, 2), 'auto'))?.format)
+  expect(formats).toEqual(['hex', 'hex', 'Avro', 'Avro'])
+  expect(load).toHaveBeenCalledTimes(2)
+})
+
+it('does not parse a large value to detect its format', async () => {
+  using parse = vi.spyOn(JSON, 'parse')
+  const array = `[${'{},'.repeat(1 << 20)}{}]`
+  expect((await decoder.decode(Buffer.from(array), 'auto'))?.format).toBe('JSON')
+  expect((await decoder.decode(Buffer.from(`${array}.`), 'auto'))?.format).toBe('text')
+  expect(parse.mock.calls.length).toBe(0)
 })

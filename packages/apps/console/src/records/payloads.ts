@@ -1,5 +1,6 @@
 /** Renders keys and values as text. JSON is never re-serialized, so numbers stay exact. */
 import { isUtf8 } from 'node:buffer'
+import type { Clock } from '@naru/base'
 import { serdes } from '@naru/client'
 import { schemaIdOf } from '@naru/serdes'
 import type { Codec } from '@naru/serdes/isolated'
@@ -12,14 +13,22 @@ const schemaFormats = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' 
 const controlCharacter = /[^\P{Cc}\t\n\r]/u
 /** Binary data that starts with the magic byte could otherwise cause a lookup per record. */
 const maxSchemas = 100
+/** A live tail outlasts an outage of the registry. */
+const lookupBackoffMs = 10_000
+/** Parsing can take 50 times the memory of the text, and blocks the event loop. */
+const maxParsedLength = 1 << 20
 
 /** Decodes the records of one request. */
 export class PayloadDecoder {
   readonly #loadCodec: (id: number) => Promise<Codec>
+  readonly #clock: Pick<Clock, 'monotonic'>
   readonly #codecs = new Map<number, Promise<Codec>>()
+  /** By schema id, the time at which a failed lookup is forgotten. */
+  readonly #failures = new Map<number, number>()
 
-  constructor(loadCodec: (id: number) => Promise<Codec>) {
+  constructor(loadCodec: (id: number) => Promise<Codec>, clock: Pick<Clock, 'monotonic'>) {
     this.#loadCodec = loadCodec
+    this.#clock = clock
   }
 
   /** Falls back to hex, with the reason, if the data does not have the format. */
@@ -45,12 +54,22 @@ export class PayloadDecoder {
   }
 
   #codec(id: number): Promise<Codec> {
+    this.#forgetFailures()
     const known = this.#codecs.get(id)
     if (known !== undefined) return known
     if (this.#codecs.size >= maxSchemas) throw new Error(`More than ${maxSchemas} schema ids`)
     const codec = this.#loadCodec(id)
     this.#codecs.set(id, codec)
+    codec.catch(() => this.#failures.set(id, this.#clock.monotonic() + lookupBackoffMs))
     return codec
+  }
+
+  #forgetFailures(): void {
+    for (const [id, expiresAtMs] of this.#failures) {
+      if (expiresAtMs > this.#clock.monotonic()) return
+      this.#failures.delete(id)
+      this.#codecs.delete(id)
+    }
   }
 }
 
@@ -69,8 +88,10 @@ export function truncate(content: Payload | null, maxLength: number): Payload | 
 }
 
 function isJson(text: string): boolean {
+  if (!/^\s*[[{]/.test(text)) return false
+  if (text.length > maxParsedLength) return /[\]}]/.test(text.trimEnd().slice(-1))
   try {
-    return /^\s*[[{]/.test(text) && JSON.parse(text) !== undefined
+    return JSON.parse(text) !== undefined
   } catch {
     return false
   }

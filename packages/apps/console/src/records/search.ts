@@ -1,6 +1,6 @@
 /** Reads a range of a topic, or follows it, and keeps the records that match a filter. */
 import { type Clock, max, min, sleep, TimeSlicer } from '@naru/base'
-import { type BatchRecord, type Position, unlimitedBudget } from '@naru/client'
+import type { BatchRecord, Position, ReadBudget } from '@naru/client'
 import { type Caller, HttpError, type Static, Type } from '@naru/service-kit'
 import type { RecordsFrame, TopicRecord } from '../api-types.ts'
 import { type PayloadDecoder, payloadFormats, truncate } from './payloads.ts'
@@ -27,11 +27,10 @@ export const searchShape = Type.Object({
 })
 type Search = Static<typeof searchShape>
 
-/** Bounds the memory of a reader to about one batch per broker. */
+/** With a budget, a reader holds about one batch per broker. */
 export const readOptions = {
   isolationLevel: 'read_committed',
   fetchMaxBytes: 1 << 20,
-  budget: { ...unlimitedBudget, allowsPrefetch: false, maxBatchBytes: 32 << 20 },
 } as const
 
 const previewLength = 300
@@ -44,6 +43,7 @@ const backlog = { unfiltered: 200, filtered: 20_000 }
 interface Reader {
   readonly caller: Caller
   readonly decoder: PayloadDecoder
+  readonly budget: ReadBudget
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -51,12 +51,16 @@ interface Reader {
 export async function* searchRecords(
   topic: string,
   search: Search,
-  { caller: { client }, decoder, clock, signal }: Reader,
+  { caller: { client }, decoder, budget, clock, signal }: Reader,
 ): AsyncGenerator<RecordsFrame> {
   const { follow = false, limit = Infinity } = search
   const { starts, ends } = await rangeOf(client, topic, search)
   const partitions = [...starts.keys()].map((partition) => ({ topic, partition }))
-  await using consumer = client.partitionConsumer({ ...readOptions, autoOffsetReset: 'earliest' })
+  await using consumer = client.partitionConsumer({
+    ...readOptions,
+    budget,
+    autoOffsetReset: 'earliest',
+  })
   await consumer.assign(
     partitions.map((entry) => ({ ...entry, offset: starts.get(entry.partition) })),
   )
@@ -73,8 +77,16 @@ export async function* searchRecords(
     remaining: partitions.reduce((total, entry) => total + remainingOf(entry), 0),
   })
   let matches = 0
+  /** Thrown after the last frame, so that the records before an unreadable batch are shown. */
+  let failure: unknown
+  const poll = (maxRecords: number) =>
+    consumer.poll({ maxRecords, timeoutMs: frameIntervalMs, signal }).catch((error: unknown) => {
+      failure = error
+      return []
+    })
   const isDone = () =>
     signal.aborted ||
+    failure !== undefined ||
     matches >= limit ||
     (!follow && partitions.every((entry) => remainingOf(entry) === 0))
   const slicer = new TimeSlicer(clock)
@@ -85,7 +97,7 @@ export async function* searchRecords(
     const deadlineMs = clock.monotonic() + frameIntervalMs
     while (!isDone() && records.length < maxFrameRecords && clock.monotonic() < deadlineMs) {
       const maxRecords = Math.min(maxFrameRecords - records.length, limit - matches)
-      for (const batch of await consumer.poll({ maxRecords, timeoutMs: frameIntervalMs, signal })) {
+      for (const batch of await poll(maxRecords)) {
         for (const record of batch.records) {
           if (slicer.shouldYield()) await slicer.yield()
           const match = await previewOf(batch.partition, record, search, decoder)
@@ -99,6 +111,7 @@ export async function* searchRecords(
     if (scanned > 0 || isDone()) yield frameOf(records, scanned)
     await sleep(clock, Math.max(0, deadlineMs - clock.monotonic()), signal)
   }
+  if (failure !== undefined) throw failure
 }
 
 /** Returns undefined if the record does not match the filter. */

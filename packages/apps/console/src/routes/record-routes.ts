@@ -1,7 +1,9 @@
+import type { ReadBudget } from '@naru/client'
 import { type Caller, HttpError, type Static, Type } from '@naru/service-kit'
 import type { RecordDetails } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
-import { detectText, PayloadDecoder } from '../records/payloads.ts'
+import { detectText, PayloadDecoder, truncate } from '../records/payloads.ts'
+import { RecordMemory } from '../records/record-memory.ts'
 import { Schemas } from '../records/schemas.ts'
 import {
   formatsShape,
@@ -11,6 +13,9 @@ import {
   searchShape,
 } from '../records/search.ts'
 import { topicParams } from './topic-routes.ts'
+
+const maxHeaders = 1000
+const maxHeaderLength = 10_000
 
 const partitionShape = Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 })
 const recordParams = Type.Object({
@@ -32,15 +37,19 @@ const newRecord = Type.Object({
 
 export function addRecordRoutes({ app, config, clock, resources, streams }: ConsoleContext): void {
   const schemas = resources.use(new Schemas(config['schema.registry.url'], clock))
-  const decoderFor = (caller: Caller) => new PayloadDecoder((id) => schemas.codec(caller, id))
+  const decoderFor = (caller: Caller) =>
+    new PayloadDecoder((id) => schemas.codec(caller, id), clock)
+  const memory = new RecordMemory()
 
   app.post(
     '/api/topics/:topic/search',
     { config: requires.topic('read'), schema: { params: topicParams, body: searchShape } },
     ({ caller, params, body }, reply) =>
-      streams.serve(reply, (signal) =>
-        searchRecords(params.topic, body, { caller, decoder: decoderFor(caller), clock, signal }),
-      ),
+      streams.serve(reply, async function* (signal) {
+        using budget = memory.budget()
+        const decoder = decoderFor(caller)
+        yield* searchRecords(params.topic, body, { caller, decoder, budget, clock, signal })
+      }),
   )
 
   app.get(
@@ -50,8 +59,9 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
       schema: { params: recordParams, querystring: formatsShape },
     },
     async ({ caller, params, query }): Promise<RecordDetails> => {
-      using _slot = streams.reserve()
-      const { key, value, headers, timestamp } = await readRecord(caller, params)
+      using _slot = streams.reserve(caller)
+      using budget = memory.budget()
+      const { key, value, headers, timestamp } = await readRecord(caller, params, budget)
       const decoder = decoderFor(caller)
       return {
         partition: params.partition,
@@ -59,10 +69,11 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
         timestampMs: Number(timestamp),
         key: await decoder.decode(key, query.keyFormat ?? 'auto'),
         value: await decoder.decode(value, query.valueFormat ?? 'auto'),
-        headers: headers.map((header) => ({
-          key: header.key,
-          value: header.value && detectText(header.value),
+        headers: headers.slice(0, maxHeaders).map((header) => ({
+          key: header.key.slice(0, maxHeaderLength),
+          value: truncate(header.value && detectText(header.value), maxHeaderLength),
         })),
+        headerCount: headers.length,
       }
     },
   )
@@ -88,10 +99,11 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
 async function readRecord(
   { client }: Caller,
   { topic, partition, offset }: Static<typeof recordParams>,
+  budget: ReadBudget,
 ) {
   const from = BigInt(offset)
   const range = { partitions: [partition], from, until: from + 1n }
-  for await (const record of client.consume(topic, { ...readOptions, ...range }))
+  for await (const record of client.consume(topic, { ...readOptions, ...range, budget }))
     if (record.offset === from) return record
   throw new HttpError(404, `Partition ${topic}:${partition} has no record at offset ${offset}`)
 }

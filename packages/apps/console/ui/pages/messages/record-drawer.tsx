@@ -4,12 +4,10 @@ import { Dialog } from '../../components/dialog.tsx'
 import { Badge, Loaded, Notice } from '../../components/status.tsx'
 import { Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
-import { formatBytes, formatTimestamp } from '../../lib/format.ts'
+import { formatBytes, formatCount, formatTimestamp } from '../../lib/format.ts'
 import { useQuery } from '../../lib/query.ts'
 import { setParams } from '../../lib/router.ts'
 import type { Search } from './use-records.ts'
-
-const maxHeaderLength = 1000
 
 export function RecordDrawer({ topic, id, search }: { topic: string; id: string; search: Search }) {
   const [partition = '', offset = ''] = id.split('/')
@@ -22,12 +20,18 @@ export function RecordDrawer({ topic, id, search }: { topic: string; id: string;
     >
       <div class="form">
         <Loaded query={useQuery<RecordDetails>(url, Infinity)}>
-          {({ timestampMs, key, value, headers }) => (
+          {({ timestampMs, key, value, headers, headerCount }) => (
             <>
               <p class="muted">{formatTimestamp(timestampMs)}</p>
               <Part title="Key" payload={key} />
               <Part title="Value" payload={value} />
               <h3>Headers</h3>
+              {headerCount > headers.length && (
+                <Notice tone="warn">
+                  Only the first {formatCount(headers.length)} of {formatCount(headerCount)} are
+                  shown.
+                </Notice>
+              )}
               <div class="card">
                 <Table
                   label="Headers"
@@ -39,12 +43,12 @@ export function RecordDrawer({ topic, id, search }: { topic: string; id: string;
                     {
                       title: 'Name',
                       variant: 'mono wrap',
-                      cell: (header) => header.key.slice(0, maxHeaderLength),
+                      cell: (header) => header.key,
                     },
                     {
                       title: 'Value',
                       variant: 'mono wrap',
-                      cell: (header) => header.value?.text.slice(0, maxHeaderLength) ?? 'null',
+                      cell: ({ value }) => <HeaderValue payload={value} />,
                     },
                   ]}
                 />
@@ -54,6 +58,16 @@ export function RecordDrawer({ topic, id, search }: { topic: string; id: string;
         </Loaded>
       </div>
     </Dialog>
+  )
+}
+
+function HeaderValue({ payload }: { payload: Payload | null }) {
+  if (payload === null) return <span class="muted">null</span>
+  return (
+    <>
+      {payload.text}
+      {payload.isTruncated && '…'} {payload.format === 'hex' && <Badge>hex</Badge>}
+    </>
   )
 }
 

@@ -1,0 +1,109 @@
+// The console's API with hostile users and records.
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { hostname } from 'node:os'
+import type { Client } from '@naru/client'
+import { webConsole } from '@naru/console'
+import { systemClock } from '@naru/platform'
+import { startService } from '@naru/service-kit'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
+
+const resources = new AsyncDisposableStack()
+const json = { 'content-type': 'application/json' }
+let client: Client
+let advertised: URL
+let origin: string
+let clockSkewMs = 0
+
+beforeAll(async () => {
+  const { addresses } = resources.use(await startAclBroker(['alice']))
+  client = resources.use(await connectAs(superUser, addresses.SASL_PLAINTEXT))
+  for (const topic of ['idle', 'headers', 'bomb'])
+    await client.admin.createTopic(topic, { partitions: 1 })
+  await client.admin.acls.create([allow('alice', 'READ', 'TOPIC', 'idle')])
+  const config = {
+    'bootstrap.servers': addresses.SASL_PLAINTEXT,
+    listeners: 'http://0.0.0.0:0',
+    'security.protocol': 'sasl_plaintext',
+    'sasl.mechanism': 'PLAIN',
+    'sasl.username': superUser,
+    'sasl.password': `${superUser}-secret`,
+    'session.timeout.ms': 3_600_000,
+    'max.streams': 8,
+  } as const
+  const clock = { ...systemClock, now: () => systemClock.now() + clockSkewMs }
+  advertised = new URL(resources.use(await startService(webConsole(), { config, clock })).url)
+  origin = `http://127.0.0.1:${advertised.port}`
+}, 120_000)
+afterAll(() => resources.disposeAsync())
+
+function search(topic: string, user: string, options: object, signal: AbortSignal | null = null) {
+  return fetch(`${origin}/api/topics/${topic}/search`, {
+    method: 'POST',
+    headers: { ...json, ...basicAuth(user) },
+    body: JSON.stringify({ from: 'oldest', ...options }),
+    signal,
+  })
+}
+
+it('accepts the host name that it advertises', async () => {
+  expect(advertised.hostname).toBe(hostname().toLowerCase())
+  const headers = { host: advertised.host, ...basicAuth('alice') }
+  const [response] = await once(request(`${origin}/api/session`, { headers }).end(), 'response')
+  expect(response.resume().statusCode).toBe(200)
+})
+
+it('does not renew a cookie that expires during a login request', async () => {
+  const url = `${origin}/api/session`
+  const login = await fetch(url, { method: 'POST', headers: basicAuth('alice') })
+  const cookie = login.headers.getSetCookie()[0]!.split(';')[0]!
+  expect((await fetch(url, { headers: { cookie } })).status).toBe(200)
+  const renewal = request(url, {
+    method: 'POST',
+    headers: { ...json, cookie, expect: '100-continue' },
+  })
+  const responded = once(renewal, 'response')
+  await once(renewal, 'continue')
+  clockSkewMs += 3_600_000
+  renewal.end('{}')
+  const [response] = await responded
+  expect(response.resume().headers['set-cookie']).toBeUndefined()
+  expect((await fetch(url, { headers: { cookie } })).status).toBe(401)
+})
+
+it('logs out without verifying the credentials', async () => {
+  const response = await fetch(`${origin}/api/session`, { method: 'DELETE' })
+  expect(response.headers.get('set-cookie')).toContain('Max-Age=0')
+})
+
+it('leaves half of the streams to other users', async () => {
+  using streams = new DisposableStack()
+  const { signal } = streams.adopt(new AbortController(), (ending) => ending.abort())
+  const responses = []
+  for (const user of [...Array(5).fill('alice'), superUser])
+    responses.push(await search('idle', user, { follow: true }, signal))
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 429, 200])
+})
+
+it('returns only the first headers of a record', async () => {
+  const headers = Array.from({ length: 2000 }, () => ({ key: 'a', value: Buffer.from('b') }))
+  headers[0]!.value = Buffer.alloc(20_000, 'b')
+  await using producer = client.producer()
+  await producer.send({ topic: 'headers', value: '', headers })
+  const response = await fetch(`${origin}/api/topics/headers/records/0/0`, {
+    headers: basicAuth(superUser),
+  })
+  expect(await response.json()).toMatchObject({
+    headerCount: 2000,
+    headers: { length: 1000, 0: { value: { isTruncated: true } } },
+  })
+})
+
+it('shows the records before a batch that is too large to decompress', async () => {
+  await using producer = client.producer({ compression: 'zstd', bufferMemory: 64 << 20 })
+  await producer.send({ topic: 'bomb', value: 'readable' })
+  await producer.send({ topic: 'bomb', value: Buffer.alloc(33 << 20) })
+  const events = await (await search('bomb', superUser, {})).text()
+  expect(events).toMatch(/"readable".*event: error.*the next batch starts at offset 2/s)
+})
