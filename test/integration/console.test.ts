@@ -201,6 +201,27 @@ it('is usable with the keyboard, and restores a view from its URL', async () => 
   await audit(page, 'messages')
 })
 
+it('a live tail follows added partitions, and holds no connection while it is hidden', async () => {
+  await client.admin.createTopic('growing', { partitions: 1 })
+  await using producer = client.producer()
+  await visit('/topics/growing')
+  await see('Waiting for messages')
+  await client.admin.createPartitions('growing', 2)
+  await producer.send({ topic: 'growing', partition: 1, value: 'in a new partition' })
+  await see('in a new partition')
+
+  const poll = page.waitForRequest((request) => request.postDataJSON()?.follow === false)
+  await page.evaluate(`Object.defineProperty(document, 'hidden', { value: true, configurable: true })
+    document.dispatchEvent(new Event('visibilitychange'))`)
+  await poll
+  await producer.send({ topic: 'growing', partition: 0, value: 'while hidden' })
+  await page.evaluate(
+    "delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))",
+  )
+  await see('while hidden')
+  await see('2 messages')
+})
+
 it('resets offsets exactly as previewed', async () => {
   await visit('/groups')
   await see('billing')

@@ -36,8 +36,11 @@ const columns: Column<OffsetChange>[] = [
 export function ResetOffsets({ group }: { group: Group }) {
   const [step, setStep] = useState<'closed' | 'choosing' | OffsetChange[]>('closed')
   const url = path`/groups/${group.groupId}`
-  const preview = async (body: object) =>
-    setStep(await request<OffsetChange[]>('POST', `${url}/reset-plan`, { body }))
+  const preview = async (body: object) => {
+    const plan = await request<OffsetChange[]>('POST', `${url}/reset-plan`, { body })
+    if (plan.length === 0) throw new Error(`Group ${group.groupId} has no committed offsets`)
+    setStep(plan)
+  }
   const close = () => setStep('closed')
   return (
     <>

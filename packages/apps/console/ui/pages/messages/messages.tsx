@@ -8,7 +8,7 @@ import { formatBytes, formatCount, formatTimestamp, plural } from '../../lib/for
 import { setParams, useParam, useRoute } from '../../lib/router.ts'
 import { RecordDrawer } from './record-drawer.tsx'
 import { SearchControls, searchOf } from './search-controls.tsx'
-import { type Search, useRecords } from './use-records.ts'
+import { type Search, type TopicShape, useRecords } from './use-records.ts'
 
 const idOf = ({ partition, offset }: TopicRecord) => `${partition}/${offset}`
 const open = (record: TopicRecord) => setParams({ record: idOf(record) })
@@ -51,13 +51,13 @@ export function Messages({ topic, partitions }: { topic: string; partitions: num
   return (
     <div class="card">
       <SearchControls partitions={partitions} />
-      <Results key={JSON.stringify(search)} topic={topic} search={search} />
+      <Results key={JSON.stringify(search)} topic={{ name: topic, partitions }} search={search} />
       {recordId && <RecordDrawer topic={topic} id={recordId} search={search} />}
     </div>
   )
 }
 
-function Results({ topic, search }: { topic: string; search: Search }) {
+function Results({ topic, search }: { topic: TopicShape; search: Search }) {
   const isTail = search.from === 'newest'
   const isPaused = useParam('paused') !== '' && isTail
   const { records, scanned, remaining, isReading, error, loadMore } = useRecords(

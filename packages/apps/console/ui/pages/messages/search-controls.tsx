@@ -55,8 +55,13 @@ export function SearchControls({ partitions }: { partitions: number }) {
           <input
             inputMode="numeric"
             size={10}
+            pattern="[\d,]*"
+            title="An offset, such as 1200"
             defaultValue={params.get('offset') ?? '0'}
-            onChange={({ currentTarget }) => setParams({ offset: currentTarget.value })}
+            onChange={({ currentTarget: input }) =>
+              // Other pages show offsets with separators.
+              input.reportValidity() && setParams({ offset: input.value.replaceAll(',', '') })
+            }
           />
         </Field>
       )}

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { RecordsFrame, TopicRecord } from '../../../src/api-types.ts'
 import { type ApiError, path, retrying, stream } from '../../lib/api.ts'
+import { useIsHidden } from '../../lib/visibility.ts'
 
 export interface Search {
   readonly from: 'newest' | 'oldest' | { timestampMs: number } | { offset: string }
@@ -8,6 +9,11 @@ export interface Search {
   readonly filter: string
   readonly keyFormat: string
   readonly valueFormat: string
+}
+
+export interface TopicShape {
+  readonly name: string
+  readonly partitions: number
 }
 
 export interface Results {
@@ -21,6 +27,8 @@ export interface Results {
 /** Beyond this number, the records that were read first are dropped. */
 const maxRecords = 5000
 const recordsPerLoad = 500
+/** A hidden tab catches up periodically instead of holding a connection. */
+const hiddenIntervalMs = 5000
 const initial: Results = {
   records: [],
   scanned: 0,
@@ -34,11 +42,19 @@ const initial: Results = {
  * request continues at the position of the last frame, so neither a pause nor a failure of a broker
  * or the console leaves a gap. The search must not change; remount instead.
  */
-export function useRecords(topic: string, search: Search, isPaused: boolean) {
+export function useRecords(
+  { name: topic, partitions }: TopicShape,
+  search: Search,
+  isPaused: boolean,
+) {
   const [results, setResults] = useState(initial)
   const [loads, setLoads] = useState(0)
   const position = useRef<RecordsFrame['position'] | undefined>(undefined)
   const { current: fixed } = useRef(search)
+  const isTail = fixed.from === 'newest'
+  const isPolling = useIsHidden() && isTail && !isPaused
+  // A request follows only the partitions that existed when it started.
+  const followed = isTail ? partitions : 0
   useEffect(() => {
     const update = (changes: Partial<Results>) => setResults((last) => ({ ...last, ...changes }))
     const hasStarted = position.current !== undefined
@@ -48,7 +64,7 @@ export function useRecords(topic: string, search: Search, isPaused: boolean) {
     const { signal } = ending
     const read = async () => {
       const from = position.current ? { position: position.current } : fixed.from
-      const range = fixed.from === 'newest' ? { follow: !isPaused } : { limit: recordsPerLoad }
+      const range = isTail ? { follow: !isPaused && !isPolling } : { limit: recordsPerLoad }
       const body = { ...fixed, ...range, from }
       for await (const frame of stream<RecordsFrame>('POST', path`/topics/${topic}/search`, {
         body,
@@ -59,10 +75,11 @@ export function useRecords(topic: string, search: Search, isPaused: boolean) {
         setResults((last) => append(last, frame))
       }
       update({ isReading: false })
+      if (isPolling) setTimeout(() => signal.aborted || setLoads(loads + 1), hiddenIntervalMs)
     }
     void retrying(read, signal, (error) => update({ error, isReading: false }))
     return () => ending.abort()
-  }, [topic, fixed, isPaused, loads])
+  }, [topic, fixed, isTail, isPaused, isPolling, followed, loads])
   return { ...results, loadMore: () => setLoads(loads + 1) }
 }
 

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { Timeline } from '../../../src/api-types.ts'
 import { type ApiError, retrying, stream } from '../../lib/api.ts'
 import type { Query } from '../../lib/query.ts'
+import { useIsHidden } from '../../lib/visibility.ts'
 
 const tickMs = 500
 
@@ -10,7 +11,9 @@ export function useTimeline(): Query<Timeline> {
   const [frame, setFrame] = useState<{ timeline: Timeline; receivedMs: number }>()
   const [error, setError] = useState<ApiError>()
   const [, tick] = useState(0)
+  const isHidden = useIsHidden()
   useEffect(() => {
+    if (isHidden) return undefined
     const ending = new AbortController()
     const { signal } = ending
     const read = async () => {
@@ -25,7 +28,7 @@ export function useTimeline(): Query<Timeline> {
       ending.abort()
       clearInterval(timer)
     }
-  }, [])
+  }, [isHidden])
   const data = frame && {
     ...frame.timeline,
     nowMs: frame.timeline.nowMs + performance.now() - frame.receivedMs,
