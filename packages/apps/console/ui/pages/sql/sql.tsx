@@ -23,6 +23,9 @@ type Catalog = [
 const listing = { ksql: 'SHOW STREAMS; SHOW TABLES; SHOW QUERIES;' }
 const maxCellLength = 500
 
+/** Connector configs hold passwords, which must stay out of links and the browser's history. */
+const sensitive = /password|secret|token|credential/i
+
 export function Sql() {
   const catalog = useServiceQuery<Catalog>('sql', '/ksql', listing)
   // A link only fills the editor. It never runs a statement.
@@ -30,7 +33,7 @@ export function Sql() {
   const isFromBeginning = useParam('earliest') !== ''
   const { outcome, run, stop } = useStatement()
   const start = (sql: string) => {
-    setParams({ sql: text, page: '' })
+    setParams({ sql: sensitive.test(text) ? '' : text, page: '' })
     void run(sql, isFromBeginning ? { 'auto.offset.reset': 'earliest' } : {})
   }
   return (
