@@ -151,3 +151,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has failed persistent queries'
+
+      - alert: NaruMirrorFailed
+        expr: naru_mirror_failed_partitions > 0 or naru_mirror_sync_errors > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} is not copying everything; see naru mirror status'
