@@ -5,8 +5,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import type { Client } from '@naru/client'
+import { systemClock } from '@naru/platform'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { queryRemote } from '../../packages/sdk/streams/src/queries/query-server.ts'
 import {
   allow,
   basicAuth,
@@ -347,8 +349,9 @@ describe('SQL', () => {
         typeof response === 'object' && response.groups[0]?.members[0]?.memberMetadata
       return metadata && metadata.length > 0 ? JSON.parse(String(metadata)).endpoint : undefined
     })
-    const headers = { authorization: `Bearer ${token}` }
-    expect((await fetch(url, { method: 'POST', headers, body: '{}' })).status).toBe(401)
+    const query = { store: 'any', partition: 0, selection: { type: 'key', key: 'k' } } as const
+    const rows = queryRemote({ url, token }, query, systemClock, 60_000)
+    await expect(rows.next()).rejects.toThrow(/EPROTO/)
   })
 
   it('ends a push query of a table when its ACL is revoked', async () => {
