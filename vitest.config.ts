@@ -29,6 +29,9 @@ const extendedConnectorTests = [
   'test/connectors/relational/{mysql,postgres-debezium}.test.ts',
 ]
 
+/** Integration tests that run benchmarks or inject faults for minutes. */
+const longTests = ['test/integration/bench.test.ts', 'test/faults/**/{faults,exactly-once}.test.ts']
+
 const serverTimeouts = {
   testTimeout: 300_000,
   // The first run downloads the servers.
@@ -63,6 +66,7 @@ export default defineConfig({
         test: {
           name: 'integration',
           include: ['test/integration/**/*.test.ts'],
+          exclude: longTests,
           globalSetup,
           testTimeout: 60_000,
           hookTimeout: 60_000,
@@ -101,7 +105,7 @@ export default defineConfig({
       {
         test: {
           name: 'extended',
-          include: ['test/extended/**/*.test.ts', ...extendedConnectorTests],
+          include: ['test/extended/**/*.test.ts', ...extendedConnectorTests, ...longTests],
           globalSetup,
           ...serverTimeouts,
         },
@@ -111,6 +115,7 @@ export default defineConfig({
         test: {
           name: 'faults',
           include: ['test/faults/**/*.test.ts'],
+          exclude: longTests,
           globalSetup,
           testTimeout: 60_000,
         },
