@@ -55,9 +55,7 @@ const encode = (topic: string, value: unknown, options: SerializerOptions) =>
 beforeAll(async () => {
   const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--prefer-offline']
   await run('npm', ['install', '--prefix', project, ...flags], { timeoutMs: 300_000 })
-  const cluster = resources.use(
-    await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }),
-  )
+  const cluster = resources.use(await startCluster())
   url = resources.use(await ServiceProcess.start('registry', cluster.bootstrap)).url
   registry = new SchemaRegistryClient({ urls: url })
 }, 360_000)

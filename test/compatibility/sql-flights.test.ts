@@ -56,7 +56,6 @@ it('a windowed join and aggregate equals the batch result after one of two serve
   const { flights } = await loadFlights()
   await using cluster = await startCluster({
     config: {
-      'group.initial.rebalance.delay.ms': 0,
       'group.min.session.timeout.ms': 1000,
       'log.retention.ms': -1,
     },

@@ -61,7 +61,6 @@ export class ConnectCluster implements AsyncDisposable {
     const config = {
       'default.replication.factor': Math.min(count, 3),
       'group.min.session.timeout.ms': 100,
-      'group.initial.rebalance.delay.ms': 0,
     }
     const brokers = onFailure.use(await startCluster({ brokers: count, config }))
     const cluster = onFailure.use(

@@ -25,9 +25,7 @@ async function stdoutOf(line: string, input?: string): Promise<string> {
 const failure = (code: number, text: string) => ({ code, stderr: expect.stringContaining(text) })
 
 beforeAll(async () => {
-  const { bootstrap, directory } = resources.use(
-    await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }),
-  )
+  const { bootstrap, directory } = resources.use(await startCluster())
   const { url } = resources.use(await ServiceProcess.start('registry', bootstrap))
   Object.assign(env, { NARU_BOOTSTRAP: bootstrap, SCHEMA_REGISTRY_URL: url, INIT_CWD: directory })
   registry = new SchemaRegistryClient({ urls: url })

@@ -29,9 +29,7 @@ async function write(topic: string, values: readonly (string | Buffer | null)[])
 }
 
 beforeAll(async () => {
-  const { bootstrap, directory } = resources.use(
-    await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }),
-  )
+  const { bootstrap, directory } = resources.use(await startCluster())
   const { url } = resources.use(await ServiceProcess.start('registry', bootstrap))
   client = resources.use(await connect(bootstrap))
   Object.assign(env, {

@@ -45,7 +45,7 @@ const groupsLike = async (pattern: RegExp) =>
   (await client.admin.groups.list()).map(({ groupId }) => groupId).filter((id) => pattern.test(id))
 
 beforeAll(async () => {
-  cluster = resources.use(await startCluster({ config: { 'group.initial.rebalance.delay.ms': 0 } }))
+  cluster = resources.use(await startCluster())
   client = resources.use(await connect(cluster.bootstrap))
   registry = resources.use(
     await startService(schemaRegistry, { config: { 'bootstrap.servers': cluster.bootstrap } }),

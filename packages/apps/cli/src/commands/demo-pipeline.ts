@@ -33,9 +33,7 @@ const stateView: View<StateRow> = {
 /** Runs flights through HTTP, SQL and Connect while a broker is killed. Fails on a wrong row. */
 export function run(options: Pick<DemoOptions, 'format'>): Promise<void> {
   const startedAt = performance.now()
-  // Each group has one member, so there are no others to wait for.
-  const settingsOf = () => ['group.initial.rebalance.delay.ms=0']
-  const open = () => launchTemporaryCluster({ brokers: 3, settingsOf })
+  const open = () => launchTemporaryCluster({ brokers: 3 })
   return withCluster(open, options, async ({ cluster, printProgress, untilInterrupted }) => {
     const printStep = (text: string) => {
       const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)

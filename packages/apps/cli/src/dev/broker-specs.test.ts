@@ -63,6 +63,7 @@ describe('first startup', () => {
       'naru.internal.listeners=localhost:9292',
       'naru.http.listeners=localhost:9392',
       `log.dirs=${directory}/broker-1/data`,
+      'group.initial.rebalance.delay.ms=0',
       '',
     ])
     expect(broker?.get(internal)).toBe('')

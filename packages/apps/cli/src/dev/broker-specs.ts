@@ -68,6 +68,8 @@ export function planBrokers(
       ...listenerConfig(nodeId, plan),
       ...quorum,
       'log.dirs': join(directory, `broker-${nodeId}`, 'data'),
+      // As in Kafka's sample config. The default delays every new group and service by 3 s.
+      'group.initial.rebalance.delay.ms': '0',
     }
     return {
       nodeId,

@@ -7,7 +7,6 @@ import { RequestFailure, type RestCase, runRestCase } from './rest-run.ts'
 const passed = 'a pass'
 
 const settingsOf = () => [
-  'group.initial.rebalance.delay.ms=0',
   'offsets.topic.num.partitions=1',
   'transaction.state.log.num.partitions=1',
 ]
