@@ -112,6 +112,12 @@ it('rejects other hosts and other origins', async () => {
   expect(await statusOf('/api/topics', { authorization, origin: 'http://127.0.0.1:1' })).toBe(403)
 })
 
+it('rejects the restart of an unknown or a running broker', async () => {
+  const restart = async (id: number) =>
+    (await page.request.post(`/api/brokers/${id}/restart`)).status()
+  expect([await restart(9), await restart(1)]).toEqual([404, 409])
+})
+
 it('creates, configures and deletes a topic', async () => {
   await visit('/topics')
   await see('page-views')

@@ -11,7 +11,11 @@ export interface BrokerExit {
 
 /** The launcher of a local cluster, which owns the brokers' processes. */
 export interface Supervisor {
-  status(): Promise<{ readonly running: readonly number[]; readonly exits: readonly BrokerExit[] }>
+  status(): Promise<{
+    readonly nodeIds: readonly number[]
+    readonly running: readonly number[]
+    readonly exits: readonly BrokerExit[]
+  }>
   kill(nodeId: number): Promise<void>
   restart(nodeId: number): Promise<void>
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { BrokerExit } from './broker-exit.ts'
 import { LocalCluster } from './local-cluster.ts'
+import { supervisorOf } from './supervisor-channel.ts'
 
 /**
  * Behaviors:
@@ -142,4 +143,17 @@ it('reports why a restart failed', async () => {
     message: 'Broker 1 exited with code 3',
     hint: expect.stringContaining('Startup failed'),
   })
+})
+
+it('the supervisor keeps one broker running despite concurrent kills', async () => {
+  const { cluster } = start('ready', 'ready')
+  await cluster.started()
+  const supervisor = supervisorOf(cluster)
+  expect(await Promise.allSettled([1, 2].map(supervisor.kill))).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: { message: 'Broker 2 is the last one running' } },
+  ])
+  await expect(supervisor.restart(2)).rejects.toThrow('Broker 2 has not exited')
+  await supervisor.restart(1)
+  expect(cluster.running).toEqual([2, 1])
 })

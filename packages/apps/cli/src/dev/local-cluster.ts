@@ -59,9 +59,15 @@ export class LocalCluster implements BrokerControl {
     return this.#allExited.promise
   }
 
-  /** Ids of the running brokers, in start order. */
+  get nodeIds(): number[] {
+    return this.#specs.map(({ nodeId }) => nodeId)
+  }
+
+  /** Ids of the running brokers, in start order. A broker that is being killed does not count. */
   get running(): number[] {
-    return this.#running.map(({ nodeId }) => nodeId)
+    return this.#running
+      .filter((broker) => !this.#killTimes.has(broker))
+      .map(({ nodeId }) => nodeId)
   }
 
   /** Ids of the brokers that have exited. */

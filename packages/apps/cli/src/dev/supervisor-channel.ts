@@ -24,14 +24,20 @@ const supervisedVariable = '_NARU_SUPERVISED'
 export function supervisorChannel(cluster: LocalCluster) {
   return {
     env: { [supervisedVariable]: '1' },
-    serve: (server: ForkedServer<unknown>) => serve(server, cluster),
+    serve: (server: ForkedServer<unknown>) => serve(server, supervisorOf(cluster)),
   }
 }
 
-function serve(server: ForkedServer<unknown>, cluster: LocalCluster): void {
-  const supervisor: Supervisor = {
-    status: async () => ({ running: cluster.running, exits: cluster.exits }),
-    restart: (nodeId) => cluster.restart(nodeId),
+export function supervisorOf(cluster: LocalCluster): Supervisor {
+  return {
+    async status() {
+      const { nodeIds, running, exits } = cluster
+      return { nodeIds, running, exits }
+    },
+    async restart(nodeId) {
+      if (!cluster.exited.includes(nodeId)) throw new Error(`Broker ${nodeId} has not exited`)
+      await cluster.restart(nodeId)
+    },
     async kill(nodeId) {
       if (!cluster.running.includes(nodeId)) throw new Error(`Broker ${nodeId} is not running`)
       // `naru dev` exits together with its last broker.
@@ -39,6 +45,9 @@ function serve(server: ForkedServer<unknown>, cluster: LocalCluster): void {
       await cluster.kill(nodeId)
     },
   }
+}
+
+function serve(server: ForkedServer<unknown>, supervisor: Supervisor): void {
   server.onMessage((message) => {
     const { event, id, method, nodeId } = message as Request
     if (event !== 'supervisor') return

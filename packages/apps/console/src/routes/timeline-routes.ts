@@ -18,8 +18,10 @@ export function addTimelineRoutes({
   if (supervisor === undefined) return
   const options = { config: requires.cluster('alter'), schema: { params: brokerParams } }
   for (const action of ['kill', 'restart'] as const) {
-    app.post(`/api/brokers/:nodeId/${action}`, options, async ({ params }) => {
-      await supervisor[action](params.nodeId).catch(({ message }: Error) => {
+    app.post(`/api/brokers/:nodeId/${action}`, options, async ({ params: { nodeId } }) => {
+      const { nodeIds } = await supervisor.status()
+      if (!nodeIds.includes(nodeId)) throw new HttpError(404, `Broker ${nodeId} does not exist`)
+      await supervisor[action](nodeId).catch(({ message }: Error) => {
         throw new HttpError(409, message)
       })
       return {}
