@@ -15,11 +15,12 @@ let client: Client
 let advertised: URL
 let origin: string
 let clockSkewMs = 0
+let elapsedMs = 0
 
 beforeAll(async () => {
   const { addresses } = resources.use(await startAclBroker(['alice']))
   client = resources.use(await connectAs(superUser, addresses.SASL_PLAINTEXT))
-  for (const topic of ['idle', 'headers', 'bomb'])
+  for (const topic of ['idle', 'headers', 'bomb', 'dense'])
     await client.admin.createTopic(topic, { partitions: 1 })
   await client.admin.acls.create([allow('alice', 'READ', 'TOPIC', 'idle')])
   const config = {
@@ -32,7 +33,11 @@ beforeAll(async () => {
     'session.timeout.ms': 3_600_000,
     'max.streams': 8,
   } as const
-  const clock = { ...systemClock, now: () => systemClock.now() + clockSkewMs }
+  const clock = {
+    ...systemClock,
+    now: () => systemClock.now() + clockSkewMs,
+    monotonic: () => systemClock.monotonic() + elapsedMs,
+  }
   advertised = new URL(resources.use(await startService(webConsole(), { config, clock })).url)
   origin = `http://127.0.0.1:${advertised.port}`
 }, 120_000)
@@ -106,4 +111,18 @@ it('shows the records before a batch that is too large to decompress', async () 
   await producer.send({ topic: 'bomb', value: Buffer.alloc(33 << 20) })
   const events = await (await search('bomb', superUser, {})).text()
   expect(events).toMatch(/"readable".*event: error.*the next batch starts at offset 2/s)
+})
+
+it('takes the record memory from a client that has stopped reading', async () => {
+  // One batch that takes more than all the memory when decoded, and overflows the socket buffers.
+  const headers = Array.from({ length: 30 }, () => ({ key: '', value: null }))
+  const text = 'x'.repeat(300)
+  const record = { topic: 'dense', key: text, value: text, headers }
+  await using producer = client.producer({ compression: 'zstd', batchSize: 16 << 20 })
+  await producer.sendAll(Array(20_000).fill(record))
+  const stalled = (await search('dense', superUser, {})).body!.getReader()
+  for (let bytes = 0; bytes < 1000; ) bytes += (await stalled.read()).value.length
+  elapsedMs += 5000
+  expect(await (await search('dense', superUser, { limit: 1 })).text()).toContain('event: end')
+  await stalled.cancel().catch(() => {})
 })

@@ -1,35 +1,75 @@
+import type { Clock } from '@naru/base'
 import { type ReadBudget, unlimitedBudget } from '@naru/client'
 import { HttpError } from '@naru/service-kit'
 
 const maxBatchBytes = 32 << 20
+/** A reader that has held memory for this long must yield it when it runs out. */
+const maxHoldMs = 5000
+
+interface Reader {
+  heldBytes: number
+  /** Only holding nothing resets it, because a slow client can still advance from batch to batch. */
+  heldSinceMs: number
+  readonly onEvicted: () => void
+}
 
 /** Bounds the decoded records of all readers: a batch of a few KB can expand to hundreds of MB. */
 export class RecordMemory {
+  readonly #clock: Pick<Clock, 'monotonic'>
+  readonly #readers = new Set<Reader>()
   #freeBytes: number
 
-  constructor(capacityBytes = 128 << 20) {
+  constructor(clock: Pick<Clock, 'monotonic'>, capacityBytes = 128 << 20) {
+    this.#clock = clock
     this.#freeBytes = capacityBytes
   }
 
-  /** The budget of one reader. It rejects instead of waiting, because a page reads again. */
-  budget(): ReadBudget & Disposable {
-    let heldBytes = 0
-    const hold = (bytes: number) => {
-      this.#freeBytes += heldBytes - bytes
-      heldBytes = bytes
-    }
+  /**
+   * The budget of one reader, which `onEvicted` must end. It rejects instead of waiting, because a
+   * page reads again from its position.
+   */
+  budget(onEvicted: () => void): ReadBudget & Disposable {
+    const reader = { heldBytes: 0, heldSinceMs: 0, onEvicted }
+    this.#readers.add(reader)
     return {
       ...unlimitedBudget,
       allowsPrefetch: false,
       maxBatchBytes,
       decode: async (run, sizeOf) => {
-        hold(0)
-        if (this.#freeBytes <= 0) throw new HttpError(429, 'Too many large records are being read')
+        if (reader.heldBytes === 0) reader.heldSinceMs = this.#clock.monotonic()
+        this.#hold(reader, 0)
+        if (!this.#readers.has(reader) || !this.#reclaim())
+          throw new HttpError(429, 'Too many large records are being read')
         const value = run()
-        hold(sizeOf(value))
+        this.#hold(reader, sizeOf(value))
         return value
       },
-      [Symbol.dispose]: () => hold(0),
+      [Symbol.dispose]: () => this.#remove(reader),
     }
+  }
+
+  /** Evicts overdue readers, the largest first, until memory is free. Returns whether it is. */
+  #reclaim(): boolean {
+    if (this.#freeBytes > 0) return true
+    const cutoffMs = this.#clock.monotonic() - maxHoldMs
+    const overdue = [...this.#readers]
+      .filter(({ heldBytes, heldSinceMs }) => heldBytes > 0 && heldSinceMs <= cutoffMs)
+      .sort((a, b) => b.heldBytes - a.heldBytes)
+    for (const reader of overdue) {
+      this.#remove(reader)
+      reader.onEvicted()
+      if (this.#freeBytes > 0) return true
+    }
+    return false
+  }
+
+  #hold(reader: Reader, bytes: number): void {
+    this.#freeBytes += reader.heldBytes - bytes
+    reader.heldBytes = bytes
+  }
+
+  #remove(reader: Reader): void {
+    this.#hold(reader, 0)
+    this.#readers.delete(reader)
   }
 }

@@ -39,14 +39,14 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
   const schemas = resources.use(new Schemas(config['schema.registry.url'], clock))
   const decoderFor = (caller: Caller) =>
     new PayloadDecoder((id) => schemas.codec(caller, id), clock)
-  const memory = new RecordMemory()
+  const memory = new RecordMemory(clock)
 
   app.post(
     '/api/topics/:topic/search',
     { config: requires.topic('read'), schema: { params: topicParams, body: searchShape } },
     ({ caller, params, body }, reply) =>
       streams.serve(reply, async function* (signal) {
-        using budget = memory.budget()
+        using budget = memory.budget(() => reply.raw.destroy())
         const decoder = decoderFor(caller)
         yield* searchRecords(params.topic, body, { caller, decoder, budget, clock, signal })
       }),
@@ -58,9 +58,9 @@ export function addRecordRoutes({ app, config, clock, resources, streams }: Cons
       config: { ...requires.topic('read'), isRepeatable: true },
       schema: { params: recordParams, querystring: formatsShape },
     },
-    async ({ caller, params, query }): Promise<RecordDetails> => {
+    async ({ caller, params, query }, reply): Promise<RecordDetails> => {
       using _slot = streams.reserve(caller)
-      using budget = memory.budget()
+      using budget = memory.budget(() => reply.raw.destroy())
       const { key, value, headers, timestamp } = await readRecord(caller, params, budget)
       const decoder = decoderFor(caller)
       return {
