@@ -74,6 +74,49 @@ it('a live tail continues without a gap after a restart of the console', async (
   expect(await page.locator('td.fill').allTextContents()).toEqual(['during', 'before'])
 })
 
+it('shows the other partitions while one is offline, and follows it when it returns', async () => {
+  const assignments = [1, 2].map((nodeId, partition) => ({ partition, replicas: [nodeId] }))
+  await client.admin.createTopic('fragile', { assignments })
+  await using producer = client.producer()
+  const send = (partition: number, value: string) =>
+    producer.send({ topic: 'fragile', partition, value })
+  const values = async () => (await page.locator('td.fill').allTextContents()).sort()
+  await send(0, 'a')
+  await send(1, 'b')
+  const earlier = await browser.context.newPage()
+  await earlier.goto('/#/topics/fragile')
+  await earlier.getByText('2 messages').waitFor()
+  await cluster.kill(2)
+  await earlier.getByText('Partition 1 is unavailable').waitFor()
+
+  await page.goto('/#/topics/fragile?from=oldest')
+  await see('Partition 1 is unavailable')
+  await see('1 message')
+  await page.goto('/#/topics/fragile')
+  await see('live')
+  await send(0, 'c')
+  await see('2 messages')
+  expect(await values()).toEqual(['a', 'c'])
+  await audit(page, 'messages-offline')
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' } }
+  const body = JSON.stringify({ from: 'oldest', partition: 1, follow: true })
+  const events = await fetch(`${service.url}/api/topics/fragile/search`, { ...request, body })
+
+  await cluster.restart(2)
+  await send(1, 'd')
+  for (const tab of [page, earlier]) await tab.getByText('4 messages').waitFor()
+  expect(await values()).toEqual(['a', 'b', 'c', 'd'])
+  expect(await page.getByText('unavailable').count()).toBe(0)
+  // An open request also recovers by itself.
+  let text = ''
+  for await (const chunk of events.body!.pipeThrough(new TextDecoderStream())) {
+    text += chunk
+    if (text.includes('"text":"d"')) break
+  }
+  expect(text).toMatch(/"unavailable":\[1\].*"text":"b".*"text":"d"/s)
+  await earlier.close()
+})
+
 it('keeps working through the loss of the quorum, and has no buttons to kill brokers', async () => {
   await page.goto('/#/timeline')
   await see('Broker 3')

@@ -120,8 +120,13 @@ export interface RecordDetails extends TopicRecord {
 
 export interface RecordsFrame {
   readonly records: readonly TopicRecord[]
-  /** The next offset by partition. A search that starts there continues without a gap. */
-  readonly position: Readonly<Record<number, string>>
+  /**
+   * The next offset by partition, or null if it has been unavailable from the start. A search that
+   * is given this position continues without a gap.
+   */
+  readonly position: Readonly<Record<number, string | null>>
+  /** The partitions that are skipped because they have no leader that responds. */
+  readonly unavailable: readonly number[]
   readonly scanned: number
   /** Records between `position` and the end of the topic. */
   readonly remaining: number

@@ -1,31 +1,11 @@
 /** Reads a range of a topic, or follows it, and keeps the records that match a filter. */
-import { type Clock, max, min, sleep, TimeSlicer } from '@naru/base'
-import type { BatchRecord, Position, ReadBudget } from '@naru/client'
-import { type Caller, HttpError, type Static, Type } from '@naru/service-kit'
+import { type Clock, sleep, TimeSlicer } from '@naru/base'
+import type { BatchRecord, ReadBudget } from '@naru/client'
+import type { Caller } from '@naru/service-kit'
 import type { RecordsFrame, TopicRecord } from '../api-types.ts'
-import { type PayloadDecoder, payloadFormats, truncate } from './payloads.ts'
-
-export const offsetShape = Type.String({ pattern: '^\\d{1,18}$' })
-const formatShape = Type.Optional(Type.Union(payloadFormats.map((name) => Type.Literal(name))))
-export const formatsShape = Type.Object({ keyFormat: formatShape, valueFormat: formatShape })
-
-export const searchShape = Type.Object({
-  ...formatsShape.properties,
-  from: Type.Union([
-    Type.Literal('newest'),
-    Type.Literal('oldest'),
-    Type.Object({ timestampMs: Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER }) }),
-    Type.Object({ offset: offsetShape }),
-    Type.Object({ position: Type.Record(Type.String(), offsetShape) }),
-  ]),
-  partition: Type.Optional(Type.Integer({ minimum: 0 })),
-  /** Matches the key, the value or a header, ignoring case. */
-  filter: Type.Optional(Type.String({ maxLength: 1000 })),
-  follow: Type.Optional(Type.Boolean()),
-  /** Ends the search after this many matches. */
-  limit: Type.Optional(Type.Integer({ minimum: 1 })),
-})
-type Search = Static<typeof searchShape>
+import { type PayloadDecoder, truncate } from './payloads.ts'
+import type { Search } from './search-request.ts'
+import { SearchedPartitions } from './searched-partitions.ts'
 
 /** With a budget, a reader holds about one batch per broker. */
 export const readOptions = {
@@ -37,8 +17,6 @@ const previewLength = 300
 const frameIntervalMs = 100
 /** With the interval, this limits a stream to what a browser can display. */
 const maxFrameRecords = 500
-/** How far before the end of the topic `newest` starts. */
-const backlog = { unfiltered: 200, filtered: 20_000 }
 
 interface Reader {
   readonly caller: Caller
@@ -54,28 +32,14 @@ export async function* searchRecords(
   { caller: { client }, decoder, budget, clock, signal }: Reader,
 ): AsyncGenerator<RecordsFrame> {
   const { follow = false, limit = Infinity } = search
-  const { starts, ends } = await rangeOf(client, topic, search)
-  const partitions = [...starts.keys()].map((partition) => ({ topic, partition }))
   await using consumer = client.partitionConsumer({
     ...readOptions,
     budget,
     autoOffsetReset: 'earliest',
   })
-  await consumer.assign(
-    partitions.map((entry) => ({ ...entry, offset: starts.get(entry.partition) })),
-  )
-  const remainingOf = (entry: (typeof partitions)[number]) => {
-    const end = (follow ? consumer.endOffset(entry) : undefined) ?? ends.get(entry.partition) ?? 0n
-    return Math.max(0, Number(end - consumer.position(entry)))
-  }
-  const frameOf = (records: TopicRecord[], scanned: number): RecordsFrame => ({
-    records,
-    scanned,
-    position: Object.fromEntries(
-      partitions.map((entry) => [entry.partition, String(consumer.position(entry))]),
-    ),
-    remaining: partitions.reduce((total, entry) => total + remainingOf(entry), 0),
-  })
+  const partitions = new SearchedPartitions({ client, consumer, topic, search })
+  await partitions.assignAvailable()
+  if (follow) void partitions.assignOnRecovery(clock, signal)
   let matches = 0
   /** Thrown after the last frame, so that the records before an unreadable batch are shown. */
   let failure: unknown
@@ -88,9 +52,10 @@ export async function* searchRecords(
     signal.aborted ||
     failure !== undefined ||
     matches >= limit ||
-    (!follow && partitions.every((entry) => remainingOf(entry) === 0))
+    (!follow && partitions.remaining === 0)
   const slicer = new TimeSlicer(clock)
-  yield frameOf([], 0)
+  let progress = partitions.progress()
+  yield { records: [], scanned: 0, ...progress }
   while (!isDone()) {
     const records: TopicRecord[] = []
     let scanned = 0
@@ -108,7 +73,11 @@ export async function* searchRecords(
         scanned += batch.records.length
       }
     }
-    if (scanned > 0 || isDone()) yield frameOf(records, scanned)
+    const hasRecovered = partitions.unavailable.length < progress.unavailable.length
+    if (scanned > 0 || hasRecovered || isDone()) {
+      progress = partitions.progress()
+      yield { records, scanned, ...progress }
+    }
     await sleep(clock, Math.max(0, deadlineMs - clock.monotonic()), signal)
   }
   if (failure !== undefined) throw failure
@@ -138,32 +107,4 @@ async function previewOf(
     key: truncate(key, previewLength),
     value: truncate(value, previewLength),
   }
-}
-
-/** The offsets at which the search starts and, unless it follows the topic, ends. */
-async function rangeOf(
-  client: Caller['client'],
-  topic: string,
-  { from, partition, filter }: Search,
-) {
-  const all = (await client.admin.describeTopic(topic)).partitions.map((entry) => entry.partition)
-  if (partition !== undefined && !all.includes(partition))
-    throw new HttpError(404, `Topic ${topic} has no partition ${partition}`)
-  const partitions = partition === undefined ? all : [partition]
-  const resolve = (position: Position) =>
-    client.offsets(topic, position, partitions, readOptions.isolationLevel)
-  const [earliest, ends] = await Promise.all([resolve('earliest'), resolve('latest')])
-  const isTime = typeof from === 'object' && 'timestampMs' in from
-  const byTime = isTime ? await resolve({ timestamp: BigInt(from.timestampMs) }) : earliest
-  const perPartition = Math.ceil(backlog[filter ? 'filtered' : 'unfiltered'] / partitions.length)
-  const requested = (id: number, end: bigint) => {
-    if (from === 'newest') return end - BigInt(perPartition)
-    if (typeof from === 'object' && 'offset' in from) return min(BigInt(from.offset), end)
-    if (typeof from === 'object' && 'position' in from) return BigInt(from.position[id] ?? 0)
-    return byTime.get(id) ?? end
-  }
-  const starts = new Map(
-    [...ends].map(([id, end]) => [id, max(requested(id, end), earliest.get(id) ?? 0n)]),
-  )
-  return { starts, ends }
 }

@@ -9,7 +9,7 @@ import { type Static, Type } from '@naru/service-kit'
 import type { Group, GroupPage, GroupSummary, OffsetChange } from '../api-types.ts'
 import { sum } from '../cluster/summaries.ts'
 import { type ConsoleContext, requires } from '../context.ts'
-import { offsetShape } from '../records/search.ts'
+import { offsetShape } from '../records/search-request.ts'
 
 const params = Type.Object({ group: Type.String({ minLength: 1 }) })
 const listing = Type.Object({

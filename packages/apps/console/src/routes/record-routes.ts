@@ -5,13 +5,8 @@ import { type ConsoleContext, requires } from '../context.ts'
 import { detectText, PayloadDecoder, truncate } from '../records/payloads.ts'
 import { RecordMemory } from '../records/record-memory.ts'
 import { Schemas } from '../records/schemas.ts'
-import {
-  formatsShape,
-  offsetShape,
-  readOptions,
-  searchRecords,
-  searchShape,
-} from '../records/search.ts'
+import { readOptions, searchRecords } from '../records/search.ts'
+import { formatsShape, offsetShape, searchShape } from '../records/search-request.ts'
 import { topicParams } from './topic-routes.ts'
 
 const maxHeaders = 1000

@@ -1,5 +1,6 @@
 const integer = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 })
+const conjunction = new Intl.ListFormat('en-GB')
 const byteUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
 
 /** A string is an exact 64-bit integer. */
@@ -38,6 +39,12 @@ export function formatDuration(ms: number): string {
 
 export function plural(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Such as `0, 1, 2, 3, 4 and 20 more`. */
+export function formatList(items: readonly (string | number)[], maxItems = 5): string {
+  const more = items.length > maxItems ? [`${formatCount(items.length - maxItems)} more`] : []
+  return conjunction.format([...items.slice(0, maxItems).map(String), ...more])
 }
 
 /** Local time as `2026-01-31T09:05:00.000`, which is also the format of a date input. */

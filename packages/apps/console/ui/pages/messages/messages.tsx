@@ -4,7 +4,7 @@ import { Highlighted } from '../../components/code.tsx'
 import { Button } from '../../components/controls.tsx'
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { formatBytes, formatCount, formatTimestamp, plural } from '../../lib/format.ts'
+import { formatBytes, formatCount, formatList, formatTimestamp, plural } from '../../lib/format.ts'
 import { setParams, useParam, useRoute } from '../../lib/router.ts'
 import { RecordDrawer } from './record-drawer.tsx'
 import { SearchControls, searchOf } from './search-controls.tsx'
@@ -44,15 +44,15 @@ const columns: Column<TopicRecord>[] = [
   { title: 'Size', variant: 'number', cell: ({ value }) => formatBytes(value?.sizeBytes) },
 ]
 
-export function Messages({ topic, partitions }: { topic: string; partitions: number }) {
+export function Messages({ topic }: { topic: TopicShape }) {
   const { params } = useRoute()
   const search = searchOf(params)
   const recordId = params.get('record')
   return (
     <div class="card">
-      <SearchControls partitions={partitions} />
-      <Results key={JSON.stringify(search)} topic={{ name: topic, partitions }} search={search} />
-      {recordId && <RecordDrawer topic={topic} id={recordId} search={search} />}
+      <SearchControls partitions={topic.partitions.length} />
+      <Results key={JSON.stringify(search)} topic={topic} search={search} />
+      {recordId && <RecordDrawer topic={topic.name} id={recordId} search={search} />}
     </div>
   )
 }
@@ -60,7 +60,7 @@ export function Messages({ topic, partitions }: { topic: string; partitions: num
 function Results({ topic, search }: { topic: TopicShape; search: Search }) {
   const isTail = search.from === 'newest'
   const isPaused = useParam('paused') !== '' && isTail
-  const { records, scanned, remaining, isReading, error, loadMore } = useRecords(
+  const { records, scanned, remaining, unavailable, isReading, error, loadMore } = useRecords(
     topic,
     search,
     isPaused,
@@ -92,6 +92,7 @@ function Results({ topic, search }: { topic: TopicShape; search: Search }) {
         )}
       </div>
       {error && <Notice>{error.message}</Notice>}
+      {unavailable.length > 0 && <Unavailable partitions={unavailable} />}
       <Table
         label="Messages"
         columns={columns}
@@ -101,5 +102,15 @@ function Results({ topic, search }: { topic: TopicShape; search: Search }) {
         empty={isReading ? 'Waiting for messages…' : 'No messages'}
       />
     </>
+  )
+}
+
+function Unavailable({ partitions }: { partitions: readonly number[] }) {
+  const [noun, verb, pronoun] =
+    partitions.length === 1 ? ['Partition', 'is', 'its'] : ['Partitions', 'are', 'their']
+  return (
+    <Notice tone="warn">
+      {`${noun} ${formatList(partitions)} ${verb} unavailable, so ${pronoun} messages may be missing.`}
+    </Notice>
   )
 }

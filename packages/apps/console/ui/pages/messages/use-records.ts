@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { RecordsFrame, TopicRecord } from '../../../src/api-types.ts'
+import type { Partition, RecordsFrame, TopicRecord } from '../../../src/api-types.ts'
 import { type ApiError, path, retrying, stream } from '../../lib/api.ts'
 import { useIsHidden } from '../../lib/visibility.ts'
 
@@ -13,13 +13,14 @@ export interface Search {
 
 export interface TopicShape {
   readonly name: string
-  readonly partitions: number
+  readonly partitions: readonly Partition[]
 }
 
 export interface Results {
   readonly records: readonly TopicRecord[]
   readonly scanned: number
   readonly remaining: number
+  readonly unavailable: readonly number[]
   readonly isReading: boolean
   readonly error: ApiError | undefined
 }
@@ -33,6 +34,7 @@ const initial: Results = {
   records: [],
   scanned: 0,
   remaining: 0,
+  unavailable: [],
   isReading: true,
   error: undefined,
 }
@@ -53,8 +55,8 @@ export function useRecords(
   const { current: fixed } = useRef(search)
   const isTail = fixed.from === 'newest'
   const isPolling = useIsHidden() && isTail && !isPaused
-  // A request follows only the partitions that existed when it started.
-  const followed = isTail ? partitions : 0
+  // A new request notices at once that partitions were added or went offline.
+  const followed = isTail ? partitions.map(({ leader }) => leader >= 0).join() : ''
   useEffect(() => {
     const update = (changes: Partial<Results>) => setResults((last) => ({ ...last, ...changes }))
     const hasStarted = position.current !== undefined
@@ -63,9 +65,8 @@ export function useRecords(
     const ending = new AbortController()
     const { signal } = ending
     const read = async () => {
-      const from = position.current ? { position: position.current } : fixed.from
       const range = isTail ? { follow: !isPaused && !isPolling } : { limit: recordsPerLoad }
-      const body = { ...fixed, ...range, from }
+      const body = { ...fixed, ...range, position: position.current }
       for await (const frame of stream<RecordsFrame>('POST', path`/topics/${topic}/search`, {
         body,
         signal,
@@ -83,11 +84,15 @@ export function useRecords(
   return { ...results, loadMore: () => setLoads(loads + 1) }
 }
 
-function append(last: Results, { records, scanned, remaining }: RecordsFrame): Results {
+function append(
+  last: Results,
+  { records, scanned, remaining, unavailable }: RecordsFrame,
+): Results {
   return {
     records: [...last.records, ...records].slice(-maxRecords),
     scanned: last.scanned + scanned,
     remaining,
+    unavailable,
     isReading: true,
     error: undefined,
   }

@@ -40,7 +40,7 @@ export function Topic({ name }: { name: string }) {
             />
             <Tabs
               tabs={{
-                Messages: <Messages topic={name} partitions={partitions.length} />,
+                Messages: <Messages topic={{ name, partitions }} />,
                 Partitions: <Partitions partitions={partitions} />,
                 Configuration: (
                   <ConfigTable
