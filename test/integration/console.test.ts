@@ -84,9 +84,15 @@ async function submit(fields: Record<string, string>): Promise<void> {
   await page.locator('form').waitFor({ state: 'detached' })
 }
 
-async function runSql(sql: string): Promise<void> {
-  await page.getByRole('textbox', { name: 'SQL' }).fill(sql)
-  await page.keyboard.press('Control+Enter')
+/** A headless browser shows all its tabs. */
+function setHidden(tab: Page, isHidden: boolean): Promise<void> {
+  return tab.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
+    document.dispatchEvent(new Event('visibilitychange'))`)
+}
+
+async function runSql(sql: string, tab = page): Promise<void> {
+  await tab.getByRole('textbox', { name: 'SQL' }).fill(sql)
+  await tab.keyboard.press('Control+Enter')
 }
 
 it('requires a login, and keeps the credentials from scripts', async () => {
@@ -217,13 +223,10 @@ it('a live tail follows added partitions, and holds no connection while it is hi
   await see('in a new partition')
 
   const poll = page.waitForRequest((request) => request.postDataJSON()?.follow === false)
-  await page.evaluate(`Object.defineProperty(document, 'hidden', { value: true, configurable: true })
-    document.dispatchEvent(new Event('visibilitychange'))`)
+  await setHidden(page, true)
   await poll
   await producer.send({ topic: 'growing', partition: 0, value: 'while hidden' })
-  await page.evaluate(
-    "delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))",
-  )
+  await setHidden(page, false)
   await see('while hidden')
   await see('2 messages')
 })
@@ -283,7 +286,21 @@ it('runs SQL statements and a push query', async () => {
     .nth(8)
     .waitFor()
   await audit(page, 'sql')
-  await click('Stop')
+})
+
+it('only one hidden tab keeps the connection of its push query', async () => {
+  await setHidden(page, true)
+  await using other = await browser.context.newPage()
+  await other.goto('/#/sql')
+  await runSql('SELECT item FROM orders EMIT CHANGES;', other)
+  await other.getByRole('columnheader', { name: 'ITEM' }).waitFor()
+  const closed = page.waitForEvent('requestfailed', (request) => /query-stream/.test(request.url()))
+  await setHidden(other, true)
+  await closed
+  await setHidden(page, false)
+  await see('only one hidden tab may run a query')
+  await other.getByRole('button', { name: 'Stop' }).click()
+  await other.getByText('live', { exact: true }).waitFor({ state: 'detached' })
 })
 
 it('says how to start a service that is not running', async () => {

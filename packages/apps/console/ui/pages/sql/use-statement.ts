@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { stream } from '../../lib/api.ts'
 import { mutate } from '../../lib/query.ts'
 import { elementsOf } from '../../lib/syntax.ts'
+import { useHiddenStream } from '../../lib/visibility.ts'
 
 /** Cells are JSON text, so that BIGINT and DECIMAL values stay exact. */
 export interface Row {
@@ -32,10 +33,14 @@ export function useStatement() {
   const [outcome, setOutcome] = useState<Outcome>()
   const running = useRef<AbortController | undefined>(undefined)
   useEffect(() => () => running.current?.abort(), [])
-  const stop = () => {
+  const stop = (error = '') => {
     running.current?.abort()
-    setOutcome((last) => last && { ...last, isRunning: false })
+    setOutcome((last) => last && { ...last, isRunning: false, error })
   }
+  // Only a query has columns while it is running.
+  useHiddenStream(outcome?.isRunning === true && outcome.columns.length > 0, () =>
+    stop('The query was stopped, because only one hidden tab may run a query. Run it again.'),
+  )
   const run = async (text: string, properties: object) => {
     stop()
     running.current = new AbortController()
@@ -58,7 +63,7 @@ export function useStatement() {
     }
     update({ isRunning: false })
   }
-  return { outcome, run, stop }
+  return { outcome, run, stop: () => stop() }
 }
 
 /** The response has one JSON value per line: a header, the rows, and possibly an error. */
