@@ -115,11 +115,11 @@ it('shows the records before a batch that is too large to decompress', async () 
 
 it('takes the record memory from a client that has stopped reading', async () => {
   // One batch that takes more than all the memory when decoded, and overflows the socket buffers.
-  const headers = Array.from({ length: 30 }, () => ({ key: '', value: null }))
+  const headers = Array.from({ length: 40 }, () => ({ key: '', value: null }))
   const text = 'x'.repeat(300)
   const record = { topic: 'dense', key: text, value: text, headers }
   await using producer = client.producer({ compression: 'zstd', batchSize: 16 << 20 })
-  await producer.sendAll(Array(20_000).fill(record))
+  await producer.sendAll(Array(16_000).fill(record))
   const stalled = (await search('dense', superUser, {})).body!.getReader()
   for (let bytes = 0; bytes < 1000; ) bytes += (await stalled.read()).value.length
   elapsedMs += 5000

@@ -8,7 +8,7 @@ const maxHoldMs = 5000
 
 interface Reader {
   heldBytes: number
-  /** Only holding nothing resets it, because a slow client can still advance from batch to batch. */
+  /** Spans consecutive batches, because a slow client may still advance. */
   heldSinceMs: number
   readonly onEvicted: () => void
 }

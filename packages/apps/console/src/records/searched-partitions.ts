@@ -16,7 +16,7 @@ interface Source {
   readonly search: Search
 }
 
-/** Assigns the partitions of a search to its consumer. An unavailable one does not block the rest. */
+/** Assigns the partitions of a search to its consumer, each as soon as it is available. */
 export class SearchedPartitions {
   readonly #source: Source
   #ids: readonly number[] = []

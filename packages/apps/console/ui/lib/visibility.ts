@@ -16,8 +16,8 @@ export function useIsHidden(): boolean {
 }
 
 /**
- * For a stream that cannot resume: only the tab that was hidden last keeps it open, so that the user
- * can still produce in another tab. The other hidden tabs call `close`.
+ * For a stream that cannot resume: only the tab that was hidden last keeps it open, so that the
+ * user can still produce in another tab. The other hidden tabs call `close`.
  */
 export function useHiddenStream(isOpen: boolean, close: () => void): void {
   const isHolding = useIsHidden() && isOpen
