@@ -30,7 +30,7 @@ const routes: Readonly<Record<ServiceName, readonly string[]>> = {
     'PUT /connectors/:name/resume',
     'POST /connectors/:name/restart',
   ],
-  mirror: ['GET /mirrors'],
+  mirror: ['GET /mirrors', 'POST /mirrors', 'POST /mirrors/:name/add'],
   sql: ['POST /ksql'],
 }
 

@@ -4,7 +4,8 @@ import { ServiceLoaded, useServiceQuery } from '../../components/service-page.ts
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
-import { formatCount } from '../../lib/format.ts'
+import { formatCount, formatList } from '../../lib/format.ts'
+import { AddTopics, CreateMirror } from './mirror-forms.tsx'
 
 interface MirroredTopic {
   readonly topic: string
@@ -19,6 +20,7 @@ interface Mirror {
   readonly name: string
   readonly mode: string
   readonly source: string
+  readonly patterns: readonly string[]
   readonly error: string | null
   readonly topics: readonly MirroredTopic[]
 }
@@ -39,7 +41,7 @@ const columns: Column<MirroredTopic>[] = [
       </>
     ),
   },
-  { title: 'Partitions', variant: 'number', cell: ({ partitions }) => partitions.length },
+  { title: 'Partitions', variant: 'number', cell: ({ partitions }) => partitions.length || '–' },
   {
     title: 'Lag',
     variant: 'number',
@@ -51,16 +53,21 @@ const columns: Column<MirroredTopic>[] = [
 const noMirrors = (
   <div class="card">
     <Empty icon="mirrors" title="No mirrors yet">
-      <p>Copy topics from another cluster into this one:</p>
+      <p>Create one here, or from a terminal:</p>
       <Code text="npx naru mirror create east --source HOST:PORT --topics orders" />
     </Empty>
   </div>
 )
 
 export function Mirrors() {
+  const query = useServiceQuery<Mirror[]>('mirror', '/mirrors')
   return (
-    <Page title="Mirrors" description="Topics that are replicated from other clusters.">
-      <ServiceLoaded service="mirror" query={useServiceQuery<Mirror[]>('mirror', '/mirrors')}>
+    <Page
+      title="Mirrors"
+      description="Topics that are replicated from other clusters."
+      actions={query.data && <CreateMirror />}
+    >
+      <ServiceLoaded service="mirror" query={query}>
         {(mirrors) =>
           mirrors.length === 0
             ? noMirrors
@@ -71,11 +78,18 @@ export function Mirrors() {
   )
 }
 
-function MirrorCard({ mirror: { name, mode, source, error, topics } }: { mirror: Mirror }) {
+function MirrorCard({
+  mirror: { name, mode, source, patterns, error, topics },
+}: {
+  mirror: Mirror
+}) {
   const origin = (
     <>
-      <span class="muted">from {source}</span>
+      <span class="muted">
+        {formatList(patterns)} from {source}
+      </span>
       <Badge tone="info">{mode}</Badge>
+      <AddTopics mirror={name} />
     </>
   )
   return (
@@ -89,6 +103,26 @@ function MirrorCard({ mirror: { name, mode, source, error, topics } }: { mirror:
         rowKey={({ topic }) => topic}
         empty="No topic matches"
       />
+      <Commands name={name} isPromotable={mode === 'preserve'} />
     </Card>
+  )
+}
+
+function Commands({ name, isPromotable }: { name: string; isPromotable: boolean }) {
+  const commands = {
+    'Compare with the source': `verify ${name}`,
+    ...(isPromotable && { 'Stop copying and allow writes': `promote ${name}` }),
+    'Stop copying a topic': `remove ${name} TOPIC`,
+    'Delete the mirror': `delete ${name}`,
+  }
+  return (
+    <dl class="commands">
+      {Object.entries(commands).map(([purpose, command]) => (
+        <div key={purpose}>
+          <dt>{purpose}</dt>
+          <dd class="mono">naru mirror {command}</dd>
+        </div>
+      ))}
+    </dl>
   )
 }
