@@ -59,7 +59,7 @@ function failoverOf(
     ],
     [
       'Leaders elected',
-      `${pluralize(moved.length, 'partition')} moved to broker ${leaders.join(' and ')}`,
+      `${pluralize(moved.length, 'partition')} moved to ${leaders.length === 1 ? `broker ${leaders[0]}` : pluralize(leaders.length, 'broker')}`,
       times.electedMs,
     ],
   ])

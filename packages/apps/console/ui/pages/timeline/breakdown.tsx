@@ -3,6 +3,7 @@ import { Card, Empty } from '../../components/layout.tsx'
 import { Badge, State } from '../../components/status.tsx'
 import { formatMs, formatTime, plural } from '../../lib/format.ts'
 import { setParams } from '../../lib/router.ts'
+import { durationText } from './duration.ts'
 
 const causes = { exit: 'exited', shutdown: 'shut down', failure: 'failed' } as const
 
@@ -27,11 +28,12 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
     )
   }
   const { nodeId, kind, durationMs, steps, offlinePartitions } = selected
+  const duration = durationText(selected)
   const stage = (name: FailoverStep['stage']) => steps.filter((step) => step.stage === name)
   return (
     <div class="columns with-aside">
       <Card
-        title={`Broker ${nodeId} ${causes[kind]}: failover in ${formatMs(durationMs)}`}
+        title={`Broker ${nodeId} ${causes[kind]}: failover ${duration ? `in ${duration}` : 'on detection'}`}
         actions={
           <>
             {offlinePartitions > 0 && (
@@ -63,7 +65,7 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
                 Broker {failover.nodeId} {causes[failover.kind]}
                 <small>{`${formatTime(failover.startMs)} · ${plural(failover.movedLeaders, 'leader')} moved`}</small>
               </span>
-              <strong>{formatMs(failover.durationMs)}</strong>
+              <strong>{durationText(failover)}</strong>
             </button>
           ))}
         </div>

@@ -32,7 +32,7 @@ export function FailoverTimeline() {
   return (
     <Page
       title="Failover timeline"
-      description="Who led what and when, from the cluster's own metadata log."
+      description="Leaders, in-sync replicas and the controller over time, from the metadata log."
       actions={<RangeChoice current={range} />}
     >
       {failure && <Notice>{failure}</Notice>}

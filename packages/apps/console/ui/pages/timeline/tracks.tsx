@@ -1,8 +1,9 @@
 import type { BrokerTrack, Failover, Timeline } from '../../../src/api-types.ts'
 import { Button } from '../../components/controls.tsx'
 import { State } from '../../components/status.tsx'
-import { formatCount, formatMs, formatTime, formatTimestamp, localIso } from '../../lib/format.ts'
+import { formatCount, formatTime, formatTimestamp, localIso } from '../../lib/format.ts'
 import { setParams } from '../../lib/router.ts'
+import { durationText } from './duration.ts'
 
 export interface Span {
   readonly fromMs: number
@@ -123,21 +124,40 @@ function Track({
               title="Leads the metadata quorum"
             />
           ))}
-        {failovers.map(({ id, startMs, durationMs }) => (
-          <button
-            key={id}
-            type="button"
-            class={`marker ${percentOf(startMs, span) > 88 ? 'flipped' : ''}`}
-            style={{ left: `${percentOf(startMs, span)}%` }}
-            aria-pressed={id === selected?.id}
-            title={`Failover at ${formatTimestamp(startMs)}`}
-            onClick={() => setParams({ failover: id })}
-          >
-            {formatMs(durationMs)}
-          </button>
+        {failovers.map((failover) => (
+          <Marker
+            key={failover.id}
+            failover={failover}
+            span={span}
+            isSelected={failover.id === selected?.id}
+          />
         ))}
       </div>
     </div>
+  )
+}
+
+function Marker({
+  failover,
+  span,
+  isSelected,
+}: {
+  failover: Failover
+  span: Span
+  isSelected: boolean
+}) {
+  const left = percentOf(failover.startMs, span)
+  return (
+    <button
+      type="button"
+      class={`marker ${left > 88 ? 'flipped' : ''}`}
+      style={{ left: `${left}%` }}
+      aria-pressed={isSelected}
+      title={`Failover at ${formatTimestamp(failover.startMs)}`}
+      onClick={() => setParams({ failover: failover.id })}
+    >
+      {durationText(failover) ?? 'Failed'}
+    </button>
   )
 }
 

@@ -1,0 +1,8 @@
+import type { Failover } from '../../../src/api-types.ts'
+import { formatMs } from '../../lib/format.ts'
+
+/** Without the time of the failure, the duration is a lower bound, and zero says nothing. */
+export function durationText({ kind, durationMs }: Failover): string | undefined {
+  if (kind !== 'failure') return formatMs(durationMs)
+  return durationMs > 0 ? `≥ ${formatMs(durationMs)}` : undefined
+}
