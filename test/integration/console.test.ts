@@ -247,6 +247,10 @@ it('resets offsets exactly as previewed', async () => {
   await submit({})
   const after = await client.admin.groups.offsets('reporting')
   expect(after.map(({ offset }) => offset.toLocaleString('en'))).toEqual(previewed)
+  await page
+    .getByRole('img', { name: /^Lag: orders \d.*payments \d/ })
+    .locator('canvas')
+    .waitFor()
   await audit(page, 'group')
 })
 
@@ -300,7 +304,7 @@ it('only one hidden tab keeps the connection of its push query', async () => {
   await setHidden(page, false)
   await see('only one hidden tab may run a query')
   await other.getByRole('button', { name: 'Stop' }).click()
-  await other.getByText('live', { exact: true }).waitFor({ state: 'detached' })
+  await other.getByText('Live', { exact: true }).waitFor({ state: 'detached' })
 })
 
 it('says how to start a service that is not running', async () => {
@@ -339,7 +343,7 @@ it('a live tail has no gap when its leader is killed, and the timeline explains 
   await tail.close()
 
   await visit('/')
-  await see(`down: ${leader}`)
+  await see(`Broker ${leader} is down`)
   await audit(page, 'overview-degraded')
   await visit('/topics/orders?tab=partitions')
   await see('under-replicated')
@@ -355,6 +359,10 @@ it('a live tail has no gap when its leader is killed, and the timeline explains 
 it('shows the brokers and the progress of a reassignment', async () => {
   await visit('/')
   await see('every replica in sync')
+  await page
+    .getByRole('img', { name: /^Bytes per second: All topics [1-9]/ })
+    .locator('canvas')
+    .waitFor()
   await audit(page, 'overview')
   await client.admin.createTopic('moving', {
     assignments: [{ partition: 0, replicas: [1] }],

@@ -31,7 +31,8 @@ export interface Broker {
 
 export interface Cluster {
   readonly clusterId: string
-  readonly isHealthy: boolean
+  /** `critical`: partitions are offline, or the quorum has no leader. */
+  readonly health: 'healthy' | 'degraded' | 'critical'
   readonly summary: string
   /** The brokers have not responded in time, so this is the last known state. */
   readonly isStale: boolean

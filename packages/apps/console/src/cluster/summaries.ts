@@ -1,15 +1,9 @@
 /** Turns samples of the cluster into responses. */
 
-import { pluralize } from '@naru/base'
 import { formatAddress, type TopicView } from '@naru/client'
-import {
-  type ClusterSample,
-  type ClusterSnapshot,
-  type HealthCheck,
-  healthChecks,
-  isHealthy,
-} from '@naru/monitoring'
+import type { ClusterSample, ClusterSnapshot } from '@naru/monitoring'
 import type { Cluster, HistoryPoint, Rate, TopicSummary } from '../api-types.ts'
+import { healthOf } from './health.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
   return items.reduce((total, item) => total + valueFor(item), 0)
@@ -43,34 +37,20 @@ export function clusterSummary(
   sample: ClusterSample,
   snapshot: ClusterSnapshot,
 ): Omit<Cluster, 'isStale'> {
-  const checks = healthChecks(sample)
-  const partitions = sum(sample.topics, (topic) => topic.partitions.length)
-  const brokers = pluralize(snapshot.brokers.length, 'broker')
   return {
     clusterId: sample.cluster.clusterId,
-    isHealthy: isHealthy(checks),
-    summary: isHealthy(checks)
-      ? `${brokers} alive, ${pluralize(partitions, 'partition')}, every replica in sync.`
-      : describeProblems(sample, checks),
+    ...healthOf(sample, snapshot.brokers),
     brokers: snapshot.brokers.map((broker) => {
       const { nodeId, rack, state, quorum, leaders, replicas, inSync, rate, lag } = broker
       const address = formatAddress(broker)
       return { nodeId, address, rack, state, quorum, leaders, replicas, inSync, rate, lag }
     }),
     topics: sample.topics.length,
-    partitions,
+    partitions: sum(sample.topics, ({ partitions }) => partitions.length),
     underReplicated: countUnderReplicated(sample.topics),
     sizeBytes: sum(sample.progress, ({ sizeBytes }) => sizeBytes),
     rate: totalRate(snapshot),
   }
-}
-
-function describeProblems({ quorum }: ClusterSample, checks: readonly HealthCheck[]): string {
-  // The other checks would describe outdated metadata.
-  if ('reason' in quorum && quorum.isFailure)
-    return `The quorum is unavailable (${quorum.reason}), so failed leaders cannot be replaced.`
-  const problems = checks.filter(({ status }) => status === 'failing').toReversed()
-  return `${problems.map(({ check, detail }) => (check === 'quorum' ? `quorum ${detail}` : detail)).join('; ')}.`
 }
 
 export function topicSummaries(sample: ClusterSample, snapshot: ClusterSnapshot): TopicSummary[] {

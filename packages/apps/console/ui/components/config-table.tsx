@@ -13,18 +13,26 @@ const sourceLabels: Readonly<Record<string, string>> = {
   brokerFile: 'config file',
 }
 
-/** Restates a large number of milliseconds or bytes. */
+const maxInt64 = String(2n ** 63n - 1n)
+
+/** Restates a large number of milliseconds or bytes, or a value that means no limit. */
 function withUnit({ name, value }: Config): string | undefined {
+  if (value === maxInt64 || (value === '-1' && name.includes('retention.'))) return 'unlimited'
   const number = Number(value)
   if (!Number.isSafeInteger(number) || number < 10_000) return undefined
   if (name.endsWith('.ms')) return formatDuration(number)
   return name.endsWith('.bytes') ? formatBytes(number) : undefined
 }
 
+/** Lets lists, paths and class names wrap after a separator. */
+function Wrappable({ text }: { text: string }) {
+  return text.split(/(?<=[,/]|[a-z]\.)/).flatMap((part, index) => [part, <wbr key={index} />])
+}
+
 const columns: Column<Config>[] = [
   {
     title: 'Name',
-    variant: 'wrap',
+    variant: 'wrap half',
     cell: ({ name, documentation }) => (
       <>
         <span class="mono">{name}</span>
@@ -37,7 +45,7 @@ const columns: Column<Config>[] = [
     variant: 'mono wrap',
     cell: (config) => (
       <>
-        {config.isSensitive ? '••••••' : config.value || '–'}
+        {config.isSensitive ? '••••••' : <Wrappable text={config.value || '–'} />}
         <small>{withUnit(config)}</small>
       </>
     ),
@@ -77,6 +85,7 @@ export function ConfigTable({
               .filter(({ name }) => matches(name, filter))
               .sort((a, b) => rank(a) - rank(b))}
             rowKey={({ name }) => name}
+            empty="No config matches the filter"
           />
         )}
       </Loaded>

@@ -21,6 +21,7 @@ const paths = {
   warning: 'M12 3l10 18H2zM12 10v4M12 17.5h.01',
   play: 'M7 4l13 8-13 8z',
   pause: 'M8 5v14M16 5v14',
+  stop: 'M6 6h12v12H6z',
   bolt: 'M13 2L4 14h7l-1 8 9-12h-7z',
   restart: 'M4 12a8 8 0 1 0 3-6.2L4 9M4 4v5h5',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact'
+import { formatName } from '../lib/format.ts'
 import type { Query } from '../lib/query.ts'
 import { Icon } from './icon.tsx'
 
@@ -7,10 +8,14 @@ export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral'
 const tones: Readonly<Record<string, Tone>> = Object.fromEntries(
   Object.entries({
     good: 'active alive healthy stable running mirroring allow recovered live',
-    warn: 'under-replicated paused starting stopping restarting unassigned preparingrebalance completingrebalance reconciling assigning recovering',
-    bad: 'offline fenced unreachable down failed error deny',
+    warn: 'degraded under-replicated paused starting stopping restarting unassigned preparingrebalance completingrebalance reconciling assigning recovering',
+    bad: 'critical offline fenced unreachable down failed error deny',
   }).flatMap(([tone, states]) => states.split(' ').map((state) => [state, tone as Tone])),
 )
+
+export function toneOf(state: string): Tone {
+  return tones[state.toLowerCase()] ?? 'neutral'
+}
 
 export function Badge({
   tone = 'neutral',
@@ -23,8 +28,7 @@ export function Badge({
 }
 
 export function State({ value }: { value: string }) {
-  const words = value.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase()
-  return <span class={`badge state ${tones[value.toLowerCase()] ?? 'neutral'}`}>{words}</span>
+  return <span class={`badge state ${toneOf(value)}`}>{formatName(value)}</span>
 }
 
 export function Notice({ tone = 'bad', children }: { tone?: Tone; children: ComponentChildren }) {

@@ -7,7 +7,7 @@ export interface Column<Row> {
   readonly title: string
   readonly cell: (row: Row) => ComponentChildren
   readonly sortBy?: (row: Row) => string | number
-  /** CSS classes: `number`, `mono`, `fill`, `wrap`, `actions`. */
+  /** CSS classes: `number`, `mono`, `name`, `fill`, `wrap`, `actions`. */
   readonly variant?: string
 }
 

@@ -41,6 +41,12 @@ export function plural(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
 }
 
+/** Turns `DESCRIBE_CONFIGS` or `DescribeConfigs` into `Describe configs`. */
+export function formatName(name: string): string {
+  const words = name.replace(/(?<=[a-z])(?=[A-Z])|_/g, ' ').toLowerCase()
+  return words.charAt(0).toUpperCase() + words.slice(1)
+}
+
 /** Such as `0, 1, 2, 3, 4 and 20 more`. */
 export function formatList(items: readonly (string | number)[], maxItems = 5): string {
   const more = items.length > maxItems ? [`${formatCount(items.length - maxItems)} more`] : []

@@ -4,7 +4,7 @@ import type { Cluster } from '../../src/api-types.ts'
 import { Button } from '../components/controls.tsx'
 import { Icon } from '../components/icon.tsx'
 import { Page } from '../components/layout.tsx'
-import { Badge, Notice } from '../components/status.tsx'
+import { Badge, Notice, toneOf } from '../components/status.tsx'
 import { ClusterContext, SessionContext, ThemeContext } from '../lib/contexts.ts'
 import { mutate, useQuery } from '../lib/query.ts'
 import { useRoute } from '../lib/router.ts'
@@ -96,11 +96,7 @@ function Footer({ onToggleTheme }: { onToggleTheme: () => void }) {
       <div>
         <span role="status">
           {isUnknown && <Badge tone="bad">No response</Badge>}
-          {!isUnknown && data && (
-            <Badge tone={data.isHealthy ? 'good' : 'warn'}>
-              {data.isHealthy ? 'Cluster healthy' : 'Cluster degraded'}
-            </Badge>
-          )}
+          {!isUnknown && data && <Badge tone={toneOf(data.health)}>Cluster {data.health}</Badge>}
         </span>
         <Button
           label={`Use the ${otherTheme} theme`}

@@ -17,8 +17,10 @@ export function BrokerTable({ brokers }: { brokers: readonly Broker[] }) {
       cell: ({ quorum }) =>
         quorum === 'leader' ? (
           <Badge tone="info">Controller</Badge>
+        ) : quorum ? (
+          <Badge>{quorum}</Badge>
         ) : (
-          quorum && <Badge>{quorum}</Badge>
+          '–'
         ),
     },
     {

@@ -35,10 +35,7 @@ export function Brokers() {
   const query = useQuery<Reassignment[]>('/reassignments', 2000)
   const moving = query.data?.length ? query.data : undefined
   return (
-    <Page
-      title="Brokers"
-      description="The members of the cluster, and the replicas that move between them."
-    >
+    <Page title="Brokers" description="Leadership, replication and partition reassignments.">
       <div class="card">
         <Loaded query={useContext(ClusterContext)}>
           {({ brokers }) => <BrokerTable brokers={brokers} />}

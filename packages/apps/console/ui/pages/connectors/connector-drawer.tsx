@@ -45,6 +45,8 @@ export function ConnectorDrawer({ connector: { info, status } }: { connector: Co
     <Dialog title={status.name} variant="drawer" onClose={close}>
       <div class="form">
         <div class="cluster">
+          <State value={status.connector.state} />
+          <span class="spacer" />
           <Button
             label={isPaused ? 'Resume' : 'Pause'}
             icon={isPaused ? 'play' : 'pause'}
@@ -64,7 +66,6 @@ export function ConnectorDrawer({ connector: { info, status } }: { connector: Co
           >
             <p>This stops the connector and deletes its config. Its topics remain.</p>
           </FormButton>
-          <State value={status.connector.state} />
         </div>
         {failure && <Notice>{failure}</Notice>}
         {trace && <Notice>{trace.split('\n')[0]}</Notice>}

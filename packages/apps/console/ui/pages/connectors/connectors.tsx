@@ -1,6 +1,6 @@
 import { Field, Search } from '../../components/controls.tsx'
 import { type Fields, FormButton, parsePairs } from '../../components/dialog.tsx'
-import { Page } from '../../components/layout.tsx'
+import { Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
 import { Badge, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
@@ -43,6 +43,12 @@ const columns: Column<Connector>[] = [
   { title: 'Tasks', cell: ({ status }) => <Tasks tasks={status.tasks} /> },
 ]
 
+const noConnectors = (
+  <Empty icon="connectors" title="No connectors yet">
+    <p>Create one to connect a database, a search index, an object store or a file.</p>
+  </Empty>
+)
+
 export function Connectors() {
   const query = useServiceQuery<Record<string, Connector>>(
     'connect',
@@ -53,7 +59,7 @@ export function Connectors() {
   return (
     <Page
       title="Connectors"
-      description="They copy data between topics and other systems."
+      description="Sources and sinks that copy data between topics and other systems."
       actions={query.data && <CreateConnector />}
     >
       <ServiceLoaded service="connect" query={query}>
@@ -70,7 +76,7 @@ export function Connectors() {
                 columns={columns}
                 rows={connectors.filter(({ status }) => matches(status.name, filter))}
                 rowKey={({ status }) => status.name}
-                empty="No connectors"
+                empty={filter === '' ? noConnectors : 'No connector matches the filter'}
               />
               {open && <ConnectorDrawer connector={open} />}
             </div>

@@ -8,6 +8,7 @@ import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { formatCompact, formatCount } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
+import { protocolLabel } from './protocols.ts'
 import { ResetOffsets } from './reset-offsets.tsx'
 
 const maxPoints = 600
@@ -43,11 +44,11 @@ export function Group({ name }: { name: string }) {
                 State: <State value={group.state} />,
                 'Total lag': formatCount(group.lag),
                 Members: formatCount(group.members.length),
-                Protocol: group.protocol,
+                Protocol: protocolLabel(group.protocol),
                 Coordinator: `Broker ${group.coordinator}`,
               }}
             />
-            <LagChart group={group} />
+            {group.topics.length > 0 && <LagChart group={group} />}
             <Tabs
               tabs={{ Offsets: <Offsets group={group} />, Members: <Members group={group} /> }}
             />

@@ -8,6 +8,7 @@ import { path } from '../../lib/api.ts'
 import { formatCount } from '../../lib/format.ts'
 import { useQuery } from '../../lib/query.ts'
 import { useParam } from '../../lib/router.ts'
+import { protocolLabel } from './protocols.ts'
 
 const noGroups = (
   <Empty icon="groups" title="No consumer groups yet">
@@ -25,13 +26,14 @@ function columnsFor(groups: readonly GroupSummary[]): Column<GroupSummary>[] {
       cell: ({ groupId }) => <a href={path`#/groups/${groupId}`}>{groupId}</a>,
     },
     { title: 'State', cell: ({ state }) => <State value={state} /> },
-    { title: 'Protocol', cell: ({ protocol }) => <Badge>{protocol}</Badge> },
+    { title: 'Protocol', cell: ({ protocol }) => <Badge>{protocolLabel(protocol)}</Badge> },
     { title: 'Topics', variant: 'narrow', cell: ({ topics }) => topics.join(', ') || '–' },
     { title: 'Members', variant: 'number', cell: ({ members }) => formatCount(members) },
     {
       title: 'Lag',
       variant: 'number',
-      cell: ({ lag }) => <Meter fraction={lag / highestLag} label={formatCount(lag)} />,
+      cell: ({ lag, topics }) =>
+        topics.length === 0 ? '–' : <Meter fraction={lag / highestLag} label={formatCount(lag)} />,
     },
   ]
 }

@@ -2,6 +2,7 @@ import { useMemo } from 'preact/hooks'
 import type { Payload, TopicRecord } from '../../../src/api-types.ts'
 import { Highlighted } from '../../components/code.tsx'
 import { Button } from '../../components/controls.tsx'
+import { Empty } from '../../components/layout.tsx'
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { formatBytes, formatCount, formatList, formatTimestamp, plural } from '../../lib/format.ts'
@@ -99,9 +100,17 @@ function Results({ topic, search }: { topic: TopicShape; search: Search }) {
         rows={rows}
         rowKey={idOf}
         onRowClick={open}
-        empty={isReading ? 'Waiting for messages…' : 'No messages'}
+        empty={<NoMessages isReading={isReading} filter={search.filter} />}
       />
     </>
+  )
+}
+
+function NoMessages({ isReading, filter }: { isReading: boolean; filter: string }) {
+  return (
+    <Empty icon="topics" title={isReading ? 'Waiting for messages…' : 'No messages'}>
+      {filter !== '' && <p>None of those read so far matches the filter.</p>}
+    </Empty>
   )
 }
 

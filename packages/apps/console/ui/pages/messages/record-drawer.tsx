@@ -22,7 +22,11 @@ export function RecordDrawer({ topic, id, search }: { topic: string; id: string;
         <Loaded query={useQuery<RecordDetails>(url, Infinity)}>
           {({ timestampMs, key, value, headers, headerCount }) => (
             <>
-              <p class="muted">{formatTimestamp(timestampMs)}</p>
+              <div class="cluster">
+                <h3>Timestamp</h3>
+                <span class="mono">{formatTimestamp(timestampMs)}</span>
+                <small>local time</small>
+              </div>
               <Part title="Key" payload={key} />
               <Part title="Value" payload={value} />
               <h3>Headers</h3>
@@ -77,7 +81,7 @@ function Part({ title, payload }: { title: string; payload: Payload | null }) {
       <div class="cluster">
         <h3>{title}</h3>
         <Badge>{payload?.format ?? 'null'}</Badge>
-        {payload?.schemaId && <Badge tone="info">Schema {payload.schemaId}</Badge>}
+        {payload?.schemaId && <Badge tone="info">Schema id {payload.schemaId}</Badge>}
         {payload && <small>{formatBytes(payload.sizeBytes)}</small>}
       </div>
       {payload?.problem && <Notice tone="warn">Cannot decode it: {payload.problem}</Notice>}

@@ -2,9 +2,9 @@ import { useContext } from 'preact/hooks'
 import type { Cluster, HistoryPoint } from '../../../src/api-types.ts'
 import { Chart } from '../../components/chart.tsx'
 import { Card, Page, Stats } from '../../components/layout.tsx'
-import { Loaded, Notice } from '../../components/status.tsx'
+import { Loaded, Notice, toneOf } from '../../components/status.tsx'
 import { ClusterContext } from '../../lib/contexts.ts'
-import { formatBytes, formatCompact, formatCount } from '../../lib/format.ts'
+import { formatBytes, formatCompact, formatCount, formatName } from '../../lib/format.ts'
 import { useQuery } from '../../lib/query.ts'
 import { BrokerTable } from '../brokers/broker-table.tsx'
 
@@ -19,10 +19,14 @@ export function Overview() {
             <Health cluster={cluster} />
             <Stats
               items={{
-                'Brokers alive': `${cluster.brokers.filter(({ state }) => state === 'alive').length} of ${cluster.brokers.length}`,
+                'Brokers alive': <BrokersAlive cluster={cluster} />,
                 Topics: formatCount(cluster.topics),
                 Partitions: formatCount(cluster.partitions),
-                'Under-replicated': formatCount(cluster.underReplicated),
+                'Under-replicated': (
+                  <span class={cluster.underReplicated > 0 ? 'tinted warn' : ''}>
+                    {formatCount(cluster.underReplicated)}
+                  </span>
+                ),
                 'Records in': `${formatCompact(cluster.rate.records)}/s`,
                 'Size on leaders': formatBytes(cluster.sizeBytes),
               }}
@@ -60,7 +64,16 @@ export function Overview() {
   )
 }
 
-function Health({ cluster: { isStale, isHealthy, summary } }: { cluster: Cluster }) {
+function BrokersAlive({ cluster: { brokers } }: { cluster: Cluster }) {
+  const alive = brokers.filter(({ state }) => state === 'alive').length
+  return (
+    <span
+      class={alive < brokers.length ? 'tinted bad' : ''}
+    >{`${alive} of ${brokers.length}`}</span>
+  )
+}
+
+function Health({ cluster: { isStale, health, summary } }: { cluster: Cluster }) {
   if (isStale) {
     return (
       <Notice>
@@ -70,8 +83,8 @@ function Health({ cluster: { isStale, isHealthy, summary } }: { cluster: Cluster
     )
   }
   return (
-    <Notice tone={isHealthy ? 'good' : 'warn'}>
-      <strong>{isHealthy ? 'Healthy.' : 'Degraded.'}</strong> {summary}
+    <Notice tone={toneOf(health)}>
+      <strong>{formatName(health)}.</strong> {summary}
     </Notice>
   )
 }

@@ -1,5 +1,5 @@
 import { Search } from '../../components/controls.tsx'
-import { Page } from '../../components/layout.tsx'
+import { Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
 import { Badge } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
@@ -11,7 +11,7 @@ import { RegisterSchema, type SubjectVersion, schemaTypes } from './register-sch
 const columns: Column<SubjectVersion>[] = [
   {
     title: 'Subject',
-    variant: 'fill',
+    variant: 'name',
     sortBy: ({ subject }) => subject,
     cell: ({ subject }) => <a href={path`#/schemas/${subject}`}>{subject}</a>,
   },
@@ -28,13 +28,19 @@ const columns: Column<SubjectVersion>[] = [
   { title: 'Schema id', variant: 'number', sortBy: ({ id }) => id, cell: ({ id }) => id },
 ]
 
+const noSubjects = (
+  <Empty icon="schemas" title="No schemas yet">
+    <p>Register one here, or produce with an Avro, JSON Schema or Protobuf serializer.</p>
+  </Empty>
+)
+
 export function Schemas() {
   const query = useServiceQuery<SubjectVersion[]>('registry', '/schemas?latestOnly=true')
   const filter = useParam('q')
   return (
     <Page
       title="Schemas"
-      description="The subjects of the schema registry."
+      description="Open a subject to compare its versions."
       actions={query.data && <RegisterSchema />}
     >
       <ServiceLoaded service="registry" query={query}>
@@ -48,7 +54,7 @@ export function Schemas() {
               columns={columns}
               rows={subjects.filter(({ subject }) => matches(subject, filter))}
               rowKey={({ subject }) => subject}
-              empty="No subjects"
+              empty={filter === '' ? noSubjects : 'No subject matches the filter'}
             />
           </div>
         )}

@@ -4,6 +4,7 @@ import { Page, Stats } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
 import { Loaded } from '../../components/status.tsx'
 import { path } from '../../lib/api.ts'
+import { formatName } from '../../lib/format.ts'
 import { useQuery } from '../../lib/query.ts'
 import { useParam } from '../../lib/router.ts'
 import { Diff } from './diff.tsx'
@@ -41,7 +42,7 @@ export function Subject({ name }: { name: string }) {
                   Format: shown.data ? schemaTypes[shown.data.schemaType ?? 'AVRO'] : '–',
                   'Schema id': shown.data?.id ?? '–',
                   Versions: numbers.length,
-                  Compatibility: config.data?.compatibilityLevel ?? '–',
+                  Compatibility: formatName(config.data?.compatibilityLevel ?? '–'),
                 }}
               />
               <div class="card">

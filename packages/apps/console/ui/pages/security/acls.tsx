@@ -5,7 +5,7 @@ import { type Fields, FormButton } from '../../components/dialog.tsx'
 import { Empty } from '../../components/layout.tsx'
 import { Badge, Loaded, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { matches } from '../../lib/format.ts'
+import { formatName, matches } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
 import { useParam } from '../../lib/router.ts'
 
@@ -34,11 +34,15 @@ const textOf = (acl: Acl) =>
 const columns: Column<Acl>[] = [
   { title: 'Principal', sortBy: ({ principal }) => principal, cell: ({ principal }) => principal },
   { title: 'Permission', cell: ({ permission }) => <State value={permission} /> },
-  { title: 'Operation', sortBy: ({ operation }) => operation, cell: ({ operation }) => operation },
+  {
+    title: 'Operation',
+    sortBy: ({ operation }) => operation,
+    cell: ({ operation }) => formatName(operation),
+  },
   {
     title: 'Resource',
     sortBy: ({ resourceType }) => resourceType,
-    cell: ({ resourceType }) => <Badge>{resourceType.toLowerCase()}</Badge>,
+    cell: ({ resourceType }) => <Badge>{formatName(resourceType)}</Badge>,
   },
   {
     title: 'Name',
@@ -46,7 +50,7 @@ const columns: Column<Acl>[] = [
     sortBy: ({ resourceName }) => resourceName,
     cell: ({ resourceName }) => resourceName,
   },
-  { title: 'Match', cell: ({ patternType }) => patternType.toLowerCase() },
+  { title: 'Match', cell: ({ patternType }) => formatName(patternType) },
   { title: 'Host', variant: 'mono', cell: ({ host }) => host },
   {
     title: 'Actions',
@@ -64,6 +68,12 @@ const columns: Column<Acl>[] = [
     ),
   },
 ]
+
+const noAcls = (
+  <Empty icon="security" title="No ACLs yet">
+    <p>An ACL allows or denies an operation on a topic, a group or the cluster.</p>
+  </Empty>
+)
 
 export function Acls() {
   const query = useQuery<Acl[]>('/acls')
@@ -91,7 +101,7 @@ export function Acls() {
             columns={columns}
             rows={acls.filter((acl) => matches(textOf(acl), filter))}
             rowKey={textOf}
-            empty="No ACLs"
+            empty={filter === '' ? noAcls : 'No ACL matches the filter'}
           />
         )}
       </Loaded>

@@ -1,6 +1,7 @@
 import type { User } from '../../../src/api-types.ts'
 import { Field, Search } from '../../components/controls.tsx'
 import { FormButton } from '../../components/dialog.tsx'
+import { Empty } from '../../components/layout.tsx'
 import { Loaded } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
@@ -52,6 +53,12 @@ const columns: Column<User>[] = [
   { title: 'Actions', variant: 'actions', cell: ({ name }) => <Actions name={name} /> },
 ]
 
+const noUsers = (
+  <Empty icon="security" title="No SCRAM users yet">
+    <p>Users log in with their password on listeners that have SASL enabled.</p>
+  </Empty>
+)
+
 export function Users() {
   const query = useQuery<User[]>('/users')
   const filter = useParam('q')
@@ -83,7 +90,7 @@ export function Users() {
             columns={columns}
             rows={users.filter(({ name }) => matches(name, filter))}
             rowKey={({ name }) => name}
-            empty="No SCRAM users"
+            empty={filter === '' ? noUsers : 'No user matches the filter'}
           />
         )}
       </Loaded>

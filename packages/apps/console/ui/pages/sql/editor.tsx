@@ -39,8 +39,10 @@ export function Editor({ text, isRunning, onEdit, onRun, onStop }: EditorProps) 
       <div class="status-bar">
         <ParamCheckbox label="Read from the beginning" name="earliest" />
         <span />
-        <kbd>Ctrl Enter</kbd>
-        <Button label="Stop" icon="pause" isDisabled={!isRunning} onClick={onStop} />
+        <small>
+          <kbd>Ctrl Enter</kbd> to run
+        </small>
+        <Button label="Stop" icon="stop" isDisabled={!isRunning} onClick={onStop} />
         <Button
           label="Run"
           icon="play"

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { Card, Page } from '../../components/layout.tsx'
+import { Card, Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
 import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
@@ -25,6 +25,17 @@ const maxCellLength = 500
 
 /** Connector configs hold passwords, which must stay out of links and the browser's history. */
 const sensitive = /password|secret|token|credential/i
+
+const noResults = (
+  <div class="card">
+    <Empty icon="sql" title="Results appear here">
+      <p>
+        Pick a stream or table from the list, or declare one on a topic with{' '}
+        <code>CREATE STREAM</code>.
+      </p>
+    </Empty>
+  </div>
+)
 
 export function Sql() {
   const catalog = useServiceQuery<Catalog>('sql', '/ksql', listing)
@@ -52,7 +63,7 @@ export function Sql() {
                 onRun={start}
                 onStop={stop}
               />
-              {outcome && <Results outcome={outcome} />}
+              {outcome ? <Results outcome={outcome} /> : noResults}
             </div>
             <CatalogLists catalog={lists} onPick={setText} />
           </div>
@@ -135,7 +146,7 @@ function CatalogLists({
               <State value={state} />
             </button>
           ))}
-          {persistent.length === 0 && <p class="empty">None</p>}
+          {persistent.length === 0 && <p class="empty">CREATE … AS SELECT starts one.</p>}
         </div>
       </Card>
     </div>

@@ -1,7 +1,7 @@
 import type { Partition } from '../../../src/api-types.ts'
 import { State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { formatBytes, formatCount } from '../../lib/format.ts'
+import { formatBytes, formatCount, formatName } from '../../lib/format.ts'
 
 /** An upper bound: compaction and transaction markers leave offsets without records. */
 export function recordsIn({ start, end }: Partition): bigint | undefined {
@@ -61,6 +61,13 @@ export function Partitions({ partitions }: { partitions: readonly Partition[] })
         rows={partitions}
         rowKey={({ partition }) => partition}
       />
+      <ul class="legend">
+        {['leader', 'in-sync', 'out-of-sync'].map((role) => (
+          <li key={role}>
+            <i class={`replica ${role}`} /> {formatName(role.replaceAll('-', ' '))}
+          </li>
+        ))}
+      </ul>
     </div>
   )
 }

@@ -13,7 +13,7 @@ import { useParam } from '../../lib/router.ts'
 const columns: Column<TopicSummary>[] = [
   {
     title: 'Name',
-    variant: 'fill',
+    variant: 'name',
     sortBy: ({ name }) => name,
     cell: ({ name }) => <a href={path`#/topics/${name}`}>{name}</a>,
   },

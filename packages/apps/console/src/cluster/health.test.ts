@@ -1,0 +1,35 @@
+import type { ClusterState } from '@naru/monitoring'
+import { expect, it } from 'vitest'
+import { healthOf } from './health.ts'
+
+/** Each list is the replicas of a partition on a cluster of three brokers. */
+function health(down: number[], assignments: number[][], isQuorumLost = false) {
+  const brokers = [1, 2, 3].map((nodeId) => {
+    const isFenced = down.includes(nodeId)
+    return { nodeId, isFenced, state: isFenced ? 'fenced' : 'alive' } as const
+  })
+  const partitions = assignments.map((replicas, partition) => {
+    const isr = replicas.filter((nodeId) => !down.includes(nodeId))
+    return { partition, replicas, isr, leader: isr[0] ?? -1 }
+  })
+  const quorum = { reason: 'no response', isFailure: isQuorumLost }
+  const state = { cluster: { brokers }, topics: [{ name: 'orders', partitions }], quorum, nowMs: 0 }
+  return Object.values(healthOf(state as unknown as ClusterState, brokers)).join(': ')
+}
+
+it('summarizes the health in one sentence', () => {
+  expect(health([], [[1, 2]])).toBe('healthy: 3 brokers alive, 1 partition, every replica in sync.')
+  expect(
+    health(
+      [2],
+      [
+        [1, 2],
+        [2, 3],
+      ],
+    ),
+  ).toBe('degraded: Broker 2 is down; 2 of 2 partitions are under-replicated.')
+  expect(health([2, 3], [[1], [2, 3]])).toBe(
+    'critical: Brokers 2 and 3 are down; 1 of 2 partitions is offline.',
+  )
+  expect(health([], [[1]], true)).toMatch('critical: The quorum is unavailable (no response)')
+})

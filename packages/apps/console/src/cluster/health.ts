@@ -1,0 +1,42 @@
+import { pluralize } from '@naru/base'
+import { type ClusterState, healthChecks } from '@naru/monitoring'
+import type { Broker, Cluster } from '../api-types.ts'
+
+const conjunction = new Intl.ListFormat('en-GB')
+
+/** Restates the checks of `naru cluster health` as one sentence, with the cause first. */
+export function healthOf(
+  state: ClusterState,
+  brokers: readonly Pick<Broker, 'nodeId' | 'state'>[],
+): Pick<Cluster, 'health' | 'summary'> {
+  const { quorum, topics } = state
+  // The other checks would describe outdated metadata.
+  if ('reason' in quorum ? quorum.isFailure : quorum.leader < 0) {
+    const reason = 'reason' in quorum ? quorum.reason : 'no leader'
+    const summary = `The quorum is unavailable (${reason}), so failed leaders cannot be replaced.`
+    return { health: 'critical', summary }
+  }
+  const partitions = topics.flatMap((topic) => topic.partitions)
+  const total = pluralize(partitions.length, 'partition')
+  const failing = healthChecks(state).filter(({ status }) => status === 'failing')
+  if (failing.length === 0) {
+    const summary = `${pluralize(brokers.length, 'broker')} alive, ${total}, every replica in sync.`
+    return { health: 'healthy', summary }
+  }
+  const down = brokers.filter(({ state }) => state !== 'alive').map(({ nodeId }) => `${nodeId}`)
+  const offline = partitions.filter(({ leader }) => leader < 0).length
+  const lagging = partitions.filter(
+    ({ leader, isr, replicas }) => leader >= 0 && isr.length < replicas.length,
+  ).length
+  const verb = (count: number) => (count === 1 ? 'is' : 'are')
+  const problems = [
+    down.length > 0 &&
+      `${down.length === 1 ? 'Broker' : 'Brokers'} ${conjunction.format(down)} ${verb(down.length)} down`,
+    offline > 0 && `${offline} of ${total} ${verb(offline)} offline`,
+    lagging > 0 && `${lagging} of ${total} ${verb(lagging)} under-replicated`,
+  ].filter((problem) => problem !== false)
+  return {
+    health: offline > 0 ? 'critical' : 'degraded',
+    summary: `${problems.join('; ') || 'A voter of the quorum has not caught up'}.`,
+  }
+}
