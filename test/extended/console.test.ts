@@ -1,11 +1,11 @@
-// The console on a plaintext cluster: mirrors and outages.
+// The console on a plaintext cluster: empty pages, mirrors and outages.
 import { type Client, connect } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
-import { callJson, ServiceProcess } from '../support/service-process.ts'
+import { ServiceProcess } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
 let cluster: Awaited<ReturnType<typeof startCluster>>
@@ -37,19 +37,51 @@ afterAll(() => resources.disposeAsync())
 
 const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
 
-it('shows the state and lag of mirrored topics', async () => {
+it('explains the pages of a new cluster, and remembers the theme', async () => {
+  for (const [name, text] of Object.entries({
+    topics: 'No topics yet',
+    security: 'No SCRAM users yet',
+    brokers: 'No replicas are moving',
+    timeline: 'No failovers in the last 24 hours',
+  })) {
+    await page.goto(`/#/${name}`)
+    await see(text)
+    await audit(page, `${name}-empty`)
+  }
+  await page.keyboard.press('Control+k')
+  await page.getByRole('dialog').waitFor()
+  await audit(page, 'palette')
+  await page.keyboard.press('Escape')
+
+  await using other = await openBrowser(service.url)
+  const tab = await other.context.newPage()
+  await tab.goto('/')
+  await tab.getByRole('button', { name: 'Use the dark theme' }).click()
+  await tab.reload()
+  await tab.locator('html[data-theme=dark] main').waitFor()
+})
+
+it('creates a mirror, adds a topic, and shows its state and lag', async () => {
   await using source = await startCluster({ startupTimeoutMs: 120_000 })
   await using remote = await connect(source.bootstrap)
   for (const topic of ['orders', 'payments'])
     await remote.admin.createTopic(topic, { partitions: 3 })
-  await callJson(mirror, 'POST /mirrors', {
-    name: 'eu',
-    source: source.bootstrap,
-    topics: ['orders', 'payments'],
-    mode: 'prefixed',
-  })
   await page.goto('/#/mirrors')
+  await see('No mirrors yet')
+  await audit(page, 'mirrors-empty')
+  await page.getByRole('button', { name: 'Create mirror' }).click()
+  await page.getByLabel('Name', { exact: true }).fill('eu')
+  await page.getByLabel('Source bootstrap servers').fill(source.bootstrap)
+  await page.locator('[name=topics]').fill('orders, clicks-*')
+  await page.locator('[name=mode]').selectOption('prefixed')
+  await audit(page, 'mirror-create')
+  await page.getByRole('button', { name: 'Create', exact: true }).click()
+  await page.getByRole('row', { name: /eu\.orders mirroring/i }).waitFor()
+  await page.getByRole('button', { name: 'Add topics to eu' }).click()
+  await page.locator('[name=topics]').fill('payments')
+  await page.keyboard.press('Enter')
   await page.getByRole('row', { name: /eu\.payments mirroring/i }).waitFor()
+  await see('naru mirror delete eu')
   await audit(page, 'mirrors')
   await mirror.terminate('SIGKILL')
 })
@@ -117,16 +149,34 @@ it('shows the other partitions while one is offline, and follows it when it retu
   await earlier.close()
 })
 
+it('the open timeline reports the failure of each broker in turn', async () => {
+  await page.goto('/#/timeline')
+  for (const nodeId of [3, 1, 2]) {
+    await see('Cluster healthy')
+    const failovers = page.getByRole('button', { name: `Broker ${nodeId} failed` })
+    await see('Broker 3')
+    const count = await failovers.count()
+    await cluster.kill(nodeId)
+    await failovers.nth(count).waitFor()
+    await see('Recovering')
+    await cluster.restart(nodeId)
+    await see('Recovered')
+  }
+  await see('Cluster healthy')
+  await audit(page, 'timeline-three-failovers')
+})
+
 it('keeps working through the loss of the quorum, and has no buttons to kill brokers', async () => {
   await page.goto('/#/timeline')
   await see('Broker 3')
   expect(await page.getByRole('button', { name: 'Kill' }).count()).toBe(0)
   expect((await page.request.post('/api/brokers/1/kill')).status()).toBe(404)
   await cluster.kill(1)
-  await see(/Broker 1 failed: failover in/)
+  await see(/Broker 1 failed: failover (in ≥|on detection)/)
   await cluster.kill(2)
   await page.goto('/#/')
   await see('1 of 3')
+  await see('Cluster critical')
   await audit(page, 'overview-no-quorum')
   await Promise.all([cluster.restart(1), cluster.restart(2)])
   await see('every replica in sync')
