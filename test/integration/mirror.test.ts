@@ -226,11 +226,11 @@ describe('a promotion', { timeout: 120_000 }, () => {
     expect(await rejectionOf({ topics })).toBe('Target topic m-deleted was deleted')
   })
 
-  it("that was interrupted keeps the source's offsets from skipping local records", async () => {
+  it("by hand discards the source's producers, and stops copying group offsets", async () => {
     const topic = 'm-ended'
     await target.admin.alterTopicConfigs(topic, { 'naru.mirror.state': 'promoting' })
-    await target.writeMirrored({ topic, partition: 0 }, Buffer.alloc(0))
     await target.admin.alterTopicConfigs(topic, { 'naru.mirror.state': undefined })
+    expect(await target.admin.transactions.describeProducers({ topic, partition: 0 })).toEqual([])
     await target.producer().send({ topic, value: 'local' })
     await commitOffset(source, 'late', topic, 4n)
     await commitOffset(source, 'late', 'm-busy', 1n)

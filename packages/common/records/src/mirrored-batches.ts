@@ -51,7 +51,7 @@ export function validateMirroredBatches(bytes: Buffer): Result<Buffer[]> {
       )
     position += size
   }
-  return batches
+  return batches.length > 0 ? batches : invalid('A mirror append must contain a batch')
 }
 
 function invalid(message: string): KafkaError {

@@ -60,6 +60,7 @@ export {
 } from './settings/feature-levels.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'
 export { configOperations } from './settings/setting-changes.ts'
+export { mirrorStateOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'

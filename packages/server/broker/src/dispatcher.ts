@@ -22,9 +22,9 @@ export function createDispatcher(
   describeStatic: () => ReturnType<BrokerConfig['describe']>,
 ): Dispatcher {
   const { config, clock, random, fileSystem, logger } = options
-  const { metadata } = services
+  const { metadata, markers } = services
   const slots = config.number('max.incremental.fetch.session.cache.slots')
-  const topics = new Topics({ metadata, random })
+  const topics = new Topics({ metadata, markers, clock, random })
   const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
   const routes = createRoutes({
     nodeId: config.nodeId,

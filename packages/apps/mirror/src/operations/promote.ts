@@ -1,9 +1,9 @@
 /** Makes mirror topics writable. Every step can be repeated after a failure. */
 import { abortable, sleep } from '@naru/base'
-import { kafkaErrors, mirrorStateConfig } from '@naru/model'
+import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import { isRequested } from '../definition.ts'
-import { deletedError, hasKafkaError, messageOf } from '../errors.ts'
+import { deletedError, messageOf } from '../errors.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, linkKey, partitionKey } from '../store.ts'
 import { syncGroups } from '../sync/group-sync.ts'
@@ -29,7 +29,6 @@ const quietMs = 1000
 const catchUpAttempts = 5
 /** The time for which a forced promotion tries to copy group offsets. */
 const forcedSyncMs = 5000
-const propagationTimeoutMs = 30_000
 
 export async function promote(
   mirror: Mirror,
@@ -119,34 +118,13 @@ async function progressOf(mirror: Mirror, link: Link) {
 
 async function promoteTopic(mirror: Mirror, link: Link): Promise<void> {
   const { target, store } = mirror.context
-  const { topic } = link
-  const { partitions } = await target.admin.describeTopic(topic)
   const setState = (state?: string) =>
-    target.admin.alterTopicConfigs(topic, { [mirrorStateConfig]: state })
+    target.admin.alterTopicConfigs(link.topic, { [mirrorStateConfig]: state })
   if ((await stateOf(mirror, link)) !== 'none') {
     await setState('promoting')
-    const all = partitionsOf({ ...link, partitions: partitions.length })
-    await Promise.all(all.map((partition) => writePromotionMarkers(mirror, topic, partition)))
+    // The broker writes the promotion markers before it applies this change.
     await setState(undefined)
   }
   const record = store.links.record(linkKey(link), { ...link, isPromoted: true })
   await store.writer.write(() => ({ records: [record], result: undefined }))
-}
-
-/** Retries until the partition's leader has learned of the state `promoting`. */
-async function writePromotionMarkers(
-  { context: { target, clock } }: Mirror,
-  topic: string,
-  partition: number,
-): Promise<void> {
-  const deadlineMs = clock.monotonic() + propagationTimeoutMs
-  for (;;) {
-    try {
-      return await target.writeMirrored({ topic, partition }, Buffer.alloc(0))
-    } catch (error) {
-      const isEarly = hasKafkaError(error, kafkaErrors.POLICY_VIOLATION)
-      if (!isEarly || clock.monotonic() > deadlineMs) throw error
-      await sleep(clock, 50)
-    }
-  }
 }

@@ -6,8 +6,9 @@ import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { ConfigChange, NewTopic, ResponseOf } from '@naru/metadata'
 import { errorOf, type KafkaError, type NodeId, type Result, type TopicId } from '@naru/model'
+import { type PromotionPorts, preparePromotion } from './mirror-promotion.ts'
 
-export interface TopicsOptions {
+export interface TopicsOptions extends PromotionPorts {
   readonly metadata: MetadataRuntime
   readonly random: Random
 }
@@ -54,8 +55,11 @@ export class Topics {
     changes: readonly ConfigChange[],
     validateOnly: boolean,
   ): Promise<KafkaError | undefined> {
+    const rejection = validateOnly
+      ? undefined
+      : await preparePromotion(this.#options, topic, changes)
     const command = { type: 'alterTopicConfig', topic, changes, validateOnly } as const
-    return errorOf(await this.#options.metadata.submit(command))
+    return rejection ?? errorOf(await this.#options.metadata.submit(command))
   }
 
   /** Replaces all of a topic's config overrides. */
@@ -64,7 +68,11 @@ export class Topics {
     configs: readonly { name: string; value: string | null }[],
     validateOnly: boolean,
   ): Promise<KafkaError | undefined> {
+    const changes = configs.map((config) => ({ ...config, operation: 'set' }) as const)
+    const rejection = validateOnly
+      ? undefined
+      : await preparePromotion(this.#options, topic, changes)
     const command = { type: 'replaceTopicConfig', topic, configs, validateOnly } as const
-    return errorOf(await this.#options.metadata.submit(command))
+    return rejection ?? errorOf(await this.#options.metadata.submit(command))
   }
 }

@@ -1,5 +1,5 @@
 import { SimulatedClock } from '@naru/fakes'
-import { errorOf, type MirrorState } from '@naru/model'
+import { errorOf, isError, type MirrorState } from '@naru/model'
 import {
   assignOffset,
   type BatchOptions,
@@ -16,6 +16,7 @@ import { assignment, startReplica } from '../testing/single-replica.ts'
 import { TestLog } from '../testing/test-log.ts'
 import { appendMarker } from './leader-append.ts'
 import type { LocalReplica } from './local-replica.ts'
+import { appendPromotionMarkers } from './mirror-append.ts'
 
 let clock: SimulatedClock
 let replica: LocalReplica
@@ -54,6 +55,16 @@ function send(bytes: Buffer, isMirror: boolean): Promise<ProduceResult> {
 
 const mirror = async (...batches: Buffer[]) => (await send(Buffer.concat(batches), true)).error.name
 
+async function promote(): Promise<string> {
+  const appended = appendPromotionMarkers(replica)
+  if (isError(appended)) return appended.name
+  const until = { acks: -1, timeoutMs: 1000 } as const
+  await clock.drive(
+    new Promise((done) => replica.whenAcknowledged(appended.endOffset, until, done)),
+  )
+  return 'NONE'
+}
+
 it('stores batches unchanged apart from the leader epoch, whatever the topic config', async () => {
   replica.config = { ...replica.config, hasLogAppendTime: true, maxMessageBytes: 1 }
   const batches = [filler(0n, 5), batch(5n, { compression: 'gzip' }), marker(6n, 3n, true)]
@@ -78,6 +89,7 @@ it('rolls segments across a gap that exceeds the range of an index', async () =>
 })
 
 it.each<[string, () => Buffer[]]>([
+  ['no batch', () => []],
   ['a gap', () => [batch(0n), batch(2n)]],
   ['a partial batch', () => [batch(0n), batch(1n).subarray(0, 62)]],
   ['a corrupt batch', () => [batch(0n), batch(1n).fill(1, 65)]],
@@ -102,18 +114,18 @@ it.each<MirrorState>(['mirroring', 'promoting'])('is read-only while %s', async 
 })
 
 it('accepts batches only while mirroring, and a promotion only while promoting', async () => {
-  expect(await mirror()).toBe('POLICY_VIOLATION')
+  expect(await promote()).toBe('LEADER_NOT_AVAILABLE')
   enter('promoting')
   expect(await mirror(batch(0n))).toBe('POLICY_VIOLATION')
   enter('none')
-  expect([await mirror(batch(0n)), await mirror()]).toEqual(Array(2).fill('POLICY_VIOLATION'))
+  expect([await mirror(batch(0n)), await promote()]).toEqual(Array(2).fill('POLICY_VIOLATION'))
 })
 
 it('holds back the last stable offset until a promotion aborts open transactions', async () => {
   await mirror(batch(0n, inTransaction(1n)), batch(1n, inTransaction(2n)), marker(2n, 1n, false))
   expect(replica.lastStableOffset).toBe(1n)
   enter('promoting')
-  expect(await mirror()).toBe('NONE')
+  expect(await promote()).toBe('NONE')
   expect(replica.lastStableOffset).toBe(5n)
   expect((await clock.drive(replica.state.aborted.overlapping(0n, 5n))).aborted).toEqual([
     { producerId: 1n, firstOffset: 0n, lastOffset: 2n },
@@ -124,7 +136,7 @@ it('holds back the last stable offset until a promotion aborts open transactions
 it('does not take a local producer for the source producer with the same id', async () => {
   await mirror(batch(0n, from(1n)), batch(1n, { ...from(2n), producerEpoch: 9 }))
   enter('promoting')
-  await mirror()
+  await promote()
   enter('none')
   expect((await send(batch(0n, from(1n)), false)).baseOffset).toBe(3n)
   expect((await send(batch(0n, from(2n)), false)).baseOffset).toBe(4n)

@@ -1,5 +1,5 @@
 /** Appends of an offset-preserving mirror. See docs/internals/MIRRORING.md. */
-import { isError, kafkaErrors, mirrorStateConfig, type Result } from '@naru/model'
+import { isError, kafkaErrors, type MirrorState, mirrorStateConfig, type Result } from '@naru/model'
 import {
   assignOffset,
   baseOffsetAt,
@@ -13,28 +13,41 @@ import type { LocalReplica } from './local-replica.ts'
 
 /**
  * Appends batches unchanged, provided that they start at the log end offset. Retries and zombie
- * workers therefore cannot duplicate or reorder records. Empty `bytes` end a promotion.
+ * workers therefore cannot duplicate or reorder records.
  */
 export function appendFromMirror(replica: LocalReplica, bytes: Buffer): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
-  const isPromotion = bytes.length === 0
-  const expectedState = isPromotion ? 'promoting' : 'mirroring'
-  const { mirrorState } = replica.config
-  if (mirrorState !== expectedState) {
-    return kafkaErrors.POLICY_VIOLATION.withMessage(
-      `${mirrorStateConfig} of topic ${replica.topic} must be ${expectedState}, got ${mirrorState}`,
-    )
-  }
-  const baseOffset = leaderReplica.core.logEndOffset
-  const batches = isPromotion ? promotionMarkers(replica) : validateMirroredBatches(bytes)
+  if (replica.config.mirrorState !== 'mirroring')
+    return kafkaErrors.POLICY_VIOLATION.withMessage(unexpectedState(replica, 'mirroring'))
+  const batches = validateMirroredBatches(bytes)
   if (isError(batches)) return batches
-  if (!isPromotion && baseOffsetAt(bytes, 0) !== baseOffset) {
+  const baseOffset = baseOffsetAt(bytes, 0)
+  const { logEndOffset } = leaderReplica.core
+  if (baseOffset !== logEndOffset) {
     return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(
-      `A mirror append to ${replica.log.name} must start at offset ${baseOffset}, got ${baseOffsetAt(bytes, 0)}`,
+      `A mirror append to ${replica.log.name} must start at offset ${logEndOffset}, got ${baseOffset}`,
     )
   }
   return appendAll(replica, leaderReplica, batches)
+}
+
+/** Aborts the source's open transactions, and frees its producer ids for this cluster's use. */
+export function appendPromotionMarkers(replica: LocalReplica): Result<AppendInfo> {
+  const leaderReplica = writableLeader(replica, -1)
+  if (isError(leaderReplica)) return leaderReplica
+  const { mirrorState } = replica.config
+  if (mirrorState !== 'promoting') {
+    // A leader that is still mirroring lags behind the metadata, so the sender must retry.
+    const { LEADER_NOT_AVAILABLE, POLICY_VIOLATION } = kafkaErrors
+    const error = mirrorState === 'mirroring' ? LEADER_NOT_AVAILABLE : POLICY_VIOLATION
+    return error.withMessage(unexpectedState(replica, 'promoting'))
+  }
+  return appendAll(replica, leaderReplica, promotionMarkers(replica))
+}
+
+function unexpectedState({ topic, config }: LocalReplica, expected: MirrorState): string {
+  return `${mirrorStateConfig} of topic ${topic} must be ${expected}, got ${config.mirrorState}`
 }
 
 function appendAll(
@@ -53,7 +66,6 @@ function appendAll(
   return { baseOffset, endOffset: core.logEndOffset, logAppendTimeMs: -1n }
 }
 
-/** Aborts the source's open transactions, and frees its producer ids for this cluster's use. */
 function promotionMarkers({ state, log, deps }: LocalReplica): Buffer[] {
   if (log.logEndOffset === 0n) return []
   const aborts = [...state.producers.entries()]

@@ -95,7 +95,7 @@ export class MarkerChannel {
     const errors = await this.#operation.call(leader, { marker, partitions })
     return partitions.filter((partition, index) => {
       const error = errors[index]
-      // A mirror topic has rejected the transaction's records too.
+      // A mirror topic has rejected the transaction's records too, or is already promoted.
       if (isError(error, kafkaErrors.POLICY_VIOLATION)) return false
       if (!isError(error, kafkaErrors.INVALID_PRODUCER_EPOCH)) return error !== undefined
       // A later epoch has ended the transaction in this partition, so no retry can succeed.

@@ -3,6 +3,7 @@ import type { TransactionMarker } from '@naru/records'
 import { isKeyed, producerResetMarker } from '@naru/records'
 import type { GroupCoordinators } from '../groups/group-coordinators.ts'
 import { appendMarker } from '../partitions/leader-append.ts'
+import { appendPromotionMarkers } from '../partitions/mirror-append.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { storageError } from '../storage-error.ts'
 
@@ -13,14 +14,18 @@ export interface MarkerPorts {
 
 const untilCommitted = { acks: -1, timeoutMs: 30_000 } as const
 
-/** Ends a transaction in a partition that this broker leads. Resolves once that is committed. */
+/**
+ * Ends a transaction in a partition that this broker leads, or all of them if `marker` is the
+ * producer reset marker of a promotion. Resolves once that is committed.
+ */
 export async function writeMarker(
   { partitions, groups }: MarkerPorts,
   { topic, partition }: TopicPartition,
   marker: TransactionMarker,
 ): Promise<Result<undefined>> {
   const { producerId, producerEpoch } = marker
-  const isReserved = isKeyed(producerId) || producerId === producerResetMarker.producerId
+  const isPromotion = producerId === producerResetMarker.producerId
+  const isReserved = isKeyed(producerId) || (isPromotion && topic === offsetsTopic)
   if (producerId < 0n || isReserved || producerEpoch < 0) {
     return kafkaErrors.INVALID_REQUEST.withMessage(
       `Expected an allocated producer id and an epoch >= 0, got ${producerId} and ${producerEpoch}`,
@@ -34,7 +39,7 @@ export async function writeMarker(
   } catch (error) {
     return storageError(error)
   }
-  const appended = appendMarker(replica, marker)
+  const appended = isPromotion ? appendPromotionMarkers(replica) : appendMarker(replica, marker)
   if (isError(appended)) return appended
   return new Promise((resolve) =>
     replica.whenAcknowledged(appended.endOffset, untilCommitted, resolve),
