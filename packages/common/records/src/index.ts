@@ -42,7 +42,7 @@ export type {
 } from './control-batch.ts'
 export { decodeMarker, encodeMarker, producerResetMarker } from './control-batch.ts'
 export { identityOfKey, isKeyed } from './keyed-producer.ts'
-export { validateMirroredBatches } from './mirrored-batches.ts'
+export { mirroredRecordScanner, validateMirroredBatches } from './mirrored-batches.ts'
 export type { Record, RecordHeader } from './record.ts'
 export type { BatchOptions, StoredRecord } from './record-batch.ts'
 export {

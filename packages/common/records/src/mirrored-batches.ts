@@ -19,14 +19,16 @@ import {
 } from './batch-header.ts'
 import { decodeMarker, producerResetMarker } from './control-batch.ts'
 import { isKeyed } from './keyed-producer.ts'
+import { RecordScanner } from './record-scanner.ts'
+import { maxElements } from './validate-batch.ts'
 
 /** Compaction holds offsets in doubles. */
 const maxOffset = BigInt(Number.MAX_SAFE_INTEGER)
 const maxControlBatchBytes = 1024
 
 /**
- * Splits `bytes` into intact batches with contiguous offsets. Like a follower, it does not
- * decompress records, and it applies no topic config: the source has already accepted them.
+ * Splits `bytes` into intact batches with contiguous offsets. It applies no topic config, because
+ * the source has already accepted them. {@link mirroredRecordScanner} validates their records.
  */
 export function validateMirroredBatches(bytes: Buffer): Result<Buffer[]> {
   const { maxBatches, maxOffsets } = mirrorAppendLimits
@@ -54,6 +56,26 @@ export function validateMirroredBatches(bytes: Buffer): Result<Buffer[]> {
   return batches.length > 0 ? batches : invalid('A mirror append must contain a batch')
 }
 
+/** Throws DecodeError for malformed records. Their offsets may have the gaps of compaction. */
+export function mirroredRecordScanner({
+  recordCount,
+  lastOffsetDelta,
+}: BatchHeader): RecordScanner {
+  let minDelta = 0
+  let headers = 0
+  return new RecordScanner(recordCount, ({ index, offsetDelta, headerCount }) => {
+    if (offsetDelta < minDelta || offsetDelta > lastOffsetDelta) {
+      throw new DecodeError(
+        `Record ${index} must have an offset delta from ${minDelta} to ${lastOffsetDelta}, got ${offsetDelta}`,
+      )
+    }
+    minDelta = offsetDelta + 1
+    headers += headerCount
+    if (headers > maxElements)
+      throw new DecodeError(`A batch may have at most ${maxElements} record headers`)
+  })
+}
+
 function invalid(message: string): KafkaError {
   return kafkaErrors.INVALID_RECORD.withMessage(message)
 }
@@ -64,7 +86,7 @@ function problemOf(batch: Buffer, header: BatchHeader, expectedOffset: bigint): 
   if (!isCrcValid(batch, 0, batch.length)) return 'failed its CRC check'
   if (baseOffset !== expectedOffset) return `must start at offset ${expectedOffset}`
   if (lastOffsetDelta < 0 || header.lastOffset >= maxOffset) return 'has an invalid last offset'
-  if (recordCount < 0 || recordCount > lastOffsetDelta + 1)
+  if (recordCount < 0 || recordCount > Math.min(lastOffsetDelta + 1, maxElements))
     return `has ${recordCount} records for ${lastOffsetDelta + 1} offsets`
   if (compressionOf(attributes) === undefined) return 'has an unknown compression type'
   const needsAllocatedId = isTransactional(attributes) || isControl(attributes)

@@ -41,7 +41,7 @@ const maxRecordErrors = 1_000
 const minLength = 14
 
 /** Limits records and headers per batch, since consumers allocate an object for each. */
-const maxElements = 1_000_000
+export const maxElements = 1_000_000
 
 /**
  * Validates the records of one partition in a Produce request as Kafka does: exactly one intact

@@ -340,7 +340,7 @@ export class Log {
   #segmentFor(header: BatchHeader): Segment {
     const active = this.activeSegment
     if (active.sizeBytes === 0 && active.baseOffset === header.baseOffset) return active
-    if (!shouldRoll(active, header, this.config, this.storage.clock)) return active
+    if (!shouldRoll(this.#segments, header, this.config, this.storage.clock)) return active
     this.roll()
     return this.activeSegment
   }

@@ -4,11 +4,14 @@ import {
   assignOffset,
   type BatchOptions,
   batchesOf,
+  type CompressionType,
+  compress,
   encodeBatch,
   encodeMarker,
   fillerBatch,
   producerResetMarker,
   readBatchHeader,
+  withCompression,
 } from '@naru/records'
 import { beforeEach, expect, it } from 'vitest'
 import { type ProduceResult, produce } from '../records/produce.ts'
@@ -42,6 +45,16 @@ function marker(baseOffset: bigint, producerId: bigint, isCommit: boolean): Buff
   assignOffset(bytes, 0, { baseOffset, leaderEpoch: 99 })
   return bytes
 }
+
+/** An intact batch at offset 1 whose header declares `count` offsets and records. */
+function withRecords(count: number, content: Buffer, type: CompressionType = 'zstd'): Buffer {
+  const header = { ...readBatchHeader(batch(1n)), recordCount: count, lastOffsetDelta: count - 1 }
+  return withCompression(header, type, [compress(type, content)])
+}
+
+/** A record without key, value or headers. The delta must be below 64. */
+const recordAt = (offsetDelta: number) => Buffer.of(12, 0, 0, 2 * offsetDelta, 1, 1, 0)
+const garbage = (bytes: number) => Buffer.alloc(bytes, 0xff)
 
 const filler = (baseOffset: bigint, count: number) =>
   fillerBatch({ baseOffset, lastOffsetDelta: count - 1, leaderEpoch: -1 })
@@ -88,11 +101,32 @@ it('rolls segments across a gap that exceeds the range of an index', async () =>
   expect(replica.log.segments).toHaveLength(3)
 })
 
+it('accepts a batch from which compaction has removed records', async () => {
+  const header = { ...readBatchHeader(batch(0n)), recordCount: 2, lastOffsetDelta: 9 }
+  expect(await mirror(withCompression(header, 'none', [2, 7].map(recordAt)))).toBe('NONE')
+})
+
+it('bounds the segments that the timestamps of one append can roll', async () => {
+  const batches = Array.from({ length: 200 }, (_, i) => {
+    const timestamp = BigInt(i * (replica.config.segmentMs + 1))
+    const record = { key: null, value: null, headers: [], timestamp }
+    return encodeBatch([record], { baseOffset: BigInt(i) })
+  })
+  expect(await mirror(...batches)).toBe('NONE')
+  expect(replica.log.segments).toHaveLength(32)
+})
+
 it.each<[string, () => Buffer[]]>([
   ['no batch', () => []],
   ['a gap', () => [batch(0n), batch(2n)]],
   ['a partial batch', () => [batch(0n), batch(1n).subarray(0, 62)]],
   ['a corrupt batch', () => [batch(0n), batch(1n).fill(1, 65)]],
+  ['undecodable records', () => [batch(0n), withRecords(1, garbage(9), 'none')]],
+  ['undecodable compressed records', () => [batch(0n), withRecords(1, garbage(9))]],
+  ['large undecodable records', () => [batch(0n), withRecords(1, garbage(3 << 20), 'none')]],
+  ['a missing record', () => [batch(0n), withRecords(2, recordAt(0))]],
+  ['a record beyond its batch', () => [batch(0n), withRecords(1, recordAt(1))]],
+  ['a repeated offset', () => [batch(0n), withRecords(2, Buffer.concat([0, 0].map(recordAt)))]],
   ['a negative offset delta', () => [filler(0n, 0)]],
   ['too many offsets', () => [filler(0n, 2 ** 31), batch(2n ** 31n)]],
   ['too many batches', () => Array.from({ length: 10_001 }, (_, i) => filler(BigInt(i), 1))],

@@ -1,28 +1,60 @@
 /** Appends of an offset-preserving mirror. See docs/internals/MIRRORING.md. */
+import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type MirrorState, mirrorStateConfig, type Result } from '@naru/model'
 import {
   assignOffset,
   baseOffsetAt,
+  contentWithin,
   encodeMarker,
+  mirroredRecordScanner,
   producerResetMarker,
+  readBatchHeader,
   validateMirroredBatches,
 } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
+import { maxInlineBytes } from './batch-streamer.ts'
 import { type AppendInfo, appendToLog, diskFull, writableLeader } from './leader-append.ts'
 import type { LocalReplica } from './local-replica.ts'
+
+/** Splits a mirror append into batches, and validates their records without blocking. */
+export async function prepareMirroredBatches(
+  { deps: { streamer } }: LocalReplica,
+  bytes: Buffer,
+): Promise<Result<Buffer[]>> {
+  const batches = validateMirroredBatches(bytes)
+  if (isError(batches)) return batches
+  for (const batch of batches) {
+    if (streamer.slicer.shouldYield()) await streamer.slicer.yield()
+    const header = readBatchHeader(batch)
+    const scanner = mirroredRecordScanner(header)
+    try {
+      const content = contentWithin(batch, header, maxInlineBytes)
+      if (content === undefined) await streamer.scan(batch, scanner)
+      else scanner.end(content)
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error
+      return kafkaErrors.INVALID_RECORD.withMessage(
+        `Mirrored batch at offset ${header.baseOffset} is malformed: ${error.message}`,
+      )
+    }
+  }
+  return batches
+}
 
 /**
  * Appends batches unchanged, provided that they start at the log end offset. Retries and zombie
  * workers therefore cannot duplicate or reorder records.
  */
-export function appendFromMirror(replica: LocalReplica, bytes: Buffer): Result<AppendInfo> {
+export function appendFromMirror(
+  replica: LocalReplica,
+  batches: Result<readonly Buffer[]>,
+): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
   if (replica.config.mirrorState !== 'mirroring')
     return kafkaErrors.POLICY_VIOLATION.withMessage(unexpectedState(replica, 'mirroring'))
-  const batches = validateMirroredBatches(bytes)
   if (isError(batches)) return batches
-  const baseOffset = baseOffsetAt(bytes, 0)
+  const baseOffset = baseOffsetAt(batches[0] as Buffer, 0)
   const { logEndOffset } = leaderReplica.core
   if (baseOffset !== logEndOffset) {
     return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(

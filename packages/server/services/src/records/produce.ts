@@ -2,7 +2,7 @@ import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } 
 import { isTransactional } from '@naru/records'
 import { type Acks, type AppendInfo, appendFromClient } from '../partitions/leader-append.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
-import { appendFromMirror } from '../partitions/mirror-append.ts'
+import { appendFromMirror, prepareMirroredBatches } from '../partitions/mirror-append.ts'
 import { type PreparedBatch, prepareBatch } from '../partitions/produced-batch.ts'
 import { storageError } from '../storage-error.ts'
 import { appendTransactional } from '../transactions/transactional-append.ts'
@@ -99,8 +99,9 @@ function validateAndAppend(
   done: Done,
 ): Promise<void> | undefined {
   if (request.isMirror) {
-    acknowledge(replica, appendFromMirror(replica, request.bytes), request, done)
-    return undefined
+    return prepareMirroredBatches(replica, request.bytes).then((batches) =>
+      acknowledge(replica, appendFromMirror(replica, batches), request, done),
+    )
   }
   const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
   if (prepared instanceof Promise)
