@@ -345,9 +345,9 @@ describe('a diverged source', { timeout: 120_000 }, () => {
     expect(await recordsIn(target, 'recreated')).toHaveLength(5)
   })
 
-  it('stops partitions that were truncated, rewritten or deleted before their copy', async () => {
-    const [short, rewritten, expired] = ['short', 'rewritten', 'expired']
-    for (const topic of [short, rewritten, expired]) await createFilled(topic, 2)
+  it('stops partitions that were truncated or rewritten, but follows the log start', async () => {
+    const [short, rewritten, expired, emptied] = ['short', 'rewritten', 'expired', 'emptied']
+    for (const topic of [short, rewritten, expired, emptied]) await createFilled(topic, 2)
     const directory = dirname(sourceCluster.broker(1).logFile)
     const backup = join(sourceCluster.directory, 'backup')
     await sourceCluster.stop(1)
@@ -355,21 +355,35 @@ describe('a diverged source', { timeout: 120_000 }, () => {
     await sourceCluster.restart(1)
     await source.producer().sendAll([short, rewritten].map((topic) => ({ topic, value: 'lost' })))
     await mirror(short, [short], 'prefixed')
-    for (const topic of [rewritten, expired]) await mirror(topic, [topic])
-    for (const name of [short, rewritten, expired]) await untilCaughtUp(worker, name)
+    await mirror(rewritten, [rewritten])
+    await mirror('slow', [emptied, expired])
+    await mirror('late', [emptied, expired], 'prefixed')
+    for (const name of [short, rewritten, 'slow', 'late']) await untilCaughtUp(worker, name)
 
     await worker.terminate('SIGKILL')
     await sourceCluster.kill(1)
     rmSync(directory, { recursive: true })
     cpSync(backup, directory, { recursive: true })
     await sourceCluster.restart(1)
-    await source.producer().sendAll([...numbered(rewritten, 1), ...numbered(expired, 3)])
-    await source.admin.deleteRecords(expired, new Map([[0, 4n]]))
+    const records = [numbered(rewritten, 1), numbered(expired, 1), numbered(emptied, 2)]
+    await source.producer().sendAll(records.flat())
+    await source.producer().sendAll(numbered(expired, 2))
+    for (const topic of [expired, emptied])
+      await source.admin.deleteRecords(topic, new Map([[0, 4n]]))
     worker = resources.use(await startWorker(targetCluster.bootstrap))
     await untilError(short, 'truncated from offset 3 to 2')
     await untilError(rewritten, 'its batch at offset 2 differs from the copy')
-    await untilError(expired, 'deleted offsets 2 to 3 before they were copied')
-    expect((await post(`${expired}/verify`))[0].error).toContain('before they were copied')
+    expect((await post(`${short}/verify`))[0].error).not.toBeNull()
+    for (const name of ['slow', 'late']) {
+      await untilCaughtUp(worker, name)
+      const verified = [0, 1].map((records) => ({ records, error: null }))
+      expect(await post(`${name}/verify`)).toMatchObject(verified)
+    }
+    const metrics = await (await fetch(`${worker.url}/metrics`)).text()
+    expect(metrics).toMatch(/skipped_offsets_total{mirror="late"} [1-9]/)
+    await eventually('the copy has only the records of the source', async () => {
+      return (await target.offsets(expired, 'earliest')).get(0) === 4n || undefined
+    })
     await source.admin.deleteRecords(rewritten, new Map([[0, 3n]]))
     await untilSynced(rewritten)
     expect(await recordsIn(target, rewritten)).toHaveLength(3)

@@ -105,6 +105,12 @@ function addMetrics(registry: Registry, worker: Worker): void {
     ],
     [Gauge, 'syncErrors', 'sync_errors', 'Errors in copying topics, configs and group offsets.'],
     [Counter, 'copiedBytes', 'copied_bytes_total', 'Bytes of the source batches that were copied.'],
+    [
+      Counter,
+      'skippedOffsets',
+      'skipped_offsets_total',
+      'Offsets deleted before they were copied.',
+    ],
   ] as const
   for (const [Metric, field, suffix, help] of table) {
     const metric: Pick<Counter, 'reset' | 'inc'> = new Metric({

@@ -39,7 +39,7 @@ it('does not resume a regained partition while its previous write is in flight',
     isolationLevel: 'read_committed',
     async resume() {
       resumes++
-      return { offset: 0n, leaderEpoch: -1, write: () => write.promise }
+      return { offset: 0n, leaderEpoch: -1, skippedOffsets: 0n, write: () => write.promise }
     },
     async [Symbol.asyncDispose]() {},
   }

@@ -33,6 +33,7 @@ interface Task extends MirroredPartition, TopicPartition {
 
 export class Copier {
   copiedBytes = 0
+  skippedOffsets = 0
   readonly #mirror: Mirror
   readonly #strategy: CopyStrategy
   readonly #ownsShard: (shard: number) => boolean
@@ -188,15 +189,21 @@ export class Copier {
     const { offset, leaderEpoch } = copy
     if (offset > end)
       throw new DivergenceError(`The source was truncated from offset ${offset} to ${end}`)
-    if (offset < start) {
-      throw new DivergenceError(
-        `The source deleted offsets ${offset} to ${start - 1n} before they were copied`,
-      )
-    }
     if (!this.#isCurrent(task)) return
+    if (copy.skippedOffsets > 0n) this.#reportSkipped(task, copy)
     task.copy = copy
     task.sinceMs = clock.monotonic()
     this.#consumer?.assign({ topic, partition, offset, leaderEpoch })
+  }
+
+  /** Not a failure: the source no longer has these records either. */
+  #reportSkipped(task: Task, { offset, skippedOffsets }: PartitionCopy): void {
+    this.skippedOffsets += Number(skippedOffsets)
+    this.#mirror.context.logger.warn('mirror-offsets-skipped', {
+      mirror: task.link.mirror,
+      partition: formatPartition(task),
+      reason: `The source deleted offsets ${offset - skippedOffsets} to ${offset - 1n} before they were copied`,
+    })
   }
 
   #fail(task: Task, cause: unknown): void {

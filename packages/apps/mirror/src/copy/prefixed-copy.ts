@@ -1,4 +1,5 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
+import { max } from '@naru/base'
 import type { Client, FetchedBatches, Producer, Transaction } from '@naru/client'
 import type { RecordHeader, StoredRecord } from '@naru/records'
 import { deletedError } from '../errors.ts'
@@ -79,9 +80,11 @@ export class PrefixedCopy implements CopyStrategy {
     const checkpoint = structuredClone(
       store.checkpoints.get(partitionKey(at.link, at.partition)) ?? initial,
     )
+    const skippedOffsets = max(0n, sourceStart - BigInt(checkpoint.offset))
     return {
-      offset: BigInt(checkpoint.offset),
-      leaderEpoch: checkpoint.leaderEpoch,
+      offset: BigInt(checkpoint.offset) + skippedOffsets,
+      leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
+      skippedOffsets,
       write: (fetched) =>
         writer.write((transaction) => this.#copy(transaction, writer, { at, checkpoint, fetched })),
     }

@@ -31,16 +31,15 @@ export class PreservingCopy implements CopyStrategy {
     const hasCopied = end > max(start, sourceStart)
     const leaderEpoch = hasCopied ? await compareLastBatch(source, target, at, end) : -1
     const planner = new AppendPlanner(end, await this.#orphans(source, at, sourceStart, end))
-    const isNew =
-      end < sourceStart && start === 0n && (await offsetOf(target, at, { timestamp: 0n })) === end
-    if (isNew) {
+    if (end < sourceStart) {
       // The log start offset may be inside a batch.
       const { baseOffset = sourceStart } = (await batchAt(source, at, sourceStart))?.header ?? {}
       await this.#append(at, planner.skipTo(baseOffset))
     }
     return {
-      offset: isNew ? max(planner.endOffset, sourceStart) : end,
+      offset: max(end, sourceStart),
       leaderEpoch,
+      skippedOffsets: end === 0n ? 0n : max(0n, sourceStart - end),
       write: async (fetched) => {
         for (const { bytes } of fetched) await this.#append(at, planner.copy(bytes))
       },

@@ -15,6 +15,8 @@ export interface SourcePosition {
 
 /** The copying of one partition, until its first failure. */
 export interface PartitionCopy extends SourcePosition {
+  /** The offsets before `offset` that the source deleted before they were copied. */
+  readonly skippedOffsets: bigint
   /** Writes the next batches. The calls of one tick may share a transaction. */
   write(fetched: readonly FetchedBatches[]): Promise<void>
 }
@@ -22,6 +24,6 @@ export interface PartitionCopy extends SourcePosition {
 /** How a mirror writes to the target. It must tolerate a second worker on the same partition. */
 export interface CopyStrategy extends AsyncDisposable {
   readonly isolationLevel: IsolationLevel
-  /** Finds where to continue. `sourceStart` is the source's log start offset. */
+  /** Finds where to continue, which is not before `sourceStart`, the source's log start offset. */
   resume(partition: MirroredPartition, source: Client, sourceStart: bigint): Promise<PartitionCopy>
 }

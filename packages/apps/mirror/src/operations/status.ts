@@ -73,7 +73,8 @@ async function partitionStatuses(
   const orUnknown = (offsets: Promise<Offsets>) => abortable(offsets, signal).catch(() => undefined)
   const fromSource = (read: (source: Client) => Promise<Offsets>) =>
     orUnknown(mirror.source().then((source) => read(source.withSignal(signal))))
-  const isolation = definition.mode === 'prefixed' ? 'read_committed' : 'read_uncommitted'
+  const isPrefixed = definition.mode === 'prefixed'
+  const isolation = isPrefixed ? 'read_committed' : 'read_uncommitted'
   const positions = await orUnknown(copiedUpTo(mirror, link))
   const [starts, ends] = await Promise.all([
     fromSource((source) => source.offsets(link.topic, 'earliest', partitionsOf(link))),
@@ -82,7 +83,11 @@ async function partitionStatuses(
   return partitionsOf(link).map((partition) => {
     const numberOf = (offsets?: Offsets) =>
       offsets?.has(partition) ? Number(offsets.get(partition)) : null
-    const position = positions === undefined ? null : (numberOf(positions) ?? numberOf(starts))
+    const copied = numberOf(positions)
+    const start = numberOf(starts)
+    // A checkpoint advances only with a record, so it may be missing or below the log start.
+    const isAtStart = isPrefixed && positions !== undefined && (copied ?? -1) < (start ?? -1)
+    const position = isAtStart ? start : copied
     const sourceEnd = numberOf(ends)
     const lag = position === null || sourceEnd === null ? null : Math.max(0, sourceEnd - position)
     const error = context.store.failures.get(partitionKey(link, partition))?.message ?? null
