@@ -86,7 +86,7 @@ export class PrefixedCopy implements CopyStrategy {
       leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
       skippedOffsets,
       write: (fetched) =>
-        writer.write((transaction) => this.#copy(transaction, writer, { at, checkpoint, fetched })),
+        writer.write((transaction) => this.#copy(transaction, { at, checkpoint, fetched })),
     }
   }
 
@@ -106,7 +106,6 @@ export class PrefixedCopy implements CopyStrategy {
         transactionTimeoutMs,
         compression,
         allowAutoTopicCreation: false,
-        bufferMemory: 4 << 20,
       }),
     )
     this.#writers.set(shard, writer)
@@ -115,25 +114,19 @@ export class PrefixedCopy implements CopyStrategy {
 
   async #copy(
     transaction: Transaction,
-    { producer }: ShardWriter,
     work: { at: MirroredPartition; checkpoint: Checkpoint; fetched: readonly FetchedBatches[] },
   ): Promise<void> {
     const { at, checkpoint, fetched } = work
     const { link, partition } = at
     const target = { topic: link.targetTopic, partition }
-    const sends: { offsets: number[]; sent: Promise<bigint> }[] = []
     for (const batches of fetched) {
+      // One batch at a time, because decoded records take many times the memory of a fetch.
       for (const records of batchesOfRecords(batches.records())) {
-        const offsets = records.map(({ offset }) => Number(offset))
-        sends.push({ offsets, sent: transaction.sendBatch(target, records) })
-        await producer.ready()
+        let targetOffset = Number(await transaction.sendBatch(target, records))
+        for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), targetOffset++)
       }
       checkpoint.offset = Number(batches.nextOffset)
       checkpoint.leaderEpoch = batches.leaderEpoch
-    }
-    for (const { offsets, sent } of sends) {
-      let targetOffset = Number(await sent)
-      for (const offset of offsets) addRecord(checkpoint.runs, offset, targetOffset++)
     }
     // The producer writes by name, and a recreated topic must be copied from the start.
     const { topicId } = await this.#context.target.topic(link.targetTopic, { create: false })
