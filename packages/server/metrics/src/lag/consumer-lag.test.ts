@@ -13,9 +13,9 @@ function setUp(groups: Record<string, bigint>, maxSeries = 10) {
   const image = emptyImage()
   const partitions = [{ topicId, partition: 0, leader: 2 } as PartitionImage]
   image.topics.set('orders', { topicId, name: 'orders', partitions })
-  const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n }
+  const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n, budget: 1 }
   const callBroker = async (_: number, { payload }: { payload: Buffer }) => {
-    let budget = 1
+    let { budget } = leader
     const timestampOf = (offset: bigint) => {
       if (offset === unknown || budget-- <= 0) return unknown
       leader.reads.push(offset)
@@ -72,6 +72,16 @@ it('reports no time lag while only markers follow, and looks again later', async
   expect(await measure()).toEqual({ group: 0 })
   leader.firstMarker = 100n
   expect(await measure()).toEqual({ group: 1 })
+})
+
+it('omits the time lag instead of repeating 0 when the leader runs out of reads', async () => {
+  const { leader, measure } = setUp({ group: 40n })
+  leader.firstMarker = 40n
+  expect(await measure()).toEqual({ group: 0 })
+  Object.assign(leader, { firstMarker: 100n, budget: 0 })
+  expect(await measure()).toEqual({})
+  leader.budget = 1
+  expect(await measure()).toEqual({ group: 60 })
 })
 
 it('omits the lag but not the offset if the leader does not respond', async () => {

@@ -132,6 +132,8 @@ export class ConsumerLag {
       const { offset } = position
       position.lag = max(0n, highWatermark - offset)
       if (timestamp !== unknown) position.lookup = { offset, timestamp, round: this.#round }
+      // Unlike an old timestamp, an old `noRecords` would hide a lag that has built up since.
+      else if (position.lookup?.timestamp === noRecords) position.lookup = undefined
     }
   }
 }
