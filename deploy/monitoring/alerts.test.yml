@@ -58,6 +58,23 @@ tests:
           - { labels: '{alertname="NaruUncleanElection"}', value: 1 }
           - { labels: '{alertname="NaruBrokerNotReady"}', value: 1 }
 
+  - name: an unclean election before the first scrape of a process fires for ten minutes
+    interval: 1m
+    input_series:
+      - series: kafka_controller_controllerstats_uncleanleaderelections_total{job="naru-new"}
+        values: _x15 1+0x20
+      - series: kafka_controller_controllerstats_uncleanleaderelections_total{job="naru-restarted"}
+        values: 1+0x35
+      - { series: 'process_start_time_seconds{job="naru-restarted"}', values: 0+0x14 890+0x20 }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="NaruUncleanElection"})
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{job="naru-new"}', value: 1 }
+          - { labels: '{job="naru-restarted"}', value: 1 }
+      - expr: *firing
+        eval_time: 27m
+
   - name: full, failed and slow brokers
     interval: 1m
     input_series:

@@ -61,7 +61,20 @@ groups:
           summary: 'Under-replicated partitions: {{ $value }}'
 
       - alert: NaruUncleanElection
-        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m])) > 0
+        # increase() misses an election before the first scrape, as after a restart of the cluster.
+        # The other terms find a counter above 0 in a new process or a new series.
+        expr: |
+          sum by (job) (
+            increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+            or (
+              kafka_controller_controllerstats_uncleanleaderelections_total > 0
+              and on (job, instance) time() - process_start_time_seconds < 600
+            )
+            or (
+              kafka_controller_controllerstats_uncleanleaderelections_total > 0
+              unless kafka_controller_controllerstats_uncleanleaderelections_total offset 10m
+            )
+          )
         labels: { severity: critical }
         annotations:
           summary: 'An unclean leader election may have lost records'
