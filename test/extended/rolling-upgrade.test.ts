@@ -1,9 +1,10 @@
 // A rolling upgrade from the oldest supported commit, which is installed from the Git history.
 import { execFile } from 'node:child_process'
-import { globSync, mkdtempSync, rmSync } from 'node:fs'
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { crc32 } from 'node:zlib'
 import { type Client, connect } from '@naru/client'
 import { supportedFeatures } from '@naru/metadata'
 import { Kafka, logLevel } from 'kafkajs'
@@ -62,15 +63,20 @@ async function writeTransactions(client: Client, leader: ClusterBroker): Promise
   })
 }
 
-/** Replaces a broker with the old code, which must exit, and repairs it. Returns its output. */
-async function startOldest(broker: ClusterBroker): Promise<string> {
+/** Replaces a broker with the old code, which must exit without touching a log. */
+async function expectOldestToStop(broker: ClusterBroker): Promise<void> {
   await broker.kill()
+  const logFiles = () =>
+    globSync(join(broker.dataDirectory, '*-[0-9]*/*')).map((file) => [
+      file,
+      crc32(readFileSync(file)),
+    ])
+  const before = logFiles()
   broker.entryPoint = oldest
   broker.launch()
   expect(await broker.waitForExit(60_000)).toBe(1)
-  // The remedy in docs/guides/UPGRADES.md: the old code writes snapshots without the abort index.
-  for (const file of globSync(join(broker.dataDirectory, '*-*/*.snapshot'))) rmSync(file)
-  return broker.process.tail
+  expect(broker.process.tail).toMatch(/this-version-of-Naru-is-too-old|record of unknown type/)
+  expect(logFiles()).toEqual(before)
 }
 
 /** Starts a group member that commits as it reads. Returns the positions that it has seen. */
@@ -134,12 +140,12 @@ it('rolls forward, back and forward under load, finalizes, and then rejects the 
   )
   await writeTransactions(client, third)
 
-  expect(await startOldest(third)).toContain(`The cluster is at naru.version ${latestLevel}, but`)
+  await expectOldestToStop(third)
   await roll(third, current, 'kill')
-  // Once the metadata has a record of a later level, the old code fails before it can register.
+  // Once the metadata has a record of a later level, the old code may fail on that first.
   await using direct = await connect(third.bootstrap)
   await direct.admin.quotas.alter({ user: 'alice' }, { producer_byte_rate: 1_000 })
-  expect(await startOldest(third)).toContain('Metadata record of unknown type')
+  await expectOldestToStop(third)
   await roll(third, current, 'kill')
 
   const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const

@@ -248,3 +248,9 @@ it('fsyncs the parent of each directory that it creates', async () => {
   await withBroker(logDirs('new/data'))
   for (const parent of ['', 'new']) expect(sync).toHaveBeenCalledWith(pathOf(parent))
 })
+
+it('makes commit 7ff3c6d, which reads the first cluster.id, reject the metadata directory', () => {
+  const idsIn = (directory: string) =>
+    read(`${directory}/meta.properties`).match(/^cluster\.id=.*/gm)
+  expect(idsIn('a')).toEqual([expect.stringContaining('too-old'), ...(idsIn('b') ?? [])])
+})

@@ -53,8 +53,10 @@ export {
 } from './settings/broker-settings.ts'
 export type { SupportedFeature } from './settings/feature-levels.ts'
 export {
+  directoryGuardLevel,
   encodingLevel,
   initialFeatureRecords,
+  naruVersion,
   supportedFeatures,
   validateTransactionsEnabled,
 } from './settings/feature-levels.ts'

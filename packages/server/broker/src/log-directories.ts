@@ -32,7 +32,7 @@ export async function openLogDirectories(
   // The registration checks this too, but recovery must not modify logs of a newer format.
   const unsupported = validateFeatureLevels(image, { nodeId, features: metadata.features })
   if (unsupported !== undefined) throw new SessionError(unsupported)
-  const paths = await storage.claim(image.clusterId, image.brokers.get(nodeId))
+  const paths = await storage.claim(image)
   const directories = new Map<string, LogDirectory>()
   const handleFailure = (directory: LogDirectory, error: unknown) => {
     logger.error('log-directory-offline', { directory: directory.path, err: error })

@@ -25,6 +25,8 @@ export const securityLevel = 4
 export const mirrorsLevel = 5
 /** The level at which every broker honors cordons and the reassignment throttle. */
 const scalingLevel = 5
+/** The level from which `meta.properties` stops code that predates the check of feature levels. */
+export const directoryGuardLevel = 5
 const latestLevel = mirrorsLevel
 
 export const supportedFeatures: readonly SupportedFeature[] = [

@@ -1,7 +1,7 @@
-import { type FileSystem, type Logger, type Random, randomId } from '@naru/base'
+import { type FileSystem, FileSystemError, type Logger, type Random, randomId } from '@naru/base'
 import { assertHardStateIntact, assertUnlocked, lockDirectory } from '@naru/consensus'
 import { findMovedLogs, makeDurableDirectory, readFileIfPresent, replaceFile } from '@naru/log'
-import type { BrokerImage } from '@naru/metadata'
+import { directoryGuardLevel, type MetadataImage, naruVersion } from '@naru/metadata'
 import { listOf } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
 import type { TestHooks } from '../test-hooks.ts'
@@ -99,11 +99,10 @@ export class BrokerStorage implements AsyncDisposable {
    * Validates the directories against the metadata log, and binds them to its cluster. Resolves to
    * the paths of the usable log directories, by id.
    */
-  async claim(
-    clusterId: string,
-    registration?: Pick<BrokerImage, 'metadataDirectory' | 'directories'>,
-  ): Promise<Map<string, string>> {
+  async claim(image: MetadataImage): Promise<Map<string, string>> {
     const { config, fileSystem, random, logger } = this.#options
+    const { clusterId } = image
+    const registration = image.brokers.get(config.nodeId)
     const inspected = await inspectDirectories(fileSystem, config)
     // A node that has lost all its disks is not bound by the registration of its predecessor.
     const matchesRegistration = inspected.some(
@@ -120,11 +119,7 @@ export class BrokerStorage implements AsyncDisposable {
       const id = meta?.directoryId ?? randomId(random)
       await this.attempt(path, async () => {
         if (error) throw error
-        await this.#write(
-          path,
-          metaPropertiesName,
-          formatMetaProperties(config.nodeId, id, clusterId),
-        )
+        await this.#writeIdentity({ id, path, isMetadataDir }, image)
       })
       if (meta || !this.#failedPaths.has(path)) entries.push({ id, path, isLogDir, isMetadataDir })
     }
@@ -138,6 +133,18 @@ export class BrokerStorage implements AsyncDisposable {
     }
     const usable = entries.filter(({ path, isLogDir }) => isLogDir && !this.#failedPaths.has(path))
     return new Map(usable.map(({ id, path }) => [id, path]))
+  }
+
+  /** Brings `meta.properties` up to the cluster's feature level. The next startup does so too. */
+  async applyFeatureLevel(image: MetadataImage): Promise<void> {
+    const path = this.#metadataPath
+    const { id } = this.#entries.find((entry) => entry.path === path) as ManifestEntry
+    try {
+      await this.#writeIdentity({ id, path, isMetadataDir: true }, image)
+    } catch (error) {
+      if (!(error instanceof FileSystemError)) throw error
+      this.#options.logger.warn('meta-properties-not-updated', { directory: path, err: error })
+    }
   }
 
   /**
@@ -173,6 +180,15 @@ export class BrokerStorage implements AsyncDisposable {
         this.#lockedPaths.add(path)
       })
     }
+  }
+
+  #writeIdentity(
+    { id, path, isMetadataDir }: { id: string; path: string; isMetadataDir: boolean },
+    { clusterId, features }: MetadataImage,
+  ): Promise<void> {
+    const isGuarded = isMetadataDir && (features.get(naruVersion) ?? 0) >= directoryGuardLevel
+    const text = formatMetaProperties(this.#options.config.nodeId, id, { clusterId, isGuarded })
+    return this.#write(path, metaPropertiesName, text)
   }
 
   /** Skips unchanged files, which needs neither an fsync nor free space. */
