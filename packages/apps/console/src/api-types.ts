@@ -66,6 +66,8 @@ export interface Partition {
   readonly leader: number
   readonly replicas: readonly number[]
   readonly isr: readonly number[]
+  /** The replicas that a reassignment is adding. */
+  readonly adding?: readonly number[]
   readonly start: string | undefined
   readonly end: string | undefined
   readonly sizeBytes: number | undefined

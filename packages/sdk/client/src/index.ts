@@ -112,4 +112,4 @@ export type { SaslOptions, SecurityOptions, SslOptions } from './security/securi
 export { isSecurityProperty, securityOptions } from './security/security-properties.ts'
 export type { Deserializer, Serde, SerdeContext, Serializer, SyncSerde } from './serde.ts'
 export { serdes } from './serde.ts'
-export type { TopicView } from './topic-view.ts'
+export { isUnderReplicated, replicationFactorOf, type TopicView } from './topic-view.ts'

@@ -13,8 +13,12 @@ export interface TopicView {
     readonly leaderEpoch: number
     readonly replicas: readonly number[]
     readonly isr: readonly number[]
+    /** The replicas that a reassignment is adding. Set only by `admin.partitions.withAdding`. */
+    readonly adding?: readonly number[]
   }[]
 }
+
+type Replicas = Pick<TopicView['partitions'][number], 'replicas' | 'isr' | 'adding'>
 
 export function topicViewOf(topic: ResponseOf<typeof apis.metadata>['topics'][number]): TopicView {
   return {
@@ -30,6 +34,15 @@ export function topicViewOf(topic: ResponseOf<typeof apis.metadata>['topics'][nu
       }))
       .sort((a, b) => a.partition - b.partition),
   }
+}
+
+/** As in Kafka, the replicas that a reassignment is adding do not count. */
+export function replicationFactorOf({ replicas, adding = [] }: Replicas): number {
+  return replicas.length - adding.length
+}
+
+export function isUnderReplicated(partition: Replicas): boolean {
+  return partition.isr.length < replicationFactorOf(partition)
 }
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist. */

@@ -1,5 +1,5 @@
 /** Rates and replica lag by broker and topic, computed from two samples. */
-import { formatPartition, type PartitionProgress } from '@naru/client'
+import { formatPartition, isUnderReplicated, type PartitionProgress } from '@naru/client'
 import { type BrokerRow, brokerRows } from './broker-rows.ts'
 import type { ClusterState } from './health-checks.ts'
 
@@ -111,6 +111,5 @@ function roleOf({ quorum }: ClusterSample, nodeId: number): BrokerStats['quorum'
 
 function stateOf(partitions: ClusterSample['topics'][number]['partitions']): TopicStats['state'] {
   if (partitions.some(({ leader }) => leader < 0)) return 'offline'
-  const isFullyReplicated = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
-  return isFullyReplicated ? undefined : 'under-replicated'
+  return partitions.some(isUnderReplicated) ? 'under-replicated' : undefined
 }

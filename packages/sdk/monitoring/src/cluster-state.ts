@@ -9,7 +9,7 @@ export async function fetchClusterState(
 ): Promise<ClusterState> {
   const quorum = await fetchQuorum(client)
   const cluster = await client.admin.cluster.describe()
-  const topics = await client.admin.listTopics()
+  const topics = await client.admin.partitions.withAdding(await client.admin.listTopics())
   return { quorum, cluster, topics, nowMs: clock.now() }
 }
 

@@ -1,6 +1,12 @@
 /** Cluster health checks, each with a status and a one-line detail. */
 import { pluralize } from '@naru/base'
-import { type ClusterView, formatPartition, type QuorumView, type TopicView } from '@naru/client'
+import {
+  type ClusterView,
+  formatPartition,
+  isUnderReplicated,
+  type QuorumView,
+  type TopicView,
+} from '@naru/client'
 import { quorumRows, votersText } from './quorum-rows.ts'
 
 export interface HealthCheck {
@@ -88,9 +94,7 @@ function offlineCheck({ topics }: ClusterState): HealthCheck {
 }
 
 function underReplicatedCheck({ topics }: ClusterState): HealthCheck {
-  const underReplicated = partitionsOf(topics).filter(
-    ({ isr, replicas }) => isr.length < replicas.length,
-  )
+  const underReplicated = partitionsOf(topics).filter(isUnderReplicated)
   const label = 'under-replicated'
   return partitionsCheck('under-replicated-partitions', underReplicated, { topics, label })
 }

@@ -1,5 +1,5 @@
 /** Partition health and reassignment states, shared by filters and tables. */
-import type { PartitionView } from '@naru/client'
+import { isUnderReplicated, type PartitionView } from '@naru/client'
 
 export const partitionStates = ['offline', 'under-min-isr', 'under-replicated', 'moving'] as const
 export type PartitionState = (typeof partitionStates)[number]
@@ -8,12 +8,11 @@ export type PartitionState = (typeof partitionStates)[number]
 export function statesOf(
   partition: Pick<PartitionView, 'leader' | 'isr' | 'minIsr' | 'replicas' | 'adding' | 'removing'>,
 ): PartitionState[] {
-  const { leader, isr, minIsr, replicas, adding, removing } = partition
+  const { leader, isr, minIsr, adding, removing } = partition
   const applies: Record<PartitionState, boolean> = {
     offline: leader < 0,
     'under-min-isr': minIsr !== undefined && isr.length < minIsr,
-    // Replicas being added do not count as under-replicated.
-    'under-replicated': isr.length < replicas.length - adding.length,
+    'under-replicated': isUnderReplicated(partition),
     moving: adding.length + removing.length > 0,
   }
   return partitionStates.filter((state) => applies[state])

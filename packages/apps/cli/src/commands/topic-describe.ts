@@ -2,6 +2,7 @@ import {
   type Client,
   formatPartition,
   type PartitionView,
+  replicationFactorOf,
   type TopicConfigEntry,
   type TopicView,
 } from '@naru/client'
@@ -92,7 +93,7 @@ async function describe({ admin }: Client, topic: TopicView): Promise<TopicDescr
 
 function formatText(description: TopicDescription, format: Format): string {
   const { name, topicId, partitions, settings } = description
-  const replicas = pluralize(partitions[0]?.replicas.length ?? 0, 'replica')
+  const replicas = pluralize(partitions[0] ? replicationFactorOf(partitions[0]) : 0, 'replica')
   const size = `${pluralize(partitions.length, 'partition')} · ${replicas}`
   const head = `${styled('bold', name)} · ${size} · id ${topicId}\n`
   const overrides = settings.length === 0 ? [] : [table(settingView, settings, format)]

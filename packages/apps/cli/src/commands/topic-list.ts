@@ -1,4 +1,4 @@
-import type { TopicView } from '@naru/client'
+import { isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
 import { isInternalTopic } from '@naru/model'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
@@ -13,14 +13,13 @@ export const view: View<TopicView> = {
     {
       name: 'replicas',
       type: 'int32',
-      value: ({ partitions }) => partitions[0]?.replicas.length ?? 0,
+      value: ({ partitions: [first] }) => (first ? replicationFactorOf(first) : 0),
     },
     {
       name: 'underReplicated',
       type: 'int32',
       in: 'wide',
-      value: ({ partitions }) =>
-        partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+      value: ({ partitions }) => partitions.filter(isUnderReplicated).length,
     },
     {
       name: 'leaderless',
@@ -38,7 +37,7 @@ export interface ListOptions extends ConnectionOptions {
 
 export function run(options: ListOptions): Promise<void> {
   return withClient(options, 'list topics', async ({ admin }) => {
-    const allTopics = await admin.listTopics()
+    const allTopics = await admin.partitions.withAdding(await admin.listTopics())
     const topics = allTopics.filter(({ name }) => options.internal || !isInternalTopic(name))
     await printRows(view, topics, options)
     if (topics.length === 0) printHint('No topics found; create one with naru topic create NAME')

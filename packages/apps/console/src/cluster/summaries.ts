@@ -1,6 +1,6 @@
 /** Turns samples of the cluster into responses. */
 
-import { formatAddress, type TopicView } from '@naru/client'
+import { formatAddress, isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
 import type { ClusterSample, ClusterSnapshot } from '@naru/monitoring'
 import type { Cluster, HistoryPoint, Rate, TopicSummary } from '../api-types.ts'
 import { healthOf } from './health.ts'
@@ -17,9 +17,7 @@ function totalRate({ topics }: ClusterSnapshot): Rate {
 }
 
 function countUnderReplicated(topics: readonly TopicView[]): number {
-  return sum(topics, ({ partitions }) =>
-    sum(partitions, ({ isr, replicas }) => Number(isr.length < replicas.length)),
-  )
+  return sum(topics, ({ partitions }) => partitions.filter(isUnderReplicated).length)
 }
 
 export function historyPoint(
@@ -56,7 +54,10 @@ export function clusterSummary(
 export function topicSummaries(sample: ClusterSample, snapshot: ClusterSnapshot): TopicSummary[] {
   const progress = Map.groupBy(sample.progress, ({ topic }) => topic)
   const replicas = new Map(
-    sample.topics.map(({ name, partitions }) => [name, partitions[0]?.replicas.length]),
+    sample.topics.map(({ name, partitions }) => [
+      name,
+      partitions[0] && replicationFactorOf(partitions[0]),
+    ]),
   )
   return snapshot.topics.map(({ topic: name, partitions, state, rate }) => ({
     name,

@@ -40,7 +40,8 @@ export function addTopicRoutes({ app, monitors }: ConsoleContext): void {
       const { admin } = caller.client
       const view = await admin.findTopic(params.topic)
       if (view === undefined) throw new HttpError(404, `Topic ${params.topic} does not exist`)
-      const [bounds, { sample, snapshot }] = await Promise.all([
+      const [[{ partitions } = view], bounds, { sample, snapshot }] = await Promise.all([
+        admin.partitions.withAdding([view]),
         admin.availableOffsets(view),
         monitors.of(caller).observe(),
       ])
@@ -48,7 +49,7 @@ export function addTopicRoutes({ app, monitors }: ConsoleContext): void {
       const sizes = new Map(logs.map(({ partition, sizeBytes }) => [partition, sizeBytes]))
       return {
         rate: snapshot.topics.find(({ topic }) => topic === view.name)?.rate,
-        partitions: view.partitions.map((entry) => ({
+        partitions: partitions.map((entry) => ({
           ...entry,
           start: bounds.get(entry.partition)?.start.toString(),
           end: bounds.get(entry.partition)?.end.toString(),

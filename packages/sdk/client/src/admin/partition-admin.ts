@@ -14,6 +14,7 @@ import {
   partitionsFromMetadata,
   type TopicPartition,
 } from '../partition-views.ts'
+import { isUnderReplicated, type TopicView } from '../topic-view.ts'
 import { type PartitionExplanation, toPartitionExplanation } from './partition-explanation.ts'
 import { type PartitionProgress, toPartitionProgress } from './partition-progress.ts'
 import { listReassignments, type ReassignmentView, withProgress } from './reassignments.ts'
@@ -122,6 +123,29 @@ export class PartitionAdmin {
   async reassignments(): Promise<ReassignmentView[]> {
     const listed = await listReassignments(this.#cluster, null)
     return withProgress(this.#cluster, listed.sort(byPartition))
+  }
+
+  /**
+   * Marks the replicas that reassignments are adding, which topic metadata does not distinguish.
+   * Returns the topics unchanged if every replica is in sync, or reassignments cannot be listed.
+   */
+  async withAdding(topics: readonly TopicView[]): Promise<readonly TopicView[]> {
+    if (!topics.some(({ partitions }) => partitions.some(isUnderReplicated))) return topics
+    const listed = await listReassignments(this.#cluster, null).catch((error: unknown) => {
+      if (!NaruError.is(error)) throw error
+      return []
+    })
+    const added = new Map(listed.map((entry) => [formatPartition(entry), entry.adding]))
+    return topics.map((view) => ({
+      ...view,
+      partitions: view.partitions.map((entry) => {
+        const adding = added.get(formatPartition({ topic: view.name, partition: entry.partition }))
+        // A reassignment that started after the topics were read has added nothing to them.
+        return adding
+          ? { ...entry, adding: adding.filter((id) => entry.replicas.includes(id)) }
+          : entry
+      }),
+    }))
   }
 
   /** Uses gRPC, since the Kafka protocol has no such request. */

@@ -71,9 +71,9 @@ export class Cluster implements ClusterAdmin {
     let offlinePartitions = 0
     let underReplicatedPartitions = 0
     for (const { partitions } of topics.values()) {
-      for (const { leader, isr, replicas } of partitions) {
+      for (const { leader, isr, replicas, addingReplicas } of partitions) {
         if (leader < 0) offlinePartitions++
-        if (isr.length < replicas.length) underReplicatedPartitions++
+        if (isr.length < replicas.length - addingReplicas.length) underReplicatedPartitions++
       }
     }
     return {

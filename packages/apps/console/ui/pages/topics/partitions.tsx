@@ -25,8 +25,11 @@ function Replicas({ partition: { replicas, leader, isr } }: { partition: Partiti
   })
 }
 
-const stateOf = ({ leader, isr, replicas }: Partition) =>
-  leader < 0 ? 'offline' : isr.length < replicas.length ? 'under-replicated' : 'healthy'
+function stateOf({ leader, isr, replicas, adding }: Partition): string {
+  if (leader < 0) return 'offline'
+  if (isr.length < replicas.length - (adding?.length ?? 0)) return 'under-replicated'
+  return adding === undefined ? 'healthy' : 'moving'
+}
 
 const columns: Column<Partition>[] = [
   { title: 'Partition', sortBy: ({ partition }) => partition, cell: ({ partition }) => partition },
