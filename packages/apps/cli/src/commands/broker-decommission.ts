@@ -1,10 +1,11 @@
 import { type Admin, brokerError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { withClient } from '../connection.ts'
-import { warn } from '../output/style.ts'
+import { pluralize, warn } from '../output/style.ts'
 import {
   checkDrained,
-  fetchVoterChanges,
+  drain,
+  fetchVoterPlan,
   handOverVotes,
   setCordon,
   unregisterWhenStopped,
@@ -31,14 +32,19 @@ export function run(ids: readonly number[], options: DecommissionOptions): Promi
       if (options.dryRun !== true) await setCordon(admin, nodeIds, false)
       return command.cancel()
     }
-    if (!(await command.review(await command.plan(), await otherSteps(admin, nodeIds, options))))
-      return
-    await setCordon(admin, nodeIds, true)
-    // Partitions may have been created between the first plan and the cordon.
-    const plan = await command.plan()
-    if (!(await command.execute(plan))) return
+    const reviewed = await command.plan()
+    const votes = await fetchVoterPlan(admin, nodeIds)
+    if (votes.finalSize < votes.targetSize)
+      warn(
+        `no observer can take over, so the quorum shrinks to ${pluralize(votes.finalSize, 'voter')}`,
+      )
+    const steps = votes.changes.map(({ kind, node }) => `${kind} voter ${node.nodeId}`)
+    if (options.drainOnly !== true) steps.push(`unregister ${subject}`)
+    if (!(await command.review(reviewed, steps))) return
+    const plan = await drain(admin, command, nodeIds)
+    if (plan === undefined) return
     await checkDrained(admin, nodeIds)
-    await handOverVotes(admin, nodeIds)
+    await handOverVotes(admin, nodeIds, votes)
     if (options.drainOnly === true) return command.report(plan, `drained ${subject}; safe to stop`)
     await unregisterWhenStopped(admin, nodeIds, (running) => {
       process.stderr.write(`  drained; waiting for you to stop ${nameOf(running)}\n`)
@@ -60,16 +66,6 @@ async function requireBrokers(admin: Admin, nodeIds: readonly number[]): Promise
   }
   if (unknown.length > 0) warn(message)
   return known.filter(({ isFenced }) => isFenced).map(({ nodeId }) => nodeId)
-}
-
-async function otherSteps(
-  admin: Admin,
-  nodeIds: readonly number[],
-  { drainOnly = false }: DecommissionOptions,
-): Promise<string[]> {
-  const changes = await fetchVoterChanges(admin, nodeIds)
-  const steps = changes.map(({ kind, node }) => `${kind} voter ${node.nodeId}`)
-  return drainOnly ? steps : [...steps, `unregister ${nameOf(nodeIds)}`]
 }
 
 function nameOf(nodeIds: readonly number[]): string {

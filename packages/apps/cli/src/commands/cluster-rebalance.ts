@@ -1,5 +1,6 @@
 import { withClient } from '../connection.ts'
 import { warn } from '../output/style.ts'
+import { isCordoned } from '../scaling/cluster-load.ts'
 import { withRetries } from '../scaling/retry.ts'
 import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
 
@@ -8,9 +9,18 @@ export { planView as view } from '../scaling/plan-view.ts'
 export function run(options: ScalingOptions): Promise<void> {
   return withClient(options, 'rebalance the cluster', async ({ admin }) => {
     const { brokers } = await withRetries(() => admin.cluster.describe())
-    for (const { nodeId } of brokers.filter(({ isFenced }) => isFenced)) {
-      warn(`broker ${nodeId} is fenced, so it neither gains nor loses replicas`)
+    const skipped: number[] = []
+    for (const { nodeId, isFenced } of brokers) {
+      if (!isFenced && !(await withRetries(() => isCordoned(admin, nodeId)))) continue
+      skipped.push(nodeId)
+      const remedy = isFenced
+        ? ''
+        : `; \`naru broker decommission ${nodeId} --cancel\` uncordons it`
+      const state = isFenced ? 'fenced' : 'cordoned'
+      warn(`broker ${nodeId} is ${state}, so it neither gains nor loses replicas${remedy}`)
     }
-    await new ScalingCommand(admin, { kind: 'rebalance' }, options).run('the cluster is balanced')
+    const exception = skipped.length === 0 ? '' : `, except for broker ${skipped.join(' and ')}`
+    const command = new ScalingCommand(admin, { kind: 'rebalance' }, options)
+    await command.run(`the cluster is balanced${exception}`)
   })
 }

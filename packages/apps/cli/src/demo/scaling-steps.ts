@@ -2,6 +2,7 @@
 import { fetchClusterLoad } from '../scaling/cluster-load.ts'
 import {
   checkDrained,
+  fetchVoterPlan,
   handOverVotes,
   setCordon,
   unregisterWhenStopped,
@@ -51,10 +52,11 @@ export async function scaleIn(context: DemoContext, options: StepOptions): Promi
   print(`naru broker decommission ${nodeIds.join(' ')}\n`)
   const { brokers } = await measure(context)
   const killed = isKilling ? brokers.findLast((nodeId) => !nodeIds.includes(nodeId)) : undefined
+  const votes = await fetchVoterPlan(admin, nodeIds)
   await setCordon(admin, nodeIds, true)
   await move(context, { kind: 'decommission', nodeIds }, { killed, print })
   await checkDrained(admin, nodeIds)
-  await handOverVotes(admin, nodeIds)
+  await handOverVotes(admin, nodeIds, votes)
   await Promise.all(nodeIds.map((nodeId) => context.cluster.control.stop(nodeId)))
   await unregisterWhenStopped(admin, nodeIds, () => {})
   return { ...(await measure(context)), killed }

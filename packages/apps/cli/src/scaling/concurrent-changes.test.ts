@@ -1,8 +1,9 @@
 // The scaling commands read the cluster in several requests, between which it may change.
-import type { Admin } from '@naru/client'
+import { type Admin, brokerError } from '@naru/client'
+import { kafkaErrors } from '@naru/model'
 import { expect, it, vi } from 'vitest'
 import { fetchClusterLoad } from './cluster-load.ts'
-import { unregisterWhenStopped } from './decommission.ts'
+import { drain, fetchVoterPlan, handOverVotes, unregisterWhenStopped } from './decommission.ts'
 import { cancelMoves, finishMoves } from './moves.ts'
 import { ScalingCommand } from './scaling-command.ts'
 
@@ -85,6 +86,30 @@ it('fails a change of the replication factor that another move has replaced', as
   await expect(finishMoves(admin, { goal, moves }, () => {})).rejects.toThrow('or replaced')
 })
 
+it('fails a change of the replication factor if the topic was deleted', async () => {
+  const { admin, partitions } = setUp(move.target)
+  partitions.list = async () => []
+  const goal = { kind: 'replicationFactor', topic: id.topic, factor: 4 } as const
+  await expect(finishMoves(admin, { goal, moves: [] }, () => {})).rejects.toThrow('was deleted')
+})
+
+it('drains again if a concurrent decommission has overwritten a move', async () => {
+  const { admin, state } = setUp([1, 2])
+  Object.assign(admin.configs, { alter: async () => {} })
+  const options = { format: 'name' } as ConstructorParameters<typeof ScalingCommand>[2]
+  const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds: [1] }, options)
+  const outcomes = [
+    [1, 3],
+    [4, 3],
+  ]
+  vi.spyOn(command, 'execute').mockImplementation(async () => {
+    state.replicas = outcomes.shift() ?? []
+    return true
+  })
+  await drain(admin, command, [1])
+  expect(state.replicas).toEqual([4, 3])
+})
+
 it('names a fenced broker that keeps a copied move below the minimum ISR', async () => {
   const { admin, state, partitions } = setUp(move.target)
   state.fenced = [1, 3]
@@ -99,4 +124,50 @@ it('does not unregister a broker that received a replica before it stopped', asy
   const onWait = () => Object.assign(state, { replicas: [4], fenced: [4] })
   await expect(unregisterWhenStopped(admin, [4], onWait)).rejects.toThrow('still has a replica')
   expect(cluster.unregisterBroker).not.toHaveBeenCalled()
+})
+
+/** Hands over the votes of brokers 1 and 2 in two commands that run in lockstep. */
+async function handOverConcurrently(voterIds: number[], brokerCount: number, dead: number[] = []) {
+  const voters = new Set(voterIds)
+  const nodes = Array.from({ length: brokerCount }, (_, index) => {
+    return { nodeId: index + 1, rack: null, isFenced: dead.includes(index + 1) }
+  })
+  const cordoned: string[] = []
+  const cluster = {
+    describe: async () => ({ brokers: nodes }),
+    quorum: async () => ({
+      voters: nodes.filter(({ nodeId }) => voters.has(nodeId)),
+      observers: nodes.filter(({ nodeId }) => !voters.has(nodeId)),
+    }),
+    addVoter: async ({ nodeId }: { nodeId: number }) => {
+      if (voters.has(nodeId)) throw brokerError(kafkaErrors.DUPLICATE_VOTER, 'add voter')
+      voters.add(nodeId)
+    },
+    removeVoter: async ({ nodeId }: { nodeId: number }) => voters.delete(nodeId),
+  }
+  const describe = async ({ name }: { name: string }) =>
+    cordoned.includes(name) ? [{ value: '*' }] : []
+  const admin = { cluster, configs: { describe } } as unknown as Admin
+  const plans = await Promise.all([1, 2].map((nodeId) => fetchVoterPlan(admin, [nodeId])))
+  cordoned.push('1', '2')
+  const results = await Promise.allSettled(
+    plans.map((plan, index) => handOverVotes(admin, [index + 1], plan)),
+  )
+  const errors = results.flatMap((result) => ('reason' in result ? result.reason.message : []))
+  return { voters: [...voters].sort(), errors }
+}
+
+it('keeps the size of the quorum when two voters are decommissioned at once', async () => {
+  expect(await handOverConcurrently([1, 2, 3], 6)).toEqual({ voters: [3, 4, 5], errors: [] })
+  expect(await handOverConcurrently([1, 2, 3, 4, 5], 7, [1, 2])).toEqual({
+    voters: [3, 4, 5, 6, 7],
+    errors: [],
+  })
+})
+
+it('stops one of two decommissions that were planned with the same successor', async () => {
+  expect(await handOverConcurrently([1, 2, 3], 4)).toEqual({
+    voters: [2, 3, 4],
+    errors: [expect.stringContaining('would shrink to 2 voters instead of keeping 3')],
+  })
 })

@@ -2,9 +2,12 @@
 import { type Admin, formatPartition, NaruError, type QuorumReplica } from '@naru/client'
 import { cordonKey } from '@naru/model'
 import { Failure } from '../failure.ts'
+import { pluralize } from '../output/style.ts'
 import { isCordoned } from './cluster-load.ts'
-import { planVoterChanges, type QuorumNode, type VoterChange } from './planner/voter-changes.ts'
+import type { Plan } from './planner/plan.ts'
+import { planVoterChanges, type QuorumNode, type VoterPlan } from './planner/voter-changes.ts'
 import { findPersistent, nextPoll, withRetries } from './retry.ts'
+import type { ScalingCommand } from './scaling-command.ts'
 
 const deletionTimeoutMs = 60_000
 
@@ -16,6 +19,27 @@ export function setCordon(admin: Admin, nodeIds: readonly number[], isOn: boolea
       await admin.configs.alter(resource, { [cordonKey]: isOn ? '*' : undefined })
     }
   })
+}
+
+/**
+ * Cordons the brokers and moves their replicas. Returns the first plan, or undefined if the command
+ * does not wait. Repeats, because a concurrent command may overwrite a move, and a broker that was
+ * fenced may return without a cordon and receive partitions.
+ */
+export async function drain(
+  admin: Admin,
+  command: Pick<ScalingCommand, 'plan' | 'execute'>,
+  nodeIds: readonly number[],
+): Promise<Plan | undefined> {
+  let first: Plan | undefined
+  do {
+    await setCordon(admin, nodeIds, true)
+    // Partitions may have been created between the previous plan and the cordon.
+    const plan = await command.plan()
+    first ??= plan
+    if (!(await command.execute(plan))) return undefined
+  } while ((await command.plan()).moves.length > 0)
+  return first
 }
 
 /** Also checks the disks, because the metadata omits topics that the caller may not describe. */
@@ -41,38 +65,59 @@ export async function checkDrained(
   throw new Failure('NOT_DRAINED', message)
 }
 
-export function fetchVoterChanges(
+export function fetchVoterPlan(
   admin: Admin,
   leaving: readonly number[],
-): Promise<VoterChange[]> {
+  targetSize?: number,
+): Promise<VoterPlan> {
   return withRetries(async () => {
     const { voters, observers } = await admin.cluster.quorum()
     const { brokers } = await admin.cluster.describe()
-    const nodeOf = ({ nodeId, directoryId = '' }: QuorumReplica): QuorumNode => {
+    const nodeOf = async ({ nodeId, directoryId = '' }: QuorumReplica): Promise<QuorumNode> => {
       const broker = brokers.find((view) => view.nodeId === nodeId)
+      const isAlive = broker?.isFenced === false
       return {
         nodeId,
         directoryId,
         rack: broker?.rack ?? null,
-        isAlive: broker?.isFenced === false,
+        isAlive,
+        isCordoned: isAlive && (await isCordoned(admin, nodeId)),
       }
     }
-    const candidates: QuorumNode[] = []
-    for (const node of observers.map(nodeOf)) {
-      if (node.isAlive && !(await isCordoned(admin, node.nodeId))) candidates.push(node)
+    const quorum = {
+      voters: await Promise.all(voters.map(nodeOf)),
+      observers: await Promise.all(observers.map(nodeOf)),
     }
-    return planVoterChanges({ voters: voters.map(nodeOf), candidates }, leaving)
+    return planVoterChanges(quorum, leaving, targetSize)
   })
 }
 
-/** Plans again before each change, since the outcome of the previous one may be unknown. */
-export async function handOverVotes(admin: Admin, leaving: readonly number[]): Promise<void> {
+/**
+ * Plans again before each change, since the outcome of the previous one may be unknown. Throws a
+ * `Failure` instead of leaving fewer voters than the `reviewed` plan, which may be hours old.
+ */
+export async function handOverVotes(
+  admin: Admin,
+  leaving: readonly number[],
+  reviewed: VoterPlan,
+): Promise<void> {
+  const size = reviewed.changes.length > 0 ? reviewed.finalSize : undefined
   const applyNext = async () => {
     await awaitObservers(admin)
-    const [change] = await fetchVoterChanges(admin, leaving)
-    if (change?.kind === 'add') await admin.cluster.addVoter(change.node)
-    if (change?.kind === 'remove') await admin.cluster.removeVoter(change.node)
-    return change !== undefined
+    const { changes, targetSize, finalSize } = await fetchVoterPlan(admin, leaving, size)
+    const [change] = changes
+    if (change === undefined) return false
+    if (finalSize < targetSize) {
+      const message = `The quorum would shrink to ${pluralize(finalSize, 'voter')} instead of keeping ${targetSize}: no observer is left to take over`
+      const hint =
+        'Add a broker and run the command again, or run it again to accept the smaller quorum'
+      throw new Failure('PLAN_REJECTED', message, { hint })
+    }
+    const { cluster } = admin
+    // Another command may have made the same change.
+    if (change.kind === 'add') await cluster.addVoter(change.node).catch(ignore('DUPLICATE_VOTER'))
+    else await cluster.removeVoter(change.node).catch(ignore('VOTER_NOT_FOUND'))
+    return true
   }
   while (await withRetries(applyNext));
 }
@@ -90,9 +135,15 @@ export async function unregisterWhenStopped(
   // The wait is unbounded. If the decommission was cancelled meanwhile, this is only a restart.
   await checkDrained(admin, nodeIds, 0)
   for (const nodeId of nodeIds) {
-    await withRetries(() => admin.cluster.unregisterBroker(nodeId)).catch((error: unknown) => {
-      if (!NaruError.is(error) || error.kafka?.name !== 'BROKER_ID_NOT_REGISTERED') throw error
-    })
+    await withRetries(() => admin.cluster.unregisterBroker(nodeId)).catch(
+      ignore('BROKER_ID_NOT_REGISTERED'),
+    )
+  }
+}
+
+function ignore(kafkaError: string): (error: unknown) => void {
+  return (error) => {
+    if (!NaruError.is(error) || error.kafka?.name !== kafkaError) throw error
   }
 }
 

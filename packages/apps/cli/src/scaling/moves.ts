@@ -85,6 +85,13 @@ export async function finishMoves(
     )
   }
   await releaseThrottle(admin)
+  if (goal.kind === 'replicationFactor') {
+    const remaining = await withRetries(() => admin.partitions.list([goal.topic]))
+    if (remaining.length === 0)
+      throw new Failure('MOVES_CANCELLED', `Topic ${goal.topic} was deleted during the moves`, {
+        hint: '`naru topic list` lists the existing topics',
+      })
+  }
   await electPreferred(admin, (name) => goal.kind === 'rebalance' || targets.has(name))
 }
 

@@ -2,12 +2,12 @@
 import type { Admin } from '@naru/client'
 import type { ChangeOptions } from '../connection.ts'
 import { printRows } from '../output/output.ts'
-import { pluralize, printHint, successLine } from '../output/style.ts'
+import { pluralize, printHint, successLine, warn } from '../output/style.ts'
 import { confirm } from '../terminal/confirmation.ts'
 import { fetchClusterLoad } from './cluster-load.ts'
 import { cancelMoves, finishMoves, ongoingMoves, startMoves } from './moves.ts'
 import { describeMoves, formatPlan, planView, progressPrinter } from './plan-view.ts'
-import { type Goal, type Plan, planMoves } from './planner/plan.ts'
+import { type Goal, type Plan, planMoves, risksOf } from './planner/plan.ts'
 
 export interface ScalingOptions extends ChangeOptions {
   /** Bytes per second and broker; Infinity for no limit. */
@@ -49,6 +49,7 @@ export class ScalingCommand {
     const steps = [...(plan.moves.length > 0 ? [describeMoves(plan.moves)] : []), ...otherSteps]
     const ongoing = await ongoingMoves(this.#admin, this.#goal)
     this.print(formatPlan(plan, format))
+    for (const risk of risksOf(plan)) warn(risk)
     if (ongoing.length > 0) this.print(`${pluralize(ongoing.length, 'partition')} already moving\n`)
     if (dryRun) {
       const text = () =>

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { BrokerLoad, ClusterLoad, PartitionLoad } from './layout.ts'
-import { type BrokerTotals, type Plan, planMoves } from './plan.ts'
+import { type BrokerTotals, type Plan, planMoves, risksOf } from './plan.ts'
 
 const gib = 2 ** 30
 const rebalance = { kind: 'rebalance' } as const
@@ -273,4 +273,12 @@ describe('a new replication factor', () => {
     const cluster = { brokers: brokersOf(3), partitions: roundRobin(1, 3) }
     expect(() => planMoves(cluster, replicate(4))).toThrow('needs 4 replicas, but only 3 brokers')
   })
+})
+
+it('reports a plan that gives up a rack or the last redundant replica', () => {
+  const cluster = { brokers: brokersOf(5, 3), partitions: roundRobin(2, 3) }
+  const risks = (goal: Parameters<typeof planMoves>[1]) => risksOf(planMoves(cluster, goal))
+  expect(risks(decommission(2))).toEqual(['2 partitions will span fewer racks'])
+  expect(risks(replicate(1))).toEqual([expect.stringContaining('no redundancy')])
+  expect([rebalance, decommission(0), replicate(2)].flatMap(risks)).toEqual([])
 })

@@ -77,6 +77,23 @@ export function planMoves(cluster: ClusterLoad, goal: Goal): Plan {
   }
 }
 
+/** Describes the ways in which a plan makes partitions less safe. */
+export function risksOf({ moves, brokers }: Plan): string[] {
+  const racks = new Map(brokers.map(({ nodeId, rack }) => [nodeId, rack]))
+  const spread = (replicas: readonly number[]) =>
+    new Set(replicas.map((nodeId) => racks.get(nodeId)).filter(Boolean)).size
+  const narrowed = moves.filter(
+    ({ before, after }) => spread(after) < Math.min(spread(before), after.length),
+  )
+  const single = moves.filter(({ before, after }) => before.length > 1 && after.length === 1)
+  return Object.entries({
+    'will span fewer racks': narrowed,
+    'will have no redundancy: the other replicas are deleted': single,
+  })
+    .filter(([, affected]) => affected.length > 0)
+    .map(([risk, { length }]) => `${pluralize(length, 'partition')} ${risk}`)
+}
+
 function rebalance(layout: Layout): void {
   // The replicas of an unregistered broker are lost. They are replaced where that is possible.
   for (const partition of layout.partitions.filter(isOnline)) {
@@ -174,7 +191,7 @@ function checkOnline(partition: PlannedPartition): void {
     'PLAN_REJECTED',
     `Partition ${name} cannot be reassigned while it has no leader`,
     {
-      hint: `\`naru partition why ${name}\` shows how to restore it`,
+      hint: `\`naru partition why ${name}\` shows how to restore it. If its data is lost for good, delete the topic`,
     },
   )
 }

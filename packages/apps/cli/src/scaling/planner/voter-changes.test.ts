@@ -4,13 +4,19 @@ import { planVoterChanges } from './voter-changes.ts'
 /** Brokers 1, 2 and 3 are in racks of their own, as are 4, 5 and 6. */
 function plan(voters: number[], candidates: number[], leaving: number[], dead: number[] = []) {
   const nodeOf = (nodeId: number) => {
-    return { nodeId, directoryId: '', rack: String(nodeId % 3), isAlive: !dead.includes(nodeId) }
+    return {
+      nodeId,
+      directoryId: '',
+      rack: String(nodeId % 3),
+      isAlive: !dead.includes(nodeId),
+      isCordoned: false,
+    }
   }
   return planVoterChanges(
-    { voters: voters.map(nodeOf), candidates: candidates.map(nodeOf) },
+    { voters: voters.map(nodeOf), observers: candidates.map(nodeOf) },
     leaving,
   )
-    .map(({ kind, node }) => `${kind} ${node.nodeId}`)
+    .changes.map(({ kind, node }) => `${kind} ${node.nodeId}`)
     .join(', ')
 }
 

@@ -6,6 +6,7 @@ export interface QuorumNode {
   readonly directoryId: string
   readonly rack: string | null
   readonly isAlive: boolean
+  readonly isCordoned: boolean
 }
 
 export interface VoterChange {
@@ -13,39 +14,57 @@ export interface VoterChange {
   readonly node: QuorumNode
 }
 
+export interface VoterPlan {
+  readonly changes: readonly VoterChange[]
+  /** The number of voters that the plan tries to keep, and the number that it does keep. */
+  readonly targetSize: number
+  readonly finalSize: number
+}
+
 /**
- * A successor joins before a voter leaves, unless the quorum has an even size, which tolerates no
- * more failures than one voter fewer. That rule also makes it safe to plan again after any step.
+ * A voter leaves once enough successors have joined to keep `targetSize` voters. By default that is
+ * the largest odd number, because an even quorum tolerates no more failures than one voter fewer,
+ * and so that a new process can resume after any step.
+ *
  * Throws a `Failure` if a step would leave no live majority.
  */
 export function planVoterChanges(
-  quorum: { readonly voters: readonly QuorumNode[]; readonly candidates: readonly QuorumNode[] },
+  quorum: { readonly voters: readonly QuorumNode[]; readonly observers: readonly QuorumNode[] },
   leaving: readonly number[],
-): VoterChange[] {
+  targetSize = quorum.voters.length - ((quorum.voters.length + 1) % 2),
+): VoterPlan {
   const isLeaving = ({ nodeId }: QuorumNode) => leaving.includes(nodeId)
+  const isStaying = (node: QuorumNode) => !isLeaving(node) && !node.isCordoned
   const changes: VoterChange[] = []
   let { voters } = quorum
-  const deadFirst = voters.filter(isLeaving).sort((a, b) => Number(a.isAlive) - Number(b.isAlive))
-  for (const node of deadFirst) {
+  const growTo = (size: number) => {
     const peers = ({ rack }: QuorumNode) =>
-      voters.filter((voter) => voter.rack === rack && !isLeaving(voter)).length
-    const [successor] = quorum.candidates
-      .filter(
-        (other) =>
-          other.isAlive &&
-          !isLeaving(other) &&
-          !voters.some(({ nodeId }) => nodeId === other.nodeId),
-      )
-      .sort((a, b) => peers(a) - peers(b) || a.nodeId - b.nodeId)
-    if (successor !== undefined && voters.length % 2 === 1) {
+      voters.filter((voter) => voter.rack === rack && isStaying(voter)).length
+    while (voters.length < size) {
+      const [successor] = quorum.observers
+        .filter((node) => node.isAlive && isStaying(node))
+        .filter((node) => !voters.some(({ nodeId }) => nodeId === node.nodeId))
+        .sort((a, b) => peers(a) - peers(b) || a.nodeId - b.nodeId)
+      if (successor === undefined) return
       changes.push({ kind: 'add', node: successor })
       voters = [...voters, successor]
     }
+  }
+  let claimed = 0
+  const deadFirst = voters.filter(isLeaving).sort((a, b) => Number(a.isAlive) - Number(b.isAlive))
+  for (const node of deadFirst) {
+    // Voter changes cannot be made conditional. Of two concurrent decommissions, the one with the
+    // higher id therefore counts the other's voter as gone, or both would rely on one successor.
+    const ahead = voters.filter((v) => v.isCordoned && !isLeaving(v) && v.nodeId < node.nodeId)
+    claimed = Math.max(claimed, ahead.length)
+    growTo(targetSize + ahead.length + 1)
     changes.push({ kind: 'remove', node })
     voters = voters.filter((voter) => voter !== node)
     checkMajority(voters, node)
   }
-  return changes
+  // Dead brokers have no cordon, so their decommissions can still share a successor.
+  growTo(targetSize)
+  return { changes, targetSize, finalSize: voters.length - claimed }
 }
 
 function checkMajority(voters: readonly QuorumNode[], removed: QuorumNode): void {
