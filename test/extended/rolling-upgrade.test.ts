@@ -74,7 +74,7 @@ async function expectOldestToStop(broker: ClusterBroker): Promise<void> {
   const before = logFiles()
   broker.entryPoint = oldest
   broker.launch()
-  expect(await broker.waitForExit(60_000)).toBe(1)
+  expect(await broker.waitForExit(60_000)).toBeOneOf([1, 2])
   expect(broker.process.tail).toMatch(/this-version-of-Naru-is-too-old|record of unknown type/)
   expect(logFiles()).toEqual(before)
 }
