@@ -50,8 +50,7 @@ async function runToEnd(connector: ConnectorConfig, options: ServiceStartOptions
   })
   const interrupted = stop.reason.then(() => undefined)
   const worker = await Promise.race([starting, interrupted])
-  if (worker !== undefined)
-    process.stderr.write(`Running ${connector.name}; press Ctrl-C to stop\n`)
+  if (worker !== undefined) progress.announce(`Running ${connector.name}; press Ctrl-C to stop`)
   const failure = await Promise.race([ended.promise, interrupted])
   await worker?.[Symbol.asyncDispose]()
   if (failure !== undefined) throw failure

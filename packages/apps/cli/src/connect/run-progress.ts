@@ -23,6 +23,12 @@ export class RunProgress implements Disposable {
     return pluralize(this.records, 'record') + (this.skipped > 0 ? `, ${this.skipped} skipped` : '')
   }
 
+  /** Prints a line in place of the updating one. */
+  announce(line: string): void {
+    this.#clearLine()
+    process.stderr.write(`${line}\n`)
+  }
+
   [Symbol.dispose](): void {
     clearInterval(this.#timer)
     this.#clearLine()
