@@ -43,6 +43,8 @@ with connect() as channel:
     while True:
         try:
             consume(ConsumerServiceStub(channel))
+        except KeyboardInterrupt:
+            break
         except grpc.RpcError as error:
             if not is_retriable(error):
                 raise

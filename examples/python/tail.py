@@ -20,6 +20,8 @@ with connect() as channel:
                     print(f"{topic}/{response.batch.partition}@{record.offset}  {record.value.decode()}", flush=True)
                 # Offsets at which to resume after a stream failure.
                 request.next_offsets.update(response.next_offsets)
+        except KeyboardInterrupt:
+            break
         except grpc.RpcError as error:
             if not is_retriable(error):
                 raise
