@@ -62,7 +62,7 @@ it('the examples of the guide work', async () => {
   for (const [, command = '', expected = ''] of examples) {
     const pattern = new RegExp(`^${compact(expected).split('...').map(RegExp.escape).join('.*')}$`)
     const interruption = expected.includes('^C')
-      ? () => cluster.waitForValues('lines', 2)
+      ? () => cluster.waitForValues('notes', 2)
       : undefined
     let result = await shell(command, interruption)
     // The effects of earlier commands take a moment to show.

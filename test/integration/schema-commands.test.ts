@@ -42,7 +42,7 @@ describe('the serdes guide', () => {
       .map((rest) => rest.slice(0, rest.indexOf('```')))
 
   it('has commands that print what it shows', async () => {
-    save('order.avsc', blocks('json')[0]!)
+    save('ticket.avsc', blocks('json')[0]!)
     await runConsoleExamples('docs/guides/SERDES.md', env)
   })
 

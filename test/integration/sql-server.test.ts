@@ -67,7 +67,7 @@ it('the guide has commands that print what it shows', { timeout: 180_000 }, asyn
   await runCurlExamples(guide, { 'http://localhost:8088': server.url })
   await executeSql(
     server,
-    'CREATE TABLE udf AS SELECT customer, LONGEST(SHOUT(item)) AS item FROM orders GROUP BY customer;',
+    'CREATE TABLE udf AS SELECT customer, LONGEST(SHOUT(item)) AS item FROM purchases GROUP BY customer;',
     fromEarliest,
   )
   await expect
