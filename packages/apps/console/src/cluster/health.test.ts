@@ -2,15 +2,16 @@ import type { ClusterState } from '@naru/monitoring'
 import { expect, it } from 'vitest'
 import { healthOf } from './health.ts'
 
-/** Each list is the replicas of a partition on a cluster of three brokers. */
+/** Each list is the replicas of a partition on a cluster of three brokers. 4 is being added. */
 function health(down: number[], assignments: number[][], isQuorumLost = false) {
   const brokers = [1, 2, 3].map((nodeId) => {
     const isFenced = down.includes(nodeId)
     return { nodeId, isFenced, state: isFenced ? 'fenced' : 'alive' } as const
   })
   const partitions = assignments.map((replicas, partition) => {
-    const isr = replicas.filter((nodeId) => !down.includes(nodeId))
-    return { partition, replicas, isr, leader: isr[0] ?? -1 }
+    const adding = replicas.filter((nodeId) => nodeId === 4)
+    const isr = replicas.filter((nodeId) => ![...down, ...adding].includes(nodeId))
+    return { partition, replicas, isr, adding, leader: isr[0] ?? -1 }
   })
   const quorum = { reason: 'no response', isFailure: isQuorumLost }
   const state = { cluster: { brokers }, topics: [{ name: 'orders', partitions }], quorum, nowMs: 0 }
@@ -32,4 +33,16 @@ it('summarizes the health in one sentence', () => {
     'critical: Brokers 2 and 3 are down; 1 of 2 partitions is offline.',
   )
   expect(health([], [[1]], true)).toMatch('critical: The quorum is unavailable (no response)')
+})
+
+it('does not count a replica that a reassignment is adding', () => {
+  expect(
+    health(
+      [2],
+      [
+        [1, 4],
+        [1, 2],
+      ],
+    ),
+  ).toContain('1 of 2 partitions is under-replicated')
 })

@@ -1,4 +1,5 @@
 import { pluralize } from '@naru/base'
+import { isUnderReplicated } from '@naru/client'
 import { type ClusterState, healthChecks } from '@naru/monitoring'
 import type { Broker, Cluster } from '../api-types.ts'
 
@@ -26,7 +27,7 @@ export function healthOf(
   const down = brokers.filter(({ state }) => state !== 'alive').map(({ nodeId }) => `${nodeId}`)
   const offline = partitions.filter(({ leader }) => leader < 0).length
   const lagging = partitions.filter(
-    ({ leader, isr, replicas }) => leader >= 0 && isr.length < replicas.length,
+    (partition) => partition.leader >= 0 && isUnderReplicated(partition),
   ).length
   const verb = (count: number) => (count === 1 ? 'is' : 'are')
   const problems = [
