@@ -48,15 +48,19 @@ export class NumberedLoad {
   until: Conditions['until'] = (find, options) => this.#conditions.until(find, options)
 
   /**
-   * Resolves after `count` more acknowledgements. Rejects if a send fails before any has succeeded.
+   * Resolves after `count` more acknowledgements. Rejects if a send fails before any has succeeded,
+   * or if none is acknowledged for 30 s. A large backlog may take longer than that in total.
    */
   async waitForAcks(count: number): Promise<void> {
     const target = this.acknowledged.length + count
-    const description = `${count} more acknowledgements`
     const hasOnlyFailures = () => this.acknowledged.length === 0 && this.failures.length > 0
-    const isDone = () => this.acknowledged.length >= target || hasOnlyFailures() || undefined
-    await this.until(isDone, { description, timeoutMs: 30_000 })
-    if (hasOnlyFailures()) throw this.failures[0]
+    while (this.acknowledged.length < target) {
+      const before = this.acknowledged.length
+      const description = `${target - before} more acknowledgements`
+      const hasChanged = () => this.acknowledged.length > before || hasOnlyFailures() || undefined
+      await this.until(hasChanged, { description, timeoutMs: 30_000 })
+      if (hasOnlyFailures()) throw this.failures[0]
+    }
   }
 
   /** Stops sending. */
