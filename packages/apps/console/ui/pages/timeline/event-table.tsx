@@ -1,7 +1,7 @@
 import type { TimelineEvent } from '../../../src/api-types.ts'
 import { Badge, type Tone } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { formatTimestamp } from '../../lib/format.ts'
+import { formatName, formatTimestamp, matches } from '../../lib/format.ts'
 
 const tones: Readonly<Record<string, Tone>> = {
   brokerFenced: 'bad',
@@ -21,13 +21,15 @@ const columns: Column<TimelineEvent>[] = [
   {
     title: 'Event',
     cell: ({ type }) => (
-      <Badge tone={tones[type] ?? 'neutral'}>
-        {type.replace(/[A-Z]/g, ' $&').toLowerCase().replace('isr', 'ISR')}
-      </Badge>
+      <Badge tone={tones[type] ?? 'neutral'}>{formatName(type).replace(/isr/i, 'ISR')}</Badge>
     ),
   },
   { title: 'Subject', cell: ({ subject }) => subject },
-  { title: 'Details', variant: 'fill', cell: ({ text }) => text },
+  {
+    title: 'Details',
+    variant: 'fill',
+    cell: ({ type, text }) => !matches(formatName(type), text) && text,
+  },
   { title: 'Cause', cell: ({ cause }) => <span class="muted">{cause}</span> },
 ]
 
