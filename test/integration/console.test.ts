@@ -382,6 +382,13 @@ it('shows the brokers and the progress of a reassignment', async () => {
   await page.getByRole('link', { name: 'Broker 2' }).click()
   await see('follower.replication.throttled.rate')
   await audit(page, 'broker')
+  // The replica that is being copied does not count as out of sync.
+  await eventually('a healthy topic', async () => {
+    const topics: { name: string; state: string }[] = await (
+      await page.request.get('/api/topics')
+    ).json()
+    return topics.find(({ name, state }) => name === 'moving' && state === 'healthy')
+  })
 })
 
 it('a new user sees only what its ACLs allow', async () => {
