@@ -78,7 +78,13 @@ function optionsOf(
     padding: [12, 28, 0, 0],
     cursor: { y: false, drag: { x: false } },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - minSpanMs), max] },
+      x: {
+        // For a single point, uPlot's own maximum lies in the future.
+        range: ({ data: [times] }, min, max) => {
+          const latest = times[times.length - 1] ?? max
+          return [Math.min(min, latest - minSpanMs), latest]
+        },
+      },
       y: { range: (_, __, max) => [0, Math.max(4, max * 1.15)] },
     },
     axes: [
@@ -108,7 +114,7 @@ function optionsOf(
           stroke: color,
           fill,
           width: 2,
-          points: { show: false },
+          points: { show: ({ data }: uPlot) => data[0].length === 1, fill: color },
           value: legendOf(format),
         }
       }),

@@ -120,7 +120,7 @@ function Offsets({ group: { offsets, members } }: { group: GroupDetails }) {
 
 const memberColumns: Column<GroupDetails['members'][number]>[] = [
   { title: 'Client', cell: ({ clientId }) => clientId },
-  { title: 'Host', variant: 'mono', cell: ({ host }) => host },
+  { title: 'Host', variant: 'mono', cell: ({ host }) => host.replace(/^\//, '') },
   { title: 'Member id', variant: 'mono wrap', cell: ({ memberId }) => memberId },
   { title: 'Partitions', variant: 'wrap', cell: ({ assigned }) => assigned.join(', ') || '–' },
 ]
