@@ -62,7 +62,8 @@ async function loadBuiltIn({ name, package: packageName }: CatalogEntry): Promis
   const { connectors } = await import(packageName).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
     throw new ConnectError(`Connector ${name} is not installed`, {
-      hint: `Run npm install ${packageName} on every worker, then restart it`,
+      // Not `npm install NAME`: a package of that name in the registry is not ours.
+      hint: `Install the tarball of ${packageName} on every worker (docs/guides/INSTALL.md), then restart it`,
     })
   })
   return (connectors as Connector[]).find((connector) => connector.name === name) as Connector
