@@ -14,7 +14,7 @@ import { collect, integer } from './options.ts'
 export function addConnectCommands(naru: Command): void {
   const connect = naru.commands.find((command) => command.name() === 'connect') as Command
   connect.description(
-    'connectors: start, run, create, list, status, pause, resume, restart, delete',
+    'connectors: start, run, create, validate, list, status, pause, stop, resume, restart, delete',
   )
   connect
     .command('run <file>')

@@ -6,7 +6,9 @@ import { addGroupChanges } from './group-changes.ts'
 export function addGroupCommands(naru: Command): void {
   const group = naru
     .command('group')
-    .description('consumer groups: list, describe, lag, members, seek, delete, kick')
+    .description(
+      'consumer groups: list, describe, lag, members, seek, delete, delete-offsets, kick',
+    )
   addGroupViews(group)
   addGroupChanges(group)
 }
