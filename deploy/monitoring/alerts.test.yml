@@ -132,3 +132,22 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruConnectTaskFailed"}', value: 1 }
           - { labels: '{alertname="NaruSqlQueryFailed"}', value: 1 }
+
+  - name: a mirror that fails or skips records
+    interval: 1m
+    input_series:
+      - { series: 'naru_mirror_failed_partitions{mirror="failed"}', values: 1+0x30 }
+      - { series: 'naru_mirror_skipped_offsets_total{mirror="failed"}', values: 0+0x30 }
+      - { series: 'naru_mirror_skipped_offsets_total{mirror="overtaken"}', values: 0+0x14 7+0x15 }
+      - { series: 'naru_mirror_skipped_offsets_total{mirror="restarted"}', values: _x15 7+0x15 }
+    promql_expr_test:
+      - expr: &mirrors count by (alertname, mirror) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="NaruMirrorFailed",mirror="failed"}', value: 1 }
+          - { labels: '{alertname="NaruMirrorSkippedRecords",mirror="overtaken"}', value: 1 }
+          - { labels: '{alertname="NaruMirrorSkippedRecords",mirror="restarted"}', value: 1 }
+      - expr: *mirrors
+        eval_time: 27m
+        exp_samples:
+          - { labels: '{alertname="NaruMirrorFailed",mirror="failed"}', value: 1 }

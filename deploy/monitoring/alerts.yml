@@ -171,3 +171,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Mirror {{ $labels.mirror }} is not copying everything; see naru mirror status'
+
+      - alert: NaruMirrorSkippedRecords
+        # Not increase(): a worker that was down skips at startup, before its first scrape.
+        expr: |
+          naru_mirror_skipped_offsets_total > 0
+          unless naru_mirror_skipped_offsets_total == naru_mirror_skipped_offsets_total offset 10m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The source of mirror {{ $labels.mirror }} deleted records before they were copied'

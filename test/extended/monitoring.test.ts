@@ -111,7 +111,8 @@ it('promtool accepts the metrics of the brokers and services, and the rules name
     pages.push(await (await fetch(`${service.url}/metrics`)).text())
   }
   for (const page of pages) await promtool(['check', 'metrics'], page)
-  const exported = new Set(pages.join('\n').match(/^\w+/gm))
+  // A labeled metric may have no series yet, only a type.
+  const exported = new Set(pages.join('\n').match(/(?<=^|^# TYPE )\w+/gm))
   const named = read('alerts.yml').match(/\b(naru|kafka)_\w+/g) ?? []
   expect(named.filter((name) => !exported.has(name))).toEqual([])
 })
