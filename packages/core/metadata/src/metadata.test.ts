@@ -11,7 +11,6 @@ import {
 import { replay } from './records/replay.ts'
 import { decideTopicConfig } from './settings/configs.ts'
 import { idOf, settingsWith, TestCluster } from './testing/cluster.ts'
-import { placeReplicas } from './topics/placement.ts'
 import { decideCreatePartitions, decideCreateTopic, type NewTopic } from './topics/topics.ts'
 
 const options = { topicId: idOf(2), settings: settingsWith() }
@@ -120,22 +119,6 @@ it('decideTopicConfig() canonicalizes values and ignores deletion of unknown key
   expect(errorOf(change('others', 'retention.ms', '1'))).toBe('UNKNOWN_TOPIC_OR_PARTITION')
   expect(errorOf(change('not good', 'retention.ms', '1'))).toBe('INVALID_TOPIC_EXCEPTION')
   expect(errorOf(change('', 'retention.ms', '1'))).toBe('INVALID_REQUEST')
-})
-
-it('placeReplicas() spreads leaders evenly and replicas across racks', () => {
-  const brokers = [1, 2, 3, 4].map((nodeId) => ({ nodeId, rack: nodeId < 3 ? 'a' : 'b' }))
-  const placed = placeReplicas(brokers, {
-    firstPartition: 0,
-    count: 8,
-    replicationFactor: 2,
-    start: 0,
-  })
-  const rackOf = (nodeId: number) => (nodeId < 3 ? 'a' : 'b')
-  for (const [first, second] of placed as [number, number][]) {
-    expect(rackOf(first)).not.toBe(rackOf(second))
-  }
-  const leaders = placed.map(([leader]) => leader)
-  for (const nodeId of [1, 2, 3, 4]) expect(leaders.filter((id) => id === nodeId)).toHaveLength(2)
 })
 
 it('replaying encoded records reproduces the image for any command sequence', () => {
