@@ -9,7 +9,10 @@ export async function fetchClusterState(
 ): Promise<ClusterState> {
   const quorum = await fetchQuorum(client)
   const cluster = await client.admin.cluster.describe()
-  const topics = await client.admin.partitions.withAdding(await client.admin.listTopics())
+  const listed = await client.admin.listTopics()
+  // Without a controller, listing the reassignments would only time out.
+  const isControllerDown = 'reason' in quorum && quorum.isFailure
+  const topics = isControllerDown ? listed : await client.admin.partitions.withAdding(listed)
   return { quorum, cluster, topics, nowMs: clock.now() }
 }
 

@@ -8,7 +8,6 @@ import {
 } from '@naru/monitoring'
 import type { Caller } from '@naru/service-kit'
 import type { HistoryPoint } from '../api-types.ts'
-import { withoutAddingReplicas } from './adding-replicas.ts'
 import { historyPoint } from './summaries.ts'
 
 const minIntervalMs = 1000
@@ -75,8 +74,7 @@ export class Monitor {
   }
 
   async #sample(): Promise<Observation> {
-    const raw = await sampleCluster(this.#client, this.#clock)
-    const sample = { ...raw, topics: await withoutAddingReplicas(this.#client, raw) }
+    const sample = await sampleCluster(this.#client, this.#clock)
     const previous = this.latest?.sample
     const snapshot = clusterSnapshot(previous ?? sample, sample)
     if (previous !== undefined) {
