@@ -29,8 +29,12 @@ const extendedConnectorTests = [
   'test/connectors/relational/{mysql,postgres-debezium}.test.ts',
 ]
 
-/** Integration tests that run benchmarks or inject faults for minutes. */
-const longTests = ['test/integration/bench.test.ts', 'test/faults/**/{faults,exactly-once}.test.ts']
+/** Benchmarks, fault injection, large data sets, and long comparisons with Java programs. */
+const longTests = [
+  'test/integration/{bench,demo-pipeline}.test.ts',
+  'test/faults/**/{faults,exactly-once}.test.ts',
+  'test/compatibility/{avro-schemas,quorum-tools,sql-flights,streams-flights}.test.ts',
+]
 
 const serverTimeouts = {
   testTimeout: 300_000,
@@ -42,8 +46,8 @@ const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
 export default defineConfig({
   test: {
-    // Most tests wait on other processes, so run three workers even on two cores.
-    maxWorkers: Math.max(3, availableParallelism() - 1),
+    // Most tests wait on other processes, so run at least two workers even on two cores.
+    maxWorkers: Math.max(2, availableParallelism() - 1),
     // A cached module could contain the wrong mutation.
     fsModuleCache: mutationName === undefined,
     projects: [
@@ -76,6 +80,7 @@ export default defineConfig({
         test: {
           name: 'compatibility',
           include: ['test/compatibility/**/*.test.ts'],
+          exclude: longTests,
           globalSetup: [
             globalSetup,
             'test/faults/clients/librdkafka-consumer.ts',
