@@ -64,7 +64,7 @@ async function writeTransactions(client: Client, leader: ClusterBroker): Promise
 }
 
 /** Replaces a broker with the old code, which must exit without touching a log. */
-async function expectOldestToStop(broker: ClusterBroker): Promise<void> {
+async function startOldest(broker: ClusterBroker) {
   await broker.kill()
   const logFiles = () =>
     globSync(join(broker.dataDirectory, '*-[0-9]*/*')).map((file) => [
@@ -74,9 +74,10 @@ async function expectOldestToStop(broker: ClusterBroker): Promise<void> {
   const before = logFiles()
   broker.entryPoint = oldest
   broker.launch()
-  expect(await broker.waitForExit(60_000)).toBeOneOf([1, 2])
-  expect(broker.process.tail).toMatch(/this-version-of-Naru-is-too-old|record of unknown type/)
+  const code = await broker.waitForExit(60_000)
+  expect(before).not.toEqual([])
   expect(logFiles()).toEqual(before)
+  return `status ${code}: ${broker.process.tail}`
 }
 
 /** Starts a group member that commits as it reads. Returns the positions that it has seen. */
@@ -140,12 +141,14 @@ it('rolls forward, back and forward under load, finalizes, and then rejects the 
   )
   await writeTransactions(client, third)
 
-  await expectOldestToStop(third)
+  expect(await startOldest(third)).toMatch(/^status 2: .*this-version-of-Naru-is-too-old/s)
   await roll(third, current, 'kill')
   // Once the metadata has a record of a later level, the old code may fail on that first.
   await using direct = await connect(third.bootstrap)
   await direct.admin.quotas.alter({ user: 'alice' }, { producer_byte_rate: 1_000 })
-  await expectOldestToStop(third)
+  expect(await startOldest(third)).toMatch(
+    /^status (2: .*this-version-of-Naru-is-too-old|1: .*record of unknown type)/s,
+  )
   await roll(third, current, 'kill')
 
   const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const

@@ -373,13 +373,14 @@ describe('a diverged source', { timeout: 120_000 }, () => {
     worker = resources.use(await startWorker(targetCluster.bootstrap))
     await untilError(short, 'truncated from offset 3 to 2')
     await untilError(rewritten, 'its batch at offset 2 differs from the copy')
-    expect((await post(`${short}/verify`))[0].error).not.toBeNull()
+    expect((await post(`${short}/verify`))[0].error).toContain('offset 2 is missing on the source')
     for (const name of ['slow', 'late']) {
       await untilCaughtUp(worker, name)
       const verified = [0, 1].map((records) => ({ records, error: null }))
       expect(await post(`${name}/verify`)).toMatchObject(verified)
     }
     const metrics = await (await fetch(`${worker.url}/metrics`)).text()
+    expect(metrics).toMatch(/skipped_offsets_total{mirror="slow"} [1-9]/)
     expect(metrics).toMatch(/skipped_offsets_total{mirror="late"} [1-9]/)
     await eventually('the copy has only the records of the source', async () => {
       return (await target.offsets(expired, 'earliest')).get(0) === 4n || undefined
