@@ -67,7 +67,7 @@ it('a version 0 broker re-registers and regains its leaderships', () => {
   for (const record of decodeMetadataRecords(version0Bytes)) replay(cluster.image, record)
   cluster.start(1, { directories: [cluster.directory(1, { brokerEpoch: -1n })] })
   expect(cluster.partition).toMatchObject({ leader: -1, isr: [], elr: [1] })
-  expect(cluster.image.features.get('naru.version')).toBe(5)
+  expect(cluster.image.features.get('naru.version')).toBe(6)
   cluster.unfence(1)
   expect(cluster.partition).toMatchObject({ leader: 1, isr: [1], elr: [], leaderEpoch: 5 })
 })

@@ -27,7 +27,9 @@ export const mirrorsLevel = 5
 const scalingLevel = 5
 /** The level from which `meta.properties` stops code that predates the check of feature levels. */
 export const directoryGuardLevel = 5
-const latestLevel = mirrorsLevel
+/** The `naru.version` level that introduced the formats of disaster recovery. */
+export const recoveryLevel = 6
+const latestLevel = recoveryLevel
 
 export const supportedFeatures: readonly SupportedFeature[] = [
   { name: metadataVersion, min: 7, max: 31 },
