@@ -1,4 +1,5 @@
 export { abortable } from './abortable.ts'
+export { AdaptiveTimeout } from './adaptive-timeout.ts'
 export { AssertionError, assert, crashOnAssertion } from './assert.ts'
 export { clamp, max, min } from './bigints.ts'
 export { firstIndexWhere } from './binary-search.ts'

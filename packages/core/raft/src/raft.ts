@@ -80,6 +80,19 @@ export class Raft {
     this.#become(this.#role.tick())
   }
 
+  /**
+   * Reports that this process did not run for `durationMs`. It could not read messages, so that
+   * time does not count against its peers. Must precede the first input after the pause.
+   */
+  paused(durationMs: number): void {
+    if (!(this.#role instanceof Candidate)) this.#role.paused(durationMs)
+  }
+
+  /** Lengthens the election and check-quorum timeouts that start from now on. */
+  setTimeoutExtension(extensionMs: number): void {
+    this.#replica.timeoutExtensionMs = extensionMs
+  }
+
   /** Processes a received message. */
   step(message: Message, nowMs: number): void {
     this.#replica.nowMs = nowMs

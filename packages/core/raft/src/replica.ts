@@ -35,6 +35,8 @@ export class Replica {
   /** The latest durable snapshot. */
   snapshot: Snapshot | undefined
   nowMs: number
+  /** Added to the election and check-quorum timeouts. */
+  timeoutExtensionMs = 0
   isRecovering: boolean
   readonly recoveryEpoch: number
   chunks: ChunkRequest[] = []
@@ -100,7 +102,13 @@ export class Replica {
   nextElectionTimeoutMs(): number {
     const { random, electionBaseMs } = this.options
     const failedElections = Math.max(0, this.#termsWithoutLeader - 1)
-    return electionTimeoutMs(random, electionBaseMs * 2 ** Math.min(failedElections, 2))
+    const baseMs = electionBaseMs * 2 ** Math.min(failedElections, 2)
+    return electionTimeoutMs(random, baseMs) + this.timeoutExtensionMs
+  }
+
+  /** How long a leader, or the majority of a leader, may be silent before it is suspected. */
+  get contactTimeoutMs(): number {
+    return this.options.electionBaseMs + this.timeoutExtensionMs
   }
 
   resetElectionBackoff(): void {

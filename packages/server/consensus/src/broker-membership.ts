@@ -52,7 +52,7 @@ const controllerCheckIntervalMs = 1_000
  * The broker's lease as a fraction of the session timeout. Less than 1, because the controller may
  * have started its timer one heartbeat earlier.
  */
-const leaseFraction = 0.75
+export const leaseFraction = 0.75
 
 export class BrokerMembership {
   readonly #options: BrokerMembershipOptions

@@ -140,8 +140,9 @@ describe('session timeout', () => {
     expect(harness.commands).toEqual([])
   })
 
-  it('resets for all brokers after the controller stalls', () => {
+  it('does not count a pause of the controller', () => {
     harness.nowMs += 10_000
+    harness.liveness.paused(10_000)
     harness.liveness.tick(harness.nowMs)
     expect(harness.liveness.takeOutputs()).toEqual([])
     harness.advance(1_999, [1, 3])

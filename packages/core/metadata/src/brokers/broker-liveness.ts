@@ -1,7 +1,8 @@
 /**
  * The active controller's failure detector. Fencing never loses acknowledged data, even when it is
  * a false positive, so a closed stream fences a broker within tens of milliseconds. A broker that
- * merely stops sending heartbeats is fenced after the session timeout.
+ * merely stops sending heartbeats is fenced after the session timeout, which is longer for a broker
+ * that is repeatedly late.
  */
 import type { NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
@@ -57,9 +58,28 @@ export class BrokerLiveness {
   activate(brokers: Iterable<BrokerImage>, nowMs: number): void {
     this.deactivate()
     for (const broker of brokers) {
-      const session = newSession(broker, { stream: 'unknown', nowMs })
+      const session = newSession(broker, { ...this.#timing, stream: 'unknown', nowMs })
       this.#sessions.set(broker.nodeId, session)
       this.#suspect(session, { isClosed: false, nowMs })
+    }
+  }
+
+  /** Starts a broker's session timeout at `sinceMs`, when it is known to have fallen silent. */
+  backdate(nodeId: NodeId, sinceMs: number): void {
+    const session = this.#sessions.get(nodeId)
+    if (session !== undefined) session.lastHeartbeatMs = sinceMs
+  }
+
+  /**
+   * Reports that this process did not run for `durationMs`. Heartbeats may be waiting unread, so
+   * that time does not count against any broker. Must precede the first input after the pause.
+   */
+  paused(durationMs: number): void {
+    for (const session of this.#sessions.values()) {
+      session.lastHeartbeatMs += durationMs
+      const { suspicion } = session
+      if (suspicion !== undefined)
+        session.suspicion = { ...suspicion, sinceMs: suspicion.sinceMs + durationMs }
     }
   }
 
@@ -77,7 +97,7 @@ export class BrokerLiveness {
       this.#falseFences.remove(nodeId)
     } else if (session?.broker.brokerEpoch !== broker.brokerEpoch) {
       // The broker has just registered, so it is connected.
-      this.#sessions.set(nodeId, newSession(broker, { stream: 'open', nowMs }))
+      this.#sessions.set(nodeId, newSession(broker, { ...this.#timing, stream: 'open', nowMs }))
     } else {
       // The session timeout starts when the broker is unfenced.
       if (session.broker.isFenced && !broker.isFenced) session.lastHeartbeatMs = nowMs
@@ -106,7 +126,6 @@ export class BrokerLiveness {
   }
 
   heartbeat(nodeId: NodeId, heartbeat: SessionHeartbeat, nowMs: number): void {
-    this.#resetAfterStall(nowMs)
     const { brokerEpoch, sequence } = heartbeat
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== brokerEpoch) {
@@ -114,6 +133,7 @@ export class BrokerLiveness {
       this.#outputs.push({ type: 'response', nodeId, response: stale })
       return
     }
+    session.timeout.recordHeartbeat(nowMs - session.lastHeartbeatMs, nowMs)
     session.lastHeartbeatMs = nowMs
     session.metadataOffset = heartbeat.metadataOffset
     this.#markAlive(session, nowMs)
@@ -164,14 +184,13 @@ export class BrokerLiveness {
   }
 
   tick(nowMs: number): void {
-    this.#resetAfterStall(nowMs)
-    const { sessionTimeoutMs, reconnectGraceMs } = this.#timing
+    const { reconnectGraceMs } = this.#timing
     for (const session of this.#sessions.values()) {
       if (!this.#isMonitored(session)) continue
       this.#probe(session, nowMs)
       const { suspicion } = session
       // Use the same sum as `deadlineMs`: a difference could round down and miss the deadline.
-      if (nowMs >= session.lastHeartbeatMs + sessionTimeoutMs) {
+      if (nowMs >= session.lastHeartbeatMs + session.timeout.timeoutMs) {
         this.#fence(session, 'session timeout')
       } else if (suspicion !== undefined && nowMs >= suspicion.sinceMs + reconnectGraceMs) {
         if (suspicion.isClosed) this.#fenceEarly(session, nowMs)
@@ -182,12 +201,12 @@ export class BrokerLiveness {
 
   /** When {@link tick} must next be called. */
   get deadlineMs(): number | undefined {
-    const { sessionTimeoutMs, reconnectGraceMs, probesAtMs } = this.#timing
+    const { reconnectGraceMs, probesAtMs } = this.#timing
     let deadlineMs: number | undefined
     for (const session of this.#sessions.values()) {
       if (!this.#isMonitored(session)) continue
       const { suspicion, lastHeartbeatMs } = session
-      let dueMs = lastHeartbeatMs + sessionTimeoutMs
+      let dueMs = lastHeartbeatMs + session.timeout.timeoutMs
       if (suspicion !== undefined) {
         const afterMs = probesAtMs[suspicion.probesSent] ?? reconnectGraceMs
         dueMs = Math.min(dueMs, suspicion.sinceMs + afterMs)
@@ -305,18 +324,5 @@ export class BrokerLiveness {
     if (session.isPending) return
     session.isPending = true
     this.#outputs.push({ type: 'submit', nodeId: session.broker.nodeId, command })
-  }
-
-  /** Resets all timeouts after this process stalls, since heartbeats may be waiting unread. */
-  #resetAfterStall(nowMs: number): void {
-    const { deadlineMs } = this
-    const { sessionTimeoutMs } = this.#timing
-    if (deadlineMs === undefined || nowMs - deadlineMs <= sessionTimeoutMs / 2) return
-    for (const session of this.#sessions.values()) {
-      session.lastHeartbeatMs = nowMs
-      const { suspicion } = session
-      if (suspicion !== undefined)
-        session.suspicion = { ...suspicion, sinceMs: nowMs, probesSent: 0 }
-    }
   }
 }

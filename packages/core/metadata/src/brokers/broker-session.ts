@@ -1,5 +1,9 @@
+import { AdaptiveTimeout } from '@naru/base'
 import type { NodeId } from '@naru/model'
 import type { BrokerImage } from '../image.ts'
+
+/** The session timeout of a broker that is repeatedly late rises to at most this multiple. */
+const maxTimeoutFactor = 2
 
 /** A broker heartbeat, sent several times per second. */
 export interface SessionHeartbeat {
@@ -39,6 +43,7 @@ export interface Suspicion {
 export interface BrokerSession {
   broker: BrokerImage
   lastHeartbeatMs: number
+  readonly timeout: AdaptiveTimeout
   /** `unknown`: a new controller has had no contact with the broker yet. */
   stream: 'unknown' | 'open' | 'closed'
   metadataOffset: bigint
@@ -55,11 +60,13 @@ export interface BrokerSession {
 
 export function newSession(
   broker: BrokerImage,
-  { stream, nowMs }: { stream: BrokerSession['stream']; nowMs: number },
+  options: { stream: BrokerSession['stream']; nowMs: number; sessionTimeoutMs: number },
 ): BrokerSession {
+  const { stream, nowMs, sessionTimeoutMs: minMs } = options
   return {
     broker,
     lastHeartbeatMs: nowMs,
+    timeout: new AdaptiveTimeout({ minMs, maxMs: maxTimeoutFactor * minMs }),
     stream,
     metadataOffset: -1n,
     suspicion: undefined,

@@ -50,7 +50,7 @@ export class Follower implements RoleBehavior {
   get hasLiveLeader(): boolean {
     return (
       this.#leader !== undefined &&
-      this.#replica.nowMs - this.#lastContactMs < this.#replica.options.electionBaseMs
+      this.#replica.nowMs - this.#lastContactMs < this.#replica.contactTimeoutMs
     )
   }
 
@@ -114,6 +114,12 @@ export class Follower implements RoleBehavior {
   }
 
   end(): void {}
+
+  paused(durationMs: number): void {
+    this.#lastContactMs += durationMs
+    this.#electionDeadlineMs += durationMs
+    this.#observeDeadlineMs += durationMs
+  }
 
   /** Resets the election timeout after granting a vote. */
   onVoteGranted(): void {
@@ -182,7 +188,7 @@ export class Follower implements RoleBehavior {
     this.#lastContactMs = this.#replica.nowMs
     this.#replica.resetElectionBackoff()
     this.#electionDeadlineMs = this.#replica.nowMs + this.#replica.nextElectionTimeoutMs()
-    this.#observeDeadlineMs = this.#replica.nowMs + this.#replica.options.electionBaseMs
+    this.#observeDeadlineMs = this.#replica.nowMs + this.#replica.contactTimeoutMs
   }
 
   #handleAppend(message: MessageOf<'append'>): void {

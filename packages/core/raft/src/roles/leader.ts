@@ -45,6 +45,8 @@ export class Leader implements RoleBehavior {
   #nextHeartbeatMs: number
   #isHeartbeatDue = true
   #checkQuorumDeadlineMs: number
+  /** Pauses since the last quorum check. Contact times stay exact, because leases rely on them. */
+  #pausedMs = 0
   #uncommittedBytes = 0
   #leadershipTransfer:
     | { readonly target: ReplicaKey; readonly deadlineMs: number; isSent: boolean }
@@ -137,6 +139,10 @@ export class Leader implements RoleBehavior {
 
   end(): void {
     this.#replica.failedReads.push(...this.#reads.abandon())
+  }
+
+  paused(durationMs: number): void {
+    this.#pausedMs += durationMs
   }
 
   /** Starts replicating to an observer. */
@@ -378,11 +384,15 @@ export class Leader implements RoleBehavior {
 
   /** Steps down if no majority has responded within the election timeout (Raft thesis §6.2). */
   #checkQuorum(): Transition {
-    const { membership, nowMs, options, self } = this.#replica
+    const { membership, nowMs, contactTimeoutMs, self } = this.#replica
     const lastContactMs = reachedByMajority(membership.voters, (voter) =>
       voter === self ? nowMs : (this.#progress.get(voter)?.lastContactMs ?? 0),
     )
-    const aliveUntilMs = (lastContactMs ?? nowMs) + options.electionBaseMs
+    // The current deadline includes earlier pauses.
+    const timeoutAtMs = (lastContactMs ?? nowMs) + contactTimeoutMs
+    const extendedMs = Math.max(timeoutAtMs, this.#checkQuorumDeadlineMs) + this.#pausedMs
+    const aliveUntilMs = Math.min(extendedMs, nowMs + contactTimeoutMs)
+    this.#pausedMs = 0
     if (aliveUntilMs <= nowMs) return { to: 'follower', leader: undefined }
     this.#checkQuorumDeadlineMs = aliveUntilMs
     return undefined

@@ -22,6 +22,7 @@ import {
   type SupportedFeature,
 } from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
+import type { SilentLeader } from '../quorum/election-monitor.ts'
 import type { PendingProposal, RaftNode } from '../quorum/raft-node.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
@@ -39,6 +40,8 @@ export interface ActiveControllerOptions {
   readonly settings: ControllerSettings
   readonly features: readonly SupportedFeature[]
   readonly sessions: SessionPorts
+  /** The previous controller, if it was replaced because it stopped responding. */
+  readonly silentLeader?: SilentLeader | undefined
   /** Interval between preferred leader elections. Undefined disables them. */
   readonly rebalanceIntervalMs: number | undefined
   /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
@@ -155,7 +158,8 @@ export class ActiveController {
   #startBackgroundTasks(): void {
     const { nodeId, image, clock, settings, sessions, rebalanceIntervalMs, logEnds } = this.#options
     const shared = { clock, image, submit: (command: Command) => this.submit(command) }
-    this.#sessions = new ControllerSessions({ ...sessions, ...shared, nodeId })
+    const { silentLeader } = this.#options
+    this.#sessions = new ControllerSessions({ ...sessions, ...shared, nodeId, silentLeader })
     this.#throttleExpiry = new ThrottleExpiry(shared)
     if (rebalanceIntervalMs !== undefined) {
       this.#rebalance = new LeaderRebalance({ ...shared, intervalMs: rebalanceIntervalMs })

@@ -2,7 +2,7 @@
  * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness` and executes its
  * outputs.
  */
-import { type Clock, sleep, type Timer } from '@naru/base'
+import { type Clock, sleep } from '@naru/base'
 import {
   BrokerLiveness,
   type Command,
@@ -14,9 +14,12 @@ import {
   type SessionState,
 } from '@naru/metadata'
 import { isError } from '@naru/model'
+import { leaseFraction } from '../broker-membership.ts'
+import { DeadlineTimer } from '../deadline-timer.ts'
 import { ConsensusError } from '../errors.ts'
 import type { Frame, PeerHandshake } from '../peers/frame.ts'
 import type { LinkCloseReason } from '../peers/peer-link.ts'
+import type { SilentLeader } from '../quorum/election-monitor.ts'
 
 export interface SessionPorts {
   readonly timing: LivenessTiming
@@ -33,6 +36,8 @@ export interface ControllerSessionsOptions extends SessionPorts {
   readonly nodeId: number
   readonly clock: Clock
   readonly image: MetadataImage
+  /** The previous controller, if it stopped responding. */
+  readonly silentLeader?: SilentLeader | undefined
   readonly submit: (command: Command) => Promise<{ index: bigint; result: object }>
 }
 
@@ -42,15 +47,20 @@ const retryBackoffMs = 50
 export class ControllerSessions {
   readonly #options: ControllerSessionsOptions
   readonly #liveness: BrokerLiveness
-  #timer: Timer | undefined
-  #timerMs: number | undefined
+  readonly #timer: DeadlineTimer
   #isStopped = false
 
   constructor(options: ControllerSessionsOptions) {
     this.#options = options
-    const { nodeId, timing, image, clock } = options
+    const { nodeId, timing, image, clock, silentLeader } = options
     this.#liveness = new BrokerLiveness(nodeId, timing)
+    this.#timer = new DeadlineTimer(clock, {
+      onPause: (durationMs) => this.#liveness.paused(durationMs),
+      // Deferred, so that heartbeats that have already arrived are read first.
+      onWake: () => clock.setImmediate(() => this.#tick()),
+    })
     this.#liveness.activate(image.brokers.values(), clock.monotonic())
+    if (silentLeader !== undefined) this.#backdate(silentLeader)
     this.#processOutputs()
   }
 
@@ -90,18 +100,32 @@ export class ControllerSessions {
 
   stop(): void {
     this.#isStopped = true
-    this.#timer?.cancel()
+    this.#timer.cancel()
     this.#liveness.deactivate()
   }
 
   get #nowMs(): number {
-    return this.#options.clock.monotonic()
+    return this.#timer.now()
+  }
+
+  /**
+   * Counts the silence before the election toward the predecessor's session timeout, but does not
+   * fence it before its lease has expired.
+   */
+  #backdate({ nodeId, contactMs, majorityContactMs }: SilentLeader): void {
+    const marginMs = (1 - leaseFraction) * this.#options.timing.sessionTimeoutMs
+    this.#liveness.backdate(nodeId, Math.max(contactMs, majorityContactMs - marginMs))
+  }
+
+  #tick(): void {
+    this.#liveness.tick(this.#nowMs)
+    this.#processOutputs()
   }
 
   #processOutputs(): void {
     if (this.#isStopped) return
     for (const output of this.#liveness.takeOutputs()) this.#execute(output)
-    this.#armTimer()
+    this.#timer.arm(this.#liveness.deadlineMs ?? Number.POSITIVE_INFINITY)
   }
 
   #execute(output: LivenessOutput): void {
@@ -143,19 +167,5 @@ export class ControllerSessions {
       this.#liveness.onProbeFailed(nodeId, incarnationId, this.#nowMs)
       this.#processOutputs()
     }
-  }
-
-  #armTimer(): void {
-    const { clock } = this.#options
-    const { deadlineMs } = this.#liveness
-    if (deadlineMs === this.#timerMs) return
-    this.#timer?.cancel()
-    this.#timerMs = deadlineMs
-    if (deadlineMs === undefined) return
-    this.#timer = clock.setTimer(Math.max(0, deadlineMs - this.#nowMs), () => {
-      this.#timerMs = undefined
-      this.#liveness.tick(this.#nowMs)
-      this.#processOutputs()
-    })
   }
 }

@@ -1,5 +1,6 @@
 // A replica that replays a long log at startup must keep handling messages from its peers.
 
+import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import type { Entry } from '@naru/raft'
 import { expect, it } from 'vitest'
@@ -20,6 +21,7 @@ it('applies a long log completely and in order, in bounded batches per tick', as
   disk.state = { ...disk.state, hardState: { term: 1n, vote: undefined }, entries: stored }
   const applied: bigint[] = []
   const node = await RaftNode.start({
+    logger: silentLogger,
     self: '1/a',
     storage: new MemoryRaftStorage(disk),
     transport: { send() {} },

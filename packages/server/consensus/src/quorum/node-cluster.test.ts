@@ -1,5 +1,6 @@
 // Tests RaftNode, the I/O loop around the Raft core, with a simulated clock, network and disks.
 
+import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import type { Message, ReplicaKey } from '@naru/raft'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -51,6 +52,7 @@ class NodeCluster {
     const register = new Register()
     this.registers.set(key, register)
     const node = await RaftNode.start({
+      logger: silentLogger,
       self: key,
       storage: new MemoryRaftStorage(this.disks.get(key) as MemoryDisk),
       transport: { send: (message) => this.#deliver(message) },

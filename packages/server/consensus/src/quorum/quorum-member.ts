@@ -220,6 +220,7 @@ export class QuorumMember implements AsyncDisposable {
       storage,
       clock,
       random,
+      logger: this.#options.logger,
       stateMachine,
       transport: {
         send: (message) => {

@@ -2,7 +2,7 @@
  * The I/O shell of a replica, which processes each `Ready` from the Raft core. Inputs are batched
  * per event-loop tick, at most one write is in flight, and a disk error is fatal.
  */
-import type { Clock, Random, Timer } from '@naru/base'
+import type { Clock, Logger, Random } from '@naru/base'
 import {
   defaultLimits,
   type Entry,
@@ -17,8 +17,10 @@ import {
   type ReplicaKey,
   reachedByMajority,
 } from '@naru/raft'
+import { DeadlineTimer } from '../deadline-timer.ts'
 import { ConsensusError } from '../errors.ts'
 import type { RaftStorage } from '../storage/raft-storage.ts'
+import { ElectionMonitor, type SilentLeader } from './election-monitor.ts'
 import type { PeerTransport } from './peer-transport.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import type { StateMachine } from './state-machine.ts'
@@ -44,6 +46,7 @@ export interface RaftNodeOptions extends LogLimits {
   readonly stateMachine: StateMachine
   readonly clock: Clock
   readonly random: Random
+  readonly logger: Logger
   readonly contacts: readonly ReplicaKey[]
   readonly electionBaseMs: number
   readonly heartbeatMs: number
@@ -78,8 +81,8 @@ export class RaftNode implements AsyncDisposable {
   #appliedBytes = 0
   #isScheduled = false
   #isStopped = false
-  #timer: Timer | undefined
-  #timerMs = Number.POSITIVE_INFINITY
+  readonly #timer: DeadlineTimer
+  readonly #monitor: ElectionMonitor
   #writing: Promise<void> = Promise.resolve()
   readonly #snapshots: SnapshotExchange
   /** Callers waiting for an index to be applied. */
@@ -98,6 +101,14 @@ export class RaftNode implements AsyncDisposable {
       storage.stored,
       clock.monotonic(),
     )
+    this.#monitor = new ElectionMonitor({ ...options, raft: this.#raft })
+    this.#timer = new DeadlineTimer(clock, {
+      onPause: (durationMs) => {
+        this.#raft.paused(durationMs)
+        this.#monitor.onPause(durationMs)
+      },
+      onWake: () => this.#schedule(),
+    })
     this.#appliedIndex = storage.stored.snapshot?.index ?? 0n
     this.#snapshots = new SnapshotExchange({
       raft: this.#raft,
@@ -136,6 +147,10 @@ export class RaftNode implements AsyncDisposable {
     'role' | 'term' | 'leader' | 'voters' | 'log' | 'progress' | 'isRecovering'
   > {
     return this.#raft
+  }
+
+  get silentLeader(): SilentLeader | undefined {
+    return this.#monitor.silentLeader
   }
 
   get isLeader(): boolean {
@@ -212,7 +227,10 @@ export class RaftNode implements AsyncDisposable {
 
   receive(message: Message): void {
     if (this.#isStopped) return
-    this.#raft.step(message, this.#nowMs)
+    const nowMs = this.#nowMs
+    this.#raft.step(message, nowMs)
+    this.#monitor.onMessage(message, nowMs)
+    this.#raft.setTimeoutExtension(this.#monitor.extensionMs)
     this.#schedule()
   }
 
@@ -220,19 +238,20 @@ export class RaftNode implements AsyncDisposable {
   onPeerExit(peer: ReplicaKey): void {
     if (this.#isStopped) return
     this.#raft.forgetLeader(peer, this.#nowMs)
+    this.#monitor.onPeerExit(peer)
     this.#schedule()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopped = true
-    this.#timer?.cancel()
+    this.#timer.cancel()
     this.#failAll('the node is shutting down')
     await this.#writing.catch(() => {})
     await this.#snapshots.stop()
   }
 
   get #nowMs(): number {
-    return this.#options.clock.monotonic()
+    return this.#timer.now()
   }
 
   #trackProposal(result: { index: bigint; term: bigint } | RejectionReason): PendingProposal {
@@ -261,16 +280,18 @@ export class RaftNode implements AsyncDisposable {
   }
 
   #processReady(): void {
-    if (this.#raft.deadlineMs <= this.#nowMs) this.#raft.tick(this.#nowMs)
+    const nowMs = this.#nowMs
+    if (this.#raft.deadlineMs <= nowMs) this.#raft.tick(nowMs)
     // Remaining work waits for the next tick: applying thousands of entries would delay heartbeats.
     if (this.#handleReady(this.#raft.takeReady())) this.#schedule()
-    this.#armTimer()
+    this.#timer.arm(this.#raft.deadlineMs)
   }
 
   /** Returns whether more work may be ready immediately. */
   #handleReady(ready: Ready): boolean {
     if (ready.persist !== undefined) this.#write(ready.persist)
     for (const message of ready.messages) this.#options.transport.send(message)
+    for (const message of ready.messages) this.#monitor.onSend(message)
     for (const entry of ready.committed) this.#apply(entry)
     for (const event of ready.events) this.#handleEvent(event)
     for (const { id, index } of ready.reads) this.#settleRead(id)?.resolve(index)
@@ -306,6 +327,7 @@ export class RaftNode implements AsyncDisposable {
   }
 
   #handleEvent(event: RaftEvent): void {
+    if (event.type === 'role') this.#monitor.onRole(event, this.#nowMs)
     if (event.type === 'role' && event.role !== 'leader')
       this.#failWaiters('the leader has changed')
     if (event.type === 'recovered') {
@@ -349,22 +371,10 @@ export class RaftNode implements AsyncDisposable {
     this.#snapshots.take(this.#appliedIndex)
   }
 
-  #armTimer(): void {
-    const { deadlineMs } = this.#raft
-    if (deadlineMs === this.#timerMs) return
-    this.#timer?.cancel()
-    this.#timerMs = deadlineMs
-    if (deadlineMs === Number.POSITIVE_INFINITY) return
-    this.#timer = this.#options.clock.setTimer(Math.max(0, deadlineMs - this.#nowMs), () => {
-      this.#timerMs = Number.POSITIVE_INFINITY
-      this.#schedule()
-    })
-  }
-
   #fail(error: unknown): void {
     if (this.#isStopped) return
     this.#isStopped = true
-    this.#timer?.cancel()
+    this.#timer.cancel()
     this.#failAll('the node has failed')
     this.#options.onFatal(error)
   }

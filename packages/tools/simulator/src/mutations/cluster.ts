@@ -198,15 +198,15 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'sessions: a controller stall does not expire sessions',
     file: metadata('brokers/broker-liveness'),
-    from: '      session.lastHeartbeatMs = nowMs\n      const { suspicion } = session\n',
-    to: '      const { suspicion } = session\n',
+    from: '      session.lastHeartbeatMs += durationMs\n',
+    to: '',
     detectedBy: 'packages/core/metadata',
   },
   {
     rule: 'sessions: fencing happens exactly at the scheduled deadline',
     file: metadata('brokers/broker-liveness'),
-    from: '      if (nowMs >= session.lastHeartbeatMs + sessionTimeoutMs) {\n',
-    to: '      if (nowMs - session.lastHeartbeatMs >= sessionTimeoutMs) {\n',
+    from: '      if (nowMs >= session.lastHeartbeatMs + session.timeout.timeoutMs) {\n',
+    to: '      if (nowMs - session.lastHeartbeatMs >= session.timeout.timeoutMs) {\n',
   },
   {
     rule: 'registration: the broker epoch is the entry index',
