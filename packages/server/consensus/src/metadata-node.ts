@@ -7,7 +7,6 @@ import type { MetadataRecord, SessionHeartbeat, SessionState } from '@naru/metad
 import type { RaftEvent } from '@naru/raft'
 import { ActiveController } from './controller/active-controller.ts'
 import { LeaderOperations } from './controller/leader-operations.ts'
-import { logClusterEvents } from './event-log.ts'
 import { internalAddressesIn, internalAddressOf } from './internal-addresses.ts'
 import type { MetadataNodeOptions } from './metadata-node-options.ts'
 import { MetadataStateMachine } from './metadata-state-machine.ts'
@@ -20,8 +19,6 @@ export interface MetadataNodeEvents {
   /** The active controller may have changed. */
   leaderChanged(): void
   applied(records: readonly MetadataRecord[]): void
-  /** False while the node replays entries from before its start, whose events are not logged. */
-  isCaughtUp(): boolean
   /** A heartbeat response from the controller. */
   session(state: SessionState): void
   /** The broker heartbeat to piggyback on a Raft heartbeat response. */
@@ -46,10 +43,7 @@ export class MetadataNode implements AsyncDisposable {
     this.stateMachine = new MetadataStateMachine({
       clock: options.clock,
       recorder: this.#timeline,
-      onEvents: (clusterEvents) => {
-        if (events.isCaughtUp()) logClusterEvents(options.logger, clusterEvents)
-        options.onEvents?.(clusterEvents)
-      },
+      onEvents: options.onEvents,
       onApplied: (records) => {
         this.#controller?.onMetadataApplied(records)
         events.applied(records)

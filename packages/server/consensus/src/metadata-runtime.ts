@@ -91,9 +91,7 @@ export class MetadataRuntime implements AsyncDisposable {
   /** Resolves once the local image contains every acknowledged write. Waits for a quorum. */
   static async open(options: MetadataNodeOptions): Promise<MetadataRuntime> {
     const ref: { runtime: MetadataRuntime | undefined } = { runtime: undefined }
-    let isCaughtUp = false
     const node = await MetadataNode.start(options, {
-      isCaughtUp: () => isCaughtUp,
       leaderChanged: () => ref.runtime?.leaderChanged(),
       applied: (records) => ref.runtime?.membership.onMetadataApplied(records),
       session: (state) => ref.runtime?.membership.handleSessionState(state),
@@ -103,7 +101,7 @@ export class MetadataRuntime implements AsyncDisposable {
     ref.runtime = runtime
     try {
       await runtime.#catchUp(options)
-      isCaughtUp = true
+      node.stateMachine.startLogging(options.logger)
     } catch (error) {
       await runtime[Symbol.asyncDispose]()
       throw error

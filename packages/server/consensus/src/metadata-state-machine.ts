@@ -2,7 +2,7 @@
  * The metadata state machine: applies the log to the local image and publishes changes to a
  * follower.
  */
-import type { Clock } from '@naru/base'
+import type { Clock, Logger } from '@naru/base'
 import {
   decodeMetadataRecords,
   emptyImage,
@@ -15,6 +15,7 @@ import {
   restoreImage,
   type TimelineEvent,
 } from '@naru/metadata'
+import { logClusterEvents } from './event-log.ts'
 import type { StateMachine } from './quorum/state-machine.ts'
 
 /**
@@ -59,6 +60,7 @@ export class MetadataStateMachine implements StateMachine {
   readonly image: MetadataImage = emptyImage()
   readonly #options: MetadataStateMachineOptions
   #follower: MetadataFollower | undefined
+  #logger: Logger | undefined
   #publishQueue: Promise<void> = Promise.resolve()
   #pending: PendingRecords | undefined
   #appliedIndex = 0n
@@ -71,6 +73,11 @@ export class MetadataStateMachine implements StateMachine {
   /** Index of the last entry that the follower has processed. */
   get followedIndex(): bigint {
     return this.#followedIndex
+  }
+
+  /** Logs the events of later entries. Called after startup, so that history is not logged again. */
+  startLogging(logger: Logger): void {
+    this.#logger = logger
   }
 
   /** Resolves once `follower` has loaded the current image. */
@@ -94,6 +101,7 @@ export class MetadataStateMachine implements StateMachine {
     const events = replayWithEvents(this.image, records)
     this.#appliedIndex = index
     recorder?.apply(index, events)
+    if (this.#logger !== undefined) logClusterEvents(this.#logger, events)
     onEvents?.(events)
     if (this.#follower === undefined) this.#followedIndex = index
     else this.#publish(this.#follower, records, index)

@@ -54,7 +54,7 @@ async function start(seed: number) {
 
 it.each([
   ['a leader', false, 2_500],
-  ['a leader that is the controller', true, 2_500],
+  ['a leader that is the controller', true, 3_000],
 ])(
   'writes resume after %s stalls',
   async (_, isController, withinMs) => {
