@@ -23,6 +23,20 @@ tests:
           - { labels: '{alertname="NaruBrokerFenced"}', value: 1 }
           - { labels: '{alertname="NaruUnderReplicated"}', value: 1 }
 
+  - name: a voter that stays without its vote fires, and a quick replacement does not
+    interval: 30s
+    input_series:
+      - { series: 'naru_quorum_impaired_voters{job="naru",instance="1"}', values: 0 1 0+0x4 1+0x8 }
+      - { series: 'naru_quorum_impaired_voters{job="naru",instance="2"}', values: 0+0x15 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NaruQuorumFaultToleranceReduced"}', value: 1 }
+
   - name: the loss of every broker is critical
     interval: 1m
     input_series:

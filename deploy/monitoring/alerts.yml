@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: 'The cluster has {{ $value }} active controllers instead of 1'
 
+      - alert: NaruQuorumFaultToleranceReduced
+        expr: max by (job) (naru_quorum_impaired_voters) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Voters that cannot vote: {{ $value }}; see docs/guides/RECOVERY.md'
+
       - alert: NaruOfflinePartitions
         expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 30s

@@ -26,6 +26,8 @@ describe.skipIf(!hasJavaTools())("Kafka's tools", () => {
     highWatermark: 98n,
     voters: [replica(2, 100n), replica(1, 100n), replica(3, 60n)],
     observers: [{ ...replica(4, -1n), lastFetchMs: -1, lastCaughtUpMs: -1 }],
+    // Kafka's tool must skip this extension.
+    impairedVoters: [{ nodeId: 5, directoryId: replica(5, -1n).directoryId, reason: 'pending' }],
     nodes: [{ nodeId: 1, endpoints: [{ listener: 'INTERNAL', host: 'localhost', port: 9291 }] }],
   })
   let bootstrapArgs: string[]

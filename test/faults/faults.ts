@@ -1,7 +1,7 @@
 /** The faults that can be injected into a cluster, and how to heal them. */
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { coordinatorOf } from '../support/coordinator.ts'
-import { replaceDisk } from '../support/quorum-steps.ts'
+import { waitForVote } from '../support/quorum-steps.ts'
 import { leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import type { SmallDisk } from '../support/small-disk.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
@@ -76,7 +76,7 @@ const faults: Readonly<Record<FaultName, (context: FaultContext, step: Step) => 
     broker.wipe()
     return async () => {
       await broker.start()
-      await replaceDisk(context.cluster, broker.id)
+      await waitForVote(context.cluster, broker)
     }
   },
 }

@@ -64,39 +64,6 @@ it('removes the controller from the voters under load', async () => {
   expect(await auditCreations(cluster, await workload.stop())).toEqual([])
 }, 180_000)
 
-it.each([1, 3])(
-  'node %i with a wiped disk stays an observer until it is re-added',
-  async (id) => {
-    await using cluster = await startCluster()
-    const wiped = cluster.broker(id)
-    const others = cluster.others(wiped)
-    await using workload = new CreateTopicsWorkload(others)
-    await workload.waitForMore(20)
-    const before = await directoryIdOf(cluster, await cluster.controller(), id)
-    await wiped.kill()
-    wiped.wipe()
-    await workload.waitForMore(20)
-    await wiped.start()
-    const controller = await cluster.controller()
-    await waitForObserver(cluster, controller, id)
-    // The node replicates the log, but the voter set still has its old directory id.
-    expect(await directoryIdOf(cluster, controller, id)).toBe(before)
-    await workload.waitForMore(20)
-
-    await runQuorumCommand(controller, 'remove', String(id), '--yes')
-    await runQuorumCommand(controller, 'add', String(id))
-    await waitForVoters(cluster, controller, [1, 2, 3])
-    expect(await directoryIdOf(cluster, controller, id)).not.toBe(before)
-    // The re-added voter now counts toward the majority.
-    const [other] = others as [ClusterBroker]
-    await other.kill()
-    await workload.waitForMore(20)
-    await other.start()
-    expect(await auditCreations(cluster, await workload.stop())).toEqual([])
-  },
-  180_000,
-)
-
 async function waitForVoters(
   cluster: TestCluster,
   broker: ClusterBroker,
@@ -107,9 +74,4 @@ async function waitForVoters(
     const voterIds = status?.currentVoters.map(({ replicaId }) => replicaId).sort()
     return voterIds?.join() === ids.join() || undefined
   })
-}
-
-async function directoryIdOf(cluster: TestCluster, broker: ClusterBroker, id: number) {
-  const status = await cluster.quorumSeenBy(broker)
-  return status?.currentVoters.find(({ replicaId }) => replicaId === id)?.replicaDirectoryId
 }

@@ -2,11 +2,11 @@
 import { MemoryPool, silentLogger } from '@naru/base'
 import { createRoutes, type Ports } from '@naru/kafka-api'
 import { emptyImage, supportedFeatures } from '@naru/metadata'
-import { kafkaErrors } from '@naru/model'
+import { kafkaErrors, type VoterKey } from '@naru/model'
 import { Dispatcher, Listener } from '@naru/network'
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, tcpTransport } from '@naru/platform'
-import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
+import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/services'
 
 const limits = {
   idleMs: 600_000,

@@ -1,4 +1,6 @@
-/** The operator procedures that add a voter or replace its disk (docs/guides/CLUSTER.md). */
+/** Changes the voters of a test cluster, and waits for such changes. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
 import { naru } from './naru.ts'
@@ -23,10 +25,14 @@ export async function waitForObserver(
   })
 }
 
-/** Re-adds a voter under its new directory id. */
-export async function replaceDisk(cluster: TestCluster, id: number): Promise<void> {
-  const controller = await cluster.controller()
-  await waitForObserver(cluster, controller, id)
-  await runQuorumCommand(controller, 'remove', String(id), '--yes')
-  await runQuorumCommand(controller, 'add', String(id))
+/** Waits until the node votes with the directory that it runs on. */
+export async function waitForVote(cluster: TestCluster, broker: ClusterBroker): Promise<void> {
+  const meta = readFileSync(join(broker.logDirectories[0] as string, 'meta.properties'), 'utf8')
+  const hasVote = async () => {
+    const status = await cluster.quorumSeenBy(broker)
+    const voter = status?.currentVoters.find(({ replicaId }) => replicaId === broker.id)
+    const isImpaired = status?.impairedVoters.some(({ nodeId }) => nodeId === broker.id)
+    return (voter && meta.includes(voter.replicaDirectoryId) && !isImpaired) || undefined
+  }
+  await eventually(`node ${broker.id} has its vote`, hasVote, 60_000)
 }

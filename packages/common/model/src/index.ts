@@ -78,4 +78,5 @@ export {
   validateTopicName,
 } from './topic-name.ts'
 export { parseDuration, parseSize } from './units.ts'
-export { isCaughtUp } from './voter-health.ts'
+export type { ImpairedVoter, VoterKey } from './voter-health.ts'
+export { describeImpairedVoter, isCaughtUp } from './voter-health.ts'

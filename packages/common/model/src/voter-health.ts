@@ -1,4 +1,27 @@
-/** The voter health rule shared by quorum status output and safe-to-stop checks. */
+/** The voter health rules shared by quorum status output and health checks. */
+
+export interface VoterKey {
+  readonly nodeId: number
+  /** Id of the metadata directory. A node with a replaced disk is a different replica (KIP-853). */
+  readonly directoryId: string
+}
+
+/** A node that should have a vote but cannot use it. `directoryId` has the vote, or last had it. */
+export interface ImpairedVoter extends VoterKey {
+  /** `replaced`, `pending` or `recovering`. Later versions may add reasons. */
+  readonly reason: string
+}
+
+const impairments = new Map([
+  ['replaced', 'has a new disk, which has no vote yet'],
+  ['pending', 'has not regained its vote yet'],
+  ['recovering', 'is recovering its metadata log and cannot vote'],
+])
+
+/** For example, `voter 3 has not regained its vote yet`. */
+export function describeImpairedVoter({ nodeId, reason }: ImpairedVoter): string {
+  return `voter ${nodeId} ${impairments.get(reason) ?? 'cannot vote'}`
+}
 
 /** A healthy voter, in Apache Kafka too, contacts the leader within this interval. */
 const contactTimeoutMs = 600

@@ -9,6 +9,8 @@ type BrokerState = Omit<RecordOf<'brokerState'>, 'type' | 'nodeId' | 'brokerEpoc
 /** A registered broker: its registration and its state. */
 export type BrokerImage = Registration & BrokerState
 
+export type QuorumRecovery = Omit<RecordOf<'quorumRecovery'>, 'type'>
+
 export interface TopicImage {
   readonly topicId: TopicId
   readonly name: string
@@ -46,6 +48,10 @@ export interface MetadataImage {
   readonly clientQuotas: Map<string, ClientQuota>
   /** Keyed by `scramCredentialKey`. */
   readonly scramCredentials: Map<string, StoredScramCredential>
+  /** The nodes that are owed a vote, each with the id of the lost directory that had it. */
+  readonly pendingVoters: Map<NodeId, string>
+  /** The latest recovery from the loss of a majority, if any. */
+  recovery: QuorumRecovery | undefined
 }
 
 export function emptyImage(): MetadataImage {
@@ -62,6 +68,8 @@ export function emptyImage(): MetadataImage {
     acls: new Map(),
     clientQuotas: new Map(),
     scramCredentials: new Map(),
+    pendingVoters: new Map(),
+    recovery: undefined,
   }
 }
 
@@ -84,6 +92,8 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     acls: new Map(image.acls),
     clientQuotas: new Map(image.clientQuotas),
     scramCredentials: new Map(image.scramCredentials),
+    pendingVoters: new Map(image.pendingVoters),
+    recovery: image.recovery,
   }
 }
 

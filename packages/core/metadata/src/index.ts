@@ -21,7 +21,13 @@ export { decodeTimelineEvents, encodeTimelineEvents } from './events/event-codec
 export type { TimelineEvent } from './events/events.ts'
 export { replayWithEvents } from './events/events.ts'
 export { leaderRecords } from './events/quorum-leader.ts'
-export type { BrokerImage, DeletedTopic, MetadataImage, TopicImage } from './image.ts'
+export type {
+  BrokerImage,
+  DeletedTopic,
+  MetadataImage,
+  QuorumRecovery,
+  TopicImage,
+} from './image.ts'
 export { cloneImage, configKey, emptyImage } from './image.ts'
 export type { PartitionImage } from './partition-image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
@@ -37,6 +43,8 @@ export {
   uncleanElectionCandidates,
   uncleanElectionKey,
 } from './partitions/unclean-elections.ts'
+export type { VoterStep } from './quorum/voter-replacement.ts'
+export { impairedVoters, nextVoterStep } from './quorum/voter-replacement.ts'
 export { imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'
 export type { MetadataRecord } from './records/records.ts'
 export {
@@ -57,6 +65,7 @@ export {
   encodingLevel,
   initialFeatureRecords,
   naruVersion,
+  recoveryLevel,
   supportedFeatures,
   validateTransactionsEnabled,
 } from './settings/feature-levels.ts'

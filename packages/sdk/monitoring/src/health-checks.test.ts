@@ -16,6 +16,7 @@ function quorum(voters: readonly QuorumReplica[], fields: Partial<QuorumView> = 
     highWatermark: 99n,
     voters,
     observers: [],
+    impairedVoters: [],
     nodes: [],
     ...fields,
   }
@@ -123,6 +124,14 @@ describe('healthChecks()', () => {
     const voters = [replica(1, early), replica(2, early)]
     const observers = [replica(3, { caughtUpMs: 0 })]
     expect(failing({ quorum: quorum(voters, { observers }) })).toEqual({})
+  })
+
+  it('reports reduced fault tolerance while a node is owed a vote', () => {
+    const impairedVoters = [{ nodeId: 3, directoryId: 'd', reason: 'pending' }]
+    expect(failing({ quorum: quorum([replica(1), replica(2)], { impairedVoters }) })).toEqual({
+      quorum:
+        'leader 1, 2/2 voters caught up, fault tolerance is reduced (voter 3 has not regained its vote yet)',
+    })
   })
 
   it('reports fenced brokers and brokers known only from replica assignments', () => {

@@ -7,7 +7,7 @@ import {
   type QuorumView,
   type TopicView,
 } from '@naru/client'
-import { quorumRows, votersText } from './quorum-rows.ts'
+import { impairedText, quorumRows, votersText } from './quorum-rows.ts'
 
 export interface HealthCheck {
   readonly check: 'quorum' | 'brokers' | 'offline-partitions' | 'under-replicated-partitions'
@@ -71,6 +71,8 @@ function quorumCheck({ cluster, quorum, nowMs }: ClusterState): HealthCheck {
   })
   const hasLaggingVoter = rows.some(({ role, isCaughtUp }) => role !== 'observer' && !isCaughtUp)
   const detail = `leader ${leader}, ${votersText(rows)}`
+  const impaired = impairedText(quorum)
+  if (impaired !== undefined) return { check, status: 'failing', detail: `${detail}, ${impaired}` }
   return { check, status: hasLaggingVoter ? 'failing' : 'ok', detail }
 }
 

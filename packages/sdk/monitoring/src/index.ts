@@ -17,4 +17,4 @@ export {
   healthSummary,
   isHealthy,
 } from './health-checks.ts'
-export { type QuorumRow, quorumRows, votersText } from './quorum-rows.ts'
+export { impairedText, type QuorumRow, quorumRows, votersText } from './quorum-rows.ts'

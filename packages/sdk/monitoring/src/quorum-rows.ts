@@ -1,6 +1,6 @@
 import { max } from '@naru/base'
 import type { QuorumReplica, QuorumView } from '@naru/client'
-import { isCaughtUp } from '@naru/model'
+import { describeImpairedVoter, isCaughtUp } from '@naru/model'
 
 export interface QuorumRow {
   readonly id: number
@@ -60,4 +60,10 @@ export function votersText(rows: readonly QuorumRow[]): string {
   const voters = rows.filter(({ role }) => role !== 'observer')
   const caughtUp = voters.filter(({ isCaughtUp }) => isCaughtUp)
   return `${caughtUp.length}/${voters.length} voters caught up`
+}
+
+/** Says which nodes cannot use their vote. Undefined if all can. */
+export function impairedText({ impairedVoters }: QuorumView): string | undefined {
+  if (impairedVoters.length === 0) return undefined
+  return `fault tolerance is reduced (${impairedVoters.map(describeImpairedVoter).join(', ')})`
 }

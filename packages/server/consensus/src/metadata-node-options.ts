@@ -7,6 +7,7 @@ import type {
   SupportedFeature,
   TimelineEvent,
 } from '@naru/metadata'
+import type { PeerHandshake } from './peers/frame.ts'
 import type { QuorumSettings } from './quorum/quorum-settings.ts'
 import type { LogLimits } from './quorum/raft-node.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
@@ -19,6 +20,8 @@ export interface MetadataNodeOptions {
   readonly openStorage: () => Promise<RaftStorage>
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
+  /** Called when a peer shows that the quorum was recovered without this node's metadata log. */
+  readonly onSuperseded?: ((peer: PeerHandshake) => void) | undefined
   /** Where a voter stores timeline events. If omitted, they are not stored. */
   readonly timeline?: TimelineFiles
   readonly quorum: QuorumSettings

@@ -4,6 +4,7 @@
  */
 import { type Address, randomId } from '@naru/base'
 import type { MetadataRecord, SessionHeartbeat, SessionState } from '@naru/metadata'
+import type { ImpairedVoter } from '@naru/model'
 import type { RaftEvent } from '@naru/raft'
 import { ActiveController } from './controller/active-controller.ts'
 import { LeaderOperations } from './controller/leader-operations.ts'
@@ -12,6 +13,7 @@ import type { MetadataNodeOptions } from './metadata-node-options.ts'
 import { MetadataStateMachine } from './metadata-state-machine.ts'
 import type { CallOutcome, Frame, PeerHandshake } from './peers/frame.ts'
 import { QuorumMember } from './quorum/quorum-member.ts'
+import { impairedVotersOf } from './quorum/quorum-view.ts'
 import type { RaftNode } from './quorum/raft-node.ts'
 import { Timeline } from './timeline/timeline.ts'
 
@@ -54,6 +56,7 @@ export class MetadataNode implements AsyncDisposable {
     this.#operations = new LeaderOperations({
       clock: options.clock,
       logger: options.logger,
+      image: this.stateMachine.image,
       member: () => this.#member,
       controller: () => this.#controller,
     })
@@ -71,6 +74,7 @@ export class MetadataNode implements AsyncDisposable {
       incarnationId: node.incarnationId,
       stateMachine: node.stateMachine,
       clusterId: () => node.stateMachine.image.clusterId,
+      recoveredAtMs: () => node.stateMachine.image.recovery?.timestampMs ?? 0n,
       addressesIn: internalAddressesIn,
       registeredAddress: (nodeId) => {
         const broker = node.stateMachine.image.brokers.get(nodeId)
@@ -105,6 +109,10 @@ export class MetadataNode implements AsyncDisposable {
 
   get voterIds(): readonly number[] {
     return this.#startedMember.voterIds
+  }
+
+  get impairedVoters(): ImpairedVoter[] {
+    return impairedVotersOf(this.#startedMember, this.stateMachine.image)
   }
 
   leadsMajority(withinMs: number): boolean {
@@ -190,12 +198,14 @@ export class MetadataNode implements AsyncDisposable {
       node,
       image: this.stateMachine.image,
       clock,
+      logger: this.#options.logger,
       settings,
       features,
       bootstrapRecords,
       silentLeader: node.silentLeader,
       rebalanceIntervalMs: this.#options.rebalanceIntervalMs,
       logEnds: this.#options.logEnds,
+      connect: (id) => this.#startedMember.links.connect(id),
       onReady: () => this.#events.leaderChanged(),
       sessions: {
         timing,

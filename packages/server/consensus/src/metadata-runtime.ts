@@ -15,7 +15,7 @@ import {
   type ResponseOf,
   type SupportedFeature,
 } from '@naru/metadata'
-import { kafkaErrors, type Result } from '@naru/model'
+import { type ImpairedVoter, kafkaErrors, type Result } from '@naru/model'
 import type { RejectionReason as RaftRejection } from '@naru/raft'
 import { BrokerMembership } from './broker-membership.ts'
 import { ControllerChannel, type ControllerRequest } from './controller/controller-channel.ts'
@@ -145,6 +145,11 @@ export class MetadataRuntime implements AsyncDisposable {
   /** Node IDs of the voters, according to the local log. */
   get voterIds(): readonly number[] {
     return this.#node.voterIds
+  }
+
+  /** The nodes that cannot use their vote. `quorum` also lists other nodes that are recovering. */
+  get impairedVoters(): readonly ImpairedVoter[] {
+    return this.#node.impairedVoters
   }
 
   /** The advertised inter-broker address. */

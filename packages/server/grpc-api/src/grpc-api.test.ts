@@ -188,6 +188,7 @@ describe('ClusterService', () => {
         highWatermark: 9_007_199_254_740_993n,
         voters: [{ nodeId: 1, logEndOffset: 9_007_199_254_740_995n, ...replica }],
         observers: [{ nodeId: 2, logEndOffset: 0n, ...replica }],
+        impairedVoters: [],
         nodes: [],
       }),
     })

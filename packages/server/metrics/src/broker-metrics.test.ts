@@ -48,7 +48,13 @@ it('reports no active controller while it waits for a quorum', async () => {
 
 it('reports the cluster from a controller that is still recovering', async () => {
   const { metrics, scrape } = setUp()
-  const quorum = { controllerId: 1, controllerEpoch: 1, voterIds: [1], lastIndex: 0n }
+  const quorum = {
+    controllerId: 1,
+    controllerEpoch: 1,
+    voterIds: [1],
+    impairedVoters: [],
+    lastIndex: 0n,
+  }
   metrics.attachMetadata({ image: emptyImage(), ...quorum } as unknown as MetadataRuntime)
   expect(await scrape()).toEqual(
     expect.arrayContaining([

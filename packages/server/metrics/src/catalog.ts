@@ -70,6 +70,9 @@ const quorum = {
   kafka_server_raftmetrics_current_leader: gauge('Node id of the quorum leader; -1 if unknown.'),
   kafka_server_raftmetrics_current_epoch: gauge('Epoch of the quorum.'),
   naru_quorum_voters: gauge('Size of the voter set.'),
+  naru_quorum_impaired_voters: gauge(
+    'Nodes that cannot use their vote: their disk was replaced, or their metadata is recovering.',
+  ),
   naru_metadata_applied_offset: gauge('Last metadata log entry that this broker has applied.'),
   kafka_controller_controllerstats_uncleanleaderelections_total: counter(
     'Unclean leader elections while this broker was the controller.',

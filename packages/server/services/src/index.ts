@@ -6,7 +6,6 @@ export type {
   FeatureUpdate,
   QuorumStatus,
   ReplicaStatus,
-  VoterKey,
 } from './admin/cluster-admin.ts'
 export type { PartitionOutcome, Reassignment } from './admin/partition-admin.ts'
 export { PartitionAdmin } from './admin/partition-admin.ts'

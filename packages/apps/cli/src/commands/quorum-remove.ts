@@ -47,14 +47,15 @@ async function remove({ cluster }: Admin, { id, directoryId }: Removal): Promise
     await cluster.removeVoter({ nodeId: id, directoryId })
   } catch (error) {
     if (!NaruError.is(error) || error.outcome !== 'unknown') throw error
-    const { voters } = await cluster.quorum()
-    if (voters.some((voter) => voter.nodeId === id && voter.directoryId === directoryId))
-      throw error
+    const { voters, impairedVoters } = await cluster.quorum()
+    if ([...voters, ...impairedVoters].some(({ nodeId }) => nodeId === id)) throw error
   }
 }
 
-function planOf(id: number, { voters, leader }: QuorumView, directoryId?: string): Removal {
-  const voter = voters.find(({ nodeId }) => nodeId === id)
+/** Removing a node that is waiting for its vote cancels that vote. */
+function planOf(id: number, quorum: QuorumView, directoryId?: string): Removal {
+  const { voters, leader, impairedVoters } = quorum
+  const voter = [...voters, ...impairedVoters].find(({ nodeId }) => nodeId === id)
   const others = voters.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== id)
   if (voter !== undefined) {
     const directory = directoryId ?? voter.directoryId ?? throwUnknownDirectory(id)

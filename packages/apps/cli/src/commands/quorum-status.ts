@@ -1,5 +1,5 @@
 import type { QuorumView } from '@naru/client'
-import { type QuorumRow, quorumRows, votersText } from '@naru/monitoring'
+import { impairedText, type QuorumRow, quorumRows, votersText } from '@naru/monitoring'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { formatAge } from '../output/format-age.ts'
@@ -66,5 +66,7 @@ function formatText({ quorum, rows }: Status): string {
   const leader = nodeIdOrNull(quorum.leader)
   const leaderText = leader === null ? 'no leader' : `leader ${leader}`
   const attributes = [`term ${term}`, `high watermark ${highWatermark}`, votersText(rows)]
-  return `${styled('bold', leaderText)} · ${attributes.join(' · ')}\n\n${table(readableView, rows, 'table')}`
+  const impaired = impairedText(quorum)
+  const warning = impaired === undefined ? '' : `${styled('yellow', impaired)}\n`
+  return `${styled('bold', leaderText)} · ${attributes.join(' · ')}\n${warning}\n${table(readableView, rows, 'table')}`
 }

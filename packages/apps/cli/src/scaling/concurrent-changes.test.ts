@@ -137,6 +137,7 @@ async function handOverConcurrently(voterIds: number[], brokerCount: number, dea
     describe: async () => ({ brokers: nodes }),
     quorum: async () => ({
       voters: nodes.filter(({ nodeId }) => voters.has(nodeId)),
+      impairedVoters: [],
       observers: nodes.filter(({ nodeId }) => !voters.has(nodeId)),
     }),
     addVoter: async ({ nodeId }: { nodeId: number }) => {

@@ -71,9 +71,16 @@ export function fetchVoterPlan(
   targetSize?: number,
 ): Promise<VoterPlan> {
   return withRetries(async () => {
-    const { voters, observers } = await admin.cluster.quorum()
+    const { voters, observers, impairedVoters } = await admin.cluster.quorum()
+    // The controller would return these votes unless they are removed like the others.
+    const owed = impairedVoters.filter(
+      ({ nodeId }) => leaving.includes(nodeId) && !voters.some((voter) => voter.nodeId === nodeId),
+    )
     const { brokers } = await admin.cluster.describe()
-    const nodeOf = async ({ nodeId, directoryId = '' }: QuorumReplica): Promise<QuorumNode> => {
+    const nodeOf = async ({
+      nodeId,
+      directoryId = '',
+    }: Pick<QuorumReplica, 'nodeId' | 'directoryId'>): Promise<QuorumNode> => {
       const broker = brokers.find((view) => view.nodeId === nodeId)
       const isAlive = broker?.isFenced === false
       return {
@@ -85,7 +92,7 @@ export function fetchVoterPlan(
       }
     }
     const quorum = {
-      voters: await Promise.all(voters.map(nodeOf)),
+      voters: await Promise.all([...voters, ...owed].map(nodeOf)),
       observers: await Promise.all(observers.map(nodeOf)),
     }
     return planVoterChanges(quorum, leaving, targetSize)

@@ -136,6 +136,7 @@ export interface PeerHandshake {
   readonly isEmpty: boolean
   readonly host: string
   readonly port: number
+  readonly recoveredAtMs: string
 }
 
 export interface RaftMessage {

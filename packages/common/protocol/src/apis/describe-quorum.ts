@@ -18,6 +18,10 @@ const node = s.struct({
   listeners: s.array(s.struct({ name: s.string, host: s.string, port: s.uint16 })),
 })
 
+const impairedVoter = s.struct({ nodeId: s.int32, directoryId: s.uuid, reason: s.string })
+/** Far above Apache Kafka's own tags. Its clients skip unknown ones (KIP-482). */
+const impairedVotersTag = 10_000
+
 export const describeQuorumApi = defineApi({
   key: 55,
   name: 'DescribeQuorum',
@@ -47,6 +51,8 @@ export const describeQuorumApi = defineApi({
             highWatermark: s.int64,
             currentVoters: s.array(replica),
             observers: s.array(replica),
+            /** An extension of Naru: the nodes that should have a vote but cannot use it. */
+            impairedVoters: s.tagged(impairedVotersTag, 2, s.array(impairedVoter), []),
           }),
         ),
       }),

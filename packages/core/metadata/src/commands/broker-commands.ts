@@ -19,6 +19,7 @@ import {
 import { decideLostReplicas, lossKinds } from '../brokers/lost-replicas.ts'
 import { decideRegisterBroker, shutdownKinds } from '../brokers/registration.ts'
 import { enumeration } from '../enumeration.ts'
+import { decidePendingVoter } from '../quorum/voter-replacement.ts'
 import { decideConfirmDeletion } from '../topics/deletions.ts'
 import { defineCommand } from './command-definition.ts'
 
@@ -92,6 +93,12 @@ export const brokerCommands = {
     response: struct({}),
     isIdempotent: false,
     decide: (image, { nodeId }, context) => decideUnregister(image, nodeId, context),
+  }),
+  setPendingVoter: defineCommand({
+    request: struct({ nodeId: int32, directoryId: uuid, isPending: boolean }),
+    response: struct({}),
+    isIdempotent: false,
+    decide: decidePendingVoter,
   }),
   confirmDeletion: defineCommand({
     request: struct({

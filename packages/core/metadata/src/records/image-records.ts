@@ -34,6 +34,10 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
   for (const credential of image.scramCredentials.values()) {
     records.push({ type: 'scramCredential', ...credential })
   }
+  for (const [nodeId, directoryId] of image.pendingVoters) {
+    records.push({ type: 'pendingVoter', nodeId, directoryId, isPending: true })
+  }
+  if (image.recovery !== undefined) records.push({ type: 'quorumRecovery', ...image.recovery })
   records.push({ type: 'producerIds', nextProducerId: image.nextProducerId })
   return records
 }
@@ -59,6 +63,8 @@ export function isSnapshot(records: readonly MetadataRecord[]): boolean {
 export function restoreImage(image: MetadataImage, records: readonly MetadataRecord[]): void {
   image.clusterId = ''
   image.nextProducerId = 0n
+  image.recovery = undefined
+  image.pendingVoters.clear()
   const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
   const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
   const security = [image.acls, image.clientQuotas, image.scramCredentials]

@@ -115,6 +115,18 @@ const schemas = {
   }),
   scramCredential,
   removeScramCredential: struct({ name: string, mechanism: int8 }),
+  /** Whether the node is owed the vote of a lost directory. */
+  pendingVoter: struct({ nodeId: int32, directoryId: uuid, isPending: boolean }),
+  /** The quorum was rebuilt from one survivor. Occurs only in snapshots. */
+  quorumRecovery: struct({
+    /** Identifies the recovery, and exceeds that of every earlier one known to the survivor. */
+    timestampMs: int64,
+    survivorId: int32,
+    /** Lower log indexes, and therefore lower broker epochs, predate the recovery. */
+    index: int64,
+    /** Lower producer ids predate the recovery. */
+    firstProducerId: int64,
+  }),
 }
 
 type Schemas = typeof schemas
@@ -144,10 +156,12 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   clientQuota: [4],
   scramCredential: [4],
   removeScramCredential: [4],
+  pendingVoter: [6],
+  quorumRecovery: [6],
 }
 
 /** The newest level of `naru.version` that has records. */
-export const recordLevel = 4
+export const recordLevel = 6
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const partitionStatesLevel = 2
 

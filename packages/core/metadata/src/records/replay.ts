@@ -35,6 +35,7 @@ const handlers: ReplayHandlers = {
   },
   unregisterBroker(image, { nodeId }) {
     image.brokers.delete(nodeId)
+    image.pendingVoters.delete(nodeId)
     // An unregistered broker will never confirm its deletions.
     for (const deleted of [...image.deletedTopics.values()]) confirmTopic(image, deleted, nodeId)
     for (const topic of image.topics.values()) {
@@ -115,6 +116,13 @@ const handlers: ReplayHandlers = {
   },
   removeScramCredential({ scramCredentials }, { name, mechanism }) {
     scramCredentials.delete(scramCredentialKey(name, mechanism))
+  },
+  pendingVoter({ pendingVoters }, { nodeId, directoryId, isPending }) {
+    if (isPending) pendingVoters.set(nodeId, directoryId)
+    else pendingVoters.delete(nodeId)
+  },
+  quorumRecovery(image, { type: _, ...recovery }) {
+    image.recovery = recovery
   },
   change() {},
   quorumLeader() {},

@@ -6,7 +6,13 @@ import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { mirrorStateOf } from '../topics/mirror-state.ts'
-import { mirrorsLevel, naruVersion, securityLevel, transactionsLevel } from './feature-levels.ts'
+import {
+  mirrorsLevel,
+  naruVersion,
+  recoveryLevel,
+  securityLevel,
+  transactionsLevel,
+} from './feature-levels.ts'
 
 export interface FeatureUpdate {
   readonly name: string
@@ -62,6 +68,11 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   )
   if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
+  }
+  if (name === naruVersion && level < recoveryLevel) {
+    if (image.recovery !== undefined) return 'older brokers cannot join a recovered quorum'
+    const [pendingId] = image.pendingVoters.keys()
+    if (pendingId !== undefined) return `node ${pendingId} has not regained its vote yet`
   }
   if (name === naruVersion && level < mirrorsLevel) {
     const topic = image.topics.keys().find((entry) => mirrorStateOf(image, entry) !== 'none')

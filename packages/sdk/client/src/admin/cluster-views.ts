@@ -1,5 +1,11 @@
 /** Admin descriptions of the quorum, brokers and features. */
-import { type KafkaError, kafkaErrorByCode, type TopicPartition, zeroTopicId } from '@naru/model'
+import {
+  type ImpairedVoter,
+  type KafkaError,
+  kafkaErrorByCode,
+  type TopicPartition,
+  zeroTopicId,
+} from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 
 export interface BrokerView {
@@ -35,6 +41,8 @@ export interface QuorumView {
   readonly highWatermark: bigint
   readonly voters: readonly QuorumReplica[]
   readonly observers: readonly QuorumReplica[]
+  /** The nodes that should have a vote but cannot use it. Always empty from Apache Kafka. */
+  readonly impairedVoters: readonly ImpairedVoter[]
   readonly nodes: readonly { readonly nodeId: number; readonly endpoints: readonly Endpoint[] }[]
 }
 
@@ -78,6 +86,7 @@ export function quorumViewOf(
     highWatermark: partition.highWatermark,
     voters: partition.currentVoters.map(replicaOf),
     observers: partition.observers.map(replicaOf),
+    impairedVoters: partition.impairedVoters,
     nodes: nodes.map(({ nodeId, listeners }) => ({
       nodeId,
       endpoints: listeners.map(({ name, host, port }) => ({ listener: name, host, port })),

@@ -1,5 +1,6 @@
 // Tests controller operations that span several metadata batches.
 
+import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import {
   type Command,
@@ -52,7 +53,8 @@ class TestEnvironment {
   controller(): ActiveController {
     const { clock, cluster, types, rebalanceMs } = this
     const node = {
-      raft: { term: 7n } as RaftNode['raft'],
+      raft: { term: 7n, voters: [] } as unknown as RaftNode['raft'],
+      changeVoters: () => expect.unreachable(),
       get nextIndex() {
         return cluster.index + 1n
       },
@@ -80,6 +82,8 @@ class TestEnvironment {
       rebalanceIntervalMs: rebalanceMs,
       logEnds: this.logEnds,
       bootstrapRecords: () => [],
+      connect: async () => {},
+      logger: silentLogger,
       onReady() {},
       sessions: {
         timing: defaultTiming,

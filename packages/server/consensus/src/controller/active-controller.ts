@@ -3,7 +3,7 @@
  * an image that includes uncommitted records, so they can be pipelined; responses wait until the
  * records are applied. Each new leader starts from a copy of the committed image.
  */
-import { type Clock, TimeSlicer } from '@naru/base'
+import { type Clock, type Logger, TimeSlicer } from '@naru/base'
 import {
   type Command,
   type ControllerSettings,
@@ -24,19 +24,22 @@ import {
 import { ConsensusError } from '../errors.ts'
 import type { SilentLeader } from '../quorum/election-monitor.ts'
 import type { PendingProposal, RaftNode } from '../quorum/raft-node.ts'
+import { AbsentBrokers } from './absent-brokers.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
 import { rejectOversized } from './payload-limit.ts'
 import { ThrottleExpiry } from './throttle-expiry.ts'
 import { UncleanElections } from './unclean-elections.ts'
+import { VoterReplacement } from './voter-replacement.ts'
 
 export interface ActiveControllerOptions {
   readonly nodeId: number
   readonly incarnationId: string
-  readonly node: Pick<RaftNode, 'propose' | 'nextIndex' | 'readBarrier' | 'raft'>
+  readonly node: Pick<RaftNode, 'propose' | 'nextIndex' | 'readBarrier' | 'raft' | 'changeVoters'>
   /** The committed metadata, as applied on this node. */
   readonly image: MetadataImage
   readonly clock: Clock
+  readonly logger: Logger
   readonly settings: ControllerSettings
   readonly features: readonly SupportedFeature[]
   readonly sessions: SessionPorts
@@ -46,6 +49,8 @@ export interface ActiveControllerOptions {
   readonly rebalanceIntervalMs: number | undefined
   /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
   readonly logEnds: LogEnds | undefined
+  /** Opens a link to a node unless there is one. Never rejects. */
+  readonly connect: (nodeId: number) => Promise<void>
   /** The records that bootstrap a new cluster. */
   readonly bootstrapRecords: () => readonly MetadataRecord[]
   /** Called once the controller has applied all committed entries and accepts heartbeats. */
@@ -72,6 +77,8 @@ export class ActiveController {
   #rebalance: LeaderRebalance | undefined
   #elections: UncleanElections | undefined
   #throttleExpiry: ThrottleExpiry | undefined
+  #voterReplacement: VoterReplacement | undefined
+  #absentBrokers: AbsentBrokers | undefined
   #lastProposal: PendingProposal | undefined
   /** Pending while a multi-batch decision is in progress. */
   #multiBatchDecision: Promise<void> | undefined
@@ -87,6 +94,11 @@ export class ActiveController {
   /** Undefined until activation completes. */
   get sessions(): ControllerSessions | undefined {
     return this.#sessions
+  }
+
+  /** Undefined until activation completes. */
+  get voterReplacement(): VoterReplacement | undefined {
+    return this.#voterReplacement
   }
 
   /**
@@ -129,6 +141,7 @@ export class ActiveController {
     this.#sessions?.onMetadataApplied(records)
     this.#elections?.onMetadataApplied(records)
     this.#throttleExpiry?.onMetadataApplied(records)
+    this.#voterReplacement?.onMetadataApplied(records)
   }
 
   stop(): void {
@@ -137,6 +150,8 @@ export class ActiveController {
     this.#rebalance?.stop()
     this.#elections?.stop()
     this.#throttleExpiry?.stop()
+    this.#voterReplacement?.stop()
+    this.#absentBrokers?.stop()
   }
 
   async #activate(): Promise<MetadataImage> {
@@ -161,6 +176,10 @@ export class ActiveController {
     const { silentLeader } = this.#options
     this.#sessions = new ControllerSessions({ ...sessions, ...shared, nodeId, silentLeader })
     this.#throttleExpiry = new ThrottleExpiry(shared)
+    const { node, logger, connect } = this.#options
+    const silenceMs = sessions.timing.sessionTimeoutMs
+    this.#voterReplacement = new VoterReplacement({ ...shared, node, logger, silenceMs })
+    this.#absentBrokers = new AbsentBrokers({ clock, image, connect })
     if (rebalanceIntervalMs !== undefined) {
       this.#rebalance = new LeaderRebalance({ ...shared, intervalMs: rebalanceIntervalMs })
     }

@@ -1,7 +1,7 @@
 // Tests how a node responds to requests addressed to the quorum leader.
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { decodeResult, encodeCommand } from '@naru/metadata'
+import { decodeResult, emptyImage, encodeCommand } from '@naru/metadata'
 import { zeroTopicId } from '@naru/model'
 import { expect, it } from 'vitest'
 import type { QuorumMember } from '../quorum/quorum-member.ts'
@@ -13,6 +13,7 @@ it('a node that is still starting responds to every operation with NOT_LEADER', 
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
     logger: silentLogger,
+    image: emptyImage(),
     member: () => undefined,
     controller: () => undefined,
   })
@@ -37,6 +38,7 @@ it('defers a leadership transfer until the controller has activated', async () =
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
     logger: silentLogger,
+    image: emptyImage(),
     member: () => ({ change: async ({ kind }) => void changes.push(kind) }) as QuorumMember,
     controller: () => ({ awaitActive: () => activated.promise }) as ActiveController,
   })
@@ -54,6 +56,7 @@ it('an exception in the controller fails only that command', async () => {
   const operations = new LeaderOperations({
     clock: new SimulatedClock(),
     logger: silentLogger,
+    image: emptyImage(),
     member: () => undefined,
     controller: () => ({ submit: () => Promise.reject(new RangeError('bug')) }) as never,
   })

@@ -1,6 +1,6 @@
 /** Handles the requests that only the quorum leader can serve. */
 import type { Clock, Logger } from '@naru/base'
-import { type Command, decodeCommand, encodeResult } from '@naru/metadata'
+import { type Command, decodeCommand, encodeResult, type MetadataImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { ConsensusError } from '../errors.ts'
 import type { CallOutcome } from '../peers/frame.ts'
@@ -18,6 +18,7 @@ export type Operation = 'submit' | 'readIndex' | 'quorumStatus' | 'quorumChange'
 export interface LeaderOperationsOptions {
   readonly clock: Clock
   readonly logger: Logger
+  readonly image: MetadataImage
   /**
    * Undefined during startup, when peers may still regard this node's previous incarnation as
    * leader.
@@ -81,7 +82,7 @@ export class LeaderOperations {
     if (member === undefined) return notLeader
     // Confirm leadership first: a partitioned leader would describe a stale quorum.
     const index = await member.node.readBarrier()
-    const view = quorumView(member.node, member.self, this.#options.clock)
+    const view = quorumView(member, this.#options.image, this.#options.clock)
     return { index, payload: quorumCodecs.status.encode(view) }
   }
 
@@ -89,9 +90,13 @@ export class LeaderOperations {
     const change = quorumCodecs.change.decode(payload) as QuorumChangeRequest
     // A leader rejects proposals during a transfer, so a controller that is still activating would
     // never become active if the transfer aborted.
-    await this.#options.controller()?.awaitActive()
+    const controller = this.#options.controller()
+    await controller?.awaitActive()
     const member = this.#options.member()
-    const rejection = member === undefined ? 'notLeader' : await member.change(change)
+    if (member === undefined) return notLeader
+    const apply = () => member.change(change)
+    const replacement = change.kind === 'remove' ? controller?.voterReplacement : undefined
+    const rejection = await (replacement?.remove(change, apply) ?? apply())
     if (rejection === 'notLeader') return notLeader
     return { index: 0n, payload: encodeRejection(rejection) }
   }

@@ -12,6 +12,7 @@ const peer: PeerHandshake = {
   directoryId: 'd',
   incarnationId: 'i',
   isEmpty: false,
+  recoveredAtMs: '0',
   host: 'n2',
   port: 1,
 }

@@ -20,6 +20,7 @@ async function startPeers(
     directoryId: 'd',
     incarnationId: `i${nodeId}`,
     isEmpty: true,
+    recoveredAtMs: '0',
     ...address(nodeId),
   }
   const peers = new Peers({

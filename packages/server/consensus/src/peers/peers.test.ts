@@ -40,6 +40,7 @@ async function startNode(nodeId: number) {
       directoryId: `d${nodeId}`,
       incarnationId: `i${nodeId}`,
       isEmpty: false,
+      recoveredAtMs: '0',
       host,
       port,
     }),

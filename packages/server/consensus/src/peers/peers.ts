@@ -20,6 +20,8 @@ export interface PeersOptions {
   readonly logger: Logger
   /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
+  /** Called when a peer shows that the quorum was recovered without this node's metadata log. */
+  readonly onSuperseded?: ((peer: PeerHandshake) => void) | undefined
   /** This node's handshake message. */
   readonly self: () => PeerHandshake
   /** A known address of the node. `attempt` is the number of failed connection attempts. */
@@ -55,6 +57,8 @@ export class Peers implements AsyncDisposable {
   readonly #links = new Set<PeerLink>()
   readonly #dialing = new Map<number, DialState>()
   readonly #attempts = new Map<PeerLink, (outcome: PeerHandshake | LinkCloseReason) => void>()
+  /** The incarnation of each node that was last logged as superseded. */
+  readonly #superseded = new Map<number, string>()
   #server: MessageServer | undefined
   #isStopped = false
 
@@ -99,6 +103,10 @@ export class Peers implements AsyncDisposable {
     this.#linkTo(nodeId)?.piggyback(frame)
   }
 
+  isConnected(nodeId: number): boolean {
+    return this.#linkTo(nodeId) !== undefined
+  }
+
   /** Opens a new link and resolves with the peer's handshake or the close reason. Never rejects. */
   handshake(address: Address): Promise<PeerHandshake | LinkCloseReason> {
     if (this.#isStopped) return Promise.resolve('lost')
@@ -123,6 +131,8 @@ export class Peers implements AsyncDisposable {
         handshake: (_, handshake) => this.#handleHandshake(link, handshake),
         frame: (_, frame) => {
           if (link.peer === undefined || this.#isOrphaned(link)) return
+          // This node's log may have been empty at the handshake.
+          if (!this.#checkHistory(link.peer)) return link.reset()
           this.#markActive(link)
           this.#events.frame(link.peer, frame, link)
         },
@@ -185,6 +195,7 @@ export class Peers implements AsyncDisposable {
       })
       return false
     }
+    if (!this.#checkHistory(handshake)) return false
     if (this.#attempts.has(link)) this.#retireOlder(link, handshake)
     const other = this.#otherLink(link)
     if (other !== undefined) link.shareLiveness(other)
@@ -228,6 +239,19 @@ export class Peers implements AsyncDisposable {
     const isOtherCluster =
       clusterId !== '' && handshake.clusterId !== '' && clusterId !== handshake.clusterId
     return isOtherCluster ? 'peer-cluster-id-mismatch' : undefined
+  }
+
+  /** Returns false if a quorum recovery separates the two logs. The later recovery prevails. */
+  #checkHistory(peer: PeerHandshake): boolean {
+    const { self, logger, onSuperseded } = this.#options
+    const { isEmpty, recoveredAtMs } = self()
+    if (isEmpty || peer.isEmpty || peer.recoveredAtMs === recoveredAtMs) return true
+    if (BigInt(peer.recoveredAtMs) > BigInt(recoveredAtMs)) onSuperseded?.(peer)
+    else if (this.#superseded.get(peer.nodeId) !== peer.incarnationId) {
+      this.#superseded.set(peer.nodeId, peer.incarnationId)
+      logger.warn('peer-superseded', { peer: peer.nodeId, address: `${peer.host}:${peer.port}` })
+    }
+    return false
   }
 
   #handleClose(link: PeerLink, reason: LinkCloseReason): void {

@@ -31,6 +31,7 @@ async function twoNodes() {
         directoryId: host,
         incarnationId: `${host}-1`,
         isEmpty: false,
+        recoveredAtMs: '0',
       }),
       registeredAddress: () => undefined,
       hasLeader: () => true,

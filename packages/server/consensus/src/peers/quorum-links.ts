@@ -23,6 +23,7 @@ export interface QuorumLinksOptions {
   readonly hasLeader: () => boolean
   /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
+  readonly onSuperseded?: ((peer: PeerHandshake) => void) | undefined
   readonly events: LinksEvents
 }
 
@@ -50,6 +51,7 @@ export class QuorumLinks implements AsyncDisposable {
   /** Node addresses reported by third parties. */
   readonly #hints = new Map<number, Address>()
   #advertised: Address
+  #hasSeenLog = false
 
   constructor(options: QuorumLinksOptions) {
     this.#options = options
@@ -60,6 +62,7 @@ export class QuorumLinks implements AsyncDisposable {
       network,
       clock,
       logger,
+      onSuperseded: options.onSuperseded,
       self: () => ({ ...self(), host: this.#advertised.host, port: this.#advertised.port }),
       addressOf: (id, attempt) => this.#addressOf(id, attempt),
     })
@@ -135,6 +138,19 @@ export class QuorumLinks implements AsyncDisposable {
     return address === undefined ? Promise.resolve('lost') : this.#peers.handshake(address)
   }
 
+  /** Opens a link to another node unless there is one. Never rejects. */
+  async connect(nodeId: number): Promise<void> {
+    if (nodeId === this.#options.nodeId || this.#peers.isConnected(nodeId)) return
+    await this.handshake(nodeId)
+  }
+
+  /** Contacts the bootstrap servers, and resolves with whether any peer so far has had a log. */
+  async findCluster(): Promise<boolean> {
+    const { bootstrapServers } = this.#options.settings
+    await Promise.all(bootstrapServers.map((address) => this.#peers.handshake(address)))
+    return this.#hasSeenLog
+  }
+
   /** Starts or stops leader discovery, depending on whether a leader is known. */
   updateDiscovery(): void {
     this.#discovery.check()
@@ -168,6 +184,7 @@ export class QuorumLinks implements AsyncDisposable {
 
   #handleHandshake(peer: PeerHandshake): void {
     this.#handshakes.set(peer.nodeId, peer)
+    this.#hasSeenLog ||= !peer.isEmpty
     const others = this.contacts.filter((key) => nodeOf(key) !== peer.nodeId)
     this.contacts.splice(0, this.contacts.length, ...others, replicaKey(peer))
     this.#options.events.handshake(peer)

@@ -1,8 +1,8 @@
 /**
- * Quorum bootstrap. The configured voters contact each other. Only if all report an empty log does
- * the one with the lowest ID write the first entry, which lists their node and directory IDs as the
- * voter set. The others start empty and replicate the log from that node or from an existing
- * quorum.
+ * Quorum bootstrap. The configured voters contact each other. Only if all report an empty log, and
+ * no other peer has one either, does the one with the lowest ID write the first entry, which lists
+ * their node and directory IDs as the voter set. The others start empty and replicate the log from
+ * that node or from an existing quorum.
  */
 import { type Clock, type Logger, max, sleep } from '@naru/base'
 import type { ReplicaKey } from '@naru/raft'
@@ -20,6 +20,8 @@ export interface BootstrapOptions {
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
   readonly handshake: (nodeId: number) => Promise<PeerHandshake | LinkCloseReason>
+  /** Whether any peer so far has had a log, be it a configured voter or not. */
+  readonly findCluster: () => Promise<boolean>
   /** Called before the first entry is written. */
   readonly onBootstrap: () => void
   readonly clock: Clock
@@ -28,6 +30,8 @@ export interface BootstrapOptions {
 
 const retryBackoffMs = 100
 const logIntervalMs = 5_000
+/** How often the controller of a recovered quorum contacts the brokers that have not returned. */
+export const contactIntervalMs = 150
 
 /** Writes the initial voter set if this node bootstraps the cluster. Returns the storage to use. */
 export async function maybeBootstrap(
@@ -59,17 +63,20 @@ function hasVoters({ stored }: RaftStorage): boolean {
 async function initialVoters(
   options: BootstrapOptions,
 ): Promise<readonly ReplicaKey[] | undefined> {
-  const { nodeId, self, quorum, clock, logger } = options
+  const { nodeId, self, quorum, findCluster, clock, logger } = options
   const { voters, bootstrapServers } = quorum
   if (voters.size === 0 && bootstrapServers.length === 0) return [self]
   if (!voters.has(nodeId) || Math.min(...voters.keys()) !== nodeId) return undefined
   const others = [...voters.keys()].filter((id) => id !== nodeId)
+  // Gives a survivor that is not among the configured voters time to make contact.
+  const earliestMs = clock.monotonic() + (others.length > 0 ? 3 * contactIntervalMs : 0)
   for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ; ) {
     const responses = await Promise.all(others.map((id) => probeVoter(options, id)))
     const reachable = responses.filter((handshake) => handshake !== undefined)
-    if (reachable.some(({ isEmpty }) => !isEmpty)) return undefined
-    if (reachable.length === others.length) return [self, ...reachable.map(replicaKey)].sort()
-    if (clock.monotonic() - lastLoggedMs >= logIntervalMs) {
+    if (await findCluster()) return undefined
+    if (reachable.length === others.length) {
+      if (clock.monotonic() >= earliestMs) return [self, ...reachable.map(replicaKey)].sort()
+    } else if (clock.monotonic() - lastLoggedMs >= logIntervalMs) {
       lastLoggedMs = clock.monotonic()
       const missing = others.filter((id) => !reachable.some((handshake) => handshake.nodeId === id))
       logger.info('quorum-awaiting-voters', { missing })

@@ -15,11 +15,11 @@ import type { Entry, Message, RaftEvent, RejectionReason, ReplicaKey } from '@na
 import { ConsensusError } from '../errors.ts'
 import type { Frame, NodeAddress, PeerHandshake } from '../peers/frame.ts'
 import { type LinksEvents, QuorumLinks } from '../peers/quorum-links.ts'
-import type { RaftStorage } from '../storage/raft-storage.ts'
+import { type RaftStorage, votersOf } from '../storage/raft-storage.ts'
 import { isEmptyLog, maybeBootstrap } from './bootstrap.ts'
 import type { QuorumChangeRequest } from './quorum-operations.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
-import { type LogLimits, RaftNode } from './raft-node.ts'
+import { type LogLimits, RaftNode, restoreSnapshot } from './raft-node.ts'
 import { directoryIdOf, nodeOf, replicaKey } from './replica-key.ts'
 import type { StateMachine } from './state-machine.ts'
 
@@ -38,6 +38,9 @@ export interface QuorumMemberOptions {
   readonly onStorage: (log: { readonly isEmpty: boolean }) => Promise<void> | undefined
   readonly stateMachine: StateMachine
   readonly clusterId: () => string
+  /** Time of the quorum recovery that the applied log descends from; 0 if there was none. */
+  readonly recoveredAtMs: () => bigint
+  readonly onSuperseded?: ((peer: PeerHandshake) => void) | undefined
   /** Extracts node addresses from unapplied entries, for reaching those nodes at startup. */
   readonly addressesIn: (entries: readonly Entry[]) => Iterable<NodeAddress>
   /** The node's address according to its broker registration. */
@@ -109,16 +112,19 @@ export class QuorumMember implements AsyncDisposable {
     member.#isEmpty = isEmptyLog(storage)
     await options.onStorage({ isEmpty: member.#isEmpty })
     member.#loadAddressHints(storage)
+    // The handshake also reports the quorum recovery, which only the snapshot records.
+    const stateBytes = await restoreSnapshot(storage, options.stateMachine)
     await member.links.listen()
     member.#storage = await maybeBootstrap(storage, {
       ...options,
       self: member.self,
       handshake: (nodeId) => member.links.handshake(nodeId),
+      findCluster: () => member.links.findCluster(),
       onBootstrap: () => {
         member.#isEmpty = false
       },
     })
-    await member.#run(member.#storage)
+    await member.#run(member.#storage, stateBytes)
     onFailure.move()
     return member
   }
@@ -211,11 +217,12 @@ export class QuorumMember implements AsyncDisposable {
     }
   }
 
-  async #run(storage: RaftStorage): Promise<void> {
+  async #run(storage: RaftStorage, stateBytes: number): Promise<void> {
     const { quorum, logLimits, stateMachine, clock, random, events, onFatal } = this.#options
     const { electionTimeoutMs } = quorum
     this.#node = await RaftNode.start({
       ...logLimits,
+      stateBytes,
       self: this.self,
       storage,
       clock,
@@ -255,14 +262,9 @@ export class QuorumMember implements AsyncDisposable {
   #handshake(): Omit<PeerHandshake, 'host' | 'port'> {
     const { nodeId, directoryId, incarnationId, clusterId } = this.#options
     const isEmpty = this.#isEmpty && (this.#node?.raft.log.lastIndex ?? 0n) === 0n
-    return { clusterId: clusterId(), nodeId, directoryId, incarnationId, isEmpty }
+    const recoveredAtMs = `${this.#options.recoveredAtMs()}`
+    return { clusterId: clusterId(), nodeId, directoryId, incarnationId, isEmpty, recoveredAtMs }
   }
-}
-
-/** The voter set according to the persisted log. */
-function votersOf({ entries, snapshot }: RaftStorage['stored']): readonly ReplicaKey[] {
-  const last = entries.findLast(({ kind }) => kind === 'voters')
-  return last?.kind === 'voters' ? last.voters : (snapshot?.voters ?? [])
 }
 
 /** The other voter with the highest match index. */

@@ -20,6 +20,12 @@ const status = struct({
       lastCaughtUpMs: int64,
     }),
   ),
+  impairedVoters: tagged(
+    0,
+    0,
+    array(struct({ nodeId: int32, directoryId: string, reason: string })),
+    [],
+  ),
 })
 export type QuorumView = ValueOf<typeof status>
 

@@ -44,6 +44,8 @@ export interface RaftNodeOptions extends LogLimits {
   readonly storage: RaftStorage
   readonly transport: PeerTransport
   readonly stateMachine: StateMachine
+  /** The result of {@link restoreSnapshot}, if the caller has run it already. */
+  readonly stateBytes?: number
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -128,15 +130,7 @@ export class RaftNode implements AsyncDisposable {
   /** Starts from the persisted state. Throws SNAPSHOT_LOST if the snapshot cannot be read. */
   static async start(options: RaftNodeOptions): Promise<RaftNode> {
     const { storage, stateMachine } = options
-    const { snapshot } = storage.stored
-    let stateBytes = 0
-    if (snapshot !== undefined) {
-      const state = await storage.loadSnapshot(snapshot.index)
-      if (state === undefined)
-        throw new ConsensusError('SNAPSHOT_LOST', `Cannot read snapshot ${snapshot.index}`)
-      stateMachine.restore(state, snapshot.index)
-      stateBytes = state.length
-    }
+    const stateBytes = options.stateBytes ?? (await restoreSnapshot(storage, stateMachine))
     const node = new RaftNode(options, stateBytes)
     node.#schedule()
     return node
@@ -144,7 +138,7 @@ export class RaftNode implements AsyncDisposable {
 
   get raft(): Pick<
     Raft,
-    'role' | 'term' | 'leader' | 'voters' | 'log' | 'progress' | 'isRecovering'
+    'role' | 'term' | 'leader' | 'voters' | 'log' | 'progress' | 'isRecovering' | 'votersAt'
   > {
     return this.#raft
   }
@@ -378,6 +372,20 @@ export class RaftNode implements AsyncDisposable {
     this.#failAll('the node has failed')
     this.#options.onFatal(error)
   }
+}
+
+/** Loads the stored snapshot, if any, and resolves with its size. Throws SNAPSHOT_LOST. */
+export async function restoreSnapshot(
+  storage: RaftStorage,
+  stateMachine: Pick<StateMachine, 'restore'>,
+): Promise<number> {
+  const { snapshot } = storage.stored
+  if (snapshot === undefined) return 0
+  const state = await storage.loadSnapshot(snapshot.index)
+  if (state === undefined)
+    throw new ConsensusError('SNAPSHOT_LOST', `Cannot read snapshot ${snapshot.index}`)
+  stateMachine.restore(state, snapshot.index)
+  return state.length
 }
 
 function rejectionError(rejection: RejectionReason): ConsensusError {

@@ -1,13 +1,8 @@
 /** Builds and parses replica keys of the form `NODE/DIRECTORY`. */
+import type { VoterKey } from '@naru/model'
 import type { ReplicaKey } from '@naru/raft'
 
-export function replicaKey({
-  nodeId,
-  directoryId,
-}: {
-  nodeId: number
-  directoryId: string
-}): ReplicaKey {
+export function replicaKey({ nodeId, directoryId }: VoterKey): ReplicaKey {
   return `${nodeId}/${directoryId}`
 }
 
@@ -17,4 +12,8 @@ export function nodeOf(key: ReplicaKey): number {
 
 export function directoryIdOf(key: ReplicaKey): string {
   return key.slice(key.indexOf('/') + 1)
+}
+
+export function voterKeyOf(key: ReplicaKey): VoterKey {
+  return { nodeId: nodeOf(key), directoryId: directoryIdOf(key) }
 }

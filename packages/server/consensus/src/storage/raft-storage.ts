@@ -2,7 +2,7 @@
  * Durable storage of a replica. An operation is durable once it resolves; any failure is fatal
  * (R13).
  */
-import type { Persist, Snapshot, StoredState } from '@naru/raft'
+import type { Persist, ReplicaKey, Snapshot, StoredState } from '@naru/raft'
 
 export interface RaftStorage extends AsyncDisposable {
   /** The state loaded at startup. */
@@ -30,4 +30,10 @@ export interface RaftStorage extends AsyncDisposable {
   receive(snapshot: Snapshot, offset: number, data: Buffer): Promise<void>
   /** Verifies and installs the received snapshot. Undefined if it is corrupt and must be resent. */
   finishReceived(snapshot: Snapshot): Promise<Buffer | undefined>
+}
+
+/** The voter set according to the persisted log. */
+export function votersOf({ entries, snapshot }: StoredState): readonly ReplicaKey[] {
+  const last = entries.findLast(({ kind }) => kind === 'voters')
+  return last?.kind === 'voters' ? last.voters : (snapshot?.voters ?? [])
 }

@@ -2,9 +2,9 @@
 
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import { type KafkaError, kafkaErrors, type VoterKey, zeroTopicId } from '@naru/model'
 import type { Handler, HandlerContext } from '@naru/network'
-import type { ClusterAdmin, FeatureUpdate, QuorumStatus, VoterKey } from '@naru/services'
+import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
@@ -26,6 +26,7 @@ const status: QuorumStatus = {
     { nodeId: 3, directoryId, ...unknown },
   ],
   observers: [{ nodeId: 9, directoryId: zeroTopicId, ...unknown }],
+  impairedVoters: [],
   nodes: [{ nodeId: 2, endpoints: [{ listener: 'internal', host: 'h', port: 9291 }] }],
 }
 
@@ -120,6 +121,7 @@ describe('DescribeQuorum', () => {
                 { replicaId: 3, replicaDirectoryId: directoryId, ...unknownState },
               ],
               observers: [{ replicaId: 9, replicaDirectoryId: zeroTopicId, ...unknownState }],
+              impairedVoters: [],
             },
           ],
         },

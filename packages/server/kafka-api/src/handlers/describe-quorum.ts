@@ -61,6 +61,7 @@ function unknownTopics({ topics }: Request): Response['topics'] {
       highWatermark: 0n,
       currentVoters: [],
       observers: [],
+      impairedVoters: [],
     })),
   }))
 }
@@ -75,6 +76,7 @@ function partitionOf(status: QuorumStatus): Partition {
     highWatermark,
     currentVoters: voters.map(replicaOf),
     observers: observers.map(replicaOf),
+    impairedVoters: [...status.impairedVoters],
   }
 }
 

@@ -13,6 +13,7 @@ export function collectQuorum(samples: Samples, nodeId: NodeId, metadata: Metada
   samples.set('kafka_server_raftmetrics_current_leader', controllerId)
   samples.set('kafka_server_raftmetrics_current_epoch', metadata.controllerEpoch)
   samples.set('naru_quorum_voters', metadata.voterIds.length)
+  samples.set('naru_quorum_impaired_voters', metadata.impairedVoters.length)
   samples.set('naru_metadata_applied_offset', metadata.lastIndex)
 }
 

@@ -1,5 +1,5 @@
 import { emptyImage, type MetadataImage, type PartitionImage, replay } from '@naru/metadata'
-import { isError, kafkaErrors, type Result } from '@naru/model'
+import { type ImpairedVoter, isError, kafkaErrors, type Result } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { BrokerHealth } from './broker-health.ts'
 import type { QuorumStatus } from './cluster-admin.ts'
@@ -10,6 +10,7 @@ const nowMs = 1_000_000
 let clockMs: number
 let image: MetadataImage
 let isRegistered: boolean
+let impairedVoters: ImpairedVoter[]
 let health: BrokerHealth
 
 const clock = {
@@ -22,6 +23,7 @@ const clock = {
 beforeEach(() => {
   clockMs = 0
   isRegistered = true
+  impairedVoters = []
   image = emptyImage()
   health = new BrokerHealth({ nodeId: 1, clock })
 })
@@ -61,7 +63,15 @@ function quorumOf(agesMs: Readonly<Record<number, number>>, silent?: number): Qu
     lastFetchMs: Number(id) === silent ? nowMs - 1_000 : nowMs,
     lastCaughtUpMs: nowMs - ageMs,
   }))
-  return { leaderId: 2, leaderEpoch: 1, highWatermark: 9n, voters, observers: [], nodes: [] }
+  return {
+    leaderId: 2,
+    leaderEpoch: 1,
+    highWatermark: 9n,
+    voters,
+    observers: [],
+    impairedVoters: [],
+    nodes: [],
+  }
 }
 
 function join(quorum: Result<QuorumStatus> = quorumOf({ 1: 0, 2: 0, 3: 0 })) {
@@ -77,6 +87,7 @@ function join(quorum: Result<QuorumStatus> = quorumOf({ 1: 0, 2: 0, 3: 0 })) {
   }
   const metadata = {
     image,
+    impairedVoters,
     get isRegistered() {
       return isRegistered
     },
@@ -160,6 +171,17 @@ describe('catchUp()', () => {
     expect(health.catchUp().status).toBe('fenced')
   })
 
+  it.each(['replaced', 'pending', 'recovering'])('fails while its own vote is %s', (reason) => {
+    impairedVoters.push({ nodeId: 1, directoryId: topicId, reason })
+    impairedVoters.push({ nodeId: 2, directoryId: topicId, reason })
+    join()
+    register(false)
+    const reasons = [expect.stringContaining('Fault tolerance is reduced: voter 1 ')]
+    expect(health.catchUp()).toEqual({ isHealthy: false, status: 'catching-up', reasons })
+    impairedVoters.shift()
+    expect(health.catchUp().isHealthy).toBe(true)
+  })
+
   it('does not wait for offline, moving or foreign replicas', () => {
     addPartition(0, [1, 2], [])
     addPartition(1, [2, 3], [2])
@@ -179,6 +201,16 @@ it('the cluster is healthy while the quorum and all partitions have leaders', as
   expect(await health.clusterHealth()).toEqual({ isHealthy: true, status: 'healthy', reasons: [] })
   join(kafkaErrors.REQUEST_TIMED_OUT.withMessage('No leader'))
   expect(await health.clusterHealth()).toMatchObject({ isHealthy: false, status: 'unhealthy' })
+})
+
+it('the cluster is degraded while the leader or this broker knows of an impaired voter', async () => {
+  const voter = { nodeId: 3, directoryId: topicId, reason: 'recovering' }
+  const reasons = [expect.stringContaining('reduced: voter 3 is recovering')]
+  join({ ...quorumOf({ 1: 0, 2: 0, 3: 0 }), impairedVoters: [voter] })
+  expect(await health.clusterHealth()).toEqual({ isHealthy: false, status: 'degraded', reasons })
+  impairedVoters.push(voter)
+  join()
+  expect(await health.clusterHealth()).toEqual({ isHealthy: false, status: 'degraded', reasons })
 })
 
 describe('checkSafeToStop()', () => {

@@ -3,7 +3,7 @@ import type { Clock } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'
 import { isDirectoryOnline } from '@naru/metadata'
-import { isError } from '@naru/model'
+import { describeImpairedVoter, type ImpairedVoter, isError } from '@naru/model'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { shutdownBlockers } from './stop-safety.ts'
 
@@ -26,7 +26,7 @@ const stages = {
 } as const
 
 interface ClusterAccess {
-  readonly metadata: Pick<MetadataRuntime, 'image' | 'isRegistered'>
+  readonly metadata: Pick<MetadataRuntime, 'image' | 'isRegistered' | 'impairedVoters'>
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
 }
 
@@ -67,28 +67,36 @@ export class BrokerHealth {
   }
 
   /**
-   * Like `readiness`, but after a start it also waits until the broker has rejoined its ISRs, so
-   * that an orchestrator does not stop the next broker too early. Later lag does not count.
+   * Like `readiness`, but after a start it also waits until the broker has rejoined its ISRs and
+   * can use its vote, so that an orchestrator does not stop the next broker too early. Later lag
+   * does not count.
    */
   catchUp(): HealthReport {
     const readiness = this.readiness()
     if (!readiness.isHealthy || this.#hasCaughtUp) return readiness
+    const impaired = this.#access?.metadata.impairedVoters ?? []
+    const reasons = impaired.filter(({ nodeId }) => nodeId === this.#nodeId).map(reducedTolerance)
     const lagging = this.#countLaggingReplicas()
-    this.#hasCaughtUp = lagging === 0
-    if (this.#hasCaughtUp) return readiness
-    const reasons = [`Replicas that are not in sync yet: ${lagging}`]
-    return { isHealthy: false, status: 'catching-up', reasons }
+    if (lagging > 0) reasons.push(`Replicas that are not in sync yet: ${lagging}`)
+    this.#hasCaughtUp = reasons.length === 0
+    return this.#hasCaughtUp ? readiness : { isHealthy: false, status: 'catching-up', reasons }
   }
 
-  /** Whether all partitions can be written and read, as far as this broker knows. */
+  /** Whether the quorum and all partitions have leaders, and every voter can use its vote. */
   async clusterHealth(): Promise<HealthReport> {
     if (this.#access === undefined) return this.readiness()
-    const { leaderId, offlinePartitions } = await this.#access.cluster.health()
+    const { metadata, cluster } = this.#access
+    const { leaderId, offlinePartitions } = await cluster.health()
     const reasons: string[] = []
     if (leaderId < 0) reasons.push('The quorum has no leader')
     if (offlinePartitions > 0) reasons.push(`Partitions without a leader: ${offlinePartitions}`)
+    const failure = reasons.length > 0 ? 'unhealthy' : 'degraded'
+    // Only the leader knows whether other voters are recovering.
+    const quorum = leaderId < 0 ? undefined : await cluster.quorum()
+    const isKnown = quorum !== undefined && !isError(quorum) && quorum.impairedVoters.length > 0
+    reasons.push(...(isKnown ? quorum : metadata).impairedVoters.map(reducedTolerance))
     const isHealthy = reasons.length === 0
-    return { isHealthy, status: isHealthy ? 'healthy' : 'unhealthy', reasons }
+    return { isHealthy, status: isHealthy ? 'healthy' : failure, reasons }
   }
 
   /** Whether acks=all writes and the quorum stay available if the broker is stopped now. */
@@ -138,4 +146,8 @@ export class BrokerHealth {
     const remainingMs = Math.round((elapsedMs / recovered) * (total - recovered))
     return { ...report, recovery: { total, recovered, ...(recovered > 0 && { remainingMs }) } }
   }
+}
+
+function reducedTolerance(voter: ImpairedVoter): string {
+  return `Fault tolerance is reduced: ${describeImpairedVoter(voter)}; see docs/guides/RECOVERY.md`
 }

@@ -1,5 +1,5 @@
 /** Administration of the metadata quorum, brokers and features. */
-import type { KafkaError, NodeId, Result, upgradeTypes } from '@naru/model'
+import type { ImpairedVoter, KafkaError, NodeId, Result, upgradeTypes, VoterKey } from '@naru/model'
 
 export interface ReplicaStatus {
   readonly nodeId: NodeId
@@ -18,6 +18,8 @@ export interface QuorumStatus {
   readonly highWatermark: bigint
   readonly voters: readonly ReplicaStatus[]
   readonly observers: readonly ReplicaStatus[]
+  /** The nodes that should have a vote but cannot use it, even while they run. */
+  readonly impairedVoters: readonly ImpairedVoter[]
   /** The voters' endpoints. */
   readonly nodes: readonly {
     readonly nodeId: NodeId
@@ -35,11 +37,6 @@ export interface ClusterHealth {
   readonly offlinePartitions: number
   /** Partitions whose ISR is smaller than their replica set. */
   readonly underReplicatedPartitions: number
-}
-
-export interface VoterKey {
-  readonly nodeId: NodeId
-  readonly directoryId: string
 }
 
 export interface FeatureUpdate {

@@ -12,14 +12,9 @@ import {
   type NodeId,
   type Result,
   upgradeTypes,
+  type VoterKey,
 } from '@naru/model'
-import type {
-  ClusterAdmin,
-  ClusterHealth,
-  FeatureUpdate,
-  QuorumStatus,
-  VoterKey,
-} from './cluster-admin.ts'
+import type { ClusterAdmin, ClusterHealth, FeatureUpdate, QuorumStatus } from './cluster-admin.ts'
 
 type QuorumRejection = NonNullable<Awaited<ReturnType<MetadataRuntime['changeQuorum']>>>
 

@@ -1,6 +1,7 @@
 /** Faults and operator actions injected into a simulated cluster. */
 
 import type { SeededRandom } from '@naru/fakes'
+import { recoveryLevel } from '@naru/metadata'
 import { upgradeTypes } from '@naru/model'
 import type { ClusterNode } from './cluster-node.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
@@ -107,7 +108,7 @@ function replaceEmptyDisk(cluster: SimulatedCluster, random: SeededRandom): void
   cluster.start(node)
 }
 
-/** Operator action after a disk replacement: remove the old voter, then add the new one. */
+/** Replaces voters by hand, which is required below `recoveryLevel` and redundant above. */
 export function replaceLostVoters(cluster: SimulatedCluster, random: SeededRandom): void {
   const voters = cluster.leader?.view?.last?.voters ?? []
   for (const [lostReplica, { disk }] of cluster.replaced) {
@@ -115,6 +116,13 @@ export function replaceLostVoters(cluster: SimulatedCluster, random: SeededRando
     else if (!voters.includes(disk.key) && !cluster.replaced.has(disk.key)) {
       cluster.changeQuorum('add', disk.key, random)
     }
+  }
+}
+
+/** Removes for good a voter whose disk was replaced, which races with its automatic replacement. */
+function dismissLostVoter(cluster: SimulatedCluster, random: SeededRandom): void {
+  for (const lostReplica of cluster.replaced.keys()) {
+    if (random.chance(0.3)) cluster.changeQuorum('remove', lostReplica, random)
   }
 }
 
@@ -138,6 +146,7 @@ function transferLeadership(cluster: SimulatedCluster, random: SeededRandom): vo
 /** Unregisters a broker. A fenced broker that is still running registers again. */
 function unregister(cluster: SimulatedCluster, random: SeededRandom): void {
   const nodeId = random.pick(cluster.nodes).id
+  cluster.expectedVoters.onRequest('unregister', nodeId)
   cluster.submit({ type: 'unregisterBroker', nodeId }, random)
 }
 
@@ -149,6 +158,7 @@ function changeFeatureLevel(cluster: SimulatedCluster, random: SeededRandom): vo
     ['metadata.version', 31, upgrade],
     ['metadata.version', 28, safeDowngrade],
     ['naru.version', 2, upgrade],
+    ['naru.version', recoveryLevel, upgrade],
     ['naru.version', 1, safeDowngrade],
   ] as const)
   const updates = [{ name, level, upgradeType }]
@@ -203,5 +213,10 @@ export const powerLosses: readonly Fault[] = [losePower, loseClusterPower]
  * Faults that lose durable data. Not combined with random voter changes, which could leave the
  * surviving replicas without a majority.
  */
-export const dataLossFaults: readonly Fault[] = [corruptLog, replaceDisk, replaceEmptyDisk]
+export const dataLossFaults: readonly Fault[] = [
+  corruptLog,
+  replaceDisk,
+  replaceEmptyDisk,
+  dismissLostVoter,
+]
 export const voterChanges: readonly Fault[] = [changeVoter]

@@ -7,7 +7,9 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import {
   isActive,
   type MetadataImage,
+  naruVersion,
   type PartitionImage,
+  recoveryLevel,
   uncleanElectionCandidates,
 } from '@naru/metadata'
 import { checkInvariant } from '../raft/raft-history.ts'
@@ -111,11 +113,13 @@ class ClusterSimulation {
     const deadlineMs = cluster.clock.monotonic() + recoveryTimeoutMs
     while (!this.#hasConverged() && cluster.clock.monotonic() < deadlineMs) {
       this.#restart(1)
-      replaceLostVoters(cluster, this.#random)
+      const level = cluster.committedMetadata.image.features.get(naruVersion) ?? recoveryLevel
+      if (level < recoveryLevel) replaceLostVoters(cluster, this.#random)
       clients.step()
       await cluster.runUntil(cluster.clock.monotonic() + 100)
     }
     checkInvariant(this.#hasConverged(), 'progress', () => this.#describe())
+    cluster.expectedVoters.check(cluster.leader?.view?.last?.voters ?? [], cluster.options.voters)
   }
 
   /** Checks that a dead broker is fenced within a bounded time and rejoins after a restart. */
@@ -168,6 +172,7 @@ class ClusterSimulation {
     const keys = incarnations.map(({ node }) => node.disk.key)
     // Replaced disks must have been removed from the voter set.
     if (!leader.view?.last?.voters.every((voter) => keys.includes(voter))) return false
+    if (committedMetadata.image.pendingVoters.size > 0) return false
     // A broker that is shutting down counts as offline.
     if (incarnations.some(({ isStopping }) => isStopping)) return false
     if (!hasAllLeaders(committedMetadata.image)) return false

@@ -16,6 +16,7 @@ import { type ArchivedEntry, LogArchive } from './log-archive.ts'
 import { forbiddenEvents, raftEvents } from './log-events.ts'
 import { MetadataOnlyBroker } from './metadata-only-broker.ts'
 import type { RaftDisk } from './raft-disk.ts'
+import { VoterExpectations } from './voter-expectations.ts'
 
 /** More events than this at a single virtual timestamp indicate a busy loop. */
 const maxEventsPerTimestamp = 5_000
@@ -32,6 +33,7 @@ export class SimulatedCluster implements NodeEnvironment {
   readonly disks = new Map<string, RaftDisk>()
   /** Maps each replica whose disk was replaced to its node. */
   readonly replaced = new Map<string, ClusterNode>()
+  readonly expectedVoters = new VoterExpectations()
   disk: DiskFaults
   events = 0
   #eventsAtTimestamp = 0
@@ -100,9 +102,16 @@ export class SimulatedCluster implements NodeEnvironment {
     const incarnation = random.pick(ready)
     const [nodeId, directoryId = ''] = replica.split('/')
     const target = { nodeId: Number(nodeId), directoryId: kind === 'transfer' ? '' : directoryId }
-    incarnation.runtime?.changeQuorum({ kind, ...target }).catch((error: unknown) => {
-      if (!(error instanceof ConsensusError)) incarnation.unexpectedError ??= error
-    })
+    if (kind !== 'transfer') this.expectedVoters.onRequest(kind, target.nodeId)
+    incarnation.runtime?.changeQuorum({ kind, ...target }).then(
+      (rejection) => {
+        if (kind === 'remove' && rejection === undefined)
+          this.expectedVoters.onRemoved(target.nodeId)
+      },
+      (error: unknown) => {
+        if (!(error instanceof ConsensusError)) incarnation.unexpectedError ??= error
+      },
+    )
   }
 
   /** Submits a controller command through a random node. */

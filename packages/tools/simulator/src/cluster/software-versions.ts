@@ -1,5 +1,5 @@
 /** Two software versions for rolling upgrades, defined by their supported feature levels. */
-import type { SupportedFeature } from '@naru/metadata'
+import { recoveryLevel, type SupportedFeature } from '@naru/metadata'
 
 export interface SoftwareVersion {
   readonly features: readonly SupportedFeature[]
@@ -15,6 +15,6 @@ export const olderVersion: SoftwareVersion = {
 export const newerVersion: SoftwareVersion = {
   features: [
     { name: 'metadata.version', min: 7, max: 31 },
-    { name: 'naru.version', min: 1, max: 2 },
+    { name: 'naru.version', min: 1, max: recoveryLevel },
   ],
 }

@@ -9,13 +9,13 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'bootstrap: waits for every configured voter to respond',
     file: consensus('quorum/bootstrap'),
-    from: '    if (reachable.length === others.length) return [self, ...reachable.map(replicaKey)].sort()\n',
-    to: '    if (reachable.length > 0 || others.length === 0) return [self, ...reachable.map(replicaKey)].sort()\n',
+    from: 'if (reachable.length === others.length) {',
+    to: 'if (reachable.length > 0 || others.length === 0) {',
   },
   {
     rule: 'bootstrap: is skipped if any voter already has state',
     file: consensus('quorum/bootstrap'),
-    from: '    if (reachable.some(({ isEmpty }) => !isEmpty)) return undefined\n',
+    from: '    if (await findCluster()) return undefined\n',
     to: '',
   },
   {
@@ -23,6 +23,26 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('quorum/bootstrap'),
     from: '  if (!voters.has(nodeId) || Math.min(...voters.keys()) !== nodeId) return undefined\n',
     to: '  if (!voters.has(nodeId)) return undefined\n',
+  },
+  {
+    rule: 'voter replacement: the vote is reserved before the lost directory is removed',
+    file: metadata('quorum/voter-replacement'),
+    from: "image.pendingVoters.has(lost.nodeId) ? 'remove' : 'reserve'",
+    to: "'remove'",
+  },
+  {
+    rule: 'voter replacement: a live directory keeps its vote',
+    file: metadata('quorum/voter-replacement'),
+    from: ' && quorum.isSilent(voter)',
+    to: '',
+    detectedBy: 'packages/server/consensus/src/controller/voter-replacement.test.ts',
+  },
+  {
+    rule: "voter replacement: an operator's removal cancels it",
+    file: consensus('controller/voter-replacement'),
+    from: 'image.pendingVoters.has(voter.nodeId) && (isOwed || isVoter)',
+    to: 'false',
+    detectedBy: 'packages/server/consensus/src/controller/voter-replacement.test.ts',
   },
   {
     rule: 'the controller responds only after the records are committed',
@@ -40,7 +60,7 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'a controller activates before transferring leadership',
     file: consensus('controller/leader-operations'),
-    from: '    await this.#options.controller()?.awaitActive()\n',
+    from: '    await controller?.awaitActive()\n',
     to: '',
     detectedBy: 'packages/server/consensus/src/controller/leader-operations.test.ts',
   },

@@ -1,0 +1,44 @@
+/**
+ * Contacts the brokers that have not registered since a quorum recovery, and may not know the
+ * survivor's address. An empty one thereby finds the cluster instead of bootstrapping another, and
+ * one with old metadata learns that it is superseded.
+ */
+import type { Clock, Timer } from '@naru/base'
+import type { MetadataImage } from '@naru/metadata'
+import { contactIntervalMs } from '../quorum/bootstrap.ts'
+
+export interface AbsentBrokersOptions {
+  readonly clock: Clock
+  readonly image: MetadataImage
+  /** Opens a link to the node unless there is one. Never rejects. */
+  readonly connect: (nodeId: number) => Promise<void>
+}
+
+export class AbsentBrokers {
+  readonly #options: AbsentBrokersOptions
+  readonly #connecting = new Set<number>()
+  #timer: Timer | undefined
+
+  constructor(options: AbsentBrokersOptions) {
+    this.#options = options
+    this.#contactAll()
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  #contactAll(): void {
+    const { clock, image, connect } = this.#options
+    const recoveryIndex = image.recovery?.index ?? -1n
+    const absent = [...image.brokers.values()].filter(
+      ({ brokerEpoch }) => brokerEpoch < recoveryIndex,
+    )
+    for (const { nodeId } of absent) {
+      if (this.#connecting.has(nodeId)) continue
+      this.#connecting.add(nodeId)
+      void connect(nodeId).then(() => this.#connecting.delete(nodeId))
+    }
+    if (absent.length > 0) this.#timer = clock.setTimer(contactIntervalMs, () => this.#contactAll())
+  }
+}
