@@ -13,6 +13,12 @@ interface LastEntry {
   readonly lastTerm: bigint
 }
 
+interface Vote {
+  readonly granted: boolean
+  /** The recovery epoch of a restored sender, whose vote counts only if all voters agree (R15). */
+  readonly restoredEpoch?: number
+}
+
 /** Bodies by type, without the envelope. */
 interface MessageBodies {
   /**
@@ -20,9 +26,9 @@ interface MessageBodies {
    * §9.6).
    */
   preVote: LastEntry
-  preVoteReply: { readonly granted: boolean }
+  preVoteReply: Vote
   vote: LastEntry
-  voteReply: { readonly granted: boolean }
+  voteReply: Vote
   append: {
     readonly prevIndex: bigint
     readonly prevTerm: bigint
@@ -42,10 +48,9 @@ interface MessageBodies {
     }
     /** The sender has lost entries and must not count toward the commit index. */
     readonly isRecovering: boolean
-    /**
-     * Number of times the sender has lost entries. An increase invalidates earlier
-     * acknowledgements.
-     */
+    /** The sender is recovering from an older copy of its storage (R15). */
+    readonly isRestored?: boolean
+    /** Increases whenever the sender loses entries, which invalidates its acknowledgements. */
     readonly recoveryEpoch: number
   }
   heartbeat: {

@@ -39,8 +39,14 @@ export class Progress {
   /** When the peer last had the entire log. Undefined if it never had. */
   caughtUpMs: number | undefined
   isRecovering = false
-  /** The highest recovery count that the peer has reported. */
+  /** Whether the peer's acknowledgements count toward the commit index (R12). */
+  isCounted = true
+  /** The peer's storage is an older copy, so it may have forgotten a later term (R15). */
+  isRestored = false
+  /** The highest recovery epoch that the peer has reported. */
   recoveryEpoch = 0
+  /** The peer's recovery cannot end before this index commits. */
+  recoveryBarrier = 0n
   /** Whether a probe is awaiting its response. */
   isProbeInFlight = false
   /** Whether an append must be sent to detect lost messages. It is empty if the window is full. */
@@ -57,6 +63,11 @@ export class Progress {
 
   get state(): ProgressState {
     return this.#state
+  }
+
+  /** When the peer last confirmed this leader's term, which a restored peer cannot do. */
+  get lastConfirmedMs(): number {
+    return this.isRestored ? Number.NEGATIVE_INFINITY : this.lastContactMs
   }
 
   /** Whether the in-flight window has capacity. */

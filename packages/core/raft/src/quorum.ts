@@ -16,12 +16,18 @@ export function reachedByMajority<T extends bigint | number>(
 
 export type Tally = 'won' | 'lost' | 'open'
 
-/** The election outcome given the votes received so far. */
+/**
+ * The election outcome given the votes received so far. A `restored` voter may have forgotten the
+ * entries and votes that make majorities overlap, so its vote counts only if all voters agree (R15).
+ */
 export function tally(
   voters: readonly ReplicaKey[],
   votes: ReadonlyMap<ReplicaKey, boolean>,
+  restored: Pick<ReadonlySet<ReplicaKey>, 'has'> = new Set(),
 ): Tally {
-  const granted = voters.filter((voter) => votes.get(voter) === true).length
+  const grants = voters.filter((voter) => votes.get(voter) === true)
+  const isUnanimous = grants.length === voters.length
+  const granted = grants.filter((voter) => isUnanimous || !restored.has(voter)).length
   const denied = voters.filter((voter) => votes.get(voter) === false).length
   if (granted >= majority(voters.length)) return 'won'
   return denied > voters.length - majority(voters.length) ? 'lost' : 'open'

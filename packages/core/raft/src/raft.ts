@@ -56,6 +56,14 @@ export class Raft {
     return this.#replica.isRecovering
   }
 
+  get isRestored(): boolean {
+    return this.#replica.isRestored
+  }
+
+  get recoveryEpoch(): number {
+    return this.#replica.recoveryEpoch
+  }
+
   get snapshot(): Snapshot | undefined {
     return this.#replica.snapshot
   }
@@ -141,6 +149,16 @@ export class Raft {
   forgetLeader(leader: ReplicaKey, nowMs: number): void {
     this.#replica.nowMs = nowMs
     if (this.leader === leader) this.#follower?.forgetLeader()
+  }
+
+  /**
+   * Reports that the storage is an older copy (R15). `recoveryEpoch` must be durable, and must exceed
+   * every epoch that the replica has ever used, including forgotten ones.
+   */
+  markRestored(recoveryEpoch: number, nowMs: number): void {
+    this.#replica.nowMs = nowMs
+    this.#replica.markRestored(recoveryEpoch)
+    this.#become({ to: 'follower', leader: undefined })
   }
 
   /** The voter set as of `index`, for snapshot metadata. */
@@ -296,7 +314,8 @@ export class Raft {
   #become(transition: Transition): void {
     if (transition === undefined) return
     this.#role.end()
-    if (transition.to === 'leader') this.#role = new Leader(this.#replica)
+    if (transition.to === 'leader')
+      this.#role = new Leader(this.#replica, transition.restoredElectors)
     else if (transition.to === 'follower') {
       this.#role = new Follower(this.#replica, { leader: transition.leader })
     } else {

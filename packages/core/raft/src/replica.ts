@@ -23,8 +23,11 @@ export interface StoredState {
    */
   readonly isRecovering: boolean
   /**
-   * Number of data losses, including the current one. Must be durable before the replica starts.
+   * Set if the replica is recovering because its storage is an older copy, so that it may have
+   * forgotten terms and votes too (R15).
    */
+  readonly isRestored?: boolean
+  /** Increases with each data loss. Must be durable before the replica starts. */
   readonly recoveryEpoch: number
 }
 
@@ -38,7 +41,8 @@ export class Replica {
   /** Added to the election and check-quorum timeouts. */
   timeoutExtensionMs = 0
   isRecovering: boolean
-  readonly recoveryEpoch: number
+  isRestored: boolean
+  recoveryEpoch: number
   chunks: ChunkRequest[] = []
   received: ReceivedChunk[] = []
   reads: { id: number; index: bigint }[] = []
@@ -62,6 +66,7 @@ export class Replica {
     this.#vote = stored.hardState.vote
     this.snapshot = stored.snapshot
     this.isRecovering = stored.isRecovering
+    this.isRestored = stored.isRecovering && stored.isRestored === true
     this.recoveryEpoch = stored.recoveryEpoch
     this.log = new RaftLog(stored.snapshot ?? { index: 0n, term: 0n }, stored.entries)
     const { index, voters } = stored.snapshot ?? { index: 0n, voters: [] }
@@ -81,13 +86,23 @@ export class Replica {
     return this.#vote
   }
 
+  /** A replica with a corrupt log abstains (R12). A restored one casts a weaker vote (R15). */
+  get isAbstaining(): boolean {
+    return this.isRecovering && !this.isRestored
+  }
+
+  /** The fields that mark the vote of a restored replica. */
+  get voteMarker(): { readonly restoredEpoch?: number } {
+    return this.isRestored ? { restoredEpoch: this.recoveryEpoch } : {}
+  }
+
   /**
-   * Whether the replica may campaign: it is not recovering, and it is a voter or its removal is
+   * Whether the replica may campaign: it does not abstain, and it is a voter or its removal is
    * uncommitted. In the latter case it may be the only replica able to commit the change (Raft
    * thesis §4.2.2).
    */
   get isElectable(): boolean {
-    return !this.isRecovering && this.membership.mayVote(this.self, this.log.commitIndex)
+    return !this.isAbstaining && this.membership.mayVote(this.self, this.log.commitIndex)
   }
 
   /** Term and vote are durable. */
@@ -113,6 +128,25 @@ export class Replica {
 
   resetElectionBackoff(): void {
     this.#termsWithoutLeader = 0
+  }
+
+  /** Starts a recovery from an older copy, and drops the messages that predate the discovery. */
+  markRestored(recoveryEpoch: number): void {
+    assert(
+      recoveryEpoch > this.recoveryEpoch,
+      `Recovery epoch must be > ${this.recoveryEpoch}, got ${recoveryEpoch}`,
+    )
+    this.isRecovering = true
+    this.isRestored = true
+    this.recoveryEpoch = recoveryEpoch
+    this.#outbox = []
+    this.#held = []
+  }
+
+  markRecovered(): void {
+    this.isRecovering = false
+    this.isRestored = false
+    this.events.push({ type: 'recovered' })
   }
 
   /** Adopts a higher term and drops the withheld messages of the old one. */

@@ -11,10 +11,11 @@ export function handlePreVote(
   const granted =
     message.term > replica.term &&
     !hasLiveLeader &&
-    !replica.isRecovering &&
+    !replica.isAbstaining &&
     replica.log.isUpToDate(message.lastIndex, message.lastTerm)
   const term = granted ? message.term : replica.term
-  replica.sendImmediately(message.from, { type: 'preVoteReply', granted }, term)
+  const reply = { type: 'preVoteReply', granted, ...replica.voteMarker } as const
+  replica.sendImmediately(message.from, reply, term)
   return granted
 }
 
@@ -30,9 +31,9 @@ export function handleVote(
   const canVote = replica.vote === undefined && leader === undefined
   const granted =
     (canVote || replica.vote === message.from) &&
-    !replica.isRecovering &&
+    !replica.isAbstaining &&
     replica.log.isUpToDate(message.lastIndex, message.lastTerm)
   if (granted) replica.castVote(message.from)
-  replica.send(message.from, { type: 'voteReply', granted })
+  replica.send(message.from, { type: 'voteReply', granted, ...replica.voteMarker })
   return granted
 }

@@ -12,11 +12,14 @@ export class Candidate implements RoleBehavior {
   readonly hasLiveLeader = false
   readonly #replica: Replica
   readonly #votes = new Map<ReplicaKey, boolean>()
+  /** The recovery epoch of each restored voter that has responded. */
+  readonly #restored = new Map<ReplicaKey, number>()
   #isPreVote = true
   #deadlineMs = 0
 
   constructor(replica: Replica, { isTransfer }: { isTransfer: boolean }) {
     this.#replica = replica
+    if (replica.isRestored) this.#restored.set(replica.self, replica.recoveryEpoch)
     if (isTransfer) this.#campaign()
     else this.#requestPreVotes()
   }
@@ -34,6 +37,8 @@ export class Candidate implements RoleBehavior {
     const expectedType = this.#isPreVote ? 'preVoteReply' : 'voteReply'
     if (message.type !== expectedType || this.#isStale(message)) return undefined
     this.#votes.set(message.from, message.granted)
+    if (message.restoredEpoch === undefined) this.#restored.delete(message.from)
+    else this.#restored.set(message.from, message.restoredEpoch)
     return this.#tallyVotes()
   }
 
@@ -82,12 +87,16 @@ export class Candidate implements RoleBehavior {
   }
 
   #tallyVotes(): Transition {
-    const outcome = tally(this.#replica.membership.voters, this.#votes)
+    const { voters } = this.#replica.membership
+    const outcome = tally(voters, this.#votes, this.#restored)
     if (outcome === 'lost') return { to: 'follower', leader: undefined }
     if (outcome === 'open') return undefined
-    if (!this.#isPreVote) return { to: 'leader' }
-    this.#campaign()
-    return undefined
+    if (this.#isPreVote) {
+      this.#campaign()
+      return undefined
+    }
+    const isUnanimous = voters.every((voter) => this.#votes.get(voter) === true)
+    return { to: 'leader', restoredElectors: isUnanimous ? this.#restored : new Map() }
   }
 
   /** Whether the response belongs to an earlier election. */

@@ -72,14 +72,15 @@ export class Follower implements RoleBehavior {
           this.#recoveryTarget = message.recoveryTarget.index
         }
         this.#requestRecoveryIndex()
-        this.#replica.send(message.from, { type: 'heartbeatReply', round: message.round })
+        this.#replyToHeartbeat(message)
         break
       case 'snapshot':
         this.#recordLeaderContact(message.from)
         this.#handleSnapshot(message)
         break
       case 'timeoutNow':
-        if (this.#replica.isElectable) return { to: 'candidate', isTransfer: true }
+        if (this.#replica.isElectable && !this.#replica.isRestored)
+          return { to: 'candidate', isTransfer: true }
         break
       default:
     }
@@ -191,6 +192,12 @@ export class Follower implements RoleBehavior {
     this.#observeDeadlineMs = this.#replica.nowMs + this.#replica.contactTimeoutMs
   }
 
+  /** A restored replica may have forgotten a later term, so it confirms no reads (R15). */
+  #replyToHeartbeat({ from, round }: MessageOf<'heartbeat'>): void {
+    const { isRestored } = this.#replica
+    this.#replica.send(from, { type: 'heartbeatReply', round: isRestored ? 0 : round })
+  }
+
   #handleAppend(message: MessageOf<'append'>): void {
     const { log } = this.#replica
     const { prevIndex, prevTerm, entries } = message
@@ -275,11 +282,10 @@ export class Follower implements RoleBehavior {
 
   /** Ends recovery once all lost entries are committed and durable locally again (R12). */
   #endRecovery(): void {
-    const { log, isRecovering, events } = this.#replica
+    const { log, isRecovering } = this.#replica
     if (!isRecovering || this.#recoveryTarget === undefined) return
     if (min(log.commitIndex, log.durableIndex) < this.#recoveryTarget) return
-    this.#replica.isRecovering = false
-    events.push({ type: 'recovered' })
+    this.#replica.markRecovered()
     this.#isReplyPending = true
     this.#acknowledgedIndex = -1n
   }
@@ -293,8 +299,9 @@ export class Follower implements RoleBehavior {
 
   #reply(body: Pick<MessageOf<'appendReply'>, 'matchIndex' | 'rejected'>): void {
     if (this.#leader === undefined) return
-    const { isRecovering, recoveryEpoch } = this.#replica
-    this.#replica.send(this.#leader, { type: 'appendReply', ...body, isRecovering, recoveryEpoch })
+    const { isRecovering, isRestored, recoveryEpoch } = this.#replica
+    const recovery = { isRecovering, recoveryEpoch, ...(isRestored && { isRestored }) }
+    this.#replica.send(this.#leader, { type: 'appendReply', ...body, ...recovery })
   }
 
   #discoverLeader(): void {

@@ -42,6 +42,8 @@ export class Leader implements RoleBehavior {
   readonly #reads: ReadIndex
   /** Index of the first entry of the current term. */
   readonly #termStart: bigint
+  /** The restored voters that elected this leader unanimously, with their recovery epochs. */
+  readonly #restoredElectors: ReadonlyMap<ReplicaKey, number>
   #nextHeartbeatMs: number
   #isHeartbeatDue = true
   #checkQuorumDeadlineMs: number
@@ -52,8 +54,11 @@ export class Leader implements RoleBehavior {
     | { readonly target: ReplicaKey; readonly deadlineMs: number; isSent: boolean }
     | undefined
 
-  constructor(replica: Replica) {
+  constructor(replica: Replica, restoredElectors: ReadonlyMap<ReplicaKey, number>) {
     this.#replica = replica
+    this.#restoredElectors = restoredElectors
+    // The election has shown that no voter has more than this replica (R15).
+    if (replica.isRestored) replica.markRecovered()
     replica.resetElectionBackoff()
     this.#reads = new ReadIndex(replica.options.limits.reads)
     this.#nextHeartbeatMs = replica.nowMs + replica.options.heartbeatMs
@@ -277,7 +282,8 @@ export class Leader implements RoleBehavior {
     const commitIndex = min(matchIndex, log.commitIndex)
     const { round } = this.#reads
     const { isRecovering, recoveryEpoch } = progress
-    const includesRecoveryIndex = isRecovering && this.#hasCommittedInTerm
+    const includesRecoveryIndex =
+      isRecovering && this.#hasCommittedInTerm && log.commitIndex >= progress.recoveryBarrier
     const recoveryTarget = includesRecoveryIndex
       ? { recoveryTarget: { recoveryEpoch, index: log.commitIndex } }
       : {}
@@ -315,7 +321,14 @@ export class Leader implements RoleBehavior {
     if (message.recoveryEpoch < progress.recoveryEpoch) return
     const hasLostEntries = message.recoveryEpoch > progress.recoveryEpoch
     progress.recoveryEpoch = message.recoveryEpoch
+    const isRestored = message.isRestored === true
+    // After a unanimous election, the peer knows of no later term and its acknowledgements count.
+    const isElector = this.#restoredElectors.get(message.from) === message.recoveryEpoch
     progress.isRecovering = message.isRecovering
+    progress.isRestored = isRestored && !isElector
+    progress.isCounted = !message.isRecovering || (isRestored && isElector)
+    // R15: only a new commit proves that this leader was not deposed in a term that the peer forgot.
+    if (hasLostEntries && isRestored) progress.recoveryBarrier = this.#append([{ kind: 'noop' }])
     const { rejected } = message
     const { log } = this.#replica
     if (hasLostEntries) progress.onEntriesLost((rejected?.prevIndex ?? log.lastIndex) + 1n)
@@ -352,7 +365,7 @@ export class Leader implements RoleBehavior {
   #durableIndexOf(voter: ReplicaKey): bigint {
     if (voter === this.#replica.self) return this.#replica.log.durableIndex
     const progress = this.#progress.get(voter)
-    return progress === undefined || progress.isRecovering ? 0n : progress.matchIndex
+    return progress?.isCounted === true ? progress.matchIndex : 0n
   }
 
   #releaseUncommittedBytes(previousCommitIndex: bigint): void {
@@ -386,7 +399,7 @@ export class Leader implements RoleBehavior {
   #checkQuorum(): Transition {
     const { membership, nowMs, contactTimeoutMs, self } = this.#replica
     const lastContactMs = reachedByMajority(membership.voters, (voter) =>
-      voter === self ? nowMs : (this.#progress.get(voter)?.lastContactMs ?? 0),
+      voter === self ? nowMs : (this.#progress.get(voter)?.lastConfirmedMs ?? 0),
     )
     // The current deadline includes earlier pauses.
     const timeoutAtMs = (lastContactMs ?? nowMs) + contactTimeoutMs

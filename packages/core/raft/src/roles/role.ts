@@ -9,7 +9,7 @@ export type Transition =
   | { readonly to: 'follower'; readonly leader: ReplicaKey | undefined }
   /** A leadership transfer skips the pre-vote. */
   | { readonly to: 'candidate'; readonly isTransfer: boolean }
-  | { readonly to: 'leader' }
+  | { readonly to: 'leader'; readonly restoredElectors: ReadonlyMap<ReplicaKey, number> }
 
 /** Role-specific behavior. Receives only messages of the current term, excluding vote requests. */
 export interface RoleBehavior {

@@ -17,8 +17,8 @@ export const raftMutations: readonly Mutation[] = [
   {
     rule: 'R1: a vote requires an up-to-date log (Raft §5.4.1)',
     file: raft('voting'),
-    from: '    !replica.isRecovering &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  if (granted)',
-    to: '    !replica.isRecovering\n  if (granted)',
+    from: '    !replica.isAbstaining &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  if (granted)',
+    to: '    !replica.isAbstaining\n  if (granted)',
   },
   {
     rule: 'R1: responses wait until the term and vote are durable',
@@ -165,8 +165,8 @@ export const raftMutations: readonly Mutation[] = [
   {
     rule: 'R10: a voter may campaign until its removal commits (thesis §4.2.2)',
     file: raft('replica'),
-    from: '    return !this.isRecovering && this.membership.mayVote(this.self, this.log.commitIndex)\n',
-    to: '    return !this.isRecovering && this.membership.isVoter(this.self)\n',
+    from: '    return !this.isAbstaining && this.membership.mayVote(this.self, this.log.commitIndex)\n',
+    to: '    return !this.isAbstaining && this.membership.isVoter(this.self)\n',
     detectedBy: 'packages/core/raft',
   },
   {
@@ -179,17 +179,17 @@ export const raftMutations: readonly Mutation[] = [
   {
     rule: 'R12: a recovering replica does not vote',
     file: raft('voting'),
-    from: '    !replica.isRecovering &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  if (granted)',
+    from: '    !replica.isAbstaining &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  if (granted)',
     to: '    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  if (granted)',
     and: {
-      from: '    !replica.isRecovering &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  const term',
+      from: '    !replica.isAbstaining &&\n    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  const term',
       to: '    replica.log.isUpToDate(message.lastIndex, message.lastTerm)\n  const term',
     },
   },
   {
     rule: 'R12: a recovering replica does not count toward the quorum',
     file: raft('roles/leader'),
-    from: '    return progress === undefined || progress.isRecovering ? 0n : progress.matchIndex\n',
+    from: '    return progress?.isCounted === true ? progress.matchIndex : 0n\n',
     to: '    return progress === undefined ? 0n : progress.matchIndex\n',
     detectedBy: 'packages/core/raft',
   },

@@ -42,6 +42,7 @@ class RaftSimulation {
       heal,
       corruptLog,
       replaceDisk,
+      restoreDisk,
       changeVoters,
       transferLeadership,
       suspectLeader,
@@ -239,6 +240,28 @@ function corruptLog(simulation: RaftSimulation): void {
   const { leader } = simulation.cluster
   if (leader === undefined || simulation.random.chance(0.5)) return
   simulation.cluster.queue.schedule(simulation.random.below(400), () => leader.crash())
+}
+
+/**
+ * Backs up a replica and later restarts it from the backup, whatever has become of the others. With
+ * fewer than three voters, or another data loss, the entries would have no other copy.
+ */
+function restoreDisk(simulation: RaftSimulation): void {
+  const { cluster, random, replaced } = simulation
+  const replica = simulation.randomReplica()
+  if (replica === undefined || !canTolerateDataLoss(simulation)) return
+  const restore = replica.disk.backUp()
+  const voters = replica.raft?.voters.join()
+  cluster.queue.schedule(random.below(4_000), () => {
+    const isIntact = ({ key, disk, raft }: SimulatedReplica) =>
+      replaced.has(key) || (!disk.isRecovering && (raft?.voters.join() ?? voters) === voters)
+    const hasLostVoter = voters?.split(',').some((key) => replaced.has(key))
+    if (hasLostVoter || replaced.has(replica.key) || cluster.queue.nowMs > faultPhaseMs) return
+    if (!cluster.replicas.values().every(isIntact)) return
+    replica.crash()
+    restore()
+    replica.start()
+  })
 }
 
 /** Restarts a node with an empty disk, as a new, non-voting replica. */

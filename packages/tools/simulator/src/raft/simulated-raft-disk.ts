@@ -12,8 +12,9 @@ export class SimulatedDisk {
   /** The prefix hash of each entry, parallel to `entries`. */
   #hashes: number[] = []
   isRecovering = false
+  isRestored = false
   recoveryEpoch = 0
-  /** Terms of the entries lost to corruption, by index, until recovery completes. */
+  /** Terms of the entries lost to corruption or a restore, by index, until recovery completes. */
   readonly #lost = new Map<bigint, bigint>()
   readonly #key: string
   readonly #history: RaftHistory
@@ -64,12 +65,19 @@ export class SimulatedDisk {
 
   /** Returns the state recovered at startup: the snapshot and the entries that extend it. */
   load() {
-    const { hardState, snapshot, isRecovering, recoveryEpoch } = this
+    const { hardState, snapshot, isRecovering, isRestored, recoveryEpoch } = this
     if (snapshot !== undefined) {
       if (entriesAfter(snapshot, this.entries).length === 0) this.#startAt(snapshot.index)
       else this.compact(snapshot.index)
     }
-    return { hardState, snapshot, entries: [...this.entries], isRecovering, recoveryEpoch }
+    return {
+      hardState,
+      snapshot,
+      entries: [...this.entries],
+      isRecovering,
+      isRestored,
+      recoveryEpoch,
+    }
   }
 
   /** Corrupts the last `count` entries, so that the replica restarts in recovery. */
@@ -82,8 +90,23 @@ export class SimulatedDisk {
     this.recoveryEpoch++
   }
 
+  /** Copies the disk. The returned function restores it, so that the replica restarts in recovery. */
+  backUp(): () => void {
+    const { hardState, snapshot, baseIndex } = this
+    const [entries, hashes] = [[...this.entries], [...this.#hashes]]
+    return () => {
+      for (const { index, term } of this.entries) this.#lost.set(index, term)
+      Object.assign(this, { hardState, snapshot, baseIndex, entries })
+      this.#hashes = hashes
+      this.isRecovering = true
+      this.isRestored = true
+      this.recoveryEpoch++
+    }
+  }
+
   markRecovered(): void {
     this.isRecovering = false
+    this.isRestored = false
     this.#lost.clear()
   }
 
