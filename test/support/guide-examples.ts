@@ -5,6 +5,8 @@ import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { root } from './sources.ts'
 
+const naruAlias = `naru() { '${process.execPath}' '${root}/packages/apps/cli/bin/naru.js' "$@"; }`
+
 /**
  * Runs every `$ curl` command of a page in order, and compares its output with the lines below it.
  * Whitespace is ignored, and `...` matches anything. `addresses` replaces the page's addresses.
@@ -37,11 +39,30 @@ export async function runConsoleExamples(
 ): Promise<void> {
   const blocks = readFileSync(join(root, page), 'utf8').match(/(?<=^```console\n).*?(?=^```)/gms)
   const session = blocks?.slice(0, maxBlocks).join('') ?? ''
-  const alias = `naru() { '${process.execPath}' '${root}/packages/apps/cli/bin/naru.js' "$@"; }`
-  const script = [alias, ...(session.match(/(?<=^\$ ).*/gm) ?? ['false'])].join('\n')
+  const script = [naruAlias, ...(session.match(/(?<=^\$ ).*/gm) ?? ['false'])].join('\n')
   const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script], {
     env,
     cwd: env.INIT_CWD,
   })
   expect(stdout).toBe(session.replace(/^\$ .*\n/gm, ''))
+}
+
+/** The lines of the `sh` blocks in one section of a page, without its subsections. */
+export function commandsOf(page: string, heading: string): string[] {
+  const sections = readFileSync(join(root, page), 'utf8').split(/^##+ /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`))
+  const blocks = section?.match(/(?<=^```sh\n).*?(?=\n```)/gms)
+  if (!blocks) throw new Error(`${page} has no commands under the heading "${heading}"`)
+  return blocks.flatMap((block) => block.split(/(?<!\\)\n/))
+}
+
+/** Runs commands of a page in a shell, with its `paths` replaced. Resolves with their output. */
+export async function runCommands(
+  commands: readonly string[],
+  { paths = {}, env }: { paths?: Readonly<Record<string, string>>; env: NodeJS.ProcessEnv },
+): Promise<string> {
+  let script = [naruAlias, ...commands].join('\n')
+  for (const [from, to] of Object.entries(paths)) script = script.replaceAll(from, to)
+  const options = { env: { PATH: process.env['PATH'], ...env } }
+  return (await promisify(execFile)('/bin/sh', ['-ec', script], options)).stdout
 }

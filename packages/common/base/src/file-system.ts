@@ -34,6 +34,11 @@ export interface FileSystem {
   ): Promise<{ sizeBytes: number; isDirectory: boolean; modifiedMs: number } | undefined>
   /** Describes the entry itself, without following a symbolic link. Undefined when absent. */
   lstat(path: string): Promise<EntryStatus | undefined>
+  /**
+   * Identifies an existing file. The id survives writes, renames, reboots and snapshots of the
+   * volume, but a copy of the file has another.
+   */
+  fileId(path: string): Promise<string>
   /** The absolute path with symbolic links resolved. Its last components need not exist. */
   realPath(path: string): Promise<string>
   /**

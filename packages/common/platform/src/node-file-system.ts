@@ -123,6 +123,16 @@ export const nodeFileSystem: FileSystem = {
     }
   },
 
+  async fileId(path) {
+    const stat = (target: string) =>
+      operate<fs.BigIntStats>('stat', target, (done) => fs.stat(target, { bigint: true }, done))
+    const [file, parent] = await Promise.all([stat(path), stat(dirname(path))])
+    // Inodes are reused, so the creation time is included. Without `statx`, Node reports the change
+    // time in its place, which shows on the directory: it changed when the file was created.
+    const hasCreationTime = parent.birthtimeNs !== parent.ctimeNs
+    return hasCreationTime ? `${file.ino}:${file.birthtimeNs}` : `${file.ino}`
+  },
+
   async realPath(path) {
     const resolved = await ignoreErrorCodes(
       dirname(path) === path ? [] : ['ENOENT'],

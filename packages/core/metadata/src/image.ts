@@ -29,6 +29,8 @@ export interface DeletedTopic {
 export interface MetadataImage {
   clusterId: string
   readonly brokers: Map<NodeId, BrokerImage>
+  /** Outlive a registration, because the next one is checked against them. */
+  readonly storageGenerations: Map<NodeId, RecordOf<'storageGenerations'>['generations']>
   readonly topics: Map<string, TopicImage>
   readonly topicsById: Map<TopicId, TopicImage>
   /** Keyed by {@link configKey}. Resources without overrides are absent. */
@@ -58,6 +60,7 @@ export function emptyImage(): MetadataImage {
   return {
     clusterId: '',
     brokers: new Map(),
+    storageGenerations: new Map(),
     topics: new Map(),
     topicsById: new Map(),
     configs: new Map(),
@@ -82,6 +85,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
   return {
     clusterId: image.clusterId,
     brokers: new Map(image.brokers),
+    storageGenerations: new Map(image.storageGenerations),
     topics: new Map(topics.map((topic) => [topic.name, topic])),
     topicsById: new Map(topics.map((topic) => [topic.topicId, topic])),
     configs: new Map([...image.configs].map(([key, settings]) => [key, new Map(settings)])),

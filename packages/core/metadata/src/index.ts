@@ -5,6 +5,7 @@ export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'
 export type { RegisteredDirectory, ShutdownKind } from './brokers/registration.ts'
 export { validateFeatureLevels } from './brokers/registration.ts'
+export { metadataStorageId, reportedGeneration } from './brokers/storage-generations.ts'
 export {
   decodeCommand,
   decodeResult,
@@ -39,6 +40,7 @@ export { hasReassignments } from './partitions/reassignment.ts'
 export { directoryOf, isActive, isDirectoryOnline } from './partitions/replicas.ts'
 export type { Candidate, LogEndQuery, LogEnds } from './partitions/unclean-elections.ts'
 export {
+  awaitsAllReplicas,
   mayNeedUncleanElection,
   uncleanElectionCandidates,
   uncleanElectionKey,
@@ -64,6 +66,7 @@ export {
   directoryGuardLevel,
   encodingLevel,
   initialFeatureRecords,
+  isRecoveryEnabled,
   naruVersion,
   recoveryLevel,
   supportedFeatures,

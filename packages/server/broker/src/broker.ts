@@ -31,6 +31,7 @@ import { startPartitions } from './partitions.ts'
 import { createResources } from './resources/resources.ts'
 import { createServices, type Services } from './services.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
+import { StorageGenerations } from './storage/storage-generations.ts'
 
 export interface Broker extends AsyncDisposable {
   readonly nodeId: number
@@ -90,8 +91,10 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const { storage, identity } = await acquireStorage(options, disposables)
   const http = await startHttpListener(options, disposables)
   const history = new PartitionHistory()
-  const hooks = metadataHooks(options, components, history)
+  const generations = await StorageGenerations.open(options, identity.directoryId)
+  const hooks = metadataHooks(options, components, { history, generations })
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
+  disposables.use(generations)
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
   metrics.attachMetadata(metadata)
@@ -101,6 +104,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
     components,
     disposables,
     storage,
+    generations,
   })
   const services = createServices(options, { ...local, metadata, storage, health, history })
   components.logEnds = services.logEnds
@@ -121,6 +125,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
     grpc: addresses.grpc?.advertised,
     directories: services.directories,
     offlineIds: storage.offlineIds,
+    generations,
     onRegistered: (brokerEpoch) => services.replication.onRegistered(brokerEpoch),
   })
   gate.open()
@@ -136,6 +141,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
     [Symbol.asyncDispose]: async () => {
       health.stage = 'stopping'
       for (const reserve of options.diskReserves.values()) await reserve.stop()
+      await generations.flush()
       await metadata.membership.leave()
       await stop.disposeAsync()
     },
@@ -173,9 +179,10 @@ async function startClientListeners(
 function metadataHooks(
   { config, policy, metrics }: BrokerContext,
   components: BrokerComponents,
-  history: PartitionHistory,
+  { history, generations }: { history: PartitionHistory; generations: StorageGenerations },
 ): Parameters<typeof openMetadata>[2] {
   return {
+    localGeneration: generations,
     configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
     onEvents: (events) => {
       history.record(events)
@@ -184,6 +191,7 @@ function metadataHooks(
     },
     onApplied: (records) => {
       policy.onMetadataRecords(records)
+      generations.onMetadataRecords(records)
       components.groups?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()

@@ -10,6 +10,7 @@ import { isAssignedLog, type TopicConfigs } from '@naru/services'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
+import type { StorageGenerations } from './storage/storage-generations.ts'
 
 /** Opens the log directories, keyed by id. `onFailed` is called if one fails after startup. */
 export async function openLogDirectories(
@@ -18,13 +19,15 @@ export async function openLogDirectories(
     readonly metadata: MetadataRuntime
     readonly topicConfigs: TopicConfigs
     readonly storage: BrokerStorage
+    readonly generations: StorageGenerations
     readonly disposables: AsyncDisposableStack
     readonly onRecovering: (progress: RecoveryProgress) => void
     readonly onFailed: (directory: LogDirectory) => void
   },
 ): Promise<ReadonlyMap<string, LogDirectory>> {
   const { config, logger, fileSystem, descriptors } = options
-  const { metadata, topicConfigs, storage, disposables, onRecovering, onFailed } = components
+  const { metadata, topicConfigs, storage, generations, disposables } = components
+  const { onRecovering, onFailed } = components
   const openFiles = new OpenFiles(fileSystem, descriptors.segments)
   disposables.defer(() => openFiles.closeAll())
   const { image } = metadata
@@ -55,7 +58,10 @@ export async function openLogDirectories(
       isAssigned: (name, topicId) =>
         isAssignedLog(image, { nodeId, name, topicId, otherDirectories }),
       onRecovering,
-      onSync: options.metrics.onSync,
+      onSync: (kind, durationMs) => {
+        options.metrics.onSync(kind, durationMs)
+        generations.onWrite(id)
+      },
       onOffline: (error) => handleFailure(directory, error),
     })
     disposables.defer(async () => {
@@ -63,6 +69,7 @@ export async function openLogDirectories(
       if (directory.offline === undefined) await markCleanShutdown(options, metadata, path)
     })
     directories.set(id, directory)
+    generations.onOpened(image, id, directory)
   }
   for (const [id, path] of paths) await storage.attempt(path, () => open(id, path))
   if (storage.offlineIds.length > 0) metadata.membership.directoriesFailed(storage.offlineIds)

@@ -13,6 +13,7 @@ import {
   recordRegistrationAttempt,
   writeSession,
 } from './session-file.ts'
+import type { StorageGenerations } from './storage/storage-generations.ts'
 
 /** The log directories by id. */
 export type Directories = ReadonlyMap<string, Pick<LogDirectory, 'path' | 'offline'>>
@@ -27,12 +28,13 @@ export async function joinCluster(
     readonly directories: Directories
     /** Log directories that were not opened. */
     readonly offlineIds: readonly string[]
+    readonly generations: StorageGenerations
     /** Called after the initial registration and after each re-registration. */
     readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
   },
 ): Promise<void> {
   const { config, fileSystem, bootId } = options
-  const { listeners, grpc, directories, offlineIds, onRegistered } = components
+  const { listeners, grpc, directories, offlineIds, generations, onRegistered } = components
   const internal = config.internal === undefined ? undefined : metadata.internalAddress
   const endpoints = [
     ...advertisedEndpoints(config, listeners),
@@ -50,12 +52,16 @@ export async function joinCluster(
         registered: metadata.image.brokers.get(config.nodeId),
       })),
       ...offlineIds.map(offlineDirectory),
-    ],
+    ].map((directory): RegisteredDirectory => {
+      const isRestored = generations.restoredIds.has(directory.directoryId)
+      return isRestored ? { ...directory, shutdownKind: 'restored' } : directory
+    }),
   })
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
     for (const [, { path }] of onlineDirectories(directories))
       await writeSession(fileSystem, path, session)
+    await generations.onRegistered(metadata)
     await onRegistered(brokerEpoch)
   })
   await metadata.membership.requestUnfence()

@@ -24,7 +24,12 @@ import { metadataLogMissing } from './storage/validation.ts'
 interface MetadataDependencies
   extends Pick<
     MetadataNodeOptions,
-    'acceptReplication' | 'handleBrokerRequest' | 'logEnds' | 'onEvents' | 'onApplied'
+    | 'acceptReplication'
+    | 'handleBrokerRequest'
+    | 'logEnds'
+    | 'onEvents'
+    | 'onApplied'
+    | 'localGeneration'
   > {
   readonly configDefault: (name: string) => string
 }

@@ -6,6 +6,7 @@ import {
   DeletionConfirmations,
   GroupConfigs,
   type GroupCoordinators,
+  HighWatermarkCheckpoint,
   Partitions,
   type PartitionsOptions,
   TopicConfigs,
@@ -17,6 +18,7 @@ import { createGroups } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
+import type { StorageGenerations } from './storage/storage-generations.ts'
 import { createTransactions } from './transactions.ts'
 
 export interface PartitionComponents extends TransactionComponents {
@@ -34,13 +36,14 @@ interface Dependencies {
   readonly components: BrokerComponents
   readonly disposables: AsyncDisposableStack
   readonly storage: BrokerStorage
+  readonly generations: StorageGenerations
 }
 
 /** Resolves once the local replicas reflect the metadata image. */
 export async function startPartitions(
   options: BrokerContext,
   metadata: MetadataRuntime,
-  { components, disposables, storage }: Dependencies,
+  { components, disposables, storage, generations }: Dependencies,
 ): Promise<PartitionComponents> {
   const { config, logger, health, metrics } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
@@ -50,10 +53,12 @@ export async function startPartitions(
     topicConfigs,
     disposables,
     storage,
+    generations,
     onRecovering: (progress) => health.onRecoveryProgress(progress),
     onFailed: (directory) => components.partitions?.onDirectoryFailure(directory),
   })
   await startDiskReserves(options, directories, disposables)
+  const highWatermarks = disposables.use(await openHighWatermarks(options, generations))
   const replication = disposables.use(createReplication(replicationOptions(options), metadata))
   const partitions = new Partitions({
     nodeId: config.nodeId,
@@ -63,6 +68,7 @@ export async function startPartitions(
     deps: {
       ...replication.deps,
       traffic: metrics.traffic,
+      savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)
@@ -86,6 +92,7 @@ export async function startPartitions(
   await metadata.follow(
     withFeatureLevel(partitions, () => storage.applyFeatureLevel(metadata.image)),
   )
+  highWatermarks.start(() => partitions.all())
   for (const { reserve } of directories.values()) {
     reserve?.watch(() => {
       // Creates the replicas that were deferred while the disk was full.
@@ -108,6 +115,21 @@ function withFeatureLevel(
       await replicas.applyRecords(records)
     },
   }
+}
+
+async function openHighWatermarks(
+  options: BrokerContext,
+  { restoredIds }: StorageGenerations,
+): Promise<HighWatermarkCheckpoint> {
+  const { config } = options
+  const intervalMs = config.number('replica.high.watermark.checkpoint.interval.ms')
+  const checkpoint = new HighWatermarkCheckpoint({
+    ...options,
+    directory: config.metadataDir,
+    intervalMs,
+  })
+  await (restoredIds.size > 0 ? checkpoint.discard() : checkpoint.load())
+  return checkpoint
 }
 
 /** Only for directories that are in use: starting a reserve writes its ballast file. */

@@ -14,6 +14,7 @@ import { type NodeId, parseThrottleRate, reassignmentThrottleKey } from '@naru/m
 import { BatchCacheBudget, LeaderStreams, ReplicationServer, Throttle } from '@naru/replication'
 import {
   BatchStreamer,
+  DivergedReplicas,
   IsrProposals,
   LostReplicas,
   type Partitions,
@@ -74,6 +75,7 @@ export function createReplication(
     },
   })
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
+  const diverged = new DivergedReplicas({ nodeId, metadata, clock })
   const deps: ReplicaDependencies = {
     nodeId,
     clock,
@@ -88,6 +90,7 @@ export function createReplication(
     onLeadership: () => state.server?.onLeadershipChange(),
     onProposalDue: (replica) => proposals.add(replica),
     onCorruption: (replica) => state.lost?.add(replica),
+    onDiverged: (follower) => diverged.add(follower),
     ...throttleDeps,
   }
   const scheduleLagCheck = (partitions: Partitions) => {
@@ -118,6 +121,7 @@ export function createReplication(
     [Symbol.dispose]: () => {
       state.lagTimer?.cancel()
       state.lost?.stop()
+      diverged.stop()
       streams.stop()
       state.server?.stop()
       for (const throttle of Object.values(throttles)) throttle.stop()

@@ -76,6 +76,7 @@ export class MetadataNode implements AsyncDisposable {
       clusterId: () => node.stateMachine.image.clusterId,
       recoveredAtMs: () => node.stateMachine.image.recovery?.timestampMs ?? 0n,
       addressesIn: internalAddressesIn,
+      image: node.stateMachine.image,
       registeredAddress: (nodeId) => {
         const broker = node.stateMachine.image.brokers.get(nodeId)
         return broker === undefined ? undefined : internalAddressOf(broker)

@@ -218,10 +218,12 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
           from: '',
           to: '',
           term: '0',
+          toGeneration: '0',
           appendReply: {
             matchIndex: '0',
             rejected: undefined,
             isRecovering: false,
+            isRestored: false,
             recoveryEpoch: 0,
           },
         },

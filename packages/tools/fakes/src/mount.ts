@@ -20,6 +20,7 @@ export function mount(mounts: ReadonlyMap<string, FileSystem>): FileSystem {
     readFile: (path) => at(path).readFile(path),
     stat: (path) => at(path).stat(path),
     lstat: (path) => at(path).lstat(path),
+    fileId: (path) => at(path).fileId(path),
     realPath: (path) => at(path).realPath(path),
     isLocked: (path) => at(path).isLocked(path),
     diskSpace: (path) => at(path).diskSpace(path),

@@ -73,32 +73,34 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /** Durably creates a file and its parent directories, without taking virtual time. */
-  install(path: string, content: string): void {
-    let directory = this.#root
-    for (const name of path.split('/').slice(1, -1)) {
-      const child = directory.names.get(name) ?? new SimulatedDirectory()
-      directory.change((names) => names.set(name, child))
-      directory.sync()
-      directory = child as SimulatedDirectory
-    }
+  install(path: string, content: string | Buffer): SimulatedFile {
+    const directory = this.#installDirectory(path.slice(0, path.lastIndexOf('/')))
     const file = new SimulatedFile()
     file.write(0, Buffer.from(content))
     file.sync()
     directory.change((names) => names.set(nameOf(path), file))
     directory.sync()
+    return file
+  }
+
+  /**
+   * Durably copies what the page cache shows to an empty disk. A snapshot of the volume keeps the
+   * file ids, and a copy of the files does not.
+   */
+  copyTo(target: SimulatedDisk, { isSnapshot }: { isSnapshot: boolean }): void {
+    for (const [path, node] of this.#nodes()) {
+      if (node.kind === 'directory') target.#installDirectory(path)
+      else {
+        const file = target.install(path, node.cached)
+        file.modifiedMs = node.modifiedMs
+        if (isSnapshot) file.id = node.id
+      }
+    }
   }
 
   /** The paths of all files. */
   paths(): string[] {
-    const paths: string[] = []
-    const visit = (path: string, directory: SimulatedDirectory) => {
-      for (const [name, node] of directory.names) {
-        if (node.kind === 'file') paths.push(`${path}/${name}`)
-        else visit(`${path}/${name}`, node)
-      }
-    }
-    visit('', this.#root)
-    return paths
+    return [...this.#nodes()].filter(([, { kind }]) => kind === 'file').map(([path]) => path)
   }
 
   async open(path: string, mode: 'read' | 'update' | 'write' | 'create'): Promise<File> {
@@ -200,6 +202,14 @@ export class SimulatedDisk implements FileSystem {
     }
   }
 
+  fileId(path: string): Promise<string> {
+    return this.#execute('stat', path, () => {
+      const file = this.#existing(path)
+      file.id ??= this.#random.bytes(8).toString('hex')
+      return file.id
+    })
+  }
+
   realPath(path: string): Promise<string> {
     return Promise.resolve(path)
   }
@@ -214,6 +224,24 @@ export class SimulatedDisk implements FileSystem {
 
   diskSpace(): Promise<{ totalBytes: number; usableBytes: number }> {
     return Promise.resolve({ totalBytes: 2 ** 40, usableBytes: 2 ** 39 })
+  }
+
+  *#nodes(path = '', directory = this.#root): Generator<readonly [string, SimulatedNode]> {
+    for (const [name, node] of directory.names) {
+      yield [`${path}/${name}`, node]
+      if (node.kind === 'directory') yield* this.#nodes(`${path}/${name}`, node)
+    }
+  }
+
+  #installDirectory(path: string): SimulatedDirectory {
+    let directory = this.#root
+    for (const name of path.split('/').slice(1)) {
+      const child = directory.names.get(name) ?? new SimulatedDirectory()
+      directory.change((names) => names.set(name, child))
+      directory.sync()
+      directory = child as SimulatedDirectory
+    }
+    return directory
   }
 
   #endProcess(): void {

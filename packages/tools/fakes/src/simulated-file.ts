@@ -11,6 +11,8 @@ type Change =
 export class SimulatedFile {
   readonly kind = 'file'
   modifiedMs = 0
+  /** Assigned on first use. */
+  id: string | undefined
   #cached = new FileContent()
   readonly #durable = new FileContent()
   /** Changes since the last sync, in order. */

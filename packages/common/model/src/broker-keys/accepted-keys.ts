@@ -183,7 +183,6 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     keys: {
       'log.flush.offset.checkpoint.interval.ms': ['int', '60000'],
       'log.flush.start.offset.checkpoint.interval.ms': ['int', '60000'],
-      'replica.high.watermark.checkpoint.interval.ms': ['long', '5000'],
     },
   },
   {

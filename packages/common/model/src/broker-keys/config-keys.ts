@@ -99,6 +99,13 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
       'Ids of directories whose data is permanently lost. Their replicas are recreated in the remaining directories. Has no effect on an intact directory.',
   },
   {
+    name: 'naru.storage.restored',
+    ...boolean,
+    default: 'false',
+    documentation:
+      'Declares that the directories were restored from a backup or snapshot, so that they are not trusted to be complete. Needed for one startup only.',
+  },
+  {
     name: 'num.partitions',
     ...int,
     default: '1',
@@ -112,6 +119,14 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     min: 1,
     documentation:
       'Default replication factor of new topics. Unless set explicitly, it is capped at the number of brokers.',
+  },
+  {
+    name: 'replica.high.watermark.checkpoint.interval.ms',
+    ...long,
+    default: '5000',
+    min: 1,
+    documentation:
+      'How often the high watermarks are saved. After a crash, a follower refuses to truncate below the saved one.',
   },
   {
     name: 'replica.lag.time.max.ms',

@@ -24,6 +24,7 @@ export interface AppendReply {
   readonly rejected?: Rejection | null | undefined
   readonly isRecovering: boolean
   readonly recoveryEpoch: number
+  readonly isRestored: boolean
 }
 
 export interface Batches {
@@ -156,6 +157,7 @@ export interface RaftMessage {
   readonly timeoutNow?: TimeoutNow | undefined
   readonly observe?: Observe | undefined
   readonly redirect?: Redirect | undefined
+  readonly toGeneration: string
 }
 
 export interface RecoveryTarget {
@@ -251,6 +253,7 @@ export interface TimeoutNow {
 
 export interface Vote {
   readonly granted: boolean
+  readonly restoredEpoch: number
 }
 
 export interface Voters {

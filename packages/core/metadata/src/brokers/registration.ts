@@ -19,8 +19,9 @@ import { isLeaderCandidate, isLegacyRegistration, partitionChanges } from './bro
  * - `process-crash`: the OS kept running, so no written data was lost.
  * - `os-crash`: unflushed data may be lost.
  * - `unknown`: the directory is new, foreign or corrupt.
+ * - `restored`: the directory is a copy, and may lack any number of acknowledged records.
  */
-export const shutdownKinds = ['clean', 'process-crash', 'os-crash', 'unknown'] as const
+export const shutdownKinds = ['clean', 'process-crash', 'os-crash', 'unknown', 'restored'] as const
 export type ShutdownKind = (typeof shutdownKinds)[number]
 
 export interface RegisteredDirectory {
@@ -135,6 +136,7 @@ function changeOnRestart(
   const targetIsr = partition.isr.filter((other) => other !== nodeId)
   const directoryId = directoryOf(partition, nodeId)
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
+  if (directory?.shutdownKind === 'restored') return changeOnRestore(partition, nodeId)
   if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
   const shutdownKind = trustedShutdownKind(directory, stored)
   if (shutdownKind === 'unknown') {
@@ -148,6 +150,22 @@ function changeOnRestart(
   }
   const mayHaveLostTail = shutdownKind === 'os-crash' && !partition.isFlushed
   return mayHaveLostTail ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
+}
+
+/**
+ * Rule D19: a restored replica loses its eligibility. If no other replica is eligible, the partition
+ * starts to recover, and waits until the logs of all replicas can be compared.
+ */
+function changeOnRestore(
+  { isr, elr }: PartitionImage,
+  nodeId: NodeId,
+): PartitionChange | undefined {
+  const eligible = [...isr, ...elr]
+  if (!eligible.includes(nodeId)) return undefined
+  const targetIsr = isr.filter((other) => other !== nodeId)
+  return eligible.length > 1
+    ? { targetIsr, unclean: { nodeId, lost: 'everything' } }
+    : { targetIsr, unclean: { nodeId, lost: 'end' }, isRecovering: true }
 }
 
 /**

@@ -18,7 +18,9 @@ import {
 } from '../brokers/brokers.ts'
 import { decideLostReplicas, lossKinds } from '../brokers/lost-replicas.ts'
 import { decideRegisterBroker, shutdownKinds } from '../brokers/registration.ts'
+import { decideStorageGenerations } from '../brokers/storage-generations.ts'
 import { enumeration } from '../enumeration.ts'
+import { decideDivergedReplicas } from '../partitions/diverged-replicas.ts'
 import { decidePendingVoter } from '../quorum/voter-replacement.ts'
 import { decideConfirmDeletion } from '../topics/deletions.ts'
 import { defineCommand } from './command-definition.ts'
@@ -87,6 +89,24 @@ export const brokerCommands = {
     }),
     isIdempotent: true,
     decide: decideLostReplicas,
+  }),
+  reportDivergedReplicas: defineCommand({
+    request: struct({
+      ...key,
+      replicas: array(struct({ topicId: uuid, partition: int32, leaderEpoch: int32 })),
+    }),
+    response: struct({}),
+    isIdempotent: true,
+    decide: decideDivergedReplicas,
+  }),
+  reportStorageGenerations: defineCommand({
+    request: struct({
+      ...key,
+      generations: array(struct({ storageId: string, generation: int64 })),
+    }),
+    response: struct({}),
+    isIdempotent: true,
+    decide: decideStorageGenerations,
   }),
   unregisterBroker: defineCommand({
     request: struct({ nodeId: int32 }),

@@ -8,7 +8,7 @@ import type { MetadataRecord } from '../records/records.ts'
 import { applyPartitionChange } from './partition-change.ts'
 import { decideEach, type PartitionResult } from './partition-results.ts'
 import { changeContext } from './replicas.ts'
-import { allowsUnclean, type Candidate } from './unclean-elections.ts'
+import { allowsUnclean, awaitsAllReplicas, type Candidate } from './unclean-elections.ts'
 
 export const electionKinds = ['preferred', 'unclean'] as const
 export type ElectionType = (typeof electionKinds)[number]
@@ -74,16 +74,19 @@ function electUnclean(
   const context = changeContext(image, topic, { settings })
   const clean = applyPartitionChange(before, {}, context)
   if (clean.leader !== -1) return [{ type: 'partition', ...clean }]
-  if (!isManual && !allowsUnclean(image, topic, settings)) {
-    const message = `No ISR or ELR member of ${topic}-${before.partition} is available, and unclean election is disabled`
-    return kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE.withMessage(message)
-  }
   const usable = candidates.filter(
     ({ nodeId, brokerEpoch }) =>
       before.replicas.includes(nodeId) &&
       image.brokers.get(nodeId)?.brokerEpoch === brokerEpoch &&
       context.activityOf(before, nodeId) === 'active',
   )
+  const isComplete =
+    awaitsAllReplicas(before) &&
+    before.replicas.every((id) => usable.some(({ nodeId }) => nodeId === id))
+  if (!isManual && !isComplete && !allowsUnclean(image, topic, settings)) {
+    const message = `No ISR or ELR member of ${topic}-${before.partition} is available, and unclean election is disabled`
+    return kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE.withMessage(message)
+  }
   const chosen = bestCandidate(before, usable)
   if (chosen === undefined) {
     const message = `No replica of ${topic}-${before.partition} is available for an unclean election`
@@ -91,7 +94,10 @@ function electUnclean(
   }
   const change = { targetIsr: [chosen], isRecovering: true }
   // The elected log is now authoritative. Other replicas lose eligibility even if they are longer.
-  const after = { ...applyPartitionChange(before, change, context), elr: [], lastKnownElr: [] }
+  const elected = { ...applyPartitionChange(before, change, context), elr: [], lastKnownElr: [] }
+  // A log can be newer than the metadata if both were restored, and its epochs must not be reused.
+  const unusedEpoch = Math.max(...usable.map(({ lastEpoch }) => lastEpoch + 1))
+  const after = { ...elected, leaderEpoch: Math.max(elected.leaderEpoch, unusedEpoch) }
   const { topicId, partition, leader, leaderEpoch } = after
   return [
     { type: 'uncleanElection', topicId, partition, leader, leaderEpoch, isManual },
@@ -100,19 +106,22 @@ function electUnclean(
 }
 
 /**
- * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the
- * replicas.
+ * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the replicas.
+ * A log that extends the preferred one always wins, and a restored replica has no preference.
  */
 function bestCandidate(
-  { replicas, lastKnownElr }: PartitionImage,
+  partition: PartitionImage,
   candidates: readonly Candidate[],
 ): NodeId | undefined {
-  const lastKnown = candidates.filter(({ nodeId }) => lastKnownElr.includes(nodeId))
-  const [best] = [...(lastKnown.length > 0 ? lastKnown : candidates)].sort(
+  const { replicas, lastKnownElr } = partition
+  const isLastKnown = ({ nodeId }: Candidate) => lastKnownElr.includes(nodeId)
+  const ranked = candidates.toSorted(
     (a, b) =>
       b.lastEpoch - a.lastEpoch ||
       Number(b.logEndOffset - a.logEndOffset) ||
+      Number(isLastKnown(b)) - Number(isLastKnown(a)) ||
       replicas.indexOf(a.nodeId) - replicas.indexOf(b.nodeId),
   )
-  return best?.nodeId
+  const preferred = awaitsAllReplicas(partition) ? undefined : ranked.find(isLastKnown)
+  return (ranked.find(({ lastEpoch }) => lastEpoch === preferred?.lastEpoch) ?? ranked[0])?.nodeId
 }

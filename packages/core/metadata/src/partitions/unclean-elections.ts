@@ -1,7 +1,11 @@
-/** Finds leaderless partitions whose topics have `unclean.leader.election.enable` set. */
+/**
+ * Finds the leaderless partitions that get an unclean election without an operator: those with
+ * `unclean.leader.election.enable`, and those whose last eligible replica was restored from a copy.
+ */
 import type { NodeId, TopicId } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { changeContext, topicSetting } from './replicas.ts'
 
@@ -34,6 +38,19 @@ export function allowsUnclean(
   return topicSetting(image, topic, { name: uncleanElectionKey, settings }) === 'true'
 }
 
+/**
+ * Rule D19: whether the last eligible replica was restored. Electing the best of all replicas then
+ * loses no record that still exists.
+ */
+export function awaitsAllReplicas({
+  isr,
+  elr,
+  lastKnownElr,
+  isRecovering,
+}: PartitionImage): boolean {
+  return isRecovering && isr.length === 0 && elr.length === 0 && lastKnownElr.length > 0
+}
+
 /** Yields each such partition with its available replicas, if it has any. */
 export function* uncleanElectionCandidates(
   image: MetadataImage,
@@ -45,9 +62,10 @@ export function* uncleanElectionCandidates(
     for (const state of partitions) {
       if (state.leader !== -1) continue
       isAllowed ??= allowsUnclean(image, name, settings)
-      if (!isAllowed) break
+      if (!isAllowed && !awaitsAllReplicas(state)) continue
       const replicas = state.replicas.filter((id) => activityOf(state, id) === 'active')
-      if (replicas.length > 0) yield { topicId, partition: state.partition, replicas }
+      const required = isAllowed ? 1 : state.replicas.length
+      if (replicas.length >= required) yield { topicId, partition: state.partition, replicas }
     }
   }
 }

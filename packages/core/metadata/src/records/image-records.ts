@@ -17,6 +17,9 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
     const state = { isFenced, isShuttingDown, offlineDirectories }
     records.push({ type: 'brokerState', nodeId, brokerEpoch, ...state })
   }
+  for (const [nodeId, generations] of image.storageGenerations) {
+    records.push({ type: 'storageGenerations', nodeId, generations })
+  }
   records.push(...deletionRecords(image))
   for (const { topicId, name, partitions } of image.topics.values()) {
     records.push({ type: 'topic', topicId, name })
@@ -65,6 +68,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.nextProducerId = 0n
   image.recovery = undefined
   image.pendingVoters.clear()
+  image.storageGenerations.clear()
   const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
   const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
   const security = [image.acls, image.clientQuotas, image.scramCredentials]

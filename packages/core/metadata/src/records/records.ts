@@ -127,6 +127,11 @@ const schemas = {
     /** Lower producer ids predate the recovery. */
     firstProducerId: int64,
   }),
+  /** Replaces all storage generations of the broker. */
+  storageGenerations: struct({
+    nodeId: int32,
+    generations: array(struct({ storageId: string, generation: int64 })),
+  }),
 }
 
 type Schemas = typeof schemas
@@ -158,6 +163,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   removeScramCredential: [4],
   pendingVoter: [6],
   quorumRecovery: [6],
+  storageGenerations: [6],
 }
 
 /** The newest level of `naru.version` that has records. */

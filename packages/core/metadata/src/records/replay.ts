@@ -11,6 +11,7 @@ import { parseQuotaEntity } from '@naru/protocol'
 import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
+import { isRecoveryEnabled } from '../settings/feature-levels.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {
@@ -36,6 +37,7 @@ const handlers: ReplayHandlers = {
   unregisterBroker(image, { nodeId }) {
     image.brokers.delete(nodeId)
     image.pendingVoters.delete(nodeId)
+    image.storageGenerations.delete(nodeId)
     // An unregistered broker will never confirm its deletions.
     for (const deleted of [...image.deletedTopics.values()]) confirmTopic(image, deleted, nodeId)
     for (const topic of image.topics.values()) {
@@ -97,6 +99,11 @@ const handlers: ReplayHandlers = {
   },
   feature(image, { name, level }) {
     image.features.set(name, level)
+    // A snapshot at a lower level cannot hold them.
+    if (!isRecoveryEnabled(image)) image.storageGenerations.clear()
+  },
+  storageGenerations(image, { nodeId, generations }) {
+    image.storageGenerations.set(nodeId, generations)
   },
   acl(image, { acl }) {
     image.acls.set(aclKey(acl), acl)

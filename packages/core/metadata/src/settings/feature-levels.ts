@@ -72,6 +72,10 @@ export function validateScalingEnabled(image: MetadataImage): KafkaError | undef
   return validateLevel(image, scalingLevel, 'Cordons and reassignment throttles')
 }
 
+export function isRecoveryEnabled(image: MetadataImage): boolean {
+  return (image.features.get(naruVersion) ?? 0) >= recoveryLevel
+}
+
 function validateLevel(image: MetadataImage, required: number, subject: string) {
   const level = image.features.get(naruVersion) ?? 0
   if (level >= required) return undefined

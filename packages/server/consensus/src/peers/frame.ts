@@ -4,8 +4,7 @@
  */
 import type { SessionHeartbeat, SessionState } from '@naru/metadata'
 import type * as proto from '@naru/proto/internal'
-import type { Message } from '@naru/raft'
-import { raftFromWire, raftToWire } from './raft-wire.ts'
+import { type PeerMessage, raftFromWire, raftToWire } from './raft-wire.ts'
 
 /** The first message in each direction of a stream, which identifies the sender. */
 export type PeerHandshake = proto.PeerHandshake
@@ -21,7 +20,7 @@ export type CallOutcome =
 
 export interface Frame {
   readonly handshake?: PeerHandshake
-  readonly raft?: readonly Message[]
+  readonly raft?: readonly PeerMessage[]
   readonly heartbeat?: SessionHeartbeat
   readonly session?: SessionState
   readonly calls?: readonly Call[]

@@ -18,8 +18,11 @@ const lastEntry: Converter<MessageBodies['vote'], proto.LastEntry> = {
 }
 
 const vote: Converter<MessageBodies['voteReply'], proto.Vote> = {
-  toWire: ({ granted }) => ({ granted }),
-  fromWire: (wire) => ({ granted: wire.granted }),
+  toWire: ({ granted, restoredEpoch = 0 }) => ({ granted, restoredEpoch }),
+  fromWire: ({ granted, restoredEpoch }) => ({
+    granted,
+    ...(restoredEpoch > 0 && { restoredEpoch }),
+  }),
 }
 
 const append: Codec<'append'> = {
@@ -38,10 +41,11 @@ const append: Codec<'append'> = {
 }
 
 const appendReply: Codec<'appendReply'> = {
-  toWire: ({ matchIndex, rejected, isRecovering, recoveryEpoch }) => ({
+  toWire: ({ matchIndex, rejected, isRecovering, isRestored = false, recoveryEpoch }) => ({
     matchIndex: `${matchIndex}`,
     ...(rejected && { rejected: rejectionToWire(rejected) }),
     isRecovering,
+    isRestored,
     recoveryEpoch,
   }),
   fromWire(wire) {
@@ -50,6 +54,7 @@ const appendReply: Codec<'appendReply'> = {
       matchIndex: BigInt(wire.matchIndex),
       ...(rejected && { rejected: rejectionFromWire(rejected) }),
       isRecovering: wire.isRecovering,
+      ...(wire.isRestored && { isRestored: true }),
       recoveryEpoch: wire.recoveryEpoch,
     }
   },
@@ -122,18 +127,24 @@ const codecs: { readonly [T in MessageType]: Codec<T> } = {
 }
 const types = Object.keys(codecs) as MessageType[]
 
-export function raftToWire(message: Message): proto.RaftMessage {
-  const { from, to, term, type } = message
+/** A Raft message with the latest storage generation of `to` that the sender knows of. */
+export type PeerMessage = Message & { readonly toGeneration?: bigint }
+
+export function raftToWire(message: PeerMessage): proto.RaftMessage {
+  const { from, to, term, type, toGeneration = 0n } = message
   const codec = codecs[type] as Codec<MessageType>
-  return { from, to, term: `${term}`, [type]: codec.toWire(message) }
+  const envelope = { from, to, term: `${term}`, toGeneration: `${toGeneration}` }
+  return { ...envelope, [type]: codec.toWire(message) }
 }
 
 /** Throws DecodeError if the message is malformed. */
-export function raftFromWire(wire: proto.RaftMessage): Message {
+export function raftFromWire(wire: proto.RaftMessage): PeerMessage {
   const type = types.find((candidate) => wire[candidate] !== undefined)
   if (type === undefined)
     throw new DecodeError(`Raft message from ${wire.from} has no body of a known type`)
-  const envelope = { from: wire.from, to: wire.to, term: BigInt(wire.term) }
+  const { from, to } = wire
+  const toGeneration = BigInt(wire.toGeneration)
+  const envelope = { from, to, term: BigInt(wire.term), ...(toGeneration > 0n && { toGeneration }) }
   const codec = codecs[type] as Codec<MessageType>
   return { ...envelope, type, ...codec.fromWire(required(wire[type], type)) } as Message
 }

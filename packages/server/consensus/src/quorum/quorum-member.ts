@@ -19,11 +19,11 @@ import { type RaftStorage, votersOf } from '../storage/raft-storage.ts'
 import { isEmptyLog, maybeBootstrap } from './bootstrap.ts'
 import type { QuorumChangeRequest } from './quorum-operations.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
-import { type LogLimits, RaftNode, restoreSnapshot } from './raft-node.ts'
+import { type LogLimits, RaftNode, type RaftNodeOptions, restoreSnapshot } from './raft-node.ts'
 import { directoryIdOf, nodeOf, replicaKey } from './replica-key.ts'
-import type { StateMachine } from './state-machine.ts'
+import { RestoreDetector, type RestoreDetectorOptions } from './restore-detector.ts'
 
-export interface QuorumMemberOptions {
+export interface QuorumMemberOptions extends RestoreDetectorOptions {
   readonly nodeId: number
   /** Id of the directory that holds the metadata. */
   readonly directoryId: string
@@ -36,7 +36,7 @@ export interface QuorumMemberOptions {
   readonly beforeNewCluster?: () => void
   /** Called before any entry is applied. */
   readonly onStorage: (log: { readonly isEmpty: boolean }) => Promise<void> | undefined
-  readonly stateMachine: StateMachine
+  readonly stateMachine: RaftNodeOptions['stateMachine']
   readonly clusterId: () => string
   /** Time of the quorum recovery that the applied log descends from; 0 if there was none. */
   readonly recoveredAtMs: () => bigint
@@ -79,6 +79,7 @@ export class QuorumMember implements AsyncDisposable {
   #onStepDown: () => void = () => {}
   #storage: RaftStorage | undefined
   #node: RaftNode | undefined
+  #detector: RestoreDetector | undefined
 
   private constructor(options: QuorumMemberOptions) {
     this.#options = options
@@ -92,7 +93,7 @@ export class QuorumMember implements AsyncDisposable {
       events: {
         call: (operation, payload, from) => events.call(operation, payload, from),
         frame: (peer, frame) => {
-          for (const message of frame.raft ?? []) this.#node?.receive(message)
+          for (const message of frame.raft ?? []) this.#receive(message)
           events.frame(peer, frame)
         },
         handshake: (peer) => events.handshake(peer),
@@ -220,6 +221,8 @@ export class QuorumMember implements AsyncDisposable {
   async #run(storage: RaftStorage, stateBytes: number): Promise<void> {
     const { quorum, logLimits, stateMachine, clock, random, events, onFatal } = this.#options
     const { electionTimeoutMs } = quorum
+    const detector = new RestoreDetector(this.#options, storage.stored.entries)
+    this.#detector = detector
     this.#node = await RaftNode.start({
       ...logLimits,
       stateBytes,
@@ -231,7 +234,8 @@ export class QuorumMember implements AsyncDisposable {
       stateMachine,
       transport: {
         send: (message) => {
-          const frame = { raft: [message], ...this.#piggybackFor(message) }
+          const toGeneration = detector.generationOf(message.to)
+          const frame = { raft: [{ ...message, toGeneration }], ...this.#piggybackFor(message) }
           this.links.post(nodeOf(message.to), frame, directoryIdOf(message.to))
         },
       },
@@ -247,7 +251,27 @@ export class QuorumMember implements AsyncDisposable {
       },
       onFatal,
     })
+    const reason = this.#options.localGeneration?.restoredReason
+    if (reason !== undefined) this.#markRestored(reason)
     this.links.updateDiscovery()
+  }
+
+  #receive(message: Message): void {
+    if (this.#node === undefined || message.to !== this.self) return
+    const reason = this.#detector?.inspect(message, this.#node.raft)
+    if (reason === undefined) this.#node.receive(message)
+    else this.#markRestored(reason)
+  }
+
+  /** A sole voter has no better log to recover from. */
+  #markRestored(reason: string): void {
+    const { voters } = this.node.raft
+    if (voters.length === 1 && this.isVoter) return
+    if (!this.node.markRestored()) return
+    this.#options.logger.warn('metadata-log-restored', {
+      reason,
+      hint: 'This node catches up from a majority of the other voters, or once all voters are running. See docs/guides/RECOVERY.md',
+    })
   }
 
   /**

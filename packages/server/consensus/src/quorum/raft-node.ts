@@ -63,6 +63,9 @@ export interface PendingProposal {
   readonly applied: Promise<void>
 }
 
+/** Recovery epochs have 31 bits, so the seconds that they count start in 2020. */
+const recoveryEpochBaseMs = 1_577_836_800_000
+
 interface Waiter {
   readonly term: bigint
   readonly resolve: () => void
@@ -83,6 +86,8 @@ export class RaftNode implements AsyncDisposable {
   #appliedBytes = 0
   #isScheduled = false
   #isStopped = false
+  /** Set while the core is suspended by {@link markRestored}. */
+  #marking: Promise<void> | undefined
   readonly #timer: DeadlineTimer
   readonly #monitor: ElectionMonitor
   #writing: Promise<void> = Promise.resolve()
@@ -219,8 +224,29 @@ export class RaftNode implements AsyncDisposable {
     return rejection
   }
 
+  /**
+   * Starts to recover from an older copy of the storage (R15). The replica is silent until that is
+   * durable. Returns false if it is about to start already.
+   */
+  markRestored(): boolean {
+    if (this.#marking !== undefined || this.#isStopped) return false
+    const { storage, clock } = this.#options
+    // The copy has forgotten later recovery epochs, which the time in seconds exceeds.
+    const seconds = Math.floor((clock.now() - recoveryEpochBaseMs) / 1_000)
+    const recoveryEpoch = Math.max(this.#raft.recoveryEpoch + 1, seconds)
+    this.#marking = storage.markRestored(recoveryEpoch).then(
+      () => {
+        this.#marking = undefined
+        this.#raft.markRestored(recoveryEpoch, this.#nowMs)
+        this.#schedule()
+      },
+      (error: unknown) => this.#fail(error),
+    )
+    return true
+  }
+
   receive(message: Message): void {
-    if (this.#isStopped) return
+    if (this.#isStopped || this.#marking !== undefined) return
     const nowMs = this.#nowMs
     this.#raft.step(message, nowMs)
     this.#monitor.onMessage(message, nowMs)
@@ -241,6 +267,7 @@ export class RaftNode implements AsyncDisposable {
     this.#timer.cancel()
     this.#failAll('the node is shutting down')
     await this.#writing.catch(() => {})
+    await this.#marking
     await this.#snapshots.stop()
   }
 
@@ -264,7 +291,7 @@ export class RaftNode implements AsyncDisposable {
     this.#isScheduled = true
     this.#options.clock.setImmediate(() => {
       this.#isScheduled = false
-      if (this.#isStopped) return
+      if (this.#isStopped || this.#marking !== undefined) return
       try {
         this.#processReady()
       } catch (error) {
@@ -324,7 +351,7 @@ export class RaftNode implements AsyncDisposable {
     if (event.type === 'role') this.#monitor.onRole(event, this.#nowMs)
     if (event.type === 'role' && event.role !== 'leader')
       this.#failWaiters('the leader has changed')
-    if (event.type === 'recovered') {
+    if (event.type === 'recovered' && !this.#raft.isRecovering) {
       this.#options.storage.markRecovered().catch((error: unknown) => this.#fail(error))
     }
     this.#options.onEvent(event)

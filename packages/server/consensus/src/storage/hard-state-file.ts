@@ -14,10 +14,12 @@ export interface HardStateRecord {
   readonly hardState: HardState
   /** A lower bound on the last durable log index. */
   readonly flushedIndex: bigint
-  /** Number of times this replica has lost acknowledged entries. */
+  /** Increases whenever this replica loses acknowledged entries. */
   readonly recoveryEpoch: number
   /** Whether lost entries are still being recovered. */
   readonly isRecovering: boolean
+  /** Whether the recovery is from an older copy of the storage. */
+  readonly isRestored: boolean
 }
 
 const emptyRecord: HardStateRecord = {
@@ -25,12 +27,14 @@ const emptyRecord: HardStateRecord = {
   flushedIndex: 0n,
   recoveryEpoch: 0,
   isRecovering: false,
+  isRestored: false,
 }
 
 export class HardStateFile implements AsyncDisposable {
   readonly #file: File
   #sequence: bigint
   #record: HardStateRecord
+  #writing: Promise<void> = Promise.resolve()
 
   private constructor(file: File, decoded: { sequence: bigint; record: HardStateRecord }) {
     this.#file = file
@@ -67,8 +71,14 @@ export class HardStateFile implements AsyncDisposable {
     return this.#record
   }
 
-  /** Resolves once durable. Never overwrites the slot that holds the current record. */
-  async write(change: Partial<HardStateRecord>): Promise<void> {
+  /** Resolves once durable. Concurrent changes are applied in order. */
+  write(change: Partial<HardStateRecord>): Promise<void> {
+    this.#writing = this.#writing.then(() => this.#write(change))
+    return this.#writing
+  }
+
+  /** Never overwrites the slot that holds the current record. */
+  async #write(change: Partial<HardStateRecord>): Promise<void> {
     const record = { ...this.#record, ...change }
     const sequence = this.#sequence + 1n
     const slot = encodeSlot(sequence, record)
@@ -85,7 +95,7 @@ export class HardStateFile implements AsyncDisposable {
 
 function encodeSlot(sequence: bigint, record: HardStateRecord): Buffer {
   const slot = Buffer.alloc(slotBytes)
-  const { hardState, flushedIndex, recoveryEpoch, isRecovering } = record
+  const { hardState, flushedIndex, recoveryEpoch, isRecovering, isRestored } = record
   const text = Buffer.from(
     JSON.stringify({
       term: String(hardState.term),
@@ -94,6 +104,7 @@ function encodeSlot(sequence: bigint, record: HardStateRecord): Buffer {
       // The key is part of the on-disk format.
       recoveries: recoveryEpoch,
       isRecovering,
+      isRestored,
     }),
   )
   slot.writeUInt32BE(magic, 0)
@@ -115,6 +126,7 @@ function decodeSlot(slot: Buffer): { sequence: bigint; record: HardStateRecord }
     flushedIndex: BigInt(text.flushedIndex),
     recoveryEpoch: text.recoveries,
     isRecovering: text.isRecovering,
+    isRestored: text.isRestored === true,
   }
   return { sequence: slot.readBigUInt64BE(8), record }
 }

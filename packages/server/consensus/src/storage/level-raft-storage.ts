@@ -64,12 +64,13 @@ export class LevelRaftStorage implements RaftStorage {
     this.#hashes = scanned.map(({ hash }) => hash)
     this.#unusable = unusable
     const entries = scanned.map(({ entry }) => entry)
-    const { hardState, recoveryEpoch, isRecovering } = parts.hardState.record
+    const { hardState, recoveryEpoch, isRecovering, isRestored } = parts.hardState.record
     this.stored = {
       hardState,
       snapshot,
       entries: snapshot === undefined ? entries : entriesAfter(snapshot, entries),
       isRecovering,
+      isRestored,
       recoveryEpoch,
     }
   }
@@ -123,8 +124,12 @@ export class LevelRaftStorage implements RaftStorage {
     }
   }
 
+  async markRestored(recoveryEpoch: number): Promise<void> {
+    await this.#hardState.write({ isRecovering: true, isRestored: true, recoveryEpoch })
+  }
+
   async markRecovered(): Promise<void> {
-    await this.#hardState.write({ isRecovering: false })
+    await this.#hardState.write({ isRecovering: false, isRestored: false })
   }
 
   async compact(index: bigint): Promise<void> {

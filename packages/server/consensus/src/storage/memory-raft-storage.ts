@@ -42,8 +42,12 @@ export class MemoryRaftStorage implements RaftStorage {
     }
   }
 
+  async markRestored(recoveryEpoch: number): Promise<void> {
+    this.#disk.state = { ...this.#disk.state, isRecovering: true, isRestored: true, recoveryEpoch }
+  }
+
   async markRecovered(): Promise<void> {
-    this.#disk.state = { ...this.#disk.state, isRecovering: false }
+    this.#disk.state = { ...this.#disk.state, isRecovering: false, isRestored: false }
   }
 
   async compact(index: bigint): Promise<void> {

@@ -12,6 +12,8 @@ export interface RaftStorage extends AsyncDisposable {
    * first index.
    */
   persist(write: Persist): Promise<void>
+  /** Records that the storage is an older copy, and that its recovery has begun (R15). */
+  markRestored(recoveryEpoch: number): Promise<void>
   /** Records that all lost entries have been recovered. */
   markRecovered(): Promise<void>
   /** Deletes the entries up to `index`, which a snapshot must cover. */

@@ -58,6 +58,7 @@ export function retryingFileSystem(inner: FileSystem, options: RetryOptions): Fi
     readFile: (path) => transient(path, () => inner.readFile(path)),
     stat: (path) => inner.stat(path),
     lstat: (path) => inner.lstat(path),
+    fileId: (path) => inner.fileId(path),
     realPath: (path) => inner.realPath(path),
     isLocked: (path) => inner.isLocked(path),
     diskSpace: (path) => inner.diskSpace(path),

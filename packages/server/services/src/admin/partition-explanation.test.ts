@@ -90,7 +90,9 @@ describe('the leader', () => {
       /no replica is known to .* \(last known ELR: brokers? \d.*\)\. Only an unclean/,
     )
     const [lastKnown] = cluster.partition.lastKnownElr
-    expect(reasonOf(lastKnown as number)).toMatch(/until an unclean shutdown; it has not caught up/)
+    expect(reasonOf(lastKnown as number)).toMatch(
+      /last known to have all acknowledged records; it has not caught up/,
+    )
   })
 
   it('is absent and recovery depends on unclean.leader.election.enable', () => {

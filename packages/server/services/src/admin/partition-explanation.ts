@@ -1,7 +1,12 @@
 /**
  * A human-readable explanation of a partition's state. Derived from metadata, so all brokers agree.
  */
-import { fenceRequestedCause, type MetadataImage, type PartitionImage } from '@naru/metadata'
+import {
+  awaitsAllReplicas,
+  fenceRequestedCause,
+  type MetadataImage,
+  type PartitionImage,
+} from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import type { LastChanges } from './partition-history.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
@@ -55,7 +60,11 @@ function describeLeader(
     : `${prefix}, which is ${reason}.`
 }
 
-function describeNoLeader({ isr, elr, lastKnownElr }: PartitionImage): string {
+function describeNoLeader(partition: PartitionImage): string {
+  const { isr, elr, lastKnownElr, replicas } = partition
+  if (awaitsAllReplicas(partition)) {
+    return `The partition has no leader: its last eligible replica (${brokers(lastKnownElr)}) was restored from a copy or lost data. The longest log is elected once all replicas are available (${brokers(replicas)}).`
+  }
   const complete = isr.length > 0 ? isr : elr
   if (complete.length > 0) {
     const label = isr.length > 0 ? 'ISR' : 'ELR'
@@ -147,6 +156,8 @@ const causes: Readonly<Record<string, string>> = {
   controlledShutdown: 'a broker began a controlled shutdown',
   reportOfflineDirectories: 'a log directory failed',
   reportLostReplicas: 'a replica was corrupt',
+  reportDivergedReplicas:
+    'the leader lacked records that a follower knows to be committed; see docs/guides/RECOVERY.md',
   unregisterBroker: 'a broker was unregistered',
   stopped: 'a broker stopped',
   'session timeout': 'a broker session timed out',

@@ -74,7 +74,7 @@ const stateDescriptions = {
   leader: 'leader',
   inSync: 'in sync',
   eligible: 'out of sync, but has all acknowledged records (ELR)',
-  lastKnown: 'out of sync; it had all acknowledged records until an unclean shutdown',
+  lastKnown: 'out of sync; it was the last known to have all acknowledged records',
   outOfSync: 'out of sync',
 } as const satisfies Readonly<Record<ReplicaState, string>>
 

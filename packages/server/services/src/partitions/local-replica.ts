@@ -3,7 +3,7 @@
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
-import { assert, crashOnAssertion } from '@naru/base'
+import { assert, crashOnAssertion, min } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   isError,
@@ -34,10 +34,18 @@ export interface TrafficObserver {
   onFetch(topic: string, bytes: number): void
 }
 
+/** The records below `endOffset`. The leader epoch of the last one identifies them (KIP-101). */
+export interface CommittedPrefix {
+  readonly epoch: number
+  readonly endOffset: bigint
+}
+
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends RoleDependencies {
   readonly streamer: BatchStreamer
   readonly traffic?: TrafficObserver
+  /** What the replica knew to be committed before the broker restarted. */
+  savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
   follow(replica: FollowerReplica): void
@@ -62,6 +70,8 @@ export class LocalReplica {
   config: TopicConfig
   readonly deps: ReplicaDependencies
   readonly state = new PartitionState()
+  /** The latest prefix that was known to be committed. Undefined for a sole replica. */
+  committed: CommittedPrefix | undefined
   #assignment: PartitionAssignment | undefined
   #leaderReplica: LeaderReplica | undefined
   #followerReplica: FollowerReplica | undefined
@@ -96,6 +106,7 @@ export class LocalReplica {
     this.config = options.config
     this.deps = options.deps
     this.#highWatermark = options.log.logStartOffset
+    this.committed = options.deps.savedPrefix?.(options.topicId, options.partition)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
   }
@@ -288,6 +299,7 @@ export class LocalReplica {
     try {
       await this.directory.load(this.log, this.state)
       this.#isLoaded = true
+      this.#restoreHighWatermark()
       this.#transition()
     } catch (error) {
       crashOnAssertion(error)
@@ -295,6 +307,14 @@ export class LocalReplica {
       this.#opening = undefined
       throw error
     }
+  }
+
+  /** The log may have lost its tail, or been truncated and refilled, since the prefix was saved. */
+  #restoreHighWatermark(): void {
+    if (this.committed === undefined) return
+    const endOffset = min(this.committed.endOffset, this.log.logEndOffset)
+    if (this.epochOf(endOffset - 1n) === this.committed.epoch) this.#highWatermark = endOffset
+    else this.committed = undefined
   }
 
   #stopLeading(error: KafkaError): void {
@@ -392,6 +412,8 @@ export class LocalReplica {
       // The log's start offset runs ahead of the leader's until a deletion is durable.
       const { logStartOffset } = this.leader ?? this.log
       this.state.producers.unstable.advance(logStartOffset, highWatermark)
+      const epoch = this.leader?.isReplicated === false ? -1 : this.epochOf(highWatermark - 1n)
+      this.committed = epoch < 0 ? undefined : { epoch, endOffset: highWatermark }
     }
     this.#wakeWatchers()
   }

@@ -109,6 +109,7 @@ class TestEnvironment {
         onProposalDue: () => {
           this.proposals++
         },
+        onDiverged() {},
         onCorruption: (replica) => this.corruptReplicas.push(replica),
         onBrokerSettings() {},
         isReassignmentThrottled: () => false,

@@ -25,6 +25,8 @@ export interface RoleDependencies {
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   readonly recentBytes: BatchCacheBudget
+  /** Called when a follower has stopped, because its leader lacks committed records. */
+  onDiverged(follower: FollowerReplica): void
 }
 
 interface Replica {
@@ -72,12 +74,14 @@ export function createLeader(
 }
 
 export function createFollower(replica: Replica, start: RoleStart): FollowerReplica {
-  const { clock, logger } = replica.deps
-  const { leader, leaderEpoch, isRecovering } = start.assignment
+  const { nodeId, clock, logger } = replica.deps
+  const { leader, leaderEpoch, addingReplicas = [] } = start.assignment
+  // A log left from an earlier assignment may have missed an unclean election.
+  const isRecovering = start.assignment.isRecovering || addingReplicas.includes(nodeId)
   const { topicId, partition, log, directory } = replica
   const { logStartOffset, logEndOffset } = log
   const highWatermark = clamp(start.highWatermark, logStartOffset, logEndOffset)
-  return new FollowerReplica({
+  const follower: FollowerReplica = new FollowerReplica({
     topicId,
     partition,
     core: new PartitionFollower({ leader, leaderEpoch, highWatermark, isRecovering }),
@@ -86,7 +90,16 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
     derived: replica.state,
     clock,
     onMoved: start.onMoved,
-    onFatal: (endOffset) =>
-      logger.error('replica-diverged', { log: log.name, leader, endOffset, highWatermark }),
+    onFatal: (endOffset) => {
+      logger.error('replica-diverged', {
+        log: log.name,
+        leader,
+        endOffset,
+        highWatermark: follower.core.highWatermark,
+        hint: 'The leader lacks committed records, which this replica keeps. See docs/guides/RECOVERY.md',
+      })
+      replica.deps.onDiverged(follower)
+    },
   })
+  return follower
 }

@@ -78,6 +78,7 @@ export async function startReplica(
     onBrokerSettings() {},
     isReassignmentThrottled: () => false,
     onCorruption() {},
+    onDiverged() {},
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
   const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })

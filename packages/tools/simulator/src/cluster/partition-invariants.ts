@@ -1,5 +1,6 @@
 /** Partition and broker invariants, checked after every committed metadata change. */
 import {
+  awaitsAllReplicas,
   configKey,
   type MetadataImage,
   type MetadataRecord,
@@ -142,6 +143,8 @@ function checkElection(
       before.configs.get(configKey(type, resource))?.get(uncleanElectionKey)
     const { topic, broker } = resourceTypes
     const setting = settingOf(topic, name ?? '') ?? settingOf(broker, '')
-    checkInvariant(setting === 'true', 'unclean election happens only if enabled', detail)
+    // Rule D19. The replica invariants check that such an election loses nothing.
+    const isAllowed = setting === 'true' || awaitsAllReplicas(old)
+    checkInvariant(isAllowed, 'unclean election happens only if enabled', detail)
   }
 }

@@ -32,7 +32,10 @@ export class RaftDisk {
   hardState: HardState = { term: 0n, vote: undefined }
   entries: readonly Entry[] = []
   isRecovering = false
+  isRestored = false
   recoveryEpoch = 0
+  /** Set from a restore until the recovery, which starts only once the replica notices. */
+  hasLostState = false
   /** Whether a process has the storage open. */
   isLocked = false
   received = Buffer.alloc(0)
@@ -43,7 +46,7 @@ export class RaftDisk {
   #compacted: readonly Entry[] = []
   /** The index of an unreadable entry, detected at the next startup. */
   #corruptIndex: bigint | undefined
-  /** Terms of the entries lost to corruption, by index, until recovery completes. */
+  /** Terms of the entries lost to corruption or a restore, by index, until recovery completes. */
   readonly #lost = new Map<bigint, bigint>()
 
   constructor(key: ReplicaKey) {
@@ -58,7 +61,7 @@ export class RaftDisk {
 
   /** Whether the entry is in the log, covered by a snapshot, or lost and being recovered. */
   contains(index: bigint, term: bigint): boolean {
-    if (this.isRecovering && this.#lost.get(index) === term) return true
+    if (this.#lost.get(index) === term) return true
     if (index <= (this.#latestSnapshot?.index ?? 0n)) return true
     const first = this.entries[0]?.index ?? 0n
     return this.entries[Number(index - first)]?.term === term
@@ -98,6 +101,18 @@ export class RaftDisk {
     if (entry !== undefined) this.#corruptIndex = entry.index
   }
 
+  /** Copies the durable state. The returned function restores it while no process runs. */
+  backUp(): () => void {
+    const { hardState, entries, isRecovering, isRestored, recoveryEpoch } = this
+    const snapshots = this.#snapshots
+    return () => {
+      for (const { index, term } of this.entries) this.#lost.set(index, term)
+      Object.assign(this, { hardState, entries, isRecovering, isRestored, recoveryEpoch })
+      this.#snapshots = snapshots
+      this.hasLostState = true
+    }
+  }
+
   /** Returns the state recovered at startup. */
   open(): StoredState {
     this.isLocked = true
@@ -119,8 +134,8 @@ export class RaftDisk {
       () => `log of ${this.key} starts at index ${readable[0]?.index}`,
     )
     this.entries = snapshot === undefined ? readable : entriesAfter(snapshot, readable)
-    const { hardState, entries, isRecovering, recoveryEpoch } = this
-    return { hardState, snapshot, entries, isRecovering, recoveryEpoch }
+    const { hardState, entries, isRecovering, isRestored, recoveryEpoch } = this
+    return { hardState, snapshot, entries, isRecovering, isRestored, recoveryEpoch }
   }
 
   stagesOf({ hardState, reset, entries }: Persist): (() => void)[] {
@@ -132,8 +147,16 @@ export class RaftDisk {
     return stages
   }
 
+  markRestored(recoveryEpoch: number): void {
+    this.isRecovering = true
+    this.isRestored = true
+    this.recoveryEpoch = recoveryEpoch
+  }
+
   markRecovered(): void {
     this.isRecovering = false
+    this.isRestored = false
+    this.hasLostState = false
     this.#lost.clear()
   }
 

@@ -48,6 +48,10 @@ export class SimulatedRaftStorage implements RaftStorage {
     if (isBootstrap) onPersist(write)
   }
 
+  markRestored(recoveryEpoch: number): Promise<void> {
+    return this.#execute('write', [() => this.#disk.markRestored(recoveryEpoch)], () => {})
+  }
+
   markRecovered(): Promise<void> {
     return this.#execute('write', [() => this.#disk.markRecovered()], () => {})
   }

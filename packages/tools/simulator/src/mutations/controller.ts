@@ -81,15 +81,15 @@ export const controllerMutations: readonly Mutation[] = [
     to: '',
   }),
   rule('an unclean election must be enabled or explicitly requested', 'partitions/elections', {
-    from: 'if (!isManual && !allowsUnclean',
-    to: "if (topic === '' && !allowsUnclean",
+    from: 'if (!isManual && !isComplete',
+    to: "if (topic === '' && !isComplete",
   }),
   rule(
     'log end offsets are not queried if unclean election is disabled',
     'partitions/unclean-elections',
     {
-      from: '      if (!isAllowed) break\n',
-      to: '',
+      from: '      isAllowed ??= allowsUnclean(image, name, settings)\n',
+      to: '      isAllowed = true\n',
     },
   ),
   rule('an inactive broker is not a candidate', 'partitions/unclean-elections', {

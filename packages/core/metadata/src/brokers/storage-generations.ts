@@ -1,0 +1,55 @@
+/**
+ * Storage generations. A broker that has written to a directory raises the generation stored there,
+ * and then reports it. A directory with a lower generation than the reported one is an older copy.
+ * See docs/internals/RESTORED-STORAGE.md.
+ */
+import { isError, type NodeId, type Result } from '@naru/model'
+import type { Decision } from '../decision.ts'
+import type { MetadataImage } from '../image.ts'
+import { isRecoveryEnabled } from '../settings/feature-levels.ts'
+import { type BrokerKey, currentBroker } from './brokers.ts'
+
+export interface StorageGeneration {
+  /** The id of a log directory, or the {@link metadataStorageId} of a metadata log. */
+  readonly storageId: string
+  readonly generation: bigint
+}
+
+/** A metadata log is identified like its Raft replica, as `node/directory`. */
+export function metadataStorageId(nodeId: NodeId, metadataDirectory: string): string {
+  return `${nodeId}/${metadataDirectory}`
+}
+
+/** The latest generation that a broker has reported for `storageId`, or 0. */
+export function reportedGeneration(
+  image: MetadataImage,
+  nodeId: NodeId,
+  storageId: string,
+): bigint {
+  const reported = image.storageGenerations.get(nodeId) ?? []
+  return reported.find((entry) => entry.storageId === storageId)?.generation ?? 0n
+}
+
+/** Raises the generations of a broker, and forgets those of directories that it no longer has. */
+export function decideStorageGenerations(
+  image: MetadataImage,
+  request: BrokerKey & { readonly generations: readonly StorageGeneration[] },
+): Decision<Result<object>> {
+  const broker = currentBroker(image, request)
+  if (isError(broker)) return { records: [], response: broker }
+  if (!isRecoveryEnabled(image)) return { records: [], response: {} }
+  const { nodeId, metadataDirectory, directories } = broker
+  let isRaised = false
+  const generations = [metadataStorageId(nodeId, metadataDirectory), ...directories].map(
+    (storageId) => {
+      const generation = reportedGeneration(image, nodeId, storageId)
+      const requested = request.generations.find((entry) => entry.storageId === storageId)
+      if (requested === undefined || requested.generation <= generation)
+        return { storageId, generation }
+      isRaised = true
+      return requested
+    },
+  )
+  const records = isRaised ? [{ type: 'storageGenerations', nodeId, generations } as const] : []
+  return { records, response: {} }
+}

@@ -1,0 +1,45 @@
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { nodeFileSystem } from '@naru/platform'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { readGeneration, writeGeneration } from './generation-file.ts'
+
+let root: string
+let data: string
+let backup: string
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), 'naru-generation-'))
+  data = join(root, 'data')
+  backup = join(root, 'backup')
+  mkdirSync(data)
+  const createdMs = statSync(data).ctimeMs
+  // As in a broker, the directory is older than the resolution of its timestamps.
+  do await writeGeneration(nodeFileSystem, data, 4n)
+  while (statSync(data).ctimeMs === createdMs)
+  await writeGeneration(nodeFileSystem, data, 5n)
+})
+
+afterEach(() => rmSync(root, { recursive: true }))
+
+it('a moved directory is not a copy', async () => {
+  renameSync(data, backup)
+  expect(await readGeneration(nodeFileSystem, backup)).toEqual({ generation: 5n, isCopy: false })
+})
+
+it('a copied directory is a copy', async () => {
+  cpSync(data, backup, { recursive: true, preserveTimestamps: true })
+  expect(await readGeneration(nodeFileSystem, backup)).toEqual({ generation: 5n, isCopy: true })
+})
+
+it('a file that was overwritten in place with its backup is a copy', async () => {
+  cpSync(data, backup, { recursive: true })
+  await writeGeneration(nodeFileSystem, data, 6n)
+  copyFileSync(join(backup, 'naru-generation'), join(data, 'naru-generation'))
+  expect(await readGeneration(nodeFileSystem, data)).toEqual({ generation: 5n, isCopy: true })
+})
+
+it('a directory without the file has no generation', async () => {
+  expect(await readGeneration(nodeFileSystem, root)).toEqual({ generation: 0n, isCopy: false })
+})

@@ -1,0 +1,241 @@
+/**
+ * Raises and reports the generations of this broker's directories, and recognizes at startup those
+ * that are older copies. See docs/internals/RESTORED-STORAGE.md.
+ */
+import {
+  type Clock,
+  type FileSystem,
+  FileSystemError,
+  type Logger,
+  max,
+  type Timer,
+} from '@naru/base'
+import type { LocalGeneration, MetadataRuntime } from '@naru/consensus'
+import type { LogDirectory } from '@naru/log'
+import {
+  isRecoveryEnabled,
+  type MetadataImage,
+  type MetadataRecord,
+  metadataStorageId,
+  reportedGeneration,
+} from '@naru/metadata'
+import { isError } from '@naru/model'
+import type { BrokerConfig } from '../config/config.ts'
+import { metadataLogName } from './directory-files.ts'
+import { readGeneration, type StoredGeneration, writeGeneration } from './generation-file.ts'
+import { isDiskFailure } from './inspection.ts'
+
+/** The pause between two reports. It grows with the cluster, whose metadata log takes them all. */
+const minIntervalMs = 1_000
+const intervalMsPerBroker = 100
+const reportTimeoutMs = 2_000
+
+export interface StorageGenerationsOptions {
+  readonly config: BrokerConfig
+  readonly fileSystem: FileSystem
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+type Directory = Pick<LogDirectory, 'path' | 'start' | 'offline'>
+type Metadata = Pick<MetadataRuntime, 'image' | 'submit' | 'membership'>
+
+export class StorageGenerations implements LocalGeneration, AsyncDisposable {
+  /** The generation of the metadata log, which is raised first and is therefore the highest. */
+  generation: bigint
+  readonly restoredReason: string | undefined
+  readonly #options: StorageGenerationsOptions
+  readonly #metadataId: string
+  /** The generation files as found at startup, by directory path. */
+  readonly #found: ReadonlyMap<string, StoredGeneration>
+  /** The open log directories, by id. */
+  readonly #directories = new Map<string, Directory>()
+  readonly #restoredIds = new Set<string>()
+  /** The storage ids that were written to since their generation was raised. */
+  readonly #written = new Set<string>()
+  readonly #unreported = new Map<string, bigint>()
+  #metadata: Metadata | undefined
+  #raising: Promise<void> = Promise.resolve()
+  #pause: Timer | undefined
+  #isBusy = false
+
+  private constructor(
+    options: StorageGenerationsOptions,
+    metadataDirectoryId: string,
+    { metadataLog, found }: { metadataLog: StoredGeneration; found: Map<string, StoredGeneration> },
+  ) {
+    this.#options = options
+    this.#metadataId = metadataStorageId(options.config.nodeId, metadataDirectoryId)
+    this.#found = found
+    this.generation = metadataLog.generation
+    const isBehind = found.values().some(({ generation }) => generation > this.generation)
+    this.restoredReason =
+      this.#copyReason(metadataLog) ??
+      (isBehind && this.generation > 0n ? 'it is older than a log directory' : undefined)
+  }
+
+  /** Reads the generation files of the locked directories. */
+  static async open(
+    options: StorageGenerationsOptions,
+    metadataDirectoryId: string,
+  ): Promise<StorageGenerations> {
+    const { config, fileSystem } = options
+    const found = new Map<string, StoredGeneration>()
+    for (const path of config.logDirs) {
+      try {
+        found.set(path, await readGeneration(fileSystem, path))
+      } catch (error) {
+        if (!isDiskFailure(error)) throw error
+        found.set(path, { generation: 0n, isCopy: true })
+      }
+    }
+    const metadataLog = await readGeneration(fileSystem, metadataLogPath(config))
+    return new StorageGenerations(options, metadataDirectoryId, { metadataLog, found })
+  }
+
+  /** The ids of the log directories that may lack acknowledged records, until that is registered. */
+  get restoredIds(): ReadonlySet<string> {
+    return this.#restoredIds
+  }
+
+  /** Checks whether a recovered log directory is an older copy. `image` must be current. */
+  onOpened(image: MetadataImage, directoryId: string, directory: Directory): void {
+    this.#directories.set(directoryId, directory)
+    const { config, logger } = this.#options
+    const { path, start } = directory
+    const found = this.#found.get(path)
+    if (found === undefined || start.kind === 'new' || !isRecoveryEnabled(image)) return
+    const reported = reportedGeneration(image, config.nodeId, directoryId)
+    const isOutdated = found.generation < reported
+    // A copy of a cleanly closed directory is complete unless its broker has run since.
+    const copyReason = start.kind === 'clean' ? undefined : this.#copyReason(found)
+    const reason = isOutdated
+      ? `its generation is ${found.generation}, but the cluster has seen generation ${reported}`
+      : copyReason
+    if (reason === undefined) return
+    this.#restoredIds.add(directoryId)
+    const hint = 'Its replicas catch up before they can lead. See docs/guides/RECOVERY.md'
+    logger.warn('log-directory-restored', { directory: path, reason, hint })
+  }
+
+  /** Starts a new generation everywhere. That erases the evidence of a restore. */
+  async onRegistered(metadata: Metadata): Promise<void> {
+    this.#restoredIds.clear()
+    this.#metadata = metadata
+    this.#markAllWritten()
+    await this.#raise(metadata)
+  }
+
+  /** Called after each durable write to a log directory. */
+  onWrite(directoryId: string): void {
+    this.#written.add(directoryId)
+    this.#maybeReport()
+  }
+
+  /** Called after records are applied, which were written to the metadata log before. */
+  onMetadataRecords(records: readonly MetadataRecord[]): void {
+    if (records.some(({ type }) => type === 'feature')) this.#markAllWritten()
+    // Otherwise each report would cause another.
+    if (records.every(({ type }) => type === 'change' || type === 'storageGenerations')) return
+    this.onWrite(this.#metadataId)
+  }
+
+  /** Reports the latest writes without the usual pause, while a controller is still reachable. */
+  async flush(): Promise<void> {
+    if (this.#metadata === undefined) return
+    await this.#raise(this.#metadata)
+    void this.#report(this.#metadata)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#metadata = undefined
+    this.#pause?.cancel()
+    await this.#raising
+  }
+
+  #copyReason({ isCopy }: StoredGeneration): string | undefined {
+    if (this.#options.config.flag('naru.storage.restored')) return 'naru.storage.restored is set'
+    return isCopy ? 'its files are copies' : undefined
+  }
+
+  #markAllWritten(): void {
+    for (const id of [this.#metadataId, ...this.#directories.keys()]) this.#written.add(id)
+  }
+
+  /** Reports the first write after a pause at once, and later ones when the pause ends. */
+  #maybeReport(): void {
+    const metadata = this.#metadata
+    if (this.#isBusy || metadata === undefined) return
+    const { image } = metadata
+    // Generations protect the replicas of other brokers.
+    if (image.brokers.size < 2 || !isRecoveryEnabled(image)) return
+    if (this.#written.size + this.#unreported.size === 0) return
+    this.#isBusy = true
+    void this.#raise(metadata)
+      .then(() => this.#report(metadata))
+      .then(() => {
+        if (this.#metadata === undefined) return
+        const intervalMs = Math.max(minIntervalMs, image.brokers.size * intervalMsPerBroker)
+        this.#pause = this.#options.clock.setTimer(intervalMs, () => {
+          this.#isBusy = false
+          this.#maybeReport()
+        })
+      })
+  }
+
+  #raise({ image }: Metadata): Promise<void> {
+    this.#raising = this.#raising.then(() => this.#writeFiles(image))
+    return this.#raising
+  }
+
+  /**
+   * A generation is reported only once it is durable, so an intact directory is never behind. It is
+   * based on the time, because a restored broker has forgotten the generations that it used.
+   */
+  async #writeFiles(image: MetadataImage): Promise<void> {
+    if (this.#written.size === 0 || !isRecoveryEnabled(image)) return
+    const { config, clock } = this.#options
+    const written = [...this.#directories].filter(
+      ([id, { offline }]) => this.#written.has(id) && offline === undefined,
+    )
+    this.#written.clear()
+    const reported = reportedGeneration(image, config.nodeId, this.#metadataId)
+    const generation = max(max(this.generation, reported) + 1n, BigInt(Math.floor(clock.now())))
+    if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), generation))) return
+    this.generation = generation
+    for (const [id, { path }] of written) await this.#writeFile(id, path, generation)
+  }
+
+  /** Returns false if the disk has failed or is full, which its other users report. */
+  async #writeFile(storageId: string, path: string, generation: bigint): Promise<boolean> {
+    const { fileSystem, logger } = this.#options
+    try {
+      await writeGeneration(fileSystem, path, generation)
+      this.#unreported.set(storageId, generation)
+      return true
+    } catch (error) {
+      if (!(error instanceof FileSystemError)) throw error
+      logger.warn('storage-generation-not-written', { directory: path, err: error })
+      return false
+    }
+  }
+
+  async #report(metadata: Metadata): Promise<void> {
+    const { brokerEpoch } = metadata.membership
+    if (brokerEpoch === undefined || this.#unreported.size === 0) return
+    const generations = [...this.#unreported].map(([storageId, generation]) => ({
+      storageId,
+      generation,
+    }))
+    const { nodeId } = this.#options.config
+    const report = { type: 'reportStorageGenerations', nodeId, brokerEpoch, generations } as const
+    if (isError(await metadata.submit(report, reportTimeoutMs))) return
+    for (const { storageId, generation } of generations) {
+      if (this.#unreported.get(storageId) === generation) this.#unreported.delete(storageId)
+    }
+  }
+}
+
+function metadataLogPath({ metadataDir }: BrokerConfig): string {
+  return `${metadataDir}/${metadataLogName}`
+}

@@ -1,0 +1,109 @@
+/**
+ * Saves the high watermarks of the replicated partitions, so that a follower still refuses to
+ * truncate committed records after a restart (rule D5). The file may be outdated or missing.
+ */
+import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
+import { readFileIfPresent, replaceFile } from '@naru/log'
+import { type TopicId, topicPartitionKey } from '@naru/model'
+import type { CommittedPrefix, LocalReplica } from './local-replica.ts'
+
+const fileName = 'naru-high-watermarks'
+/** The topic id and partition, the epoch and the end offset. */
+const linePattern = /^(\S+) (\d{1,10}) (\d{1,19})$/
+
+export interface HighWatermarkCheckpointOptions {
+  /** The directory that holds the file. */
+  readonly directory: string
+  /** `replica.high.watermark.checkpoint.interval.ms` */
+  readonly intervalMs: number
+  readonly fileSystem: FileSystem
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+export class HighWatermarkCheckpoint implements AsyncDisposable {
+  readonly #options: HighWatermarkCheckpointOptions
+  /** The prefixes that were saved before the startup, until their replicas are opened. */
+  readonly #loaded = new Map<string, CommittedPrefix>()
+  #replicas: (() => Iterable<LocalReplica>) | undefined
+  #content = ''
+  #timer: Timer | undefined
+  #saving: Promise<void> = Promise.resolve()
+
+  constructor(options: HighWatermarkCheckpointOptions) {
+    this.#options = options
+  }
+
+  /** Reads the file. Malformed lines are ignored. */
+  async load(): Promise<void> {
+    const content = await readFileIfPresent(this.#options.fileSystem, this.#path)
+    this.#content = content?.toString() ?? ''
+    for (const line of this.#content.split('\n')) {
+      const [, key, epoch, endOffset = 0] = linePattern.exec(line) ?? []
+      if (key !== undefined)
+        this.#loaded.set(key, { epoch: Number(epoch), endOffset: BigInt(endOffset) })
+    }
+  }
+
+  /**
+   * Deletes the file in place of loading it. A restored log may hold records that an unclean
+   * election has revoked since.
+   */
+  async discard(): Promise<void> {
+    const { fileSystem, directory } = this.#options
+    await fileSystem.remove(this.#path)
+    await fileSystem.syncDirectory(directory)
+  }
+
+  /** Returns the saved prefix of a partition, once. */
+  take(topicId: TopicId, partition: number): CommittedPrefix | undefined {
+    const key = topicPartitionKey(topicId, partition)
+    const prefix = this.#loaded.get(key)
+    this.#loaded.delete(key)
+    return prefix
+  }
+
+  /** Saves the high watermarks of `replicas` periodically, and on disposal. */
+  start(replicas: () => Iterable<LocalReplica>): void {
+    this.#replicas = replicas
+    this.#schedule(replicas)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const replicas = this.#replicas
+    this.#replicas = undefined
+    this.#timer?.cancel()
+    await this.#saving
+    if (replicas !== undefined) await this.#save(replicas())
+  }
+
+  get #path(): string {
+    return `${this.#options.directory}/${fileName}`
+  }
+
+  #schedule(replicas: () => Iterable<LocalReplica>): void {
+    const { clock, intervalMs } = this.#options
+    this.#timer = clock.setTimer(intervalMs, () => {
+      this.#saving = this.#save(replicas()).then(() => {
+        if (this.#replicas !== undefined) this.#schedule(replicas)
+      })
+    })
+  }
+
+  async #save(replicas: Iterable<LocalReplica>): Promise<void> {
+    const { fileSystem, logger } = this.#options
+    let content = ''
+    for (const { topicId, partition, committed } of replicas) {
+      if (committed === undefined) continue
+      content += `${topicPartitionKey(topicId, partition)} ${committed.epoch} ${committed.endOffset}\n`
+    }
+    if (content === this.#content) return
+    try {
+      await replaceFile(fileSystem, this.#path, Buffer.from(content))
+      this.#content = content
+    } catch (error) {
+      if (!(error instanceof FileSystemError)) throw error
+      logger.warn('high-watermarks-not-saved', { err: error })
+    }
+  }
+}
