@@ -7,6 +7,7 @@ import type { Mutation } from './mutation.ts'
 import { partitionMutations } from './partition.ts'
 import { raftMutations } from './raft.ts'
 import { replicationMutations } from './replication.ts'
+import { restoredBrokerMutations, restoredRaftMutations } from './restores.ts'
 import { transactionMutations } from './transactions.ts'
 
 /** Mutations by the component whose simulation should detect them. */
@@ -15,8 +16,8 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['groups', groupMutations],
   ['log', [...logMutations, ...compactionMutations]],
   ['partition', partitionMutations],
-  ['raft', raftMutations],
-  ['replication', replicationMutations],
+  ['raft', [...raftMutations, ...restoredRaftMutations]],
+  ['replication', [...replicationMutations, ...restoredBrokerMutations]],
   ['controller', controllerMutations],
   ['transactions', transactionMutations],
 ])

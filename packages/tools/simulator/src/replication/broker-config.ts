@@ -37,6 +37,7 @@ export function brokerConfig(
     'naru.log.max.open.files': 50,
     'naru.journal.files.max': 6,
     'replica.lag.time.max.ms': dataOptions.maxLagMs,
+    'replica.high.watermark.checkpoint.interval.ms': 500,
     'min.insync.replicas': 2,
     'auto.create.topics.enable': false,
     'offsets.topic.num.partitions': 2,

@@ -46,6 +46,19 @@ export class DataDisk {
     this.disk = this.#newDisk()
   }
 
+  /** Takes a snapshot of the volume, which may be in use. */
+  backUp(): SimulatedDisk {
+    const backup = new SimulatedDisk(this.#clock, this.#random.split())
+    this.disk.copyTo(backup, { isSnapshot: true })
+    return backup
+  }
+
+  /** Replaces the content with a backup, either as a volume or file by file. */
+  restore(backup: SimulatedDisk, options: { isSnapshot: boolean }): void {
+    this.wipe()
+    backup.copyTo(this.disk, options)
+  }
+
   #newDisk(): SimulatedDisk {
     const disk = new SimulatedDisk(this.#clock, this.#random.split())
     disk.install(`${this.path}/meta.properties`, `version=1\ndirectory.id=${this.id}\n`)

@@ -22,6 +22,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly invariants: ReplicaInvariants
   readonly history: RecordHistory
   readonly #machines = new Map<ClusterNode, Machine>()
+  /** The time before which each node must not be restarted. */
+  readonly #downUntilMs = new Map<ClusterNode, number>()
   readonly #dataRandom: SeededRandom
   isDiskSlow = true
   /** Carries the Kafka protocol between clients and brokers. */
@@ -31,6 +33,9 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   suspectedLosses = 0
   powerLosses = 0
   diskFailures = 0
+  restores = 0
+  /** Set when the fault phase ends, which cancels the faults that are still scheduled. */
+  isHealed = false
   /** Topics with an unresolved request to lower minIsr to 1, which may take effect at any time. */
   readonly pendingMinIsrDecreases: string[] = []
 
@@ -70,6 +75,21 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
 
   disksOf(node: ClusterNode): readonly DataDisk[] {
     return this.#machineOf(node).disks
+  }
+
+  metadataDiskOf(node: ClusterNode): DataDisk {
+    return this.#machineOf(node).metadataDisk
+  }
+
+  override start(node: ClusterNode): void {
+    const isKeptDown = this.clock.monotonic() < (this.#downUntilMs.get(node) ?? 0)
+    if (!isKeptDown) super.start(node)
+  }
+
+  /** Kills a node, and ignores requests to start it for `durationMs`. */
+  keepDown(node: ClusterNode, durationMs: number): void {
+    this.kill(node, { isPowerLost: false })
+    this.#downUntilMs.set(node, this.clock.monotonic() + durationMs)
   }
 
   override createProgram(incarnation: Incarnation): SimulatedBroker {

@@ -6,6 +6,8 @@ import { type ClusterOptions, randomClusterOptions } from '../cluster/cluster-op
 export interface ReplicationOptions {
   /** Enables power losses and disk data loss. */
   readonly losesData: boolean
+  /** Enables restores from backups. Has no effect with `hasUnflushed`. */
+  readonly restoresStorage: boolean
   /** Log directories per broker. */
   readonly directories: number
   readonly topics: number
@@ -52,8 +54,10 @@ export function randomFailoverOptions(random: SeededRandom): ClusterOptions {
 export function randomReplicationOptions(random: SeededRandom): ReplicationOptions {
   const rate = (...choices: readonly number[]) => (random.chance(0.6) ? 0 : random.pick(choices))
   const losesData = random.chance(0.6)
+  const restoresStorage = random.chance(0.4)
   return {
     losesData,
+    restoresStorage,
     directories: random.pick([1, 1, 2]),
     topics: random.pick([1, 1, 2, 3]),
     producers: random.pick([1, 2, 3]),
@@ -67,6 +71,6 @@ export function randomReplicationOptions(random: SeededRandom): ReplicationOptio
     journalBytes: random.pick([32_768, 131_072]),
     deletesRecords: random.chance(0.5),
     throttles: random.chance(0.3),
-    hasUnflushed: !losesData || random.chance(0.5),
+    hasUnflushed: !restoresStorage && (!losesData || random.chance(0.5)),
   }
 }

@@ -12,6 +12,7 @@ import { ReplicationCluster } from './replication-cluster.ts'
 import { dataLosses, type ReplicationFault, replicationFaults } from './replication-faults.ts'
 import { describeCluster, hasConverged } from './replication-health.ts'
 import { ReplicationWorkload } from './replication-workload.ts'
+import { restoreStorage } from './storage-restores.ts'
 import type { Workload } from './workload.ts'
 
 export interface ReplicationSummary {
@@ -20,6 +21,7 @@ export interface ReplicationSummary {
   readonly virtualMs: number
   readonly events: number
   readonly acknowledged: number
+  readonly restores: number
 }
 
 const recoveryTimeoutMs = 45_000
@@ -43,10 +45,12 @@ class ReplicationSimulation {
     this.cluster = new ReplicationCluster(seed, createOptions)
     this.workload = createWorkload(this.cluster)
     this.#random = this.cluster.random.split()
-    const { losesData } = this.cluster.dataOptions
+    const { losesData, restoresStorage } = this.cluster.dataOptions
     const losses = losesData ? [...powerLosses, ...dataLosses] : []
     const all = [...transientFaults, ...replicationFaults, ...losses]
     this.#faults = all.filter(() => this.#random.chance(0.5))
+    if (restoresStorage)
+      this.#faults = [...this.#faults, restoreStorage, restoreStorage, restoreStorage]
     this.#faultChance = this.#random.pick([0.02, 0.06, 0.15])
   }
 
@@ -105,6 +109,7 @@ class ReplicationSimulation {
     cluster.network.faults = healthyNetwork
     cluster.disk = healthyDisk
     cluster.isDiskSlow = false
+    cluster.isHealed = true
     cluster.network.healAll()
     for (const node of cluster.nodes) {
       cluster.network.resume(node.host)
@@ -209,6 +214,7 @@ async function runOnce(
     virtualMs: cluster.clock.monotonic(),
     events: cluster.events,
     acknowledged: cluster.history.acknowledgedCount,
+    restores: cluster.restores,
   }
 }
 

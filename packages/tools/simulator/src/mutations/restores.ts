@@ -1,0 +1,66 @@
+/** Mutations of the rules for storage that was restored from a copy. */
+import type { Mutation } from './mutation.ts'
+
+const raft = (name: string) => `packages/core/raft/src/${name}.ts`
+const metadata = (name: string) => `packages/core/metadata/src/${name}.ts`
+const generations = 'packages/server/broker/src/storage/storage-generations.ts'
+const scenarios = 'packages/tools/simulator/src/replication/storage-restores.test.ts'
+
+export const restoredRaftMutations: readonly Mutation[] = [
+  {
+    rule: 'R15: the vote of a restored replica counts only in a unanimous election',
+    file: raft('quorum'),
+    from: 'isUnanimous || !restored.has(voter)',
+    to: 'isUnanimous || voter !== undefined',
+  },
+  {
+    rule: 'R15: a restored replica recovers only after a new commit',
+    file: raft('roles/leader'),
+    from: ' && log.commitIndex >= progress.recoveryBarrier',
+    to: '',
+    detectedBy: 'packages/core/raft',
+  },
+  {
+    rule: 'R15: a restored replica confirms no read',
+    file: raft('roles/follower'),
+    from: 'isRestored ? 0 : round',
+    to: 'round',
+    detectedBy: 'packages/core/raft',
+  },
+]
+
+export const restoredBrokerMutations: readonly Mutation[] = [
+  {
+    rule: 'D19: a restored replica leaves the ISR and ELR',
+    file: metadata('brokers/registration'),
+    from: "  if (directory?.shutdownKind === 'restored') return changeOnRestore(partition, nodeId)\n",
+    to: '',
+  },
+  {
+    rule: 'D19: the election after a restore waits for all replicas',
+    file: metadata('partitions/elections'),
+    from: 'before.replicas.every((id) => usable.some(({ nodeId }) => nodeId === id))',
+    to: 'usable.length > 0',
+    detectedBy: 'packages/core/metadata',
+  },
+  {
+    rule: 'a copied directory is recognized as restored',
+    file: generations,
+    from: "    return isCopy ? 'its files are copies' : undefined\n",
+    to: '    return undefined\n',
+  },
+  {
+    rule: 'a log directory with an outdated generation is recognized as restored',
+    file: generations,
+    from: 'found.generation < reported',
+    to: 'false',
+    detectedBy: scenarios,
+  },
+  {
+    rule: 'a metadata log with an outdated generation is recognized by its peers',
+    file: 'packages/server/consensus/src/quorum/restore-detector.ts',
+    from: 'generation < toGeneration && ',
+    to: 'false && ',
+    detectedBy: scenarios,
+  },
+]
