@@ -12,7 +12,7 @@ import { TestCluster } from '../support/test-cluster.ts'
 import { type Clients, startClients } from './clients/clients.ts'
 import { availableGroups, groupSettings } from './clients/groups.ts'
 import { type FaultName, faultSchedule, type Step } from './fault-schedule.ts'
-import { type FaultContext, inject, supportedFaults } from './faults.ts'
+import { type ClusterContext, inject, supportedFaults } from './faults.ts'
 import { injectMemberFaults } from './member-faults.ts'
 import { RecordedHistory } from './recorded-history.ts'
 
@@ -65,7 +65,7 @@ export async function runFaults(options: RunOptions): Promise<RunResult> {
   await using cluster = await TestCluster.prepare({ hasProxies: true, settings })
   for (const broker of cluster.brokers) broker.entryPoint = options.entryPoint
   const groups = availableGroups()
-  const context: FaultContext = {
+  const context: ClusterContext = {
     cluster,
     topic,
     partitions,
@@ -91,8 +91,8 @@ export async function runFaults(options: RunOptions): Promise<RunResult> {
 }
 
 /** Gives each broker a second log directory, which can be filled up. */
-function addDisks(cluster: TestCluster, mounted: DisposableStack): FaultContext['disks'] {
-  const disks: [FaultContext['cluster']['brokers'][number], SmallDisk][] = []
+function addDisks(cluster: TestCluster, mounted: DisposableStack): ClusterContext['disks'] {
+  const disks: [ClusterContext['cluster']['brokers'][number], SmallDisk][] = []
   for (const broker of cluster.brokers) {
     const disk = SmallDisk.mount(diskMb)
     if (disk === undefined) break
@@ -103,7 +103,7 @@ function addDisks(cluster: TestCluster, mounted: DisposableStack): FaultContext[
   return new Map(disks)
 }
 
-async function runWorkload(context: FaultContext, file: string, options: RunOptions) {
+async function runWorkload(context: ClusterContext, file: string, options: RunOptions) {
   const { cluster, groups } = context
   await using history = new RecordedHistory(file, partitions)
   const { bootstrap } = cluster
@@ -123,7 +123,7 @@ async function runWorkload(context: FaultContext, file: string, options: RunOpti
 }
 
 async function injectBrokerFaults(
-  context: FaultContext,
+  context: ClusterContext,
   { librdkafka }: Clients,
   history: RecordedHistory,
   { seed, faults = supportedFaults(context), intervalMs = 0, isDone, log }: RunOptions,
@@ -154,7 +154,7 @@ async function injectBrokerFaults(
 
 /** Injects broker and group member faults concurrently, then waits for the groups to resume. */
 async function injectFaults(
-  context: FaultContext,
+  context: ClusterContext,
   clients: Clients,
   history: RecordedHistory,
   options: RunOptions,
@@ -177,7 +177,7 @@ async function injectFaults(
 
 /** Adds the committed offsets that the coordinators report to the history. */
 async function recordCommittedOffsets(
-  { cluster, groups }: FaultContext,
+  { cluster, groups }: ClusterContext,
   history: RecordedHistory,
 ): Promise<void> {
   for (const { name: group } of groups) {
@@ -189,8 +189,12 @@ async function recordCommittedOffsets(
   }
 }
 
-async function runStep(context: FaultContext, step: Step, history: RecordedHistory): Promise<void> {
-  const heal = await inject(context, step)
+async function runStep(
+  context: ClusterContext,
+  step: Step,
+  history: RecordedHistory,
+): Promise<void> {
+  const heal = await inject({ ...context, waitForProducers: () => waitForProducers(history) }, step)
   await sleep(step.durationMs)
   await heal()
   await waitForProducers(history)

@@ -16,6 +16,7 @@ export const faultNames = [
   'half-open links',
   'fill disk',
   'wipe disk',
+  'restore disk',
 ] as const
 
 export type FaultName = (typeof faultNames)[number]

@@ -1,4 +1,5 @@
 /** The faults that can be injected into a cluster, and how to heal them. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { coordinatorOf } from '../support/coordinator.ts'
 import { waitForVote } from '../support/quorum-steps.ts'
@@ -8,7 +9,7 @@ import type { TestCluster } from '../support/test-cluster.ts'
 import type { Group } from './clients/groups.ts'
 import { type FaultName, faultNames, type Step } from './fault-schedule.ts'
 
-export interface FaultContext {
+export interface ClusterContext {
   readonly cluster: TestCluster
   readonly topic: string
   readonly partitions: number
@@ -18,11 +19,19 @@ export interface FaultContext {
   readonly groups: readonly Group[]
 }
 
+/** The context of a fault, while the clients run. */
+export interface FaultContext extends ClusterContext {
+  /** Resolves when a new send of every producer has been acknowledged on every partition. */
+  waitForProducers(): Promise<void>
+}
+
+const restoreGraceMs = 5_000
+
 /** Heals a fault as an operator would. */
 type Heal = () => Promise<unknown>
 
 /** The faults that this machine supports. */
-export function supportedFaults({ disks }: FaultContext): readonly FaultName[] {
+export function supportedFaults({ disks }: ClusterContext): readonly FaultName[] {
   return faultNames.filter((name) => name !== 'fill disk' || disks.size > 0)
 }
 
@@ -79,6 +88,33 @@ const faults: Readonly<Record<FaultName, (context: FaultContext, step: Step) => 
       await waitForVote(context.cluster, broker)
     }
   },
+  'restore disk': restoreDisk,
+}
+
+/**
+ * Backs up a running leader, and restores it after a total outage. It restarts with a broker that
+ * stopped earlier, so that the two are a majority without the latest records.
+ */
+async function restoreDisk(context: FaultContext, step: Step): Promise<Heal> {
+  const { cluster, topic } = context
+  await waitForFullIsr(cluster, topic)
+  const restored = await leader(context, step)
+  const others = cluster.others(restored)
+  const [stale, complete] = (step.choice % 2 === 0 ? others : others.toReversed()) as [
+    ClusterBroker,
+    ClusterBroker,
+  ]
+  const restore = await restored.backUp()
+  await stale.kill()
+  await context.waitForProducers()
+  await cluster.killAll()
+  const { logDirectories } = restored
+  await restore(step.choice % 3 === 0 ? logDirectories.slice(-1) : logDirectories)
+  stale.launch()
+  restored.launch()
+  // Gives the two the time to lose records, if they would.
+  await Promise.race([Promise.all([stale.ready(), restored.ready()]), sleep(restoreGraceMs)])
+  return () => Promise.all([complete.start(), stale.ready(), restored.ready()])
 }
 
 async function kill(brokers: readonly ClusterBroker[]): Promise<Heal> {

@@ -1,6 +1,8 @@
 /** One broker of a test cluster: its configuration, directory and restartable process. */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { Api } from '@naru/protocol'
 import { within } from './eventually.ts'
 import { type Readiness, ServerProcess } from './server-process.ts'
@@ -149,9 +151,26 @@ export class ClusterBroker implements AsyncDisposable {
   }
 
   /** Deletes all data, to simulate a replaced disk. */
-  wipe(): void {
-    for (const path of this.logDirectories) {
+  wipe(paths = this.logDirectories): void {
+    for (const path of paths) {
       for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true })
+    }
+  }
+
+  /**
+   * Copies the log directories file by file, even while the broker runs. The returned function
+   * replaces some of them with the copy, and deletes the copy.
+   */
+  async backUp(): Promise<(paths: string[]) => Promise<void>> {
+    const backup = mkdtempSync(join(this.directory, 'backup-'))
+    const copyOf = (path: string) => join(backup, String(this.logDirectories.indexOf(path)))
+    const copy = (from: string, to: string) => promisify(execFile)('cp', ['-aT', from, to])
+    // `cp` continues, but fails in the end, if a file disappears under it.
+    for (const path of this.logDirectories) await copy(path, copyOf(path)).catch(() => {})
+    return async (paths) => {
+      this.wipe(paths)
+      for (const path of paths) await copy(copyOf(path), path)
+      rmSync(backup, { recursive: true })
     }
   }
 
