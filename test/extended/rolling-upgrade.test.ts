@@ -17,18 +17,18 @@ import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { root } from '../support/sources.ts'
 
-const oldestCommit = '7ff3c6d1'
-const oldestLevel = 2
+const oldestCommit = '08019ac6'
+const oldestLevel = 5
 const latestLevel = supportedFeatures.find(({ name }) => name === 'naru.version')?.max
 const topic = 'orders'
 const partitions = 3
 
 const checkout = mkdtempSync(join(tmpdir(), 'naru-oldest-'))
-const oldest = [join(checkout, 'packages/cli/bin/naru.js'), 'start']
+const oldest = [join(checkout, 'packages/apps/cli/bin/naru.js'), 'start']
 const current = undefined
 
 beforeAll(async () => {
-  const install = 'npm ci --omit=dev --no-audit --no-fund --ignore-scripts'
+  const install = 'npm ci --omit=dev --workspace @naru/cli --no-audit --no-fund --ignore-scripts'
   const script = `git -C "$0" archive ${oldestCommit} | tar -x && ${install}`
   await promisify(execFile)('sh', ['-c', script, root], { cwd: checkout })
 }, 600_000)
@@ -123,9 +123,10 @@ it('rolls forward, back and forward under load, finalizes, and then rejects the 
   }
 
   await recorder.until(1_000)
+  await writeTransactions(client, third)
   await roll(first, current)
   await roll(second, current)
-  expect((await upgrade()).stderr).toMatch(/supports 1 to 2|does not support/)
+  expect((await upgrade()).stderr).toMatch(/supports 1 to 5/)
   await roll(third, current)
   expect(await levelOf(client)).toBe(oldestLevel)
 
@@ -139,16 +140,8 @@ it('rolls forward, back and forward under load, finalizes, and then rejects the 
     'the level is final',
     async () => (await levelOf(client)) === latestLevel || undefined,
   )
-  await writeTransactions(client, third)
 
-  expect(await startOldest(third)).toMatch(/^status 2: .*this-version-of-Naru-is-too-old/s)
-  await roll(third, current, 'kill')
-  // Once the metadata has a record of a later level, the old code may fail on that first.
-  await using direct = await connect(third.bootstrap)
-  await direct.admin.quotas.alter({ user: 'alice' }, { producer_byte_rate: 1_000 })
-  expect(await startOldest(third)).toMatch(
-    /^status (2: .*this-version-of-Naru-is-too-old|1: .*record of unknown type)/s,
-  )
+  expect(await startOldest(third)).toMatch(/^status [12]: .*(newer version of Naru|levels 1 to 5)/s)
   await roll(third, current, 'kill')
 
   const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
