@@ -43,6 +43,7 @@ export class SimulatedReplica {
   readonly #env: ReplicaEnvironment
   /** Incremented at each crash and startup, to invalidate pending callbacks. */
   #generation = 0
+  #role: Raft['role'] | undefined
   #hash = 0
   #appliedIndex = 0n
   #commitIndex = 0n
@@ -101,6 +102,9 @@ export class SimulatedReplica {
 
   /** Schedules processing of the core's output, batching inputs that arrive in the meantime. */
   pump(): void {
+    // A late vote makes a leader before its role event is processed.
+    if (this.raft?.role !== this.#role) this.stableSinceMs = this.#env.queue.nowMs
+    this.#role = this.raft?.role
     if (this.#isPumpDue) return
     this.#isPumpDue = true
     this.#schedule(this.#env.random.below(3) / 2, () => {
