@@ -37,7 +37,11 @@ import {
 } from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** A client of one cluster. `await using` closes it. */
+/**
+ * A client of one cluster, created by `connect`. `await using` closes it. Calls fail with a
+ * `NaruError`; retriable errors are first retried for `retryTimeoutMs`, unless a method says
+ * otherwise.
+ */
 export class Client implements AsyncDisposable {
   readonly #cluster: Cluster
   /** Weak, because an idle producer need not be closed. */
@@ -56,6 +60,11 @@ export class Client implements AsyncDisposable {
     return this.#admin
   }
 
+  /**
+   * Creates a producer, without any I/O. `close` flushes and closes it with the client.
+   *
+   * @throws NaruError with NARU_INVALID for an invalid option.
+   */
   producer<K = Bytes, V = Bytes>(options: ProducerOptions<K, V> = {}): Producer<K, V> {
     const producer = new Producer(this.#cluster, options)
     const reference = new WeakRef(producer)
@@ -64,7 +73,16 @@ export class Client implements AsyncDisposable {
     return producer
   }
 
-  /** Consumes a topic without a group, until the caller stops iterating. */
+  /**
+   * Consumes a topic without a group, and commits nothing. Yields the records of each partition in
+   * offset order; partitions are interleaved, and those that are added later are not read. Starts
+   * on the first `next`, and ends when the caller stops iterating, `signal` aborts, or `until` or
+   * `untilEnd` is reached.
+   *
+   * The iteration throws a `DeserializationError`, or a `NaruError` if the topic does not exist, a
+   * partition is unavailable for `retryTimeoutMs`, or an offset is out of range
+   * (OFFSET_OUT_OF_RANGE). A position is never reset.
+   */
   consume<K = Buffer, V = Buffer>(
     topic: string,
     options: ConsumeOptions<K, V>,
@@ -72,7 +90,7 @@ export class Client implements AsyncDisposable {
     return consume(this.#cluster, topic, options)
   }
 
-  /** Like `consume`, but yields record batches. */
+  /** Like `consume`, but yields non-empty batches, each with records of one partition. */
   consumeBatches<K = Buffer, V = Buffer>(
     topic: string,
     options: ConsumeOptions<K, V>,
@@ -80,22 +98,39 @@ export class Client implements AsyncDisposable {
     return consumeBatches(this.#cluster, topic, options)
   }
 
-  /** Returns cached topic metadata. By default, creates the topic if the cluster allows it. */
+  /**
+   * Returns topic metadata, from the cache if possible; `admin.describeTopic` always asks a broker.
+   * By default, creates the topic if the cluster allows it. Rejects with UNKNOWN_TOPIC_OR_PARTITION
+   * if the topic is still missing after `unknownTopicTimeoutMs`.
+   */
   topic(name: string, { create = true } = {}): Promise<TopicView> {
     return this.#cluster.topic(name, { create })
   }
 
-  /** Fetches once from an offset, for callers that keep track of offsets themselves. */
+  /**
+   * Fetches once, for callers that keep track of offsets themselves. Resolves with the records from
+   * `from.offset` on, in offset order, or with none if none arrives within `maxWaitMs`. Continue at
+   * `nextOffset`, which can advance without records, past transaction markers and aborted records.
+   * Rejects with OFFSET_OUT_OF_RANGE if the offset is outside the log.
+   */
   fetch(from: FetchFrom, options: FetchLimits = {}): Promise<FetchedRecords> {
     return fetchOnce(this.#cluster, from, options)
   }
 
-  /** Like `fetch`, but returns the undecoded batches. The last one may be partial. */
+  /**
+   * Like `fetch`, but returns the undecoded batches, including control batches and those of aborted
+   * transactions. The first batch may start before `from.offset`, and the last may be partial.
+   */
   async fetchBatches(from: FetchFrom, options: Omit<FetchLimits, 'budget'> = {}): Promise<Buffer> {
     return (await fetchBatches(this.#cluster, from, options)).batches
   }
 
-  /** Resolves a position to an offset in each of `partitions` (default: all). */
+  /**
+   * Resolves a position to an offset in each of `partitions` (default: all), keyed by partition. A
+   * timestamp after the last record yields the end offset. Relative positions are clamped to the
+   * log, but an absolute offset is returned unchecked. Rejects with UNKNOWN_TOPIC_OR_PARTITION if
+   * the topic does not exist.
+   */
   async offsets(
     topic: string,
     position: Position,
@@ -110,19 +145,30 @@ export class Client implements AsyncDisposable {
     )
   }
 
-  /** Creates a consumer of manually assigned partitions, which the caller must close. */
+  /**
+   * Creates a consumer of manually assigned partitions, which the caller must close.
+   *
+   * @throws NaruError with NARU_INVALID for an invalid fetch option.
+   */
   partitionConsumer<K = Buffer, V = Buffer>(
     options: PartitionConsumerOptions<K, V> = {},
   ): PartitionConsumer<K, V> {
     return new PartitionConsumer(this.#cluster, options)
   }
 
-  /** Creates a consumer of undecoded batches, which the caller must dispose of. */
+  /**
+   * Creates a consumer of undecoded batches, which the caller must dispose of.
+   *
+   * @throws NaruError with NARU_INVALID for an invalid fetch option.
+   */
   batchConsumer(options: FetchOptions = {}): BatchConsumer {
     return new BatchConsumer(this.#cluster, options)
   }
 
-  /** Creates a group consumer. */
+  /**
+   * Creates a group consumer, without any I/O. The options are validated, and the group is joined,
+   * when the consumer starts to consume.
+   */
   consumer<K = Buffer, V = Buffer>(options: GroupConsumerOptions<K, V>): GroupConsumer<K, V> {
     return new GroupConsumer(this.#cluster, options)
   }
@@ -137,7 +183,11 @@ export class Client implements AsyncDisposable {
     return initProducerId(this.#cluster)
   }
 
-  /** Writes one encoded batch. Resolves with the offset of its first record. */
+  /**
+   * Writes one encoded batch, and resolves with the offset of its first record. A retry can
+   * duplicate a batch that has no producer id, and concurrent calls are not ordered. On failure,
+   * the error's `outcome` tells whether the batch may have been stored.
+   */
   writeBatch(
     target: TopicPartition,
     batch: { readonly records: Buffer; readonly acks?: Acks },
@@ -150,12 +200,20 @@ export class Client implements AsyncDisposable {
     return writeMirrored(this.#cluster, target, batches)
   }
 
-  /** Returns a view of this client that stops retrying when `signal` aborts. */
+  /**
+   * Returns a view of this client that stops retrying when `signal` aborts: a call then rejects
+   * with the error of its last attempt. A request in flight is not cancelled. Closing the view
+   * closes only the producers that it created, not the shared connections.
+   */
   withSignal(signal: AbortSignal): Client {
     return new Client(this.#cluster.withSignal(signal))
   }
 
-  /** Flushes and closes the producers of this client, then closes its connections. */
+  /**
+   * Closes the producers of this client, which flushes them and aborts their open transactions, and
+   * then closes the connections. Stop consumers first: this neither commits their offsets nor makes
+   * them leave their groups.
+   */
   async close(): Promise<void> {
     await Promise.all([...this.#producers].map((producer) => producer.deref()?.close()))
     await this.destroy()

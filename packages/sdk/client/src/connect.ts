@@ -29,8 +29,12 @@ export interface ConnectOptions extends InstrumentationOptions, SecurityOptions 
 }
 
 /**
- * Connects to the first reachable server in `bootstrap` (`host:port,host:port`). Rejects with
- * NARU_UNREACHABLE if none responds, and with NARU_AUTHENTICATION if TLS or the login fails.
+ * Connects to a server in `bootstrap` (`host:port,host:port`), and resolves with a client that the
+ * caller must close. The default port is 9092, or 9192 with gRPC.
+ *
+ * Rejects with a `NaruError`: NARU_INVALID for a malformed address, NARU_UNREACHABLE if no server
+ * is reachable, NARU_NOT_KAFKA if a server speaks another protocol, and NARU_AUTHENTICATION if TLS
+ * or the login fails.
  */
 export async function connect(bootstrap: string, options: ConnectOptions = {}): Promise<Client> {
   const port = defaultPorts[options.protocol ?? 'kafka']
@@ -45,7 +49,7 @@ export async function connect(bootstrap: string, options: ConnectOptions = {}): 
   return new Client(cluster)
 }
 
-/** Creates a client that connects lazily. */
+/** Creates a client without any I/O. Connection and login errors reject the calls that follow. */
 export function createClient(bootstrap: readonly Address[], options: ConnectOptions = {}): Client {
   return new Client(new Cluster(resolveOptions(bootstrap, options)))
 }

@@ -69,6 +69,7 @@ export class NaruError extends Error {
     return new NaruError(this.code, this.message, options)
   }
 
+  /** Whether `error` is a `NaruError`, and has `code` if one is given. */
   static is(error: unknown, code?: NaruErrorCode): error is NaruError {
     return error instanceof NaruError && (code === undefined || error.code === code)
   }
@@ -88,7 +89,7 @@ interface ErrorDetails {
   readonly hint?: string
 }
 
-/** Throws "Cannot <operation>: ..." if `errorCode` is not 0. */
+/** Throws the `brokerError` of a Kafka error code, unless the code is 0. */
 export function checkErrorCode(
   errorCode: number,
   operation: string,
@@ -97,6 +98,10 @@ export function checkErrorCode(
   if (errorCode !== 0) throw brokerError(kafkaErrorByCode(errorCode), operation, details)
 }
 
+/**
+ * Returns a NARU_BROKER error, "Cannot <operation>: ...". Its outcome is `unknown` if the broker
+ * may still have applied the request, as after REQUEST_TIMED_OUT.
+ */
 export function brokerError(
   kafka: KafkaError,
   operation: string,

@@ -19,7 +19,13 @@ export interface TopicPartitions {
   readonly isolationLevel?: IsolationLevel | undefined
 }
 
-/** An offset, a timestamp or either end of the log. Negative offsets count back from the end. */
+/**
+ * A place in a partition:
+ * - an offset, or if negative a distance back from the end;
+ * - `earliest` or `latest`: the log start offset, or the offset of the next record to be written;
+ * - `timestamp`: the first record at or after this time, in epoch milliseconds, or else the end;
+ * - `afterStart`: a distance from the log start offset.
+ */
 export type Position =
   | bigint
   | 'earliest'

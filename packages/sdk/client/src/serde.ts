@@ -52,11 +52,14 @@ const string: SyncSerde<string> = {
 
 const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (data) => data }
 
-/** Built-in serdes with the Java client's encodings: UTF-8 text and big-endian numbers. */
+/**
+ * Built-in serdes with the Java client's encodings: UTF-8 text and big-endian numbers. The numeric
+ * serdes throw a `RangeError` for data of the wrong length, or an integer that does not fit.
+ */
 export const serdes = {
   string,
   bytes,
-  /** The parsed value is not validated against `T`. */
+  /** Throws a `SyntaxError` for malformed JSON. The parsed value is not validated against `T`. */
   json: <T>(): SyncSerde<T> => ({
     serialize: (value) => Buffer.from(JSON.stringify(value)),
     deserialize: (data) => JSON.parse(data.toString()),

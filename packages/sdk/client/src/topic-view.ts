@@ -36,11 +36,12 @@ export function topicViewOf(topic: ResponseOf<typeof apis.metadata>['topics'][nu
   }
 }
 
-/** As in Kafka, the replicas that a reassignment is adding do not count. */
+/** The number of replicas. As in Kafka, those that a reassignment is adding do not count. */
 export function replicationFactorOf({ replicas, adding = [] }: Replicas): number {
   return replicas.length - adding.length
 }
 
+/** Whether the partition has fewer in-sync replicas than its replication factor. */
 export function isUnderReplicated(partition: Replicas): boolean {
   return partition.isr.length < replicationFactorOf(partition)
 }

@@ -37,6 +37,7 @@ export class AclAdmin {
     this.#cluster = cluster
   }
 
+  /** Lists the ACLs that match `filter`, in no particular order. An omitted field matches all. */
   async list(filter: AclFilter = {}): Promise<Acl[]> {
     const response = await this.#cluster.sendToAnyBroker(apis.describeAcls, aclFilterFields(filter))
     checkErrorCode(response.errorCode, 'list ACLs', { message: response.errorMessage })
@@ -45,7 +46,10 @@ export class AclAdmin {
     )
   }
 
-  /** An ACL that exists already is not an error. If one is invalid, the others are still added. */
+  /**
+   * Adds ACLs. One that exists already is not an error. If one is invalid, the call rejects with
+   * its error, but the others are still added.
+   */
   async create(acls: readonly Acl[]): Promise<void> {
     const request = { creations: acls.map(aclFields) }
     const { results } = await this.#cluster.sendToAnyBroker(apis.createAcls, request)

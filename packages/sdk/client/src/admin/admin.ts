@@ -23,6 +23,9 @@ export interface TopicConfigEntry {
 
 /**
  * Administers topics, partitions, groups and the cluster. Calls resolve once the change is applied.
+ * A broker's refusal rejects with a NARU_BROKER error, whose `kafka` is the error that the method
+ * names. If a change fails with the `outcome` `unknown`, it may still have been applied. With
+ * `validateOnly`, a request is checked and nothing is changed.
  */
 export class Admin {
   readonly #cluster: Cluster
@@ -47,16 +50,22 @@ export class Admin {
     this.users = new UserAdmin(cluster)
   }
 
+  /** Lists the topics that this client may describe, including internal ones, sorted by name. */
   listTopics(): Promise<TopicView[]> {
     return this.#cluster.topics()
   }
 
-  /** Resolves with undefined if the topic does not exist. */
+  /**
+   * Fetches the metadata of a topic. Resolves with undefined, without waiting, if it is missing.
+   */
   findTopic(name: string): Promise<TopicView | undefined> {
     return this.#cluster.find(name)
   }
 
-  /** Waits for a topic that is still being created. Rejects if the topic does not exist. */
+  /**
+   * Fetches the metadata of a topic, and waits for one that is still being created. Rejects with
+   * UNKNOWN_TOPIC_OR_PARTITION if the topic is still missing after `unknownTopicTimeoutMs`.
+   */
   describeTopic(name: string): Promise<TopicView> {
     return this.#cluster.topic(name, { forceRefresh: true })
   }
@@ -99,6 +108,7 @@ export class Admin {
     return { partitions: created?.numPartitions ?? -1, replicas: created?.replicationFactor ?? -1 }
   }
 
+  /** Deletes a topic and its records. Rejects with UNKNOWN_TOPIC_OR_PARTITION if it is missing. */
   async deleteTopic(name: string): Promise<void> {
     const response = await this.#cluster.sendToAnyBroker(apis.deleteTopics, {
       topics: [{ name, topicId: zeroTopicId }],
@@ -111,7 +121,10 @@ export class Admin {
     })
   }
 
-  /** Increases the partition count of a topic to `partitions`. */
+  /**
+   * Increases the partition count of a topic to `partitions`, which changes the partition of most
+   * keys. Records are not moved. Rejects with INVALID_PARTITIONS unless the count increases.
+   */
   async createPartitions(
     name: string,
     partitions: number,
@@ -128,7 +141,12 @@ export class Admin {
     })
   }
 
-  /** Deletes the records before the given offsets. See {@link deleteRecords}. */
+  /**
+   * Deletes the records before an offset in each given partition; -1n stands for the high
+   * watermark. Resolves with the new log start offsets by partition. Not atomic across partitions.
+   * Rejects with OFFSET_OUT_OF_RANGE for an offset above the high watermark, and with
+   * POLICY_VIOLATION if `cleanup.policy` is `compact`.
+   */
   async deleteRecords(
     name: string,
     offsets: ReadonlyMap<number, bigint>,
@@ -140,6 +158,7 @@ export class Admin {
     return dryRunDeleteRecords(this.#cluster, { topic: name, policy }, offsets)
   }
 
+  /** Returns all configs of a topic, including defaults. See `configs.describe`. */
   async describeTopicConfigs(topic: string): Promise<TopicConfigEntry[]> {
     const configs = await this.configs.describe({ kind: 'topic', name: topic })
     return configs.map(({ name, value, source }) => {
@@ -148,7 +167,7 @@ export class Admin {
     })
   }
 
-  /** An undefined value resets a config to its default. */
+  /** Changes the given configs of a topic, where undefined resets one. See `configs.alter`. */
   alterTopicConfigs(
     topic: string,
     changes: Readonly<Record<string, string | undefined>>,
@@ -158,7 +177,8 @@ export class Admin {
   }
 
   /**
-   * Returns the start and end offset of each online partition. Rejects if a leader is unreachable.
+   * Returns the start offset and the exclusive end offset of each partition that has a leader,
+   * keyed by partition. Rejects if a leader is unreachable for `retryTimeoutMs`.
    */
   async offsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
     const { bounds, leaderError } = await this.#availableOffsets(topic)

@@ -41,6 +41,7 @@ export class ClusterAdmin {
     this.#cluster = cluster
   }
 
+  /** Returns the cluster id, the controller and the brokers, fenced or not, sorted by node id. */
   async describe(): Promise<ClusterView> {
     const response = await this.#cluster.sendToAnyBroker(apis.describeCluster, {
       includeClusterAuthorizedOperations: false,
@@ -103,6 +104,7 @@ export class ClusterAdmin {
     checkErrorCode(errorCode, `add voter ${voter.nodeId}`, { message: errorMessage })
   }
 
+  /** Removes a voter from the quorum. Rejects with VOTER_NOT_FOUND unless both of its ids match. */
   async removeVoter(voter: VoterKey): Promise<void> {
     const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.removeRaftVoter, {
       clusterId: null,
@@ -130,7 +132,7 @@ export class ClusterAdmin {
     })
   }
 
-  /** Describes the log directories of a broker. */
+  /** Describes the log directories of a broker. Rejects with NARU_UNREACHABLE if it is unknown. */
   async logDirectories(nodeId: number): Promise<LogDirectoryView[]> {
     const connection = await this.#cluster.refreshedBroker(nodeId)
     const response = await connection.request(apis.describeLogDirs, { topics: null })
@@ -147,6 +149,7 @@ export class ClusterAdmin {
     checkErrorCode(errorCode, `unregister broker ${nodeId}`, { message: errorMessage })
   }
 
+  /** Lists the features with their supported and finalized levels, as one broker knows them. */
   async features(): Promise<FeatureView[]> {
     const response = await this.#cluster.sendToAnyBroker(apis.apiVersions, clientSoftware)
     checkErrorCode(response.errorCode, 'list features')

@@ -37,7 +37,10 @@ export class ConfigAdmin {
     this.#cluster = cluster
   }
 
-  /** Describes the given keys, or all keys if `keys` is null. */
+  /**
+   * Describes the given keys, or all keys if `keys` is null. A broker is asked for its own configs,
+   * so it must be reachable. Rejects with UNKNOWN_TOPIC_OR_PARTITION for a missing topic.
+   */
   async describe(
     resource: ConfigResource,
     keys: readonly string[] | null = null,
@@ -68,7 +71,10 @@ export class ConfigAdmin {
     })
   }
 
-  /** An undefined value resets a config to its default. */
+  /**
+   * Changes the given configs and keeps the others (KIP-339). An undefined value removes the
+   * override. If a change is invalid, the call rejects and none is applied.
+   */
   async alter(
     resource: ConfigResource,
     changes: Readonly<Record<string, string | undefined>>,

@@ -67,7 +67,7 @@ export class GroupAdmin {
     return groups.sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
   }
 
-  /** Rejects with GROUP_ID_NOT_FOUND for an unknown group. */
+  /** Describes a group of either protocol. Rejects with GROUP_ID_NOT_FOUND if it is unknown. */
   describe(groupId: string): Promise<GroupView> {
     return this.#withCoordinator(groupId, async (connection, coordinator) => {
       const result =
@@ -91,7 +91,11 @@ export class GroupAdmin {
     return offsets.sort(byPartition)
   }
 
-  /** The lag in each partition that has a committed offset or is assigned to a member. */
+  /**
+   * The lag in each partition that has a committed offset or is assigned to a member, sorted by
+   * partition. Does not wait for open transactions. Rejects with GROUP_ID_NOT_FOUND for an unknown
+   * group.
+   */
   async lag(groupId: string): Promise<PartitionLag[]> {
     return this.lagOf(await this.describe(groupId))
   }
@@ -127,8 +131,10 @@ export class GroupAdmin {
   }
 
   /**
-   * Resets the offsets of an empty group for `topics` (default: all committed partitions). `dryRun`
-   * returns the plan without committing it.
+   * Resets the offsets of an empty group for `topics` (default: all committed partitions), clamped
+   * to each log. Resolves with the old and new offsets, sorted by partition; `dryRun` does not
+   * commit them. An unknown group is created. Rejects with NON_EMPTY_GROUP if the group has
+   * members.
    */
   async resetOffsets(
     groupId: string,
@@ -155,7 +161,11 @@ export class GroupAdmin {
     )
   }
 
-  /** Deletes committed offsets of topics to which no member subscribes. */
+  /**
+   * Deletes committed offsets, and resolves with a result per partition, which the caller must
+   * check: it has GROUP_SUBSCRIBED_TO_TOPIC if a member subscribes to the topic. Rejects with
+   * GROUP_ID_NOT_FOUND for an unknown group.
+   */
   deleteOffsets(
     groupId: string,
     partitions: readonly TopicPartition[],
@@ -180,7 +190,10 @@ export class GroupAdmin {
     })
   }
 
-  /** Deletes an empty group and its offsets. `dryRun` only validates the request. */
+  /**
+   * Deletes an empty group and its offsets. `dryRun` only validates the request. Rejects with
+   * NON_EMPTY_GROUP if the group has members, and with GROUP_ID_NOT_FOUND if it is unknown.
+   */
   async delete(groupId: string, { dryRun = false } = {}): Promise<void> {
     const operation = `delete group ${groupId}`
     if (dryRun) {
@@ -201,7 +214,11 @@ export class GroupAdmin {
     }
   }
 
-  /** Removes members. A live member rejoins, unless it is a fenced static member. */
+  /**
+   * Removes members, static ones by their instance id. A live member rejoins, unless it is a fenced
+   * static member. Rejects with the first member's error, such as UNKNOWN_MEMBER_ID; the other
+   * members are still removed.
+   */
   removeMembers(
     groupId: string,
     members: readonly Pick<GroupMemberView, 'memberId' | 'instanceId'>[],

@@ -34,7 +34,10 @@ export class PartitionAdmin {
     this.#cluster = cluster
   }
 
-  /** Lists the partitions of `topics`, or of all topics if null. Unknown topics are omitted. */
+  /**
+   * Lists the partitions of `topics`, or of all topics if null, sorted by topic and partition.
+   * Unknown topics are omitted.
+   */
   async list(topics: readonly string[] | null = null): Promise<PartitionView[]> {
     const described = await this.#describe(topics)
     const [minIsrs, listed] = await Promise.all([
@@ -58,8 +61,9 @@ export class PartitionAdmin {
   }
 
   /**
-   * Elects leaders for `partitions`, or for all eligible ones if null. Returns a result per
-   * partition.
+   * Elects leaders for `partitions`, or for all eligible ones if null. An `unclean` election may
+   * lose committed records. Resolves with a sorted result per partition, which the caller must
+   * check: it has ELECTION_NOT_NEEDED if the partition already has such a leader.
    */
   async elect(
     kind: keyof typeof electionTypes,
@@ -85,7 +89,12 @@ export class PartitionAdmin {
       .sort(byPartition)
   }
 
-  /** Starts a reassignment to `replicas` (preferred leader first), or cancels it if undefined. */
+  /**
+   * Starts a reassignment to `replicas` (preferred leader first), or cancels it if undefined.
+   * Resolves before the data has moved; see `reassignments`. Rejects with
+   * INVALID_REPLICA_ASSIGNMENT for invalid replicas, and with NO_REASSIGNMENT_IN_PROGRESS if there
+   * is nothing to cancel.
+   */
   async reassign(
     selection: TopicPartition,
     replicas: readonly number[] | undefined,
@@ -96,7 +105,11 @@ export class PartitionAdmin {
     checkErrorCode(outcome?.errorCode ?? -1, operation, { message: outcome?.errorMessage })
   }
 
-  /** Like `reassign`, for many partitions in one request. Returns a result per partition. */
+  /**
+   * Like `reassign`, for many partitions in one request. Resolves with a result per partition,
+   * which the caller must check. `operation` names the call in the error if the whole request
+   * fails.
+   */
   async reassignAll(
     targets: readonly (TopicPartition & { readonly replicas: readonly number[] | undefined })[],
     operation = 'reassign partitions',
@@ -119,7 +132,7 @@ export class PartitionAdmin {
     )
   }
 
-  /** Lists the ongoing reassignments with their progress. */
+  /** Lists the ongoing reassignments with their progress, sorted by topic and partition. */
   async reassignments(): Promise<ReassignmentView[]> {
     const listed = await listReassignments(this.#cluster, null)
     return withProgress(this.#cluster, listed.sort(byPartition))
@@ -148,7 +161,10 @@ export class PartitionAdmin {
     }))
   }
 
-  /** Uses gRPC, since the Kafka protocol has no such request. */
+  /**
+   * Describes the replicas of a partition, with its last election and ISR change. Requires Naru
+   * brokers with a gRPC listener, since the Kafka protocol has no such request.
+   */
   async explain(selection: TopicPartition): Promise<PartitionExplanation> {
     const { topic, partition } = selection
     const response = await callAnyBroker(this.#cluster, {

@@ -48,7 +48,10 @@ export class TransactionAdmin {
     this.#cluster = cluster
   }
 
-  /** Lists transactional ids, sorted. Omits those whose coordinator is offline or moving. */
+  /**
+   * Lists transactional ids, sorted. Omits those whose coordinator is offline or moving. Rejects
+   * with NARU_INVALID if `filter` has an unknown state.
+   */
   async list(filter: TransactionFilter = {}): Promise<TransactionListing[]> {
     const listings = await listFromAllBrokers(this.#cluster, (connection, nodeId) =>
       listOn(connection, nodeId, filter),
@@ -77,7 +80,10 @@ export class TransactionAdmin {
     })
   }
 
-  /** Rejects with TRANSACTIONAL_ID_NOT_FOUND for an unknown id. */
+  /**
+   * Describes the current or last transaction of an id. Rejects with TRANSACTIONAL_ID_NOT_FOUND for
+   * an unknown id.
+   */
   describe(transactionalId: string): Promise<TransactionView> {
     const requests = new TransactionRequests(this.#cluster, transactionalId)
     return requests.withCoordinator(async (connection, coordinator) => {

@@ -34,7 +34,7 @@ export class UserAdmin {
     this.#cluster = cluster
   }
 
-  /** Sorted by name. */
+  /** Lists the users that have a SCRAM credential, sorted by name. */
   async list(): Promise<UserView[]> {
     return (await this.#describe(null)).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
@@ -44,7 +44,11 @@ export class UserAdmin {
     return (await this.#describe([{ name }]))[0]
   }
 
-  /** Creates the user if necessary. */
+  /**
+   * Sets the password of a user, and creates the user if necessary. Each mechanism takes one
+   * request, so a failure can leave only some changed. Rejects with NARU_INVALID for an empty
+   * password or an invalid option.
+   */
   async setPassword(name: string, password: string, options: PasswordOptions = {}): Promise<void> {
     const { mechanisms = scramMechanismNames, iterations = scramIterations.min } = options
     const { min, max } = scramIterations
@@ -64,7 +68,10 @@ export class UserAdmin {
     await this.#alter(requests, `set the password of user ${name}`)
   }
 
-  /** Deletes all credentials of the user. Its ACLs and its open connections remain. */
+  /**
+   * Deletes all credentials of a user, whose ACLs and open connections remain. Rejects with
+   * RESOURCE_NOT_FOUND if the user does not exist.
+   */
   async delete(name: string): Promise<void> {
     const operation = `delete user ${name}`
     const user = await this.find(name)

@@ -89,6 +89,7 @@ export async function probeOtherProtocols(
   return undefined
 }
 
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatAddress({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }

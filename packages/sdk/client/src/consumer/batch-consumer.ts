@@ -37,20 +37,30 @@ export class BatchConsumer implements AsyncDisposable {
     this.#fetcher = new Fetcher(cluster, this.#assignment, options)
   }
 
+  /** Adds a partition at an offset, or moves it there. An invalid offset is reported by `poll`. */
   assign(position: PartitionPosition): void {
     this.#assignment.set(position, position.offset, position.leaderEpoch)
   }
 
+  /** Removes a partition, if it is assigned, and discards its buffered batches. */
   unassign(partition: TopicPartition): void {
     this.#assignment.delete([partition])
   }
 
-  /** The distance to the end offset of the last fetch. Undefined before the first fetch. */
+  /**
+   * The distance to the end offset of the last fetch. Undefined before the first fetch.
+   *
+   * @throws NaruError with NARU_INVALID if the partition is not assigned.
+   */
   lag(partition: TopicPartition): bigint | undefined {
     return this.#assignment.lag(partition)
   }
 
-  /** Waits for batches or failures, and advances the positions. Empty once `signal` aborts. */
+  /**
+   * Waits for batches or failures, and advances the positions. A partition that cannot be read is
+   * unassigned and listed in `failures`; the call does not reject for it. Once `signal` aborts,
+   * resolves with what is already buffered, which may be nothing.
+   */
   async poll(signal: AbortSignal): Promise<BatchPoll> {
     for (;;) {
       const failures = this.#fetcher.takeFailures().map(([cursor, error]) => {

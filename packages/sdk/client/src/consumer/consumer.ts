@@ -12,7 +12,10 @@ import { advance, batchOf, Reader } from './reader.ts'
 const defaultMaxIdleWaitMs = 4_000
 
 export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, Deserializers<K, V> {
-  /** One start position for all partitions, or an offset per partition. */
+  /**
+   * One start position for all partitions, or an offset per partition. Partitions that the map
+   * omits are not read, except that with `until` or `untilEnd` they start at their first record.
+   */
   readonly from: Position | Map<number, bigint>
   /** Default: all partitions of the topic. */
   readonly partitions?: readonly number[]

@@ -43,8 +43,9 @@ export interface PollOptions extends PollLimits {
 }
 
 /**
- * Consumes manually assigned partitions of any topics in batches. Its methods may be called while a
- * `poll` is waiting. Those that read or move a position throw NARU_INVALID if it is not assigned.
+ * Consumes manually assigned partitions of any topics in batches. Methods may be called while a
+ * `poll` is waiting. `seek`, `pause`, `resume`, `position`, `endOffset` and `lag` fail with
+ * NARU_INVALID for a partition that is not assigned. Committed offsets require a `groupId`.
  */
 export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   readonly #cluster: Cluster
@@ -75,7 +76,12 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     throw new NaruError('NARU_INVALID', 'groupId is required to use committed offsets')
   }
 
-  /** Adds partitions to the assignment. Absolute offsets take effect synchronously. */
+  /**
+   * Adds partitions to the assignment, or moves those that are already in it. Absolute offsets take
+   * effect synchronously and are not checked until the next fetch; other positions are looked up
+   * first. If a lookup fails, the other partitions may still be assigned. Rejects with NARU_INVALID
+   * if a partition has neither an offset nor a committed one, and `autoOffsetReset` is `none`.
+   */
   async assign(partitions: readonly PartitionStart[]): Promise<void> {
     const lookups = [...Map.groupBy(partitions, ({ offset }) => offset)].map(
       async ([position, entries]) => {
@@ -94,12 +100,13 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   }
 
   /**
-   * Returns at most one batch per partition, and advances the positions. The result is empty on
-   * timeout, abort or close, and also if only a position or an end offset has changed. With a
-   * `budget`, the records come from a single record batch.
+   * Waits for records, returns at most one batch per partition, and advances the positions. The
+   * result is empty on timeout, abort or close, and also if only a position or an end offset has
+   * changed. With a `budget`, the records come from a single record batch.
    *
-   * Rejects if a partition cannot be read, or is unavailable for the client's `retryTimeoutMs`. No
-   * record is skipped, and the consumer remains usable.
+   * Rejects with a `NaruError`, such as a `DeserializationError`, if a partition cannot be read or
+   * is unavailable for the client's `retryTimeoutMs`. No record is skipped, and the consumer
+   * remains usable. Rejects with NARU_CLOSED if called after `close`.
    */
   async poll(options: PollOptions = {}): Promise<ConsumedBatch<K, V>[]> {
     const { timeoutMs = Infinity, signal } = options
@@ -120,7 +127,11 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     }
   }
 
-  /** Resolves with the new offset. An absolute offset takes effect synchronously. */
+  /**
+   * Moves the position of a partition and discards its buffered records. Resolves with the new
+   * offset. An absolute offset takes effect synchronously; `leaderEpoch` is the epoch that was
+   * stored with it, to detect truncation.
+   */
   seek(partition: TopicPartition, position: Position, leaderEpoch?: number): Promise<bigint> {
     return this.#assignment.seek(partition, position, leaderEpoch)
   }
@@ -131,11 +142,12 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     this.#assignment.rewind(cursors, await this.committed(cursors))
   }
 
-  /** Records that are already fetched are kept for `resume`. */
+  /** Stops returning records of the partitions. Those already fetched are kept for `resume`. */
   pause(partitions: readonly TopicPartition[]): void {
     this.#assignment.setPaused(partitions, true)
   }
 
+  /** Undoes `pause`. Each partition continues at its position. */
   resume(partitions: readonly TopicPartition[]): void {
     this.#assignment.setPaused(partitions, false)
   }
@@ -158,12 +170,16 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     return this.#assignment.require(partition).endOffset
   }
 
-  /** The distance from `position` to `endOffset`. */
+  /** The distance from `position` to `endOffset`, at least 0. Undefined before the first fetch. */
   lag(partition: TopicPartition): bigint | undefined {
     return this.#assignment.lag(partition)
   }
 
-  /** Commits in call order. If the group has members, `member` must be one of them. */
+  /**
+   * Commits offsets, by default the positions, which cover every record that `poll` has returned.
+   * Commits apply in call order, and may move an offset backward. If the group has members,
+   * `member` must be one of them, or the coordinator rejects the commit.
+   */
   async commit(
     offsets: readonly OffsetToCommit[] = this.positions(),
     member = this.groupMetadata,
@@ -183,7 +199,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     return this.#group.committed(partitions, requireStable)
   }
 
-  /** Commits nothing. */
+  /** Ends a waiting `poll` and closes the consumer's connections. Commits nothing. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.unassign()

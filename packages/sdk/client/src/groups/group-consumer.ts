@@ -16,6 +16,12 @@ import { GroupSession } from './group-session.ts'
 import { type ProcessOptions, RecordTasks } from './record-tasks.ts'
 import { runTransform, type Transformer, type TransformOptions } from './transform.ts'
 
+/**
+ * A consumer that is a member of its group while `subscribe`, `batches`, `process` or `transform`
+ * runs. Only one of these may run at a time. At other times, the remaining methods and
+ * `groupMetadata` fail with NARU_INVALID, as do `seek`, `position`, `lag`, `pause` and `resume` for
+ * a partition that is not assigned.
+ */
 export class GroupConsumer<K = Buffer, V = Buffer> {
   readonly #cluster: Cluster
   readonly #options: GroupConsumerOptions<K, V>
@@ -28,7 +34,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     this.#options = options
   }
 
-  /** The currently assigned partitions. */
+  /** The currently assigned partitions. Empty while the consumer is not a member. */
   get assignment(): readonly TopicPartition[] {
     return this.#session?.owned.partitions ?? []
   }
@@ -42,8 +48,17 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   }
 
   /**
-   * Joins the group and yields records. A record counts as processed when the next one is
-   * requested. Ending the iteration commits the processed offsets and leaves the group.
+   * Joins the group on the first `next`, and yields the records of each partition in offset order,
+   * at least once. A partition starts at its committed offset, or else at `autoOffsetReset`.
+   *
+   * A record counts as processed when the next one is requested, so the record at which a loop
+   * breaks or throws is delivered again, unless it was committed explicitly. Ending the iteration,
+   * also through `signal`, leaves the group and, unless `commit` is `manual`, commits the processed
+   * offsets.
+   *
+   * The iteration throws NARU_INVALID for an invalid option, a `DeserializationError`, the error of
+   * a rebalance callback, or a `NaruError` that ends the membership, as when the coordinator is
+   * unavailable for `retryTimeoutMs`.
    */
   async *subscribe(
     topics: Topics,
@@ -66,7 +81,9 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   }
 
   /**
-   * Like `subscribe`, but yields batches, which are acknowledged independently with `processed`.
+   * Like `subscribe`, but yields batches, each with records of one partition. The caller must
+   * acknowledge every batch with `processed`, in any order. The committed offset of a partition
+   * does not pass its first unacknowledged record.
    */
   async *batches(topics: Topics, options: SubscribeOptions = {}): AsyncGenerator<GroupBatch<K, V>> {
     const session = this.#join(topics, options)
@@ -82,7 +99,11 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
 
   /**
    * Calls `handle` concurrently, preserving order per partition or key, and commits up to the first
-   * unprocessed record. Resolves when the signal aborts; rejects if a record fails permanently.
+   * unprocessed record. A record is processed when the result of `handle` resolves, or when it is
+   * written to the `deadLetterTopic`. Delivery is at least once.
+   *
+   * Resolves once the signal has aborted and the records in flight are processed. Rejects with the
+   * error of a record that fails permanently, which stays uncommitted, or as `subscribe` throws.
    */
   async process(
     topics: Topics,
@@ -113,10 +134,14 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   }
 
   /**
-   * Processes records exactly once. Calls `transform` for each available batch, then commits its
-   * output and the input offsets in one transaction. After a transient failure it aborts, rewinds
-   * and calls `transform` again. Reads with `read_committed` by default, and never auto-commits.
-   * Resolves when the signal aborts; rejects if `transform` throws or the producer fails.
+   * Processes records exactly once. Calls `transform` for each available batch in turn, then
+   * commits the output and the input offsets in one transaction, which must end within the
+   * producer's `transactionTimeoutMs`: set `maxRecords` so that it does. Reads with
+   * `read_committed` by default, and never auto-commits.
+   *
+   * After a transient failure it aborts, rewinds and calls `transform` again, so effects outside
+   * the transaction can repeat. Resolves when the signal aborts. Rejects if `transform` throws, the
+   * producer fails or `maxRetries` is exhausted, or as `subscribe` throws.
    */
   async transform<OutK, OutV>(
     topics: Topics,
@@ -134,13 +159,22 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     }
   }
 
-  /** Commits `offsets`, or else the processed offsets, of the assigned partitions. */
+  /**
+   * Commits `offsets`, each that of the next record to consume, or else the processed offsets.
+   * Commits apply in call order. Skips partitions that are no longer assigned, and offsets that do
+   * not exceed the committed one, unless the partition was repositioned by a seek. Rejects with the
+   * coordinator's error, such as UNKNOWN_MEMBER_ID, if the member was removed from the group.
+   */
   async commit(offsets?: readonly (TopicPartition & { readonly offset: bigint })[]): Promise<void> {
     const { owned } = this.#subscribed
     await (offsets === undefined ? owned.commit() : owned.commitOffsets(offsets))
   }
 
-  /** Seeks an assigned partition. Resolves with the new offset. */
+  /**
+   * Moves the position of an assigned partition and discards its buffered records. Resolves with
+   * the new offset. An absolute offset takes effect synchronously. The next commit may move the
+   * committed offset backward.
+   */
   seek(partition: TopicPartition, position: Position): Promise<bigint> {
     return this.#subscribed.owned.assignment.seek(partition, position)
   }
@@ -168,6 +202,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
     this.#subscribed.owned.assignment.setPaused(partitions, true)
   }
 
+  /** Undoes `pause`. Each partition continues at its position. */
   resume(partitions: readonly TopicPartition[]): void {
     this.#subscribed.owned.assignment.setPaused(partitions, false)
   }

@@ -35,15 +35,20 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly instanceId?: string
   /** `processed` (default) auto-commits periodically and on revocation; `manual` disables that. */
   readonly commit?: 'processed' | 'manual'
+  /** `auto.commit.interval.ms`. Default: 5 s. */
   readonly autoCommitIntervalMs?: number
+  /** `heartbeat.interval.ms`. Ignored by the consumer protocol. Default: 3 s. */
   readonly heartbeatIntervalMs?: number
+  /** `session.timeout.ms`. Ignored by the consumer protocol. Default: 45 s. */
   readonly sessionTimeoutMs?: number
   /** How often to check for new partitions, and for topics that match a pattern. Default: 30 s. */
   readonly topicRefreshIntervalMs?: number
   /**
-   * `max.poll.interval.ms`: how long a record may be processed before the member leaves the group.
+   * `max.poll.interval.ms`: how long a record may stay unprocessed before the member leaves the
+   * group. In `process`, this includes its wait behind earlier records. Default: 5 minutes.
    */
   readonly maxPollIntervalMs?: number
+  /** Called with newly assigned partitions, and awaited before their first record is delivered. */
   readonly onAssigned?: (partitions: readonly AssignedPartition[]) => void | Promise<void>
   /** Called when revocation waits for in-flight records, which have `timeoutMs` to complete. */
   readonly onRevoking?: (partitions: readonly TopicPartition[], timeoutMs: number) => void

@@ -10,7 +10,10 @@ export interface SubscribeOptions extends ResetOptions {
 }
 
 export interface GroupRecord<K = Buffer, V = Buffer> extends ConsumedRecord<K, V> {
-  /** Commits the offset after this record. */
+  /**
+   * Commits the offset after this record, which covers all earlier records of its partition.
+   * Rejects with ILLEGAL_GENERATION if the partition was since revoked, lost or repositioned.
+   */
   readonly commit: () => Promise<void>
 }
 

@@ -15,7 +15,10 @@ const maxInlineBytes = 4 << 10
 /** One batch at a time: the thread pool is process-wide, and disk I/O needs it too. */
 let previous: Promise<unknown> = Promise.resolve()
 
-/** Encodes a batch. gzip, by far the slowest codec, runs off the event loop. */
+/**
+ * Encodes at least one record as a batch for `Client.writeBatch`. Large gzip batches are compressed
+ * off the event loop, because gzip is by far the slowest codec.
+ */
 export async function buildBatch(
   records: readonly Record[],
   options: BatchOptions,

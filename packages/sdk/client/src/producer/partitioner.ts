@@ -23,6 +23,10 @@ export function murmur2(bytes: Uint8Array): number {
   return h ^ (h >>> 15)
 }
 
+/**
+ * The partition of a serialized key, in `[0, partitions)`, as the Java client chooses it. The
+ * default partitioner of librdkafka uses another hash.
+ */
 export function partitionForKey(key: Uint8Array, partitions: number): number {
   return (murmur2(key) & 0x7fffffff) % partitions
 }

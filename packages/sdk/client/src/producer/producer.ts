@@ -33,14 +33,44 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
     this.#logger = cluster.logger
   }
 
+  /**
+   * Sends a record, and resolves with its partition and offset once it is acknowledged as `acks`
+   * requires. The partition is `record.partition`, or else the choice of the `partitioner`, or else
+   * the hash of the key; records without a key share one partition per batch. A null key or value
+   * bypasses its serializer, and a null value is a tombstone.
+   *
+   * The records of a partition are stored in call order, whether or not the calls are awaited. A
+   * failed send does not stop later ones. While the buffer is full, a send waits for up to
+   * `maxBlockMs`; see `ready`. A send cannot be cancelled.
+   *
+   * Never throws. Rejects with the error of a serializer or partitioner, or with a `NaruError`:
+   * - NARU_INVALID if the record is malformed, or the producer has a `transactionalId`;
+   * - NARU_OVERLOADED after `maxBlockMs`, or at once if the record exceeds `bufferMemory`;
+   * - NARU_CLOSED after `close`;
+   * - NARU_BROKER if the broker rejects the record, as with MESSAGE_TOO_LARGE;
+   * - the last retriable error, after `retryTimeoutMs`.
+   *
+   * If the error's `outcome` is `unknown`, the record may have been stored, and sending it again
+   * may duplicate it.
+   */
   send(record: ProducerRecord<K, V>): Promise<RecordMetadata> {
     return this.#rejectSend() ?? this.#intake.send(record)
   }
 
+  /**
+   * Like `send` for records of any topics, with one promise for all. Resolves with the last record
+   * written to each partition, sorted by topic and partition. Not atomic: rejects with the first
+   * failure once all records have settled, and the others may have been stored.
+   */
   sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]> {
     return this.#rejectSend() ?? this.#intake.sendAll(records)
   }
 
+  /**
+   * Like `send`, but writes the records to one partition as a single batch, so that all or none are
+   * stored. Resolves with the offset of the first; the others follow consecutively. The batch is
+   * never split to fit `max.message.bytes`. Rejects with NARU_INVALID if `records` is empty.
+   */
   sendBatch(target: TopicPartition, records: readonly RecordContent<K, V>[]): Promise<bigint> {
     return this.#rejectSend() ?? this.#intake.sendBatch(target, records)
   }
@@ -64,12 +94,19 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
   /**
    * Fences older producers with the same transactional id and completes their open transaction.
    * Implicit in the first transaction; call it before reading state that they may have written.
+   *
+   * Rejects with NARU_INVALID without a `transactionalId`, and with NARU_CLOSED after `close`. The
+   * call may be repeated after a retriable `NaruError`, but not after a fatal `TransactionError`.
    */
   async initTransactions(): Promise<void> {
     await this.#requireSession().initialize()
   }
 
-  /** Begins a transaction that the caller must commit or abort. */
+  /**
+   * Begins a transaction that the caller must commit or abort within `transactionTimeoutMs`.
+   * Rejects as `initTransactions` does, and also if the previous transaction has not ended: with
+   * its `TransactionError` if it has failed, and otherwise with NARU_INVALID.
+   */
   async beginTransaction(): Promise<Transaction<K, V>> {
     if (this.#requireSession().state.name === 'aborting') await this.#lastTransaction?.abort()
     await this.initTransactions()
@@ -79,7 +116,8 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
 
   /**
    * Runs `body` in a transaction, commits it and resolves with the result of `body`. On failure it
-   * aborts if possible, and rejects with a `TransactionError` or the error that `body` raised.
+   * aborts if possible, and rejects with a `TransactionError` or the error that `body` raised;
+   * `body` is not run again. Also rejects as `beginTransaction` does.
    */
   async transaction<T>(body: (transaction: Transaction<K, V>) => T | Promise<T>): Promise<T> {
     const { state } = this.#requireSession()
@@ -97,7 +135,10 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
     }
   }
 
-  /** Flushes, or aborts the open transaction. Later sends reject with NARU_CLOSED. */
+  /**
+   * Aborts the open transaction, if any, and resolves when every earlier send has settled. Failed
+   * sends do not reject it. Later sends reject with NARU_CLOSED.
+   */
   async close(): Promise<void> {
     this.#isClosed = true
     if (this.#lastTransaction !== undefined) await this.#abandon(this.#lastTransaction)

@@ -26,14 +26,20 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
     this.#intake = intake
   }
 
+  /**
+   * Like `Producer.send`, but `read_committed` consumers see the record only after the commit. A
+   * failure makes `commit` fail too. Rejects with NARU_CLOSED once `commit` or `abort` was called.
+   */
   send(record: ProducerRecord<K, V>): Promise<RecordMetadata> {
     return this.#write(() => this.#intake.send(record))
   }
 
+  /** Like `Producer.sendAll`, within the transaction; see `send`. */
   sendAll(records: readonly ProducerRecord<K, V>[]): Promise<RecordMetadata[]> {
     return this.#write(() => this.#intake.sendAll(records))
   }
 
+  /** Like `Producer.sendBatch`, within the transaction; see `send`. */
   sendBatch(target: TopicPartition, records: readonly RecordContent<K, V>[]): Promise<bigint> {
     return this.#write(() => this.#intake.sendBatch(target, records))
   }
@@ -41,6 +47,7 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
   /**
    * Commits consumer offsets with the transaction. Pass `consumer.groupMetadata`, so that a member
    * that has lost its partitions cannot commit (KIP-447), or the id of a group without members.
+   * Calls apply in order, and fail as `send` does.
    */
   sendOffsets(
     offsets: readonly TransactionOffset[],
@@ -58,7 +65,13 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
     })
   }
 
-  /** Resolves when the commit is durable. Rejects with a `TransactionError`. */
+  /**
+   * Waits for all sends, commits, and resolves when the commit is durable. Consumers may see the
+   * records slightly later. Repeating a successful commit does nothing.
+   *
+   * Rejects with a `TransactionError`, whose `kind` tells how to recover, or with NARU_INVALID if
+   * the transaction was aborted.
+   */
   commit(): Promise<void> {
     return this.#end('committed', async () => {
       await this.#settleWrites()
@@ -66,7 +79,14 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
     })
   }
 
-  /** Unsent records fail. If the abort times out, the next transaction repeats it first. */
+  /**
+   * Aborts the transaction: unsent records fail, and those in flight are awaited. Repeating a
+   * successful abort does nothing.
+   *
+   * Rejects with a `TransactionError` if the producer is fenced or a commit has an unknown outcome,
+   * and with NARU_INVALID if the transaction was committed. After a retriable `NaruError`, the next
+   * transaction repeats the abort first.
+   */
   abort(): Promise<void> {
     return this.#end('aborted', () => this.#session.abort(() => this.#settleWrites()))
   }
