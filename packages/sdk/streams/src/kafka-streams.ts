@@ -53,7 +53,11 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
   #session: Session | undefined
   #isPaused = false
 
-  /** @throws TopologyError if an option is invalid. */
+  /**
+   * Plans the topology, without any I/O.
+   *
+   * @throws TopologyError if the topology or an option is invalid.
+   */
   constructor(topology: Topology, options: StreamsOptions) {
     super()
     this.#config = resolveConfig(options)
@@ -64,7 +68,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     return this.#state
   }
 
-  /** The tasks of this instance. */
+  /** The tasks of this instance, sorted by id. Empty before the start and after it has stopped. */
   get tasks(): TaskStatus[] {
     const tasks = this.#session?.tasks.status() ?? []
     return tasks.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
@@ -72,7 +76,8 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
 
   /**
    * Resolves when the first assignment is restored and running, or the instance is closed. Rejects
-   * if the cluster is unreachable, or with a `TopologyError` if a startup check fails.
+   * if the cluster is unreachable, or with a `TopologyError` if a startup check fails; later
+   * failures are `error` events. Also rejects if the instance was already started or closed.
    */
   async start(): Promise<void> {
     if (this.#running !== undefined || this.#state !== 'created')
@@ -90,12 +95,16 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     this.#isPaused = true
   }
 
+  /** Undoes `pause`. */
   resume(): void {
     this.#isPaused = false
     this.#session?.wake()
   }
 
-  /** Commits, leaves the group and releases the state directory. */
+  /**
+   * Commits, leaves the group and releases the state directory, and resolves when the instance has
+   * stopped. A failure is reported by `start` or an `error` event. May be called more than once.
+   */
   async close(): Promise<void> {
     this.#stopping.abort()
     if (this.#running === undefined) this.#setState('closed')
@@ -106,7 +115,12 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     return this.close()
   }
 
-  /** Returns a handle for interactive queries, which stays valid across rebalances. */
+  /**
+   * Returns a handle for interactive queries, which stays valid across rebalances. Partitions on
+   * other instances are reachable only if those have the `queryServer` option.
+   *
+   * @throws TopologyError if the topology has no such store.
+   */
   store<K = unknown, V = unknown>(
     name: string,
     options: QueryOptions<K> = {},

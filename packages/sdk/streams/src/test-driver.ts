@@ -33,7 +33,10 @@ export interface TestRecord<K, V> {
 }
 
 export interface TestInputTopic<K, V> {
-  /** Processes and commits each record in turn, with everything that it causes. */
+  /**
+   * Processes and commits each record in turn, with everything that it causes, so caching hides no
+   * update between records. Rejects if a record fails, and then so does every later call.
+   */
   pipe(...records: TestRecord<K, V>[]): Promise<void>
 }
 
@@ -95,6 +98,11 @@ export class TopologyTestDriver implements Disposable {
     }
   }
 
+  /**
+   * Returns a handle that writes to an input topic. Null keys and values bypass the serdes.
+   *
+   * @throws TopologyError if the topology does not read the topic.
+   */
   input<K = string, V = unknown>(
     topic: string,
     options: TestSerdes<K, V> = {},
@@ -123,7 +131,10 @@ export class TopologyTestDriver implements Disposable {
     }
   }
 
-  /** Reads a sink, repartition, changelog or dead-letter topic. */
+  /**
+   * Reads a sink, repartition, changelog or dead-letter topic. Internal topics have the prefix
+   * `<applicationId>-`. The name is not checked: an unknown topic is empty.
+   */
   output<K = string, V = unknown>(
     topic: string,
     options: TestSerdes<K, V> = {},
@@ -138,6 +149,11 @@ export class TopologyTestDriver implements Disposable {
     return { read: () => Array.fromAsync(this.#unread.get(topic)?.splice(0) ?? [], decode) }
   }
 
+  /**
+   * Returns a live, read-only view of a store.
+   *
+   * @throws TopologyError if the topology has no such store.
+   */
   store<K = string, V = unknown>(name: string): StoreView<K, V> {
     const store = this.#stores.get(name)
     if (store !== undefined) return new StoreView(store)
@@ -146,7 +162,11 @@ export class TopologyTestDriver implements Disposable {
     )
   }
 
-  /** Moves the wall clock and runs the punctuators that become due. */
+  /**
+   * Moves the wall clock, after earlier `pipe` calls, and runs the punctuators that become due.
+   *
+   * @throws TopologyError unless `durationMs` is an integer >= 0.
+   */
   advanceWallClockTime(durationMs: number): Promise<void> {
     checkInteger('durationMs', durationMs, 0)
     return this.#run(async () => {
@@ -155,6 +175,7 @@ export class TopologyTestDriver implements Disposable {
     })
   }
 
+  /** Closes the processors and the stores. */
   close(): void {
     for (const task of this.#tasks) task.close()
     for (const store of this.#stores.values()) store.close()

@@ -52,6 +52,7 @@ function windowedSerde<K>(
 
 /** Serdes of windowed keys, with the bytes of Java's `WindowedSerdes`. */
 export const windowedSerdes = {
+  /** For all windows but sessions. Only the start is stored, so `sizeMs` must be the window's. */
   time: <K>(inner: Serde<K>, sizeMs: number): WindowedSerde<K> =>
     windowedSerde(
       inner,
@@ -59,6 +60,7 @@ export const windowedSerdes = {
       ({ start }) => int64(start),
       (data) => windowOf(readInt64(data, 0), sizeMs),
     ),
+  /** For session windows. Stores both the end and the start. */
   session: <K>(inner: Serde<K>): WindowedSerde<K> =>
     windowedSerde(
       inner,

@@ -5,7 +5,10 @@ import { type DefaultSerdes, GraphBuilder, type StreamFlow } from './graph-build
 import type { Consumed, Materialized } from './options.ts'
 import { keyValueStoreOf, tableOf } from './tables.ts'
 
-/** The entry point of the DSL. Types are inferred from the serdes, or given as type arguments. */
+/**
+ * The entry point of the DSL. Types are inferred from the serdes, or given as type arguments.
+ * Methods throw `TopologyError` for an invalid topic name, or a name that is already in use.
+ */
 export class StreamsBuilder {
   readonly #graph: GraphBuilder
 
@@ -13,7 +16,10 @@ export class StreamsBuilder {
     this.#graph = new GraphBuilder(defaults)
   }
 
-  /** Null keys and values reach the operators: include null in `K` or `V` if the topic has them. */
+  /**
+   * Reads topics as a stream, each partition in offset order. Null keys and values reach the
+   * operators: include null in `K` or `V` if the topics have them.
+   */
   stream<K = string, V = unknown>(
     topics: string | readonly string[],
     options: Consumed<K, V> = {},
@@ -22,6 +28,10 @@ export class StreamsBuilder {
     return new KStream(this.#source(name, [topics].flat(), options, false))
   }
 
+  /**
+   * Reads a topic as a table: a record replaces the row of its key, a null value deletes it, and a
+   * record with a null key is dropped. Set `options.store` to make the table queryable.
+   */
   table<K = string, V = unknown>(
     topic: string,
     options: Consumed<K, V | null> & Materialized<K, V> = {},
@@ -32,6 +42,10 @@ export class StreamsBuilder {
     )
   }
 
+  /**
+   * Reads all partitions of a topic into a store on every instance. Its updates are not
+   * synchronized by timestamp with the streams that join it.
+   */
   globalTable<K = string, V = unknown>(
     topic: string,
     options: Omit<Materialized<K, V>, 'name' | 'caching' | 'logging'> = {},
@@ -42,7 +56,7 @@ export class StreamsBuilder {
     return new GlobalKTable({ graph, store: store.name })
   }
 
-  /** The topology, which the Processor API can extend. */
+  /** Returns the topology, which the Processor API can extend. It is not a copy. */
   build(): Topology {
     return this.#graph.topology
   }

@@ -30,9 +30,12 @@ export interface StoreRouting {
 
 /**
  * Queries all partitions of a store, on whichever instances they run. Results may include writes
- * that are not committed yet, and a scan is not a snapshot. Bounds are inclusive.
+ * that are not committed yet, and a scan is not a snapshot. Bounds are inclusive, and times are
+ * epoch milliseconds. `fetch` and `fetchAll` are for window and session stores, and the other
+ * methods for key-value stores; the wrong kind fails with a `TypeError`.
  *
- * Queries throw `StoreUnavailableError` at the timeout, or if a partition is lost during its scan.
+ * Queries fail with `StoreUnavailableError` at the timeout, if a partition is lost during its scan,
+ * or if this instance has not started or has stopped.
  */
 export class DistributedStore<K = unknown, V = unknown> {
   readonly #routing: StoreRouting
@@ -45,10 +48,15 @@ export class DistributedStore<K = unknown, V = unknown> {
     this.#options = options
   }
 
+  /**
+   * Resolves with the value of `key`, or null if it has none. Asks only the partition of the key's
+   * murmur2 hash, or of `QueryOptions.partitioner`: a row in another partition is not found.
+   */
   async get(key: K): Promise<V | null> {
     return (await this.getEntry(key))?.value ?? null
   }
 
+  /** Like `get`, with the timestamp of the write. */
   async getEntry(key: K): Promise<StoreEntry<K, V> | null> {
     const bytes = await this.#encode(key)
     const [row] = await Array.fromAsync(

@@ -9,12 +9,17 @@ import type { StoreEntry, Timestamped, TypedStore } from './typed-store.ts'
 export type StoreIterator<K, V> = IteratorObject<StoreEntry<K, V>>
 
 export interface KeyValueStore<K, V> {
+  /** Null if the key has no value. */
   get(key: K): V | null
+  /** Like `get`, with the timestamp of the write. */
   getTimestamped(key: K): Timestamped<V> | null
   /** Null deletes. `timestamp` defaults to that of the input record or punctuation. */
   put(key: K, value: V | null, timestamp?: number): void
   delete(key: K): void
-  /** An undefined bound is open. */
+  /**
+   * The entries from `from` to `to`, in key order. An undefined bound is open. Like every scan by
+   * key, it throws if the store has `keyIndex: false`.
+   */
   range(from?: K, to?: K): StoreIterator<K, V>
   /** The entries whose serialized key starts with the serialized `prefix`. */
   prefixScan(prefix: K): StoreIterator<K, V>
@@ -22,12 +27,15 @@ export interface KeyValueStore<K, V> {
 }
 
 export interface WindowStore<K, V> {
-  /** With `retainDuplicates`, use `fetch` instead. */
+  /**
+   * Null if the window has no value or has expired. With `retainDuplicates`, use `fetch` instead.
+   */
   get(key: K, windowStart: number): V | null
   /** Null deletes, except with `retainDuplicates`. A write to an expired window counts as late. */
   put(key: K, value: V | null, windowStart: number): void
   /** The windows of `key` that start in `[from, to]`, by start. */
   fetch(key: K, from?: number, to?: number): StoreIterator<Windowed<K>, V>
+  /** The unexpired windows of all keys that start in `[from, to]`. Requires the `timeIndex`. */
   fetchAll(from?: number, to?: number): StoreIterator<Windowed<K>, V>
 }
 

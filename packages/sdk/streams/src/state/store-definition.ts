@@ -49,16 +49,28 @@ export interface PlannedStore extends StoreDefinition {
 
 /** Defines stores for the Processor API. */
 export const stores = {
+  /** Defines a store with one value per key. */
   keyValue<K, V>(name: string, options: StoreOptions<K, V>): StoreDefinition<K, V, 'keyValue'> {
     return { ...options, kind: 'keyValue', name }
   },
 
+  /**
+   * Defines a store with a value per key and window start.
+   *
+   * @throws TopologyError unless the durations are integers, and `retentionMs` is positive and at
+   *   least `windowSizeMs`.
+   */
   window<K, V>(name: string, options: WindowStoreOptions<K, V>): StoreDefinition<K, V, 'window'> {
     checkInteger('windowSizeMs', options.windowSizeMs, 0)
     checkInteger('retentionMs', options.retentionMs, Math.max(1, options.windowSizeMs))
     return { ...options, kind: 'window', name }
   },
 
+  /**
+   * Defines a store with a value per key and session.
+   *
+   * @throws TopologyError unless `retentionMs` is an integer >= 1.
+   */
   session<K, V>(
     name: string,
     options: SessionStoreOptions<K, V>,

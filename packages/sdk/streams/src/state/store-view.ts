@@ -7,7 +7,9 @@ import { type StoreEntry, windowOfId } from './typed-store.ts'
 
 /**
  * Read-only queries of one store partition. They see uncommitted writes, need no index, and may run
- * while the task is processing; a scan is not a snapshot. Bounds are inclusive.
+ * while the task is processing; a scan is not a snapshot. Bounds are inclusive, and times are epoch
+ * milliseconds. `fetch` and `fetchAll` are for window and session stores, and the other methods for
+ * key-value stores; the wrong kind fails with a `TypeError`.
  */
 export class StoreView<K = unknown, V = unknown> {
   readonly #store: StateStore
@@ -19,10 +21,12 @@ export class StoreView<K = unknown, V = unknown> {
     this.#serdes = serdes ?? (store.definition as StoreOptions<K, V>)
   }
 
+  /** Resolves with the value of `key`, or null if it has none. */
   async get(key: K): Promise<V | null> {
     return (await this.getEntry(key))?.value ?? null
   }
 
+  /** Like `get`, with the timestamp of the write. */
   async getEntry(key: K): Promise<StoreEntry<K, V> | null> {
     expectWindows(this.#store.definition, false)
     const entry = this.#store.entry(keyValueId(await this.#encode(key)))

@@ -26,12 +26,28 @@ export interface ProcessorContext<K = unknown, V = unknown> {
   readonly wallClockTime: number
   /** The position of the input record. Undefined in a punctuator. */
   readonly recordMetadata: RecordPosition | undefined
-  /** Passes a record to all children, or to the named one. Only in `process` or a punctuator. */
+  /**
+   * Passes a record to all children, or to the named one, which process it before this returns.
+   * Allowed only in `init`, `process` or a punctuator. Undefined keys and values become null.
+   *
+   * @throws TopologyError if `child` is not a child of this processor.
+   */
   forward(record: StreamRecord<K, V>, child?: string): void
-  /** Returns a connected or global store. Pass its definition to infer the types. */
+  /**
+   * Returns a connected or global store; a global one is read-only. Pass its definition to infer
+   * the types.
+   *
+   * @throws TopologyError if the store is not connected to this processor.
+   */
   getStore<SK, SV, Kind extends StoreKind = 'keyValue'>(
     store: StoreDefinition<SK, SV, Kind> | string,
   ): StoresByKind<SK, SV>[Kind]
+  /**
+   * Calls `punctuator`, which must be synchronous, with the current stream or wall-clock time. It
+   * first runs as soon as there is a stream time, or after one interval of wall-clock time.
+   *
+   * @throws TopologyError unless `intervalMs` is an integer >= 1.
+   */
   schedule(schedule: Schedule, punctuator: (timestamp: number) => void): { cancel(): void }
   /** Requests a commit soon after the current record. */
   commit(): void
@@ -40,7 +56,10 @@ export interface ProcessorContext<K = unknown, V = unknown> {
 export interface Processor<K = unknown, V = unknown> {
   /** Runs once before the first record. Unlike the supplier, it may read and write stores. */
   init?(): void
-  /** Must be synchronous. */
+  /**
+   * Handles one record, and must be synchronous. If it throws, its output and its store writes are
+   * discarded, and the record fails (see `ProcessingOptions`).
+   */
   process(record: StreamRecord<K, V>): void
   close?(): void
 }

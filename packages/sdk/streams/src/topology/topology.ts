@@ -28,12 +28,17 @@ export class Topology {
     copartitionGroups: [],
   }
 
+  /** Adds a node that reads `options.topics`. Every node needs a unique name. */
   addSource<K, V>(name: string, options: SourceOptions<K, V>): this {
     if (options.topics.length === 0) throw new TopologyError(`Source ${name} must have a topic`)
     for (const topic of options.topics) checkName('A topic name', topic)
     return this.#add({ ...(options as SourceOptions), kind: 'source', name, parents: [] })
   }
 
+  /**
+   * Adds a node that receives the output of its `parents`, which must already exist and cannot be
+   * sinks. `supplier` is called once per task.
+   */
   addProcessor<K, V, KOut, VOut>(
     name: string,
     supplier: ProcessorSupplier<K, V, KOut, VOut>,
@@ -44,6 +49,7 @@ export class Topology {
     return this
   }
 
+  /** Adds a node that writes the output of its parents to a topic. Nulls bypass the serdes. */
   addSink<K, V>(name: string, options: SinkOptions<K, V>): this {
     if (typeof options.topic === 'string') checkName('A topic name', options.topic)
     return this.#add({ ...(options as SinkOptions), kind: 'sink', name })
@@ -81,6 +87,7 @@ export class Topology {
     return this
   }
 
+  /** Describes the nodes and their connections, as text or as a Mermaid diagram. */
   describe(format: 'text' | 'mermaid' = 'text'): string {
     return format === 'text' ? describeAsText(this.#graph) : describeAsMermaid(this.#graph)
   }
