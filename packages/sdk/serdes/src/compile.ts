@@ -14,7 +14,11 @@ export interface CompiledSchema {
   readonly limits: CodecLimits
 }
 
-/** Validates and compiles a schema, loading the library of its format on first use. */
+/**
+ * Validates and compiles a schema, loading the library of its format on first use. `messageName`
+ * selects a Protobuf message. Rejects with `SchemaError` if the schema is invalid or exceeds
+ * `limits`.
+ */
 export async function compileSchema(
   source: SchemaSource,
   messageName?: string,

@@ -23,6 +23,11 @@ export class SchemaDeserializer<T = Value> implements Deserializer<T> {
     this.#reader = () => readerSchema && cache.get('reader', () => registry.compile(readerSchema))
   }
 
+  /**
+   * Decodes a key or value in Confluent's wire format, and returns a promise only if a schema must
+   * be loaded. `T` is not checked. Throws or rejects with `SerializationError` for malformed data,
+   * `SchemaRegistryError` if its schema cannot be fetched, and `SchemaError` if that is unusable.
+   */
   deserialize(data: Buffer): T | Promise<T> {
     const id = schemaIdOf(data)
     if (id === undefined) {

@@ -36,6 +36,7 @@ export class SchemaRegistryError extends Error {
     this.errorCode = details.errorCode
   }
 
+  /** Whether a retry may succeed: there was no valid response, or a 408, 429 or 5xx status. */
   get retriable(): boolean {
     const { status = 503 } = this
     return status >= 500 || status === 408 || status === 429
@@ -51,10 +52,12 @@ function preview(value: unknown): string {
   return inspect(value, options).slice(0, 100)
 }
 
+/** Returns the error "expected <expectation>, got <value>", with the value abbreviated. */
 export function mismatch(expectation: string, value: unknown): TypeError {
   return new TypeError(`expected ${expectation}, got ${preview(value)}`)
 }
 
+/** The message of any thrown value, cut to 1,000 characters. */
 export function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).slice(0, 1000)
 }

@@ -35,12 +35,17 @@ export class RecordCodec {
     this.#maxValues = limits.maxValues
   }
 
+  /** Validates a value, and encodes it with the magic byte and this schema's id. */
   encode(value: unknown): Buffer {
     return this.#frame(
       Traversal.run(Infinity, this.#maxValues, (traversal) => this.#codec.encode(value, traversal)),
     )
   }
 
+  /**
+   * Decodes data that has this schema's id. With `reader`, which must have the same format, the
+   * value is read by that schema under the format's evolution rules.
+   */
   decode(data: Buffer, reader?: CompiledSchema): Value {
     const payload = this.#payloadOf(data)
     return Traversal.run(data.length, this.#maxValues, (traversal) => {

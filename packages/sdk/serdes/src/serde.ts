@@ -4,7 +4,10 @@ import type { SchemaRegistryClient } from './registry/client.ts'
 import { SchemaSerializer, type SerializerOptions } from './serializer.ts'
 import type { Value } from './values/value.ts'
 
-/** A serializer and a deserializer in one object. `T` is not checked against the schema. */
+/**
+ * A `SchemaSerializer` and a `SchemaDeserializer` in one object, with their errors. `T` is not
+ * checked against the schema.
+ */
 export function schemaSerde<T = Value>(
   registry: SchemaRegistryClient,
   options: SerializerOptions & DeserializerOptions,

@@ -30,6 +30,11 @@ export class SchemaSerializer<T = unknown> implements Serializer<T> {
   readonly #options: SerializerOptions
   readonly #codecs: LoadingCache<RecordCodec>
 
+  /**
+   * Makes no request.
+   *
+   * @throws TypeError if the options select no schema, or contradict each other.
+   */
   constructor(registry: SchemaRegistryClient, options: SerializerOptions) {
     validateOptions(options)
     const ttlMs = options.useLatestVersion ? (options.latestCacheTtlMs ?? 60_000) : Infinity
@@ -38,6 +43,11 @@ export class SchemaSerializer<T = unknown> implements Serializer<T> {
     this.#codecs = new LoadingCache(registry.clock, registry.cacheCapacity, ttlMs)
   }
 
+  /**
+   * Encodes a value in Confluent's wire format. The first call for a topic registers or looks up
+   * the schema, and returns a promise. Throws or rejects with `SerializationError` if the value
+   * does not match the schema, and fails as `codec` does.
+   */
   serialize(value: T, context: SerdeContext): Buffer | Promise<Buffer> {
     const codec = this.codec(context)
     return codec instanceof Promise
@@ -45,7 +55,11 @@ export class SchemaSerializer<T = unknown> implements Serializer<T> {
       : codec.encode(value)
   }
 
-  /** The codec for a topic's keys or values. Await it at startup to detect schema errors early. */
+  /**
+   * The codec for a topic's keys or values; a promise only on a cache miss. Await it at startup to
+   * detect errors early: `SchemaError` for an invalid schema, and `SchemaRegistryError` if the
+   * registry is unavailable, lacks the schema or rejects it as incompatible.
+   */
   codec(context: SerdeContext): RecordCodec | Promise<RecordCodec> {
     return this.#codecs.get(context.isKey ? `key:${context.topic}` : context.topic, async () =>
       this.#registry.codec(await this.#schemaId(context), this.#options.messageName),

@@ -13,6 +13,11 @@ export type SubjectNameStrategy =
   | 'topicRecord'
   | ((target: Target, recordName: string | undefined) => string)
 
+/**
+ * Returns the subject of a topic's keys or values.
+ *
+ * @throws SchemaError if the strategy is `record` or `topicRecord`, and there is no `recordName`.
+ */
 export function subjectName(
   strategy: SubjectNameStrategy,
   target: Target,

@@ -21,6 +21,7 @@ const tags: Partial<Record<AvroType['kind'], string>> = {
   record: 'Object',
 }
 
+/** Indexes the branches of a union by type name, wire key and JavaScript type. Cached per union. */
 export const branchesOf = memoize(({ branches }: AvroUnion) => {
   const by = (key: (type: AvroType) => string | undefined) =>
     new Map(branches.map((branch) => [key(branch), branch]))

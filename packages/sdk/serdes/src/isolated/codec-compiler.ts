@@ -56,6 +56,11 @@ export class CodecCompiler implements Disposable {
     return (await this.#compile(source)).name
   }
 
+  /**
+   * Compiles a registered schema. Rejects with `SchemaError` if it cannot be used, and the codec's
+   * methods with `SerializationError`. Both reject with NARU_OVERLOADED if the sandbox is needed
+   * but unavailable.
+   */
   async codec({ id, source }: RegisteredSource): Promise<Codec> {
     const { name, size, compiled } = await this.#compile(source)
     const inline = compiled && new RecordCodec(id, compiled)

@@ -5,7 +5,9 @@
 import protobuf, { type Reader, type Type, type Writer } from 'protobufjs'
 import { messagesIn, type ProtoFile } from './proto-file.ts'
 
-/** Returns undefined if the message is declared in an imported file. */
+/**
+ * The nested indexes of a message in `file`, or undefined if it is declared in an imported file.
+ */
 export function indexesOf(file: ProtoFile, type: Type): number[] | undefined {
   const { parent } = type
   if (parent instanceof protobuf.Type) {
@@ -14,6 +16,7 @@ export function indexesOf(file: ProtoFile, type: Type): number[] | undefined {
   return file.messages.includes(type) ? [file.messages.indexOf(type)] : undefined
 }
 
+/** Writes the count and the indexes, or only a zero count for the first message. */
 export function writeIndexes(writer: Writer, indexes: readonly number[]): void {
   const written = indexes.length === 1 && indexes[0] === 0 ? [] : indexes
   writer.sint32(written.length)
@@ -23,7 +26,12 @@ export function writeIndexes(writer: Writer, indexes: readonly number[]): void {
 /** The tag of field 1. As an index count, it would mean a message type nested four levels deep. */
 const minTag = 8
 
-/** Also accepts the payloads of @kafkajs/confluent-schema-registry, which have no indexes. */
+/**
+ * Reads the indexes at the start of a payload, and returns their message. Also accepts the payloads
+ * of `@kafkajs/confluent-schema-registry`, which have no indexes.
+ *
+ * @throws RangeError if the file has no such message.
+ */
 export function readMessageType(reader: Reader, file: ProtoFile): Type {
   const mayOmitIndexes = (reader.buf[0] ?? minTag) >= minTag
   try {

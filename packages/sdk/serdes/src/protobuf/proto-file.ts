@@ -11,6 +11,10 @@ export interface ProtoFile {
   readonly messages: readonly Type[]
 }
 
+/**
+ * Parses a file with its imports, which are `references` by path or well-known files. Throws if the
+ * text is malformed, an import or type is missing, or a message has more than 2,000 fields.
+ */
 export function loadProtoFile(text: string, references: ReadonlyMap<string, string>): ProtoFile {
   const root = new protobuf.Root()
   const paths = new Set<string>()

@@ -18,8 +18,10 @@ export interface SchemaRegistryOptions extends TransportOptions {
 type Flags<Name extends string> = { readonly [name in Name]?: boolean | undefined }
 
 /**
- * A client of Confluent's Schema Registry API. Requests reject with `SchemaRegistryError`. Only
- * `codec` is cached, because only the schema of an id is immutable.
+ * A client of Confluent's Schema Registry API. Requests fail over between the URLs and are retried,
+ * then reject with `SchemaRegistryError`; its `status` is 404 for an unknown subject, version or
+ * id. A subject that is empty, `.` or `..` rejects with `SchemaError`. Only `codec` is cached,
+ * because only the schema of an id is immutable.
  */
 export class SchemaRegistryClient {
   readonly clock: Clock
@@ -27,6 +29,11 @@ export class SchemaRegistryClient {
   readonly #transport: Transport
   readonly #codecs: LoadingCache<RecordCodec>
 
+  /**
+   * Makes no request.
+   *
+   * @throws TypeError unless `urls` has one or more http or https URLs.
+   */
   constructor(options: SchemaRegistryOptions) {
     this.clock = options.clock ?? systemClock
     this.cacheCapacity = options.cacheCapacity ?? 1000
@@ -45,12 +52,18 @@ export class SchemaRegistryClient {
     )
   }
 
-  /** Fetches a schema's references and compiles it, without registering it. */
+  /**
+   * Fetches a schema's references and compiles it, without registering it. Rejects with
+   * `SchemaError` if the schema is invalid.
+   */
   async compile(schema: Schema, messageName?: string): Promise<CompiledSchema> {
     return compileSchema(await this.resolve(schema), messageName)
   }
 
-  /** Fetches the texts of a schema's direct and indirect references. */
+  /**
+   * Fetches the texts of a schema's direct and indirect references, even soft-deleted ones. Rejects
+   * with `SchemaError` for a cycle, or more than 1,000 references or 8 Mi characters.
+   */
   async resolve(schema: Schema): Promise<SchemaSource> {
     const references = await resolveReferences(schema, ({ subject, version }) =>
       this.getVersion(subject, version, { deleted: true }),
@@ -58,7 +71,11 @@ export class SchemaRegistryClient {
     return { ...schema, references }
   }
 
-  /** Returns the id, also if already registered. `id` and `version` require IMPORT mode. */
+  /**
+   * Registers a schema under a subject and resolves with its id, also if it was already registered.
+   * `id` and `version` require IMPORT mode. Rejects with the status 409 if the schema is
+   * incompatible, and 422 if it is invalid.
+   */
   async register(
     subject: string,
     schema: Schema & { readonly id?: number; readonly version?: number },
@@ -68,7 +85,9 @@ export class SchemaRegistryClient {
     return (await this.#transport.request<{ id: number }>('POST', path, schema)).id
   }
 
-  /** Finds the version of a subject that has this schema. */
+  /**
+   * Finds the version of a subject that has this schema. Rejects with the status 404 if none has.
+   */
   async lookup(
     subject: string,
     schema: Schema,
@@ -78,10 +97,14 @@ export class SchemaRegistryClient {
     return withType(await this.#transport.request<SubjectVersion>('POST', path, schema))
   }
 
+  /** Fetches the schema that has this id, without the texts of its references. */
   async getSchema(id: number): Promise<Schema> {
     return withType(await this.#transport.request<Schema>('GET', pathOf(['schemas', 'ids', id])))
   }
 
+  /**
+   * Fetches a version of a subject, by default the latest. `deleted` includes soft-deleted ones.
+   */
   async getVersion(
     subject: string,
     version: number | 'latest' = 'latest',
@@ -91,16 +114,20 @@ export class SchemaRegistryClient {
     return withType(await this.#transport.request<SubjectVersion>('GET', path))
   }
 
-  /** `deleted` includes soft-deleted subjects. */
+  /** Lists the names of the subjects. `deleted` includes soft-deleted ones. */
   async listSubjects({ deleted }: Flags<'deleted'> = {}): Promise<string[]> {
     return this.#transport.request('GET', pathOf(['subjects'], { deleted }))
   }
 
+  /** Lists the version numbers of a subject. `deleted` includes soft-deleted ones. */
   async listVersions(subject: string, { deleted }: Flags<'deleted'> = {}): Promise<number[]> {
     return this.#transport.request('GET', pathOf(['subjects', subject, 'versions'], { deleted }))
   }
 
-  /** Checks a schema against the versions that the subject's compatibility level covers. */
+  /**
+   * Checks a schema against the versions that the subject's compatibility level covers, without
+   * registering it. An incompatible schema does not reject: `messages` has the reasons.
+   */
   async checkCompatibility(
     subject: string,
     schema: Schema,
@@ -118,7 +145,10 @@ export class SchemaRegistryClient {
     return this.#transport.request('DELETE', pathOf(['subjects', subject], { permanent }))
   }
 
-  /** Does not accept `latest`, because a retry would then delete a second version. */
+  /**
+   * Deletes a version. A permanent delete must follow a soft delete. Does not accept `latest`,
+   * because a retry would then delete a second version.
+   */
   async deleteVersion(
     subject: string,
     version: number,
@@ -128,7 +158,7 @@ export class SchemaRegistryClient {
     await this.#transport.request('DELETE', path)
   }
 
-  /** The global config, or a subject's own config if it has one. */
+  /** Fetches the global config, or a subject's own config: undefined if it has none. */
   async getConfig(subject?: string): Promise<RegistryConfig | undefined> {
     type Config = RegistryConfig & { compatibilityLevel?: CompatibilityLevel }
     const config = await this.#find<Config>(pathOf(['config', subject]))
@@ -137,16 +167,17 @@ export class SchemaRegistryClient {
     return { ...others, compatibility: compatibilityLevel }
   }
 
+  /** Updates the config of a subject, or else the global config. */
   async setConfig(config: RegistryConfig, subject?: string): Promise<void> {
     await this.#transport.request('PUT', pathOf(['config', subject]), config)
   }
 
-  /** The global mode, or a subject's own mode if it has one. */
+  /** Fetches the global mode, or a subject's own mode: undefined if it has none. */
   async getMode(subject?: string): Promise<RegistryMode | undefined> {
     return (await this.#find<{ mode: RegistryMode }>(pathOf(['mode', subject])))?.mode
   }
 
-  /** `force` allows IMPORT mode although schemas exist. */
+  /** Sets the mode of a subject, or else the global mode. `force` allows IMPORT despite schemas. */
   async setMode(
     mode: RegistryMode,
     subject?: string,

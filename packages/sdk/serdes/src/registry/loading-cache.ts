@@ -27,7 +27,11 @@ export class LoadingCache<V extends { readonly size: number }> {
     })
   }
 
-  /** An expired value is reloaded in the background, and stays in use until that succeeds. */
+  /**
+   * Returns the cached value, or else a promise of the result of `load`. A failure is cached for
+   * one second. An expired value is reloaded in the background, and stays in use until that
+   * succeeds.
+   */
   get(key: string | number, load: () => Promise<V>): V | Promise<V> {
     const cached = this.#entries.get(key)
     if (cached !== undefined && !this.#isExpired(cached)) return cached.result

@@ -12,7 +12,11 @@ export const Decimal = DecimalJs.clone({
 })
 export type Decimal = DecimalJs
 
-/** Accepts a `Decimal`, a number, a bigint or a decimal string. */
+/**
+ * Converts a `Decimal`, a finite number, a bigint or a decimal string.
+ *
+ * @throws TypeError for any other value, or one of more than `maxDigits` digits.
+ */
 export function toDecimal(value: unknown): Decimal {
   const isNumeric =
     ['string', 'number', 'bigint'].includes(typeof value) || Decimal.isDecimal(value)
@@ -30,7 +34,11 @@ export function decimalFromBytes(bytes: Buffer, scale: number): Decimal {
   return toDecimal(`${unscaled}e${-scale}`)
 }
 
-/** Encodes the unscaled value in `size` bytes, or in as few as possible. Never rounds. */
+/**
+ * Encodes the unscaled value as big-endian two's complement, in `size` bytes or as few as possible.
+ *
+ * @throws TypeError if the value does not fit the precision, scale or size. It is never rounded.
+ */
 export function decimalToBytes(
   decimal: Decimal,
   { precision, scale, size }: { precision: number; scale: number; size?: number | undefined },

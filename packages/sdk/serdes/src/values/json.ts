@@ -12,7 +12,12 @@ const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
  */
 const mayLosePrecision = new RegExp(String.raw`${'[0-9.]'.repeat(16)}|\d[eE][+-]?\d\d\d`)
 
-/** Parses JSON. Unsafe integers become bigints, and numbers that a double would round decimals. */
+/**
+ * Parses JSON without rounding: an unsafe integer becomes a bigint, and any other number that a
+ * double would round becomes a `Decimal`.
+ *
+ * @throws SyntaxError for malformed JSON, or TypeError for a number of more than 1,000 digits.
+ */
 export function parseJson(text: string): Value {
   return parseJsonWith(text, (number, source) => {
     if (Number.isSafeInteger(number) && !/[.e]/i.test(source)) return number
@@ -33,7 +38,12 @@ export function parseJsonWith(
   )
 }
 
-/** Writes bigints and decimals as exact numbers, bytes as base64, and times as ISO 8601. */
+/**
+ * Writes bigints and decimals as exact numbers, bytes as base64, and times as ISO 8601. As in
+ * `JSON.stringify`, NaN and infinite numbers become null.
+ *
+ * @throws TypeError if `value` is undefined.
+ */
 export function stringifyJson(value: unknown): string {
   if (value === undefined) throw mismatch('a JSON value', value)
   return JSON.stringify(value, function (this: Struct, key, converted) {

@@ -22,6 +22,7 @@ function smallInteger(name: string, min: number, max: number): (value: unknown) 
 
 export const toInt32 = smallInteger('an int32', -(2 ** 31), 2 ** 31 - 1)
 export const toUint32 = smallInteger('a uint32', 0, 2 ** 32 - 1)
+/** Converts a bigint or a safe integer. Throws a `TypeError` unless it fits in 64 signed bits. */
 export const toInt64 = integer('an int64 (bigint or safe integer)', -(2n ** 63n), 2n ** 63n - 1n)
 export const toUint64 = integer('a uint64 (bigint or safe integer)', 0n, 2n ** 64n - 1n)
 
@@ -45,6 +46,7 @@ export function toBoolean(value: unknown): boolean {
   throw mismatch('a boolean', value)
 }
 
+/** Returns a string unchanged. Throws a `TypeError` for lone surrogates, or another type. */
 export function toText(value: unknown): string {
   if (typeof value !== 'string') throw mismatch('a string', value)
   if (value.isWellFormed()) return value
@@ -56,6 +58,7 @@ export function toBytes(value: unknown): Buffer {
   throw mismatch('bytes', value)
 }
 
+/** Returns an array unchanged. Throws a `TypeError` for another type. */
 export function toArray(value: unknown): unknown[] {
   if (Array.isArray(value)) return value
   throw mismatch('an array', value)
@@ -66,10 +69,12 @@ export function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }
 
+/** Whether the value is an ordinary object, and not null, an array or a tagged class. */
 export function isStruct(value: unknown): value is Struct {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
 
+/** Returns the value unchanged if `isStruct`, and otherwise throws a `TypeError`. */
 export function toStruct(value: unknown): Struct {
   if (isStruct(value)) return value
   throw mismatch('an object', value)
