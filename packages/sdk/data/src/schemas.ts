@@ -10,7 +10,7 @@ export function optional<S extends DataSchema>(schema: S): S {
   return schema.optional ? schema : (optionalCopy(schema) as S)
 }
 
-/** Compares types and all attributes, recursively. */
+/** Compares types and all attributes, recursively; field order matters. Null equals only null. */
 export function schemasEqual(a: DataSchema | null, b: DataSchema | null): boolean {
   return isEquivalent(a, b)
 }

@@ -17,7 +17,10 @@ export interface JsonConverterOptions extends JsonOptions {
 const schemaLabel = '{"schema":'
 const payloadLabel = ',"payload":'
 
-/** Kafka's `JsonConverter`. */
+/**
+ * Kafka's `JsonConverter`. Empty bytes are read as a tombstone. With `schemasEnable`, a document
+ * that is not an envelope fails with `SerializationError`; without it, values are read schemaless.
+ */
 export function jsonConverter(options: JsonConverterOptions = {}): SyncConverter {
   const { schemasEnable = true } = options
   const compile = (schema: DataSchema | null) => {

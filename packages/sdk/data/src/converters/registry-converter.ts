@@ -53,6 +53,11 @@ export class RegistryConverter implements Converter {
     this.#byTopic = new LoadingCache(registry.clock, registry.cacheCapacity, ttlMs)
   }
 
+  /**
+   * Encodes a value in Confluent's wire format, or returns null for a null value. The first use of
+   * a schema for a topic registers or looks it up, and returns a promise. Fails as a `Converter`
+   * does.
+   */
   serialize(topic: string, data: SchemaAndValue): Buffer | null | Promise<Buffer> {
     if (data.value === null) return null
     const { schema, value } = data.schema === null ? withInferredSchema(data.value) : data
@@ -67,6 +72,10 @@ export class RegistryConverter implements Converter {
       : codec.encode(prepared)
   }
 
+  /**
+   * Decodes bytes of any of the three formats, or returns `nullData` for null. Returns a promise
+   * only while it loads the schema. Fails as a `Converter` does.
+   */
   deserialize(_topic: string, bytes: Buffer | null): SchemaAndValue | Promise<SchemaAndValue> {
     if (bytes === null) return nullData
     const id = schemaIdOf(bytes)

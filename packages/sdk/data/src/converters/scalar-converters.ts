@@ -7,7 +7,7 @@ import type { SyncConverter } from './converter.ts'
 
 export type TextEncoding = 'utf8' | 'latin1' | 'utf16le'
 
-/** Writes any value as its `displayText`. */
+/** Writes any value as its `displayText`, and reads strings. Malformed text is not rejected. */
 export function stringConverter(encoding: TextEncoding = 'utf8'): SyncConverter {
   const schema: DataSchema = { type: 'string', optional: true }
   const display = reporting(displayText)
@@ -41,6 +41,7 @@ function scalarConverter<T extends Value>(
 
 const unchanged = (bytes: Buffer) => bytes
 
+/** Passes bytes through without copying. Another type fails with `SerializationError`. */
 export const byteArrayConverter = scalarConverter('bytes', unchanged, unchanged)
 
 function fixedSize<T extends Value>(
@@ -91,11 +92,15 @@ const numberConverters = {
   ),
 }
 
-/** Big-endian, like Kafka's serializers. */
+/**
+ * Converts big-endian numbers, like Kafka's serializers. A schema or value of another type, or
+ * bytes of the wrong length, fail with `SerializationError`.
+ */
 export function numberConverter(type: keyof typeof numberConverters): SyncConverter {
   return numberConverters[type]
 }
 
+/** Converts a boolean to one byte, 0 or 1. Any other data fails with `SerializationError`. */
 export const booleanConverter = fixedSize<boolean>(
   'boolean',
   1,

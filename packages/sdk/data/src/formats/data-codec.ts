@@ -33,8 +33,8 @@ const headerSize = 5
 const utf8 = new TextDecoder('utf-8', { fatal: true })
 
 /**
- * Compiles an Avro, JSON or Protobuf schema, and derives its `DataSchema`.
- * @throws SchemaError if it is invalid, recursive or too large.
+ * Compiles an Avro, JSON or Protobuf schema, and derives its `DataSchema`. Rejects with
+ * `SchemaError` if the schema is invalid, recursive or too large.
  */
 export async function compileDataCodec(
   source: SchemaSource,

@@ -10,7 +10,10 @@ export interface PreparationOptions {
   readonly replaceNullWithDefault?: boolean | undefined
 }
 
-/** The schema to write with, and the conversion of values to it. */
+/**
+ * Applies `options` to a schema before `toFormatSchema`. Returns the schema to write with, and in
+ * `write` the conversion of values to it, which is undefined if they need none.
+ */
 export function prepare(schema: DataSchema, options: PreparationOptions): Binding {
   const content = prepareContent(schema, options)
   const fallback = defaultOf(schema)

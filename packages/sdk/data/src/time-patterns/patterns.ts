@@ -11,8 +11,14 @@ import {
 import { type TimeZone, utc } from './zones.ts'
 
 export interface TimePattern {
+  /**
+   * Formats an instant in `zone`, by default UTC. Throws a `RangeError` beyond a `Date`'s range.
+   */
   format(epochMs: number, zone?: TimeZone): string
-  /** Returns epoch milliseconds. Absent fields are those of the epoch. A parsed zone wins. */
+  /**
+   * Returns epoch milliseconds. Absent fields are those of the epoch. A zone in the text overrides
+   * `zone`, which defaults to UTC. Throws a `RangeError` unless the whole text matches.
+   */
   parse(text: string, zone?: TimeZone): number
 }
 
@@ -22,7 +28,12 @@ type Section = readonly (PatternField | Section)[]
 const maxPatternLength = 256
 const maxEpochMs = 100_000_000 * millisPerDay
 
-/** With `only`, rejects a pattern that has other fields. Throws a `RangeError`. */
+/**
+ * Compiles a pattern of java.time, such as `yyyy-MM-dd'T'HH:mm:ss[.SSS]X`.
+ *
+ * @throws RangeError if the pattern is invalid, longer than 256 characters, or has a field that is
+ *   not part of `only`.
+ */
 export function compileTimePattern(pattern: string, only?: 'date' | 'time'): TimePattern {
   const section = parsePattern(pattern, only)
   return {

@@ -27,7 +27,12 @@ const abbreviations: Readonly<Record<string, number>> = {
   CEST: 2,
 }
 
-/** Accepts a region such as `Europe/Oslo`, or an offset such as `Z`, `+0200` or `UTC-05:00`. */
+/**
+ * Returns the zone of a region such as `Europe/Oslo`, or an offset such as `Z`, `+0200` or
+ * `UTC-05:00`.
+ *
+ * @throws RangeError if the id is neither.
+ */
 export function timeZoneOf(id: string): TimeZone {
   const match = /^(?:Z|(?:UTC?|GMT)?(?:([+-])(\d\d?)(?::?([0-5]\d))?)?)$/i.exec(id)
   const [, sign, hours = 0, minutes = 0] = match ?? []

@@ -1,14 +1,22 @@
 import type { Decimal } from '@naru/serdes'
 import { decimalToBytes, maxDigits, mismatch } from '@naru/serdes/values'
 
-/** The big-endian two's-complement unscaled value. Never rounds. */
+/**
+ * Encodes `decimal * 10^scale` as big-endian two's complement, in as few bytes as possible.
+ *
+ * @throws TypeError if that is not an integer. The value is never rounded.
+ */
 export function toUnscaledBytes(decimal: Decimal, scale: number): Buffer {
   const shifted = scale < 0 ? decimal.times(`1e${scale}`) : decimal
   checkScale(shifted, Math.max(scale, 0))
   return decimalToBytes(shifted, { precision: 2 * maxDigits, scale: Math.max(scale, 0) })
 }
 
-/** Plain notation with `scale` fraction digits. Never rounds. */
+/**
+ * Formats a decimal in plain notation, with `scale` fraction digits.
+ *
+ * @throws TypeError if it has more fraction digits. The value is never rounded.
+ */
 export function formatDecimal(decimal: Decimal, scale: number): string {
   checkScale(decimal, Math.max(scale, 0))
   return decimal.toFixed(Math.max(scale, 0))

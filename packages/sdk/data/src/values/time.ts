@@ -15,7 +15,10 @@ export interface CivilDate {
   readonly day: number
 }
 
-/** Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms". */
+/**
+ * The days since 1970-01-01, negative before it. Does not validate the date. Source: Howard
+ * Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+ */
 export function toEpochDays({ year, month, day }: CivilDate): number {
   const marchYear = month <= 2 ? year - 1 : year
   const era = Math.floor(marchYear / 400)
@@ -24,6 +27,7 @@ export function toEpochDays({ year, month, day }: CivilDate): number {
   return era * daysPerEra + daysBefore(yearOfEra) + dayOfYear - epochShift
 }
 
+/** The inverse of `toEpochDays`. Throws a `RangeError` outside the range of `Temporal`. */
 export function fromEpochDays(days: number): Temporal.PlainDate {
   const { year, month, day } = civilDateOf(days)
   return new Temporal.PlainDate(year, month, day)
@@ -46,10 +50,12 @@ function daysBefore(yearOfEra: number): number {
   return yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100)
 }
 
+/** The milliseconds since midnight. Smaller units are truncated. */
 export function toMillisOfDay({ hour, minute, second, millisecond }: Temporal.PlainTime): number {
   return ((hour * 60 + minute) * 60 + second) * 1000 + millisecond
 }
 
+/** The inverse of `toMillisOfDay`. Throws a `TypeError` unless `ms` is in [0, 86,400,000). */
 export function fromMillisOfDay(ms: number): Temporal.PlainTime {
   if (ms < 0 || ms >= millisPerDay) throw mismatch('the milliseconds of a time of day', ms)
   const count = (unitMs: number) => Math.floor(ms / unitMs)

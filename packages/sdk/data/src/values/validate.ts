@@ -34,7 +34,12 @@ export function typeMismatch({ type }: DataSchema, value: unknown): Error {
   return mismatch(type === 'int64' ? 'int64 (a bigint)' : type, value)
 }
 
-/** @throws SerializationError with the path of the first part that does not match. */
+/**
+ * Checks a value against a schema, recursively. Null requires an optional schema, whatever its
+ * default. A struct must have every field of its schema, even optional ones, and no others.
+ *
+ * @throws SerializationError with the path of the first part that does not match.
+ */
 export function validateValue(schema: DataSchema, value: Value): void {
   validatorOf(schema)(value)
 }
