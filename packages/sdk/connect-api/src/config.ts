@@ -34,7 +34,11 @@ export interface ParsedConfig<Keys> {
   readonly problems: readonly ConfigProblem[]
 }
 
-/** Validates and types the entries of `raw` that `keys` defines, and ignores the others. */
+/**
+ * Validates and types the entries of `raw` that `keys` defines, and ignores the others. A missing
+ * or invalid value, or aliases that disagree, yield a problem instead of an exception. An empty
+ * string counts as missing for a required key.
+ */
 export function parseConfig<Keys extends ConfigKeys>(
   keys: Keys,
   raw: RawConfig,
@@ -53,7 +57,7 @@ export function parseConfig<Keys extends ConfigKeys>(
   return { config: config as ConfigOf<Keys>, problems }
 }
 
-/** Reports each of `names` that `keys` does not define. */
+/** Returns a problem for each of `names` that is neither a key nor an alias, in input order. */
 export function unknownKeys(keys: ConfigKeys, names: readonly string[]): ConfigProblem[] {
   const known = new Set(Object.entries(keys).flatMap(([name, key]) => namesOf(name, key)))
   return names

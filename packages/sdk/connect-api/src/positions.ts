@@ -2,7 +2,7 @@
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
-/** Sorts the keys of objects, so that equal positions have equal text. */
+/** Writes JSON with exact bigints and sorted keys, so that equal positions have equal text. */
 export function stringifyPositions(value: unknown): string {
   return JSON.stringify(value, (_, item: unknown) => {
     if (typeof item === 'bigint') return rawJSON(String(item))
@@ -11,7 +11,7 @@ export function stringifyPositions(value: unknown): string {
   })
 }
 
-/** Integers beyond the safe range become bigints. */
+/** Parses JSON, or throws a `SyntaxError`. Integers beyond the safe range become bigints. */
 export function parsePositions(text: string): unknown {
   return JSON.parse(text, (_, item: unknown, { source = '' }: { source?: string } = {}) =>
     typeof item === 'number' && !Number.isSafeInteger(item) && /^-?\d+$/.test(source)

@@ -33,7 +33,7 @@ export interface SourceBatch {
 export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   /** Whether records are published only if their offsets are committed too. */
   readonly exactlyOnce: boolean
-  /** The last committed offset of a source partition. */
+  /** The last committed offset of a source partition, or undefined if it has none. */
   offset(partition: SourcePosition): Promise<SourcePosition | undefined>
   /** Commits after the next batch, for a source that limits its unacknowledged messages. */
   requestCommit(): void

@@ -40,7 +40,10 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
     return batch
   }
 
-  /** Reads whole batches until they have `count` records, or the source is exhausted. */
+  /**
+   * Reads whole batches until they have at least `count` records, or the source is exhausted.
+   * Without a `count`, it never resolves for an endless source. Rejects if the task fails.
+   */
   async read(count = Infinity): Promise<ConnectRecord[]> {
     const batches: (readonly ConnectRecord[])[] = []
     for (let total = 0; total < count; ) {
@@ -62,12 +65,13 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
     for (const batch of batches) await batch.onCommit?.()
   }
 
-  /** The committed offset of a source partition. */
+  /** The committed offset of a source partition, or undefined if it has none. */
   offset(partition: SourcePosition): SourcePosition | undefined {
     const text = this.#offsets.get(stringifyPositions(partition)) ?? 'null'
     return (parsePositions(text) as SourcePosition | null) ?? undefined
   }
 
+  /** Replaces the committed offset of a source partition, as an operator would. Null deletes it. */
   setOffset(partition: SourcePosition, offset: SourcePosition | null): void {
     this.#offsets.set(stringifyPositions(partition), stringifyPositions(offset))
   }
