@@ -32,6 +32,7 @@ export interface Cluster extends AsyncDisposable {
   readonly brokers: readonly Broker[]
   /** Holds the config, data and log of each broker until the cluster is closed. */
   readonly directory: string
+  /** Returns the broker with this node id, whether it is running or not. */
   broker(nodeId: number): Broker
   /** Sends SIGKILL and waits for the process to exit. Does nothing if the broker is down. */
   kill(nodeId: number): Promise<void>
@@ -68,8 +69,10 @@ const managedConfigs = new Set([
 const maxTimerMs = 2 ** 31 - 1
 
 /**
- * Starts broker processes on free loopback ports and waits until all are ready. If one exits or
- * times out, rejects with the end of its log and leaves nothing behind.
+ * Starts broker processes on free loopback ports and waits until all are ready. The caller must
+ * close the cluster. If a broker exits or times out, rejects with the end of its log and leaves
+ * nothing behind. Rejects with a `RangeError` for an option that is out of range, or a config that
+ * the cluster assigns itself, such as `listeners`.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const { brokers: count = 1, config = {}, startupTimeoutMs = 60_000 } = options
