@@ -22,16 +22,26 @@ export interface StoredRecord extends Record {
 }
 
 export interface BatchOptions {
+  /** The offset of the first record. A leader overwrites it on append. Default: 0. */
   readonly baseOffset?: bigint
+  /** The partition leader epoch. A leader overwrites it on append. Default: -1. */
   readonly leaderEpoch?: number
+  /** Default: `none`. */
   readonly compression?: CompressionType
+  /** Of an idempotent producer, like `producerEpoch` (KIP-98). Default: -1, for none. */
   readonly producerId?: bigint
   readonly producerEpoch?: number
+  /** The sequence number of the first record. Default: -1, for none. */
   readonly baseSequence?: number
+  /** Whether the batch belongs to a transaction, which requires a `producerId`. Default: false. */
   readonly isTransactional?: boolean
 }
 
-/** Encodes at least one record as a batch. */
+/**
+ * Encodes records as one batch of format v2, with consecutive offsets, CreateTime timestamps and a
+ * CRC. Compresses synchronously. `records` must not be empty; neither that nor the options are
+ * validated.
+ */
 export function encodeBatch(records: readonly Record[], options: BatchOptions = {}): Buffer {
   const compression = options.compression ?? 'none'
   const baseTimestamp = records[0]?.timestamp ?? -1n

@@ -32,7 +32,10 @@ export class VarintCursor {
     return this.#fail()
   }
 
-  /** A zigzag varint of up to 64 bits. */
+  /**
+   * A zigzag varint of up to 10 bytes, as a `number`. It is exact only in [-2^52, 2^52); beyond
+   * that, rounding can lose the sign bit too. Sets `failed` and returns -1 instead of throwing.
+   */
   varlong(): number {
     const { bytes } = this
     let position = this.position
