@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { isInstalled } from '../support/installed.ts'
 import { isFree } from '../support/reserved-ports.ts'
 import { run } from '../support/run.ts'
@@ -86,4 +87,18 @@ describe.skipIf(reason !== undefined)('three containers', () => {
     await untilHealthy()
     expect(await read('orders')).toBe(expectedOutput)
   })
+
+  it('recover from the loss of a majority as the guide describes', async () => {
+    const paths = { 'docker compose': `docker compose -p ${project} -f ${root}/docker-compose.yml` }
+    const follow = (commands: string[]) => runCommands(commands, { paths, env: process.env })
+    const commands = commandsOf('docs/guides/RECOVERY.md', 'With Docker Compose')
+    await compose('rm', '--stop', '--force', 'broker-3')
+    await docker(['volume', 'rm', `${project}_broker-3`])
+    await follow(commands.slice(0, 3))
+    const logs = () => compose('logs', 'broker-2')
+    await expect.poll(logs, { timeout: 60_000, interval: 500 }).toContain('NARU-DIR-009')
+    await follow(commands.slice(3))
+    await untilHealthy()
+    expect(await read('orders')).toBe(expectedOutput)
+  }, 300_000)
 })

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
+import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { naru } from '../support/naru.ts'
 import { enableHttp, waitForProbe } from '../support/probes.ts'
 import { runQuorumCommand, waitForObserver } from '../support/quorum-steps.ts'
@@ -64,6 +65,12 @@ it('reports reduced fault tolerance until the vote returns, which takes naru.ver
   const health = await naru(['cluster', 'health', '-b', first.bootstrap])
   expect(health).toMatchObject({ code: 10, stdout: expect.stringContaining(reason) })
 
+  const byHand = commandsOf('docs/guides/RECOVERY.md', 'Before `naru.version` 6')
+  await runCommands(byHand, { env: { NARU_BOOTSTRAP: first.bootstrap } })
+  await waitForProbe(third, readiness)
+
+  await replaceDisk(third)
+  await third.ready()
   await admin.updateFeatures([{ feature: 'naru.version', level: 6, kind: 'upgrade' }])
   await waitForProbe(third, readiness)
   await waitForProbe(first, '/healthz/cluster')

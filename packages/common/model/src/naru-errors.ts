@@ -117,12 +117,12 @@ const table = {
   METADATA_CORRUPT: [
     'NARU-DIR-002',
     'The metadata on disk is corrupt',
-    'Restore the directory from a backup, or start with an empty one',
+    'Replace the disk or restore a backup, as described in docs/guides/RECOVERY.md',
   ],
   IDENTITY_MISMATCH: [
     'NARU-DIR-003',
     'The directory belongs to another node or cluster',
-    'Use the directory of this node, or correct node.id',
+    'Use the directory of this node, or correct node.id; see docs/guides/RECOVERY.md',
   ],
   APPEND_FAILED: [
     'NARU-DIR-004',
@@ -147,7 +147,17 @@ const table = {
   DIRECTORY_MISSING: [
     'NARU-DIR-008',
     'A disk or the metadata log of this broker is missing',
-    'Mount the disk, or replace it as described in docs/guides/STORAGE.md',
+    'Mount the disk, or replace it as described in docs/guides/RECOVERY.md',
+  ],
+  METADATA_SUPERSEDED: [
+    'NARU-DIR-009',
+    'The quorum was recovered without the metadata of this broker',
+    'Run naru quorum rejoin, as described in docs/guides/RECOVERY.md',
+  ],
+  RECOVERY_REJECTED: [
+    'NARU-DIR-010',
+    'This broker cannot recover or rejoin the quorum in the present state',
+    'Follow the steps in docs/guides/RECOVERY.md',
   ],
   ADDRESS_IN_USE: [
     'NARU-NET-001',

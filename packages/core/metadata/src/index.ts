@@ -45,6 +45,8 @@ export {
   uncleanElectionCandidates,
   uncleanElectionKey,
 } from './partitions/unclean-elections.ts'
+export type { RecoveryOutcome, RecoveryPlan } from './quorum/quorum-recovery.ts'
+export { planRecovery, recoveryEpochGap } from './quorum/quorum-recovery.ts'
 export type { VoterStep } from './quorum/voter-replacement.ts'
 export { impairedVoters, nextVoterStep } from './quorum/voter-replacement.ts'
 export { imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'

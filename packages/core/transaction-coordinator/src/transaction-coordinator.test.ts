@@ -193,3 +193,32 @@ it('a flood of ids is rejected until they expire, and existing producers continu
   coordinator.advance(settings.idExpirationMs)
   expect(create(99).outcome).toBe('ok')
 })
+
+describe('after a quorum recovery', () => {
+  const firstProducerId = 5_000n
+
+  it.each(['idle', 'ongoing', 'committing'])('never reuses an epoch of an %s producer', (state) => {
+    const producer = coordinator.initAt(7)
+    if (state !== 'idle') coordinator.add(producer, [0], 2)
+    if (state === 'committing') coordinator.end(producer, 'commit', 2)
+    coordinator.recoverQuorum(firstProducerId)
+    const markers = {
+      ongoing: [{ state: 'PrepareAbort', producerEpoch: maxProducerEpoch + 1 }],
+      committing: [{ state: 'PrepareCommit', producerEpoch: 8 }],
+    }
+    expect(coordinator.markers).toMatchObject(markers[state as keyof typeof markers] ?? [])
+    coordinator.finishMarkers()
+
+    for (const zombie of [epoch(7), epoch(8), epoch(9)]) {
+      expect(coordinator.add(zombie, [0], 2).outcome).toBe('PRODUCER_FENCED')
+      expect(coordinator.end(zombie, 'abort', 2).outcome).toBe('PRODUCER_FENCED')
+      expect(coordinator.init(zombie).outcome).toBe('PRODUCER_FENCED')
+    }
+    const { length } = coordinator.log
+    coordinator.failOver()
+    expect(coordinator.log).toHaveLength(length)
+    expect(coordinator.init().producer).toEqual(epoch(0, firstProducerId))
+    coordinator.failOver()
+    expect(coordinator.init().producer).toEqual(epoch(1, firstProducerId))
+  })
+})

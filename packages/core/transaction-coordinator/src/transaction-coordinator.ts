@@ -8,8 +8,10 @@ import type { TransactionRecord } from './record-codec.ts'
 import {
   completed,
   isPrepared,
+  maxProducerEpoch,
   type ProducerIdAndEpoch,
   preparedWithBump,
+  retired,
   sizeOf,
   type Transaction,
 } from './transaction.ts'
@@ -39,6 +41,8 @@ export interface TransactionSettings {
 
 export interface TransactionPorts {
   readonly allocateProducerId: AllocateProducerId
+  /** Lower ids predate a quorum recovery, which may have lost the record of their last epochs. */
+  firstProducerId(): bigint
   /** The sum of `sizeBytes` over the coordinators of this broker. */
   usedBytes(): number
   /** Must lead to a call of `onMarkersWritten`, unless the coordinator is unloaded. */
@@ -157,6 +161,7 @@ export class TransactionCoordinator {
     const { transactionalId } = prepared
     if (this.#transactions.get(transactionalId) !== prepared) return
     this.#write(completed(prepared), time)
+    this.#maybeRetire(completed(prepared), time)
     const waiting = this.#waiting.get(transactionalId) ?? []
     this.#waiting.delete(transactionalId)
     for (const operation of waiting) {
@@ -185,6 +190,7 @@ export class TransactionCoordinator {
   onLoaded(time: Time): void {
     for (const transaction of this.#transactions.values()) this.#onStateEntered(transaction, time)
     this.#expireIds(time)
+    for (const transaction of this.#transactions.values()) this.#maybeRetire(transaction, time)
   }
 
   expire(time: Time): void {
@@ -227,6 +233,13 @@ export class TransactionCoordinator {
       if (operation.awaitsAbort && isPrepared(next)) this.#wait(operation, time)
       else this.#respond(operation.respond, completed(next))
     }
+  }
+
+  #maybeRetire(transaction: Transaction, time: Time): void {
+    const { producerId, producerEpoch, lastProducerEpoch } = transaction
+    if (producerId >= this.#ports.firstProducerId() || isPrepared(transaction)) return
+    const isRetired = producerEpoch > maxProducerEpoch && lastProducerEpoch < 0
+    if (!isRetired) this.#write(retired(transaction), time)
   }
 
   #wait(operation: Operation, { nowMs }: Time): void {

@@ -78,6 +78,19 @@ export function preparedWithBump(
   }
 }
 
+/**
+ * Exhausts the epochs of a transaction that is not prepared, and aborts it if it is ongoing. That
+ * fences every instance of the producer, and gives the next one a new id.
+ */
+export function retired(transaction: Transaction): Transaction {
+  const isOngoing = transaction.state === 'Ongoing'
+  return {
+    ...(isOngoing ? preparedWithBump(transaction, 'PrepareAbort') : transaction),
+    producerEpoch: maxProducerEpoch + 1,
+    lastProducerEpoch: -1,
+  }
+}
+
 /** An estimate of the memory that a transaction occupies. */
 export function sizeOf(transaction: Transaction | undefined): number {
   if (transaction === undefined) return 0

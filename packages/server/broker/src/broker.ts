@@ -28,6 +28,7 @@ import { joinCluster } from './membership.ts'
 import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
+import { assertNotSuperseded } from './recovery/superseded-file.ts'
 import { createResources } from './resources/resources.ts'
 import { createServices, type Services } from './services.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
@@ -151,6 +152,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
 /** Runs every check that needs no write, and only then locks the directories. */
 async function acquireStorage(options: BrokerContext, disposables: AsyncDisposableStack) {
   const checked = await checkStorage(options)
+  await assertNotSuperseded(options)
   await checkListenAddresses(options.transport, options.config)
   for (const reserve of options.diskReserves.values()) await reserve.ensureHeadroom()
   const storage = disposables.use(new BrokerStorage(options))

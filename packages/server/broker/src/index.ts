@@ -5,5 +5,13 @@ export { resolveConfig } from './config/config.ts'
 export { configPage } from './config/config-page.ts'
 export { environmentSettings } from './config/environment.ts'
 export type { BrokerOptions } from './context.ts'
+export {
+  assertStopped,
+  describeRecovery,
+  type RecoveryReport,
+  recoverQuorum,
+} from './recovery/recover-quorum.ts'
+export { describeRejoin, rejoinQuorum } from './recovery/rejoin-quorum.ts'
+export type { OfflineOptions } from './recovery/stopped-broker.ts'
 export { noSecurity } from './security/security.ts'
 export { DirectoryValidationError } from './storage/validation.ts'

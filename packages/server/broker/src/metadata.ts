@@ -16,6 +16,7 @@ import {
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerContext } from './context.ts'
+import { fenceWhenSuperseded } from './recovery/superseded-file.ts'
 import { bootstrapUserRecords } from './security/bootstrap-users.ts'
 import { metadataLogName } from './storage/directory-files.ts'
 import { metadataLogMissing } from './storage/validation.ts'
@@ -55,6 +56,7 @@ export async function openMetadata(
     beforeNewCluster: () => {
       if (clusterId !== undefined) throw metadataLogMissing(metadataDir, clusterId)
     },
+    onSuperseded: fenceWhenSuperseded(options, clusterId),
     timeline: { fileSystem, directory: `${directory}/timeline` },
     quorum: quorumSettings(config),
     controller: {

@@ -9,6 +9,7 @@ import {
   HighWatermarkCheckpoint,
   Partitions,
   type PartitionsOptions,
+  saveSupersededRecords,
   TopicConfigs,
 } from '@naru/services'
 import type { BrokerComponents, TransactionComponents } from './components.ts'
@@ -69,6 +70,7 @@ export async function startPartitions(
       ...replication.deps,
       traffic: metrics.traffic,
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
+      beforeTruncation: (truncation) => saveSupersededRecords(options, truncation),
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)
@@ -128,7 +130,8 @@ async function openHighWatermarks(
     directory: config.metadataDir,
     intervalMs,
   })
-  await (restoredIds.size > 0 ? checkpoint.discard() : checkpoint.load())
+  if (restoredIds.size === 0) await checkpoint.load()
+  else await HighWatermarkCheckpoint.discard(options.fileSystem, config.metadataDir)
   return checkpoint
 }
 

@@ -11,6 +11,13 @@ export { internalListener, type QuorumSettings } from './quorum/quorum-settings.
 export { type LogLimits, RaftNode } from './quorum/raft-node.ts'
 export type { LocalGeneration } from './quorum/restore-detector.ts'
 export type { StateMachine } from './quorum/state-machine.ts'
+export {
+  clearOfflineLog,
+  installRecovery,
+  type OfflineLog,
+  readOfflineLog,
+} from './recovery/offline-log.ts'
+export { findRunningPeers, type RunningPeer } from './recovery/running-peers.ts'
 export { assertHardStateIntact } from './storage/level-raft-storage.ts'
 export { assertUnlocked, lockDirectory } from './storage/level-store.ts'
 export { MemoryDisk, MemoryRaftStorage } from './storage/memory-raft-storage.ts'

@@ -4,7 +4,6 @@
  */
 import { type Address, randomId } from '@naru/base'
 import type { MetadataRecord, SessionHeartbeat, SessionState } from '@naru/metadata'
-import type { ImpairedVoter } from '@naru/model'
 import type { RaftEvent } from '@naru/raft'
 import { ActiveController } from './controller/active-controller.ts'
 import { LeaderOperations } from './controller/leader-operations.ts'
@@ -14,7 +13,6 @@ import { MetadataStateMachine } from './metadata-state-machine.ts'
 import type { CallOutcome, Frame, PeerHandshake } from './peers/frame.ts'
 import { QuorumMember } from './quorum/quorum-member.ts'
 import { impairedVotersOf } from './quorum/quorum-view.ts'
-import type { RaftNode } from './quorum/raft-node.ts'
 import { Timeline } from './timeline/timeline.ts'
 
 export interface MetadataNodeEvents {
@@ -112,7 +110,7 @@ export class MetadataNode implements AsyncDisposable {
     return this.#startedMember.voterIds
   }
 
-  get impairedVoters(): ImpairedVoter[] {
+  get impairedVoters() {
     return impairedVotersOf(this.#startedMember, this.stateMachine.image)
   }
 
@@ -190,7 +188,7 @@ export class MetadataNode implements AsyncDisposable {
     this.#events.leaderChanged()
   }
 
-  #newController(node: RaftNode): ActiveController {
+  #newController(node: QuorumMember['node']): ActiveController {
     const { nodeId, clock, controller: settings, features, bootstrapRecords } = this.#options
     const { liveness: timing } = this.#options
     return new ActiveController({

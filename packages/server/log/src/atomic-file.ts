@@ -44,3 +44,27 @@ export async function readFileIfPresent(
     throw error
   }
 }
+
+const copyChunkBytes = 1 << 20
+
+/** Like {@link replaceFile}, with the content of `source` from `position` on, of any size. */
+export async function copyFile(
+  fileSystem: FileSystem,
+  source: string,
+  { to, position = 0 }: { to: string; position?: number },
+): Promise<void> {
+  const temporary = `${to}.tmp`
+  await fileSystem.remove(temporary)
+  await using files = new AsyncDisposableStack()
+  const input = files.adopt(await fileSystem.open(source, 'read'), (file) => file.close())
+  const output = files.adopt(await fileSystem.open(temporary, 'create'), (file) => file.close())
+  const chunk = Buffer.allocUnsafe(copyChunkBytes)
+  for (let copied = 0, count = chunk.length; count === chunk.length; copied += count) {
+    count = await input.read(chunk, position + copied)
+    await output.write([chunk.subarray(0, count)], copied)
+  }
+  await output.datasync()
+  await files.disposeAsync()
+  await fileSystem.rename(temporary, to)
+  await fileSystem.syncDirectory(dirname(to))
+}

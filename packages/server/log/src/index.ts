@@ -1,4 +1,4 @@
-export { makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
+export { copyFile, makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
 export type {
   CompactionLimits,
   CompactionRequest,
@@ -13,6 +13,7 @@ export { dirtyRange } from './compaction/dirty-range.ts'
 export { LogCompactor } from './compaction/log-compactor.ts'
 export type { DerivedState } from './derived-state.ts'
 export { findMovedLogs } from './directories/moved-logs.ts'
+export { copyLogTail, type LogEnd, readLogEnd } from './directories/segment-files.ts'
 export { LogDirectoryError } from './errors.ts'
 export { topicPartitionOfDirectory } from './file-names.ts'
 export type { MaxDirtyBytes } from './flusher.ts'

@@ -51,6 +51,10 @@ export interface FollowerReplicaOptions {
   readonly clock: Clock
   /** Called when the readable end offset changes. */
   readonly onMoved: () => void
+  /**
+   * Awaited before the records from `endOffset` on are discarded. LogDirectoryError defers that.
+   */
+  readonly beforeTruncation?: (endOffset: bigint) => Promise<void> | undefined
   /** Following would destroy committed records, so the replica stops. */
   readonly onFatal: (endOffset: bigint) => void
 }
@@ -189,7 +193,7 @@ export class FollowerReplica {
     this.#id = undefined
     const { endOffset } = truncation
     if (truncation.kind === 'fatal') this.#options.onFatal(endOffset)
-    else this.#mutateLog(() => this.#options.directory.truncate(this.#log, endOffset))
+    else this.#discardFrom(endOffset, () => this.#options.directory.truncate(this.#log, endOffset))
   }
 
   handleRejected(response: Rejection): void {
@@ -208,7 +212,7 @@ export class FollowerReplica {
     if (restart.kind === 'stale') return
     const { endOffset: startOffset } = restart
     if (restart.kind === 'fatal') this.#options.onFatal(startOffset)
-    else this.#mutateLog(() => this.#resetTo(startOffset))
+    else this.#discardFrom(startOffset, () => this.#resetTo(startOffset))
   }
 
   /**
@@ -301,6 +305,10 @@ export class FollowerReplica {
       this.#log.append(batch, header)
       this.#options.derived.replay(header, batch)
     })
+  }
+
+  #discardFrom(endOffset: bigint, discard: () => Promise<unknown>): void {
+    this.#mutateLog(() => this.#options.beforeTruncation?.(endOffset)?.then(discard) ?? discard())
   }
 
   /** Rule D4: a truncation or reset must be durable before the follower resubscribes. */

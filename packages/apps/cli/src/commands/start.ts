@@ -1,10 +1,10 @@
 import module from 'node:module'
-import { type NodeBrokerOptions, StartupError, startBroker } from '@naru/broker/node'
-import { ConfigError } from '@naru/model'
+import { type NodeBrokerOptions, startBroker, toStartupError } from '@naru/broker/node'
 import { startBufferCollector } from '@naru/platform'
 import { readConfig } from '../broker/read-config.ts'
+import { asStartupFailure } from '../broker/startup-failure.ts'
 import { exitCodes } from '../exit-codes.ts'
-import { configFailure, Failure } from '../failure.ts'
+import { Failure } from '../failure.ts'
 import { createLogger, stopRequested } from '../server-process.ts'
 import type { StartOptions } from '../settings.ts'
 
@@ -45,14 +45,13 @@ async function run(options: Omit<NodeBrokerOptions, 'onFatal'>) {
     return await startBroker({
       ...options,
       onFatal: (error) => {
-        options.logger.error('broker-failed', { err: error })
+        const failure = asStartupFailure(toStartupError(error))
+        const remedy = failure instanceof Failure && { code: failure.code, hint: failure.hint }
+        options.logger.error('broker-failed', { ...remedy, err: error })
         process.exit(exitCodes.failed)
       },
     })
   } catch (error) {
-    if (error instanceof StartupError) {
-      throw new Failure(error.code, error.message, { hint: error.hint, cause: error })
-    }
-    throw error instanceof ConfigError ? configFailure(error) : error
+    throw asStartupFailure(error)
   }
 }

@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import { formats } from '../output/output.ts'
-import { defineClientCommand } from './command-views.ts'
-import { endpoint, integer } from './options.ts'
+import { defineClientCommand, defineCommand } from './command-views.ts'
+import { brokerIds, collect, endpoint, integer } from './options.ts'
 
 export function addQuorumCommands(naru: Command): void {
   const quorum = naru
     .command('quorum')
-    .description('the metadata quorum: status, add, remove, transfer')
+    .description('the metadata quorum: status, add, remove, transfer, recover, rejoin')
   const status = () => import('../commands/quorum-status.ts')
   const statusCommand = quorum
     .command('status')
@@ -57,4 +57,38 @@ export function addQuorumCommands(naru: Command): void {
     'naru quorum transfer 2 --dry-run',
     'naru quorum transfer 2 --yes',
   ])
+  addOfflineCommands(quorum)
+}
+
+/** These run on the directories of a stopped broker, and take its config as `naru start` does. */
+function addOfflineCommands(quorum: Command): void {
+  const offlineCommand = (name: string, description: string) =>
+    quorum
+      .command(name)
+      .description(description)
+      .option('-c, --config <file>', 'config file of the stopped broker')
+      .option('--set <key=value>', 'config override; may be repeated', collect, [])
+      .option('-y, --yes', 'skip the confirmation prompt')
+      .option('--dry-run', 'print the changes without applying them')
+
+  const recover = () => import('../commands/quorum-recover.ts')
+  const recoverCommand = offlineCommand(
+    'recover',
+    'after the loss of a majority, make a stopped broker the only voter; may lose data',
+  ).option(
+    '--intact <ids>',
+    'other voters whose disks have survived; partitions that need them wait for them',
+    brokerIds('--intact'),
+  )
+  defineCommand(recoverCommand, formats, recover, [
+    'naru quorum recover -c server.properties --dry-run',
+    'naru quorum recover -c server.properties',
+  ])
+
+  const rejoin = () => import('../commands/quorum-rejoin.ts')
+  const rejoinCommand = offlineCommand(
+    'rejoin',
+    'let a stopped broker join a quorum that was recovered without it; keeps its partitions',
+  )
+  defineCommand(rejoinCommand, formats, rejoin, ['naru quorum rejoin -c server.properties'])
 }

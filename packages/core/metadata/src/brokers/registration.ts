@@ -72,10 +72,11 @@ export function decideRegisterBroker(
   const directories = request.directories.map(({ directoryId }) => directoryId)
   const broker = { nodeId, brokerEpoch, incarnationId, rack, endpoints, directories, features }
   const fenced = { isFenced: true, isShuttingDown: false, offlineDirectories: [] }
+  const restarted = { ...request, directories: directoriesAfterRecovery(image, request) }
   const changes = partitionChanges(
     image,
     { broker: { ...broker, metadataDirectory, ...fenced }, context },
-    (partition) => changeOnRestart(partition, stored, request),
+    (partition) => changeOnRestart(partition, stored, restarted),
   )
   if (changes.isPartial) return { ...changes, response: { brokerEpoch } }
   const records: MetadataRecord[] = [
@@ -123,6 +124,25 @@ export function validateFeatureLevels(
   return undefined
 }
 
+/**
+ * The directories of a broker's first registration after a quorum recovery, as they count for its
+ * eligibility. The survivor's logs are authoritative, however it stopped. The directory of another
+ * broker is not outdated merely because it has an epoch from the lost majority.
+ */
+function directoriesAfterRecovery(
+  { brokers, recovery }: MetadataImage,
+  { nodeId, directories }: Registration,
+): readonly RegisteredDirectory[] {
+  const stored = brokers.get(nodeId)
+  if (stored === undefined || recovery === undefined || stored.brokerEpoch > recovery.index)
+    return directories
+  const { brokerEpoch } = stored
+  return directories.map((directory) => {
+    if (nodeId === recovery.survivorId) return { ...directory, brokerEpoch, shutdownKind: 'clean' }
+    return directory.brokerEpoch > brokerEpoch ? { ...directory, brokerEpoch } : directory
+  })
+}
+
 /** A restarted replica leaves the ISR, and stays eligible only if it cannot have lost data. */
 function changeOnRestart(
   partition: PartitionImage,
@@ -153,8 +173,8 @@ function changeOnRestart(
 }
 
 /**
- * Rule D19: a restored replica loses its eligibility. If no other replica is eligible, the partition
- * starts to recover, and waits until the logs of all replicas can be compared.
+ * Rule D19: a restored replica loses its eligibility. If no other replica is eligible, the
+ * partition starts to recover, and waits until the logs of all replicas can be compared.
  */
 function changeOnRestore(
   { isr, elr }: PartitionImage,

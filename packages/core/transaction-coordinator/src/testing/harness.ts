@@ -30,6 +30,7 @@ export class Harness {
   autoCommit = true
   #nowMs = 0
   #nextProducerId = 100n
+  #firstProducerId = 0n
   #core = this.#load()
 
   /** The committed states, in order. */
@@ -107,9 +108,17 @@ export class Harness {
     this.#afterStep()
   }
 
+  /** Fails over to a coordinator of a recovered quorum, whose ids start at `firstProducerId`. */
+  recoverQuorum(firstProducerId: bigint): void {
+    this.#firstProducerId = firstProducerId
+    this.#nextProducerId = firstProducerId
+    this.failOver()
+  }
+
   #load(): TransactionCoordinator {
     const core: TransactionCoordinator = new TransactionCoordinator(settings, {
       allocateProducerId: () => this.#nextProducerId++,
+      firstProducerId: () => this.#firstProducerId,
       usedBytes: () => core.sizeBytes,
       writeMarkers: (prepared) => this.markers.push(prepared),
     })

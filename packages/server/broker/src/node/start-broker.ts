@@ -53,7 +53,10 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
   }
 }
 
-async function createSecurity({ config, logger }: NodeBrokerOptions): Promise<BrokerSecurity> {
+export async function createSecurity({
+  config,
+  logger,
+}: Pick<NodeBrokerOptions, 'config' | 'logger'>): Promise<BrokerSecurity> {
   if (config.security.listeners.size === 0) return noSecurity
   const { openSecurity } = await import('../security/open-security.ts')
   const audit = new RateLimitedAuditLog(logger.child('audit'), systemClock)
@@ -61,7 +64,7 @@ async function createSecurity({ config, logger }: NodeBrokerOptions): Promise<Br
 }
 
 /** Loading gRPC costs memory and startup time, so a standalone broker skips it. */
-async function createNetwork(
+export async function createNetwork(
   config: BrokerConfig,
   security: BrokerSecurity,
 ): Promise<MessageNetwork | undefined> {

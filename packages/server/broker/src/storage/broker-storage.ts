@@ -28,7 +28,7 @@ interface StorageOptions {
 export async function checkStorage({
   config,
   fileSystem,
-}: StorageOptions): Promise<InspectedDirectory[]> {
+}: Pick<StorageOptions, 'config' | 'fileSystem'>): Promise<InspectedDirectory[]> {
   const directories = await inspectDirectories(fileSystem, config)
   for (const { path } of directories) await assertUnlocked(fileSystem, path)
   validateDirectories(directories, expectationsOf(config))

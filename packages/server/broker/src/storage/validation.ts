@@ -10,6 +10,8 @@ export class DirectoryValidationError extends Error {
     | 'UNSUPPORTED_DIRECTORY'
     | 'OVERLAPPING_DIRECTORIES'
     | 'DIRECTORY_MISSING'
+    | 'METADATA_SUPERSEDED'
+    | 'RECOVERY_REJECTED'
   readonly hint: string
 
   constructor(code: DirectoryValidationError['code'], message: string, hint: string) {
@@ -154,7 +156,7 @@ export function metadataLogMissing(path: string, clusterId: string): DirectoryVa
   return new DirectoryValidationError(
     'DIRECTORY_MISSING',
     `The metadata log of cluster ${clusterId} is missing from ${path}, and no other node has a copy`,
-    `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup. For a new cluster, use empty directories`,
+    `Mount its disk, correct metadata.log.dir, or restore ${metadataLogName} from a backup (docs/guides/RECOVERY.md). For a new cluster, use empty directories`,
   )
 }
 
@@ -173,7 +175,7 @@ function reusableId(
   throw new DirectoryValidationError(
     'DIRECTORY_MISSING',
     `The metadata log is missing from ${path}`,
-    `Put ${metadataLogName} back. To fetch it from the quorum instead, start with naru.lost.directory.ids=${[...lostIds, id].join(',')}; the partition logs are kept`,
+    `Put ${metadataLogName} back. To fetch it from the quorum instead, start with naru.lost.directory.ids=${[...lostIds, id].join(',')}; the partition logs are kept. See docs/guides/RECOVERY.md`,
   )
 }
 

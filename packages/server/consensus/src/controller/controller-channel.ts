@@ -141,6 +141,6 @@ function unsupportedError({ operation }: ControllerRequest): ConsensusError {
 
 /** The usual cause is that a majority of the voters is down. */
 function timeoutError({ timeoutMs }: ControllerRequest): ConsensusError {
-  const message = `No controller responded within ${Math.round(timeoutMs)} ms; check that a majority of the voters is running, not counting restored ones`
+  const message = `No controller responded within ${Math.round(timeoutMs)} ms; check that a majority of the voters is running, not counting restored ones; see docs/guides/RECOVERY.md`
   return new ConsensusError('NOT_LEADER', message)
 }

@@ -53,8 +53,8 @@ export class VoterReplacement {
   }
 
   /**
-   * Removes a voter for an operator by calling `change`, and cancels its replacement. A node that is
-   * owed a vote is identified by its lost directory.
+   * Removes a voter for an operator by calling `change`, and cancels its replacement. A node that
+   * is owed a vote is identified by its lost directory.
    */
   remove(
     voter: VoterKey,

@@ -273,6 +273,6 @@ function hardStateLostError(directory: string): MetadataStoreError {
   return new MetadataStoreError('METADATA_CORRUPT', {
     directory,
     message: `Cannot read ${directory}/hard-state: the term and vote of this node are lost`,
-    hint: 'Empty the directory: the node rejoins as an observer and can then be added as a voter',
+    hint: 'If the other voters have a majority, replace the disk as described in docs/guides/RECOVERY.md',
   })
 }

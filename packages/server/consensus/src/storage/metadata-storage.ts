@@ -3,6 +3,7 @@ import type { ReplicaKey } from '@naru/raft'
 import { MetadataStoreError } from '../errors.ts'
 import { directoryIdOf, nodeOf } from '../quorum/replica-key.ts'
 import { LevelRaftStorage } from './level-raft-storage.ts'
+import { votersOf } from './raft-storage.ts'
 
 type LevelOptions = Parameters<typeof LevelRaftStorage.open>[0]
 
@@ -24,8 +25,7 @@ function validateStorage(
   directory: string,
 ): MetadataStoreError | undefined {
   const { entries, snapshot, isRecovering } = stored
-  const voters = entries.findLast(({ kind }) => kind === 'voters')
-  const keys = voters?.kind === 'voters' ? voters.voters : (snapshot?.voters ?? [])
+  const keys = votersOf(stored)
   const [soleVoter] = keys
   // Lost entries can be recovered from other voters.
   if (soleVoter === undefined || keys.length > 1 || nodeOf(soleVoter) !== nodeOf(self))
@@ -36,7 +36,7 @@ function validateStorage(
   return new MetadataStoreError('METADATA_CORRUPT', {
     directory,
     message: `Cannot read the metadata in ${directory}: entry ${lastValidIndex + 1n} is corrupt or missing`,
-    hint: 'Restore the directory from a backup; partition data is not affected',
+    hint: 'Restore the directory from a backup, or keep the earlier entries with `naru quorum recover`; see docs/guides/RECOVERY.md',
   })
 }
 

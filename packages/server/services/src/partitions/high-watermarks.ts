@@ -49,9 +49,8 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
    * Deletes the file in place of loading it. A restored log may hold records that an unclean
    * election has revoked since.
    */
-  async discard(): Promise<void> {
-    const { fileSystem, directory } = this.#options
-    await fileSystem.remove(this.#path)
+  static async discard(fileSystem: FileSystem, directory: string): Promise<void> {
+    await fileSystem.remove(`${directory}/${fileName}`)
     await fileSystem.syncDirectory(directory)
   }
 

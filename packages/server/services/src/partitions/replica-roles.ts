@@ -1,6 +1,7 @@
 /** Creates the leader or follower of a local replica for one leader epoch. */
 import { type Clock, clamp, type Logger } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
+import { recoveryEpochGap } from '@naru/metadata'
 import type { NodeId, TopicId } from '@naru/model'
 import {
   type BrokersView,
@@ -10,10 +11,12 @@ import {
 } from '@naru/partition'
 import { type BatchCacheBudget, FollowerReplica, LeaderReplica } from '@naru/replication'
 import type { PartitionState } from './partition-state.ts'
+import type { Truncation } from './superseded-records.ts'
 
 /** The partition's state in the metadata. */
 export interface PartitionAssignment extends PartitionRegistration {
   readonly leader: NodeId
+  readonly elr?: readonly NodeId[]
   readonly addingReplicas?: readonly NodeId[]
 }
 
@@ -27,6 +30,8 @@ export interface RoleDependencies {
   readonly recentBytes: BatchCacheBudget
   /** Called when a follower has stopped, because its leader lacks committed records. */
   onDiverged(follower: FollowerReplica): void
+  /** Awaited before a follower discards records. */
+  beforeTruncation?(truncation: Truncation): Promise<void> | undefined
 }
 
 interface Replica {
@@ -53,7 +58,9 @@ export function createLeader(
 ): LeaderReplica {
   const { nodeId, brokers, maxLagMs, clock, recentBytes } = replica.deps
   const { logStartOffset, logEndOffset } = replica.log
-  const highWatermark = clamp(start.highWatermark, logStartOffset, logEndOffset)
+  const highWatermark = isRecoveredLog(replica, start.assignment)
+    ? logEndOffset
+    : clamp(start.highWatermark, logStartOffset, logEndOffset)
   const core = new PartitionLeader({
     nodeId,
     registration: start.assignment,
@@ -73,6 +80,19 @@ export function createLeader(
   })
 }
 
+/**
+ * Whether a quorum recovery has made this log the only eligible one. Every later leader then has
+ * all of it, so it is readable at once, although the ISR is below the minimum (D9).
+ */
+function isRecoveredLog(
+  { log, state }: Replica,
+  { leaderEpoch, isr, elr = [] }: PartitionAssignment,
+): boolean {
+  if (isr.length > 1 || elr.length > 0) return false
+  const lastEpoch = state.epochs.epochOf(log.logEndOffset - 1n) ?? leaderEpoch
+  return leaderEpoch - lastEpoch >= recoveryEpochGap
+}
+
 export function createFollower(replica: Replica, start: RoleStart): FollowerReplica {
   const { nodeId, clock, logger } = replica.deps
   const { leader, leaderEpoch, addingReplicas = [] } = start.assignment
@@ -88,6 +108,10 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
     log,
     directory,
     derived: replica.state,
+    beforeTruncation: (endOffset) => {
+      const lastEpoch = replica.state.epochs.latest ?? -1
+      return replica.deps.beforeTruncation?.({ log, directory, endOffset, lastEpoch, leaderEpoch })
+    },
     clock,
     onMoved: start.onMoved,
     onFatal: (endOffset) => {

@@ -57,6 +57,7 @@ export class TransactionCoordinators {
       createCore: (shard) =>
         new TransactionCoordinator(options.settings, {
           allocateProducerId: () => options.producerIds.take() ?? noProducerIdReserved,
+          firstProducerId: () => options.metadata.image.recovery?.firstProducerId ?? 0n,
           usedBytes: () =>
             this.#host.shards.values().reduce((bytes, { core }) => bytes + core.sizeBytes, 0),
           writeMarkers: (prepared) => void this.#complete(prepared, shard),

@@ -23,6 +23,7 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('quorum/bootstrap'),
     from: '  if (!voters.has(nodeId) || Math.min(...voters.keys()) !== nodeId) return undefined\n',
     to: '  if (!voters.has(nodeId)) return undefined\n',
+    detectedBy: 'packages/server/consensus/src/quorum/bootstrap.test.ts',
   },
   {
     rule: 'voter replacement: the vote is reserved before the lost directory is removed',

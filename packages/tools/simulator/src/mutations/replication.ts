@@ -15,8 +15,8 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'D4: a follower truncates its divergent suffix',
     file: replication('follower-replica'),
-    from: '    else this.#mutateLog(() => this.#options.directory.truncate(this.#log, endOffset))\n',
-    to: '    else this.#mutateLog(async () => {})\n',
+    from: '() => this.#options.directory.truncate(this.#log, endOffset)',
+    to: 'async () => {}',
   },
   {
     rule: 'D7: a follower caps its high watermark at its log end offset',

@@ -1,0 +1,39 @@
+import { describeRejoin, rejoinQuorum } from '@naru/broker'
+import { type OfflineCommandOptions, withStoppedBroker } from '../broker/offline-command.ts'
+import { printRows, type View } from '../output/output.ts'
+import { successLine } from '../output/style.ts'
+import { confirm } from '../terminal/confirmation.ts'
+
+interface Rejoin {
+  readonly id: number
+  readonly recoveredAtMs: bigint
+  /** The copy of the metadata log. Undefined with `--dry-run`. */
+  readonly backup: string | undefined
+}
+
+export const view: View<Rejoin> = {
+  kind: 'QuorumRejoin',
+  name: ({ id }) => String(id),
+  fields: [
+    { name: 'id', type: 'int32', value: ({ id }) => id },
+    { name: 'recoveredAtMs', type: 'int64', value: ({ recoveredAtMs }) => recoveredAtMs },
+    { name: 'backup', type: 'string', value: ({ backup }) => backup },
+  ],
+}
+
+export function run(options: OfflineCommandOptions): Promise<void> {
+  const { format, dryRun: isDryRun = false } = options
+  return withStoppedBroker(options, async (broker) => {
+    const id = broker.config.nodeId
+    const recoveredAtMs = await describeRejoin(broker)
+    const plan = `replace the metadata of broker ${id} with that of the recovered quorum, and keep its partition logs`
+    await confirm(options, plan, { expectedInput: 'y', prompt: 'Rejoin? (y/n)' })
+    const backup = isDryRun ? undefined : await rejoinQuorum(broker)
+    const text = () =>
+      backup === undefined
+        ? `would ${plan}\n`
+        : `${successLine(`broker ${id} rejoins when it starts`)}  the previous metadata log is in ${backup}\n`
+    const row = { id, recoveredAtMs, backup }
+    await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
+  })
+}

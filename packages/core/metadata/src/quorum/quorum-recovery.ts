@@ -1,0 +1,118 @@
+/**
+ * Derives the metadata of a quorum that is rebuilt from one survivor. The lost majority may have
+ * issued any number of terms, epochs and ids that the survivor has never seen, so every counter
+ * skips far ahead. See docs/internals/QUORUM-RECOVERY.md.
+ */
+import { max } from '@naru/base'
+import type { NodeId, VoterKey } from '@naru/model'
+import { cloneImage, type MetadataImage, type TopicImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
+import { encodingLevel, naruVersion, recoveryLevel } from '../settings/feature-levels.ts'
+
+/** The least that a recovery adds to the term and to each epoch. */
+export const recoveryEpochGap = 1_000_000
+/** The least that it adds to the log index, which is the next broker epoch, and the producer id. */
+const recoveryIdGap = 10n ** 12n
+/** The gaps also grow with the time since the previous recovery, or else since 2026-01-01. */
+const originMs = 1_767_225_600_000n
+
+export interface RecoveryRequest {
+  readonly survivor: VoterKey
+  /** The voter set at the end of the survivor's log. */
+  readonly voters: readonly VoterKey[]
+  /** Other voters whose partition logs have survived. Observers are always presumed to have. */
+  readonly intactIds: readonly NodeId[]
+  readonly term: bigint
+  readonly lastIndex: bigint
+  /** Epoch milliseconds. */
+  readonly nowMs: bigint
+  /** The last leader epoch in the survivor's log: -1 if it is empty, undefined if there is none. */
+  lastEpochOf(topic: TopicImage, partition: number): number | undefined
+}
+
+/**
+ * - `in-sync`: the survivor leads, and was in sync as far as it knows.
+ * - `behind`: the survivor leads, although it was out of sync.
+ * - `waiting`: offline until an intact broker with a better copy rejoins.
+ * - `lost`: offline, because neither the survivor nor an intact broker has a copy.
+ */
+export type RecoveryOutcome = 'in-sync' | 'behind' | 'waiting' | 'lost'
+
+export interface RecoveryPlan {
+  /** The new metadata, as a snapshot at `index` and `term`. */
+  readonly image: MetadataImage
+  readonly index: bigint
+  readonly term: bigint
+  readonly partitions: readonly {
+    readonly topic: string
+    readonly partition: number
+    readonly outcome: RecoveryOutcome
+  }[]
+}
+
+/** `current` must reflect the survivor's entire log, whose last entries may have been committed. */
+export function planRecovery(current: MetadataImage, request: RecoveryRequest): RecoveryPlan {
+  const { survivor, voters, intactIds } = request
+  const image = cloneImage(current)
+  const previousMs = current.recovery?.timestampMs ?? originMs
+  const timestampMs = max(request.nowMs, previousMs + 1n)
+  // A later recovery from another copy of the same log thereby skips what this one goes on to use.
+  const epochGap = recoveryEpochGap + Number((timestampMs - previousMs) / 1_000n)
+  const idGap = recoveryIdGap + (timestampMs - previousMs) * 1_000n
+  const index = request.lastIndex + idGap
+  image.nextProducerId += idGap
+  const firstProducerId = image.nextProducerId
+  image.recovery = { timestampMs, survivorId: survivor.nodeId, index, firstProducerId }
+  image.features.set(naruVersion, Math.max(encodingLevel(image, []), recoveryLevel))
+  for (const { nodeId, directoryId } of voters) image.pendingVoters.set(nodeId, directoryId)
+  image.pendingVoters.delete(survivor.nodeId)
+  for (const [nodeId, broker] of image.brokers) {
+    image.brokers.set(nodeId, { ...broker, isFenced: true, isShuttingDown: false })
+  }
+
+  const isIntact = (nodeId: NodeId) =>
+    nodeId !== survivor.nodeId &&
+    image.brokers.has(nodeId) &&
+    (intactIds.includes(nodeId) || !image.pendingVoters.has(nodeId))
+  const partitions: RecoveryPlan['partitions'][number][] = []
+  for (const topic of image.topics.values()) {
+    for (const before of topic.partitions) {
+      const { partition } = before
+      const isReplica = before.replicas.includes(survivor.nodeId)
+      const lastEpoch = isReplica ? request.lastEpochOf(topic, partition) : undefined
+      const holder = lastEpoch === undefined ? undefined : survivor.nodeId
+      const outcome = outcomeOf(before, holder, isIntact)
+      topic.partitions[partition] = {
+        ...withoutLeader(before, outcome, survivor.nodeId),
+        leaderEpoch: Math.max(before.leaderEpoch, lastEpoch ?? -1) + epochGap,
+        partitionEpoch: Math.max(before.partitionEpoch, lastEpoch ?? -1) + epochGap,
+      }
+      partitions.push({ topic: topic.name, partition, outcome })
+    }
+  }
+  return { image, index, term: request.term + BigInt(epochGap), partitions }
+}
+
+/** `holder` is the survivor if it has a log of the partition. */
+function outcomeOf(
+  { replicas, isr, elr }: PartitionImage,
+  holder: NodeId | undefined,
+  isIntact: (nodeId: NodeId) => boolean,
+): RecoveryOutcome {
+  const eligible = [...isr, ...elr]
+  if (holder === undefined) return replicas.some(isIntact) ? 'waiting' : 'lost'
+  if (eligible.includes(holder)) return 'in-sync'
+  return eligible.some(isIntact) ? 'waiting' : 'behind'
+}
+
+/** An eligible replica is elected when its broker is unfenced. Others may then have to truncate. */
+function withoutLeader(
+  before: PartitionImage,
+  outcome: RecoveryOutcome,
+  survivorId: NodeId,
+): PartitionImage {
+  const offline = { ...before, leader: -1, isr: [], isRecovering: true }
+  if (outcome === 'in-sync' || outcome === 'behind')
+    return { ...offline, elr: [survivorId], lastKnownElr: [] }
+  return { ...offline, elr: [...before.isr, ...before.elr].filter((id) => id !== survivorId) }
+}

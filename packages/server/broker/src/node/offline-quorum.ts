@@ -1,0 +1,40 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger } from '@naru/base'
+import { nodeFileSystem, systemClock, systemRandom } from '@naru/platform'
+import type { BrokerConfig } from '../config/config.ts'
+import type { OfflineOptions } from '../recovery/stopped-broker.ts'
+import { createNetwork, createSecurity } from './start-broker.ts'
+import { toStartupError } from './startup-error.ts'
+
+/**
+ * Runs an offline quorum command on the real disk, network and clock.
+ *
+ * @throws StartupError or ConfigError if the cause is one that an operator can fix.
+ */
+export async function runOffline<T>(
+  config: BrokerConfig,
+  command: (options: OfflineOptions) => Promise<T>,
+): Promise<T> {
+  try {
+    await using security = await createSecurity({ config, logger: silentLogger })
+    return await command({
+      config,
+      fileSystem: nodeFileSystem,
+      network: await createNetwork(config, security),
+      clock: systemClock,
+      random: systemRandom,
+      createScratch: () => createScratch(config.metadataDir),
+    })
+  } catch (error) {
+    throw toStartupError(error) ?? error
+  }
+}
+
+/** In a container, the data directory may be the only writable one. */
+async function createScratch(fallback: string) {
+  const createIn = (parent: string) => mkdtemp(join(parent, 'naru-scratch.'))
+  const path = await createIn(tmpdir()).catch(() => createIn(fallback))
+  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true }) }
+}

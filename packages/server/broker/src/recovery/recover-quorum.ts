@@ -1,0 +1,159 @@
+/** `naru quorum recover`: makes a stopped broker the only voter of its cluster. */
+import { max } from '@naru/base'
+import { installRecovery, lockDirectory } from '@naru/consensus'
+import { type LogEnd, readLogEnd, topicPartitionOfDirectory } from '@naru/log'
+import {
+  type MetadataImage,
+  naruVersion,
+  planRecovery,
+  type RecoveryOutcome,
+  type RecoveryPlan,
+} from '@naru/metadata'
+import { type NodeId, topicPartitionKey } from '@naru/model'
+import { isDiskFailure } from '../storage/inspection.ts'
+import { DirectoryValidationError } from '../storage/validation.ts'
+import {
+  backUpLog,
+  inspectStoppedBroker,
+  type OfflineOptions,
+  readLog,
+  runningPeers,
+  type StoppedBroker,
+} from './stopped-broker.ts'
+import { clearSuperseded } from './superseded-file.ts'
+
+export interface RecoverOptions extends OfflineOptions {
+  /** Other voters whose partition logs have survived. */
+  readonly intactIds: readonly NodeId[]
+}
+
+/** What a survivor has, and what a recovery from it leads to. */
+export interface RecoveryReport {
+  readonly nodeId: NodeId
+  readonly clusterId: string
+  /** The last known voters. */
+  readonly voterIds: readonly NodeId[]
+  /** The nodes that regain their vote when they return. */
+  readonly pendingIds: readonly NodeId[]
+  /** The end of the metadata log. Of two survivors, the one with the later end knows more. */
+  readonly lastTerm: bigint
+  readonly lastIndex: bigint
+  /** Epoch milliseconds; undefined if unknown. */
+  readonly lastChangeMs: number | undefined
+  /** Whether the metadata log is known to have lost entries. */
+  readonly isIncomplete: boolean
+  /** The new `naru.version`, if the recovery has to raise it. */
+  readonly raisedLevel: number | undefined
+  /** Brokers that must stop before the recovery. */
+  readonly runningIds: readonly NodeId[]
+  readonly partitions: readonly {
+    readonly topic: string
+    readonly partition: number
+    readonly outcome: RecoveryOutcome
+    /** Undefined if the survivor has no log of the partition. */
+    readonly endOffset: bigint | undefined
+  }[]
+  /** Directories of logs that the metadata does not assign to the survivor. */
+  readonly unknownLogs: readonly string[]
+}
+
+/** Changes nothing in the broker's directories. */
+export async function describeRecovery(options: RecoverOptions): Promise<RecoveryReport> {
+  return (await prepare(options, await inspectStoppedBroker(options))).report
+}
+
+/** Resolves with the path of the copy of the metadata log. After a crash, it can be run again. */
+export async function recoverQuorum(options: RecoverOptions): Promise<string> {
+  const { config, fileSystem } = options
+  const broker = await inspectStoppedBroker(options)
+  await using _lock = await lockDirectory(config.metadataDir)
+  const { plan, report } = await prepare(options, broker)
+  assertStopped(report)
+  const backup = await backUpLog(options, broker, 'recover')
+  await installRecovery(fileSystem, broker.directory, { survivor: broker.key, plan })
+  await clearSuperseded(fileSystem, broker.directory)
+  return backup
+}
+
+/** A recovery would fence the running brokers, which may well have a majority or a later log. */
+export function assertStopped({ runningIds }: RecoveryReport): void {
+  if (runningIds.length === 0) return
+  throw new DirectoryValidationError(
+    'RECOVERY_REJECTED',
+    `Cannot recover the quorum while other brokers run with their metadata: ${runningIds.join(', ')}`,
+    'If the cluster has a controller, it needs no recovery. Otherwise stop them, and compare the survivors with --dry-run',
+  )
+}
+
+async function prepare(
+  options: RecoverOptions,
+  broker: StoppedBroker,
+): Promise<{ plan: RecoveryPlan; report: RecoveryReport }> {
+  const { key: survivor, supersededAtMs = 0n } = broker
+  const log = await readLog(options, broker)
+  const { image, voters, lastTerm, lastIndex, lastChangeMs } = log
+  validateIntact(image, options.intactIds)
+  const { assigned, unknownLogs } = await findLogs(options, image)
+  const plan = planRecovery(image, {
+    ...log,
+    survivor,
+    intactIds: options.intactIds,
+    nowMs: max(BigInt(Math.floor(options.clock.now())), supersededAtMs + 1n),
+    lastEpochOf: ({ name }, partition) =>
+      assigned.get(topicPartitionKey(name, partition))?.lastEpoch,
+  })
+  const level = plan.image.features.get(naruVersion)
+  const report = {
+    nodeId: survivor.nodeId,
+    clusterId: image.clusterId,
+    voterIds: voters.map(({ nodeId }) => nodeId).sort((a, b) => a - b),
+    pendingIds: [...plan.image.pendingVoters.keys()].sort((a, b) => a - b),
+    lastTerm,
+    lastIndex,
+    lastChangeMs,
+    isIncomplete: log.isRecovering,
+    raisedLevel: level === image.features.get(naruVersion) ? undefined : level,
+    runningIds: (await runningPeers(options, broker, image)).map(({ nodeId }) => nodeId),
+    partitions: plan.partitions.map((entry) => ({
+      ...entry,
+      endOffset: assigned.get(topicPartitionKey(entry.topic, entry.partition))?.endOffset,
+    })),
+    unknownLogs,
+  }
+  return { plan, report }
+}
+
+function validateIntact({ brokers }: MetadataImage, intactIds: readonly NodeId[]): void {
+  const unknownId = intactIds.find((nodeId) => !brokers.has(nodeId))
+  if (unknownId === undefined) return
+  throw new DirectoryValidationError(
+    'RECOVERY_REJECTED',
+    `--intact must list registered brokers, got ${unknownId}`,
+    `Registered brokers: ${[...brokers.keys()].join(', ')}`,
+  )
+}
+
+/** The logs in the log directories. `assigned` is keyed by name, such as `orders-3`. */
+async function findLogs({ config, fileSystem }: OfflineOptions, image: MetadataImage) {
+  const assigned = new Map<string, LogEnd>()
+  const unknownLogs: string[] = []
+  for (const directory of config.logDirs) {
+    for (const name of (await fileSystem.list(directory).catch(skipFailedDisk)) ?? []) {
+      const { topic: topicName = '', partition } = topicPartitionOfDirectory(name) ?? {}
+      if (partition === undefined) continue
+      const path = `${directory}/${name}`
+      const end = await readLogEnd(fileSystem, path).catch(skipFailedDisk)
+      if (end === undefined || image.deletedTopics.has(end.topicId)) continue
+      const topic = image.topics.get(topicName)
+      const replicas = topic?.topicId === end.topicId ? topic.partitions[partition]?.replicas : []
+      if (!replicas?.includes(config.nodeId)) unknownLogs.push(path)
+      else if (end.lastEpoch >= (assigned.get(name)?.lastEpoch ?? -1)) assigned.set(name, end)
+    }
+  }
+  return { assigned, unknownLogs: unknownLogs.sort() }
+}
+
+/** The logs of a failed disk count as missing. */
+function skipFailedDisk(error: unknown): undefined {
+  if (!isDiskFailure(error)) throw error
+}

@@ -1,0 +1,52 @@
+/** `naru quorum rejoin`: lets a broker with superseded metadata join the recovered cluster. */
+import { clearOfflineLog, lockDirectory } from '@naru/consensus'
+import { HighWatermarkCheckpoint } from '@naru/services'
+import { DirectoryValidationError } from '../storage/validation.ts'
+import {
+  backUpLog,
+  inspectStoppedBroker,
+  type OfflineOptions,
+  readLog,
+  runningPeers,
+  type StoppedBroker,
+} from './stopped-broker.ts'
+import { clearSuperseded, markSuperseded } from './superseded-file.ts'
+
+/** Resolves with the time of the recovery to join, in epoch milliseconds. Changes nothing. */
+export async function describeRejoin(options: OfflineOptions): Promise<bigint> {
+  return findRecovery(options, await inspectStoppedBroker(options))
+}
+
+/**
+ * Empties the metadata log, and resolves with the path of its copy. The directory ids and partition
+ * logs stay. The log is marked as superseded until the end, so a crash requires only another run.
+ */
+export async function rejoinQuorum(options: OfflineOptions): Promise<string> {
+  const { config, fileSystem } = options
+  const broker = await inspectStoppedBroker(options)
+  const { directory } = broker
+  await using _lock = await lockDirectory(config.metadataDir)
+  const recoveredAtMs = await findRecovery(options, broker)
+  const backup = await backUpLog(options, broker, 'rejoin')
+  await markSuperseded(fileSystem, directory, recoveredAtMs)
+  // The recovery has revoked what the survivor lacked, which must not take partitions offline (D5).
+  await HighWatermarkCheckpoint.discard(fileSystem, config.metadataDir)
+  await clearOfflineLog(fileSystem, directory)
+  await clearSuperseded(fileSystem, directory)
+  return backup
+}
+
+/** Only a log that is proven to be superseded may be discarded. */
+async function findRecovery(options: OfflineOptions, broker: StoppedBroker): Promise<bigint> {
+  if (broker.supersededAtMs !== undefined) return broker.supersededAtMs
+  const { image } = await readLog(options, broker)
+  const ownMs = image.recovery?.timestampMs ?? 0n
+  const peers = await runningPeers(options, broker, image)
+  const later = peers.find(({ recoveredAtMs }) => recoveredAtMs > ownMs)
+  if (later !== undefined) return later.recoveredAtMs
+  throw new DirectoryValidationError(
+    'RECOVERY_REJECTED',
+    `Cannot rejoin broker ${broker.key.nodeId}: no running broker has a quorum that was recovered without it`,
+    'Start the survivor first. Unless `naru quorum recover` was run, this broker needs only to be started',
+  )
+}

@@ -1,0 +1,109 @@
+/** What the offline quorum commands read from a stopped broker, and the copy that they keep. */
+import { type Clock, type FileSystem, type MessageNetwork, type Random, randomId } from '@naru/base'
+import {
+  findRunningPeers,
+  internalAddressOf,
+  type OfflineLog,
+  type RunningPeer,
+  readOfflineLog,
+} from '@naru/consensus'
+import { copyFile, makeDurableDirectory } from '@naru/log'
+import type { MetadataImage } from '@naru/metadata'
+import type { VoterKey } from '@naru/model'
+import type { BrokerConfig } from '../config/config.ts'
+import { checkStorage } from '../storage/broker-storage.ts'
+import { metadataLogName } from '../storage/directory-files.ts'
+import { DirectoryValidationError } from '../storage/validation.ts'
+import { readSuperseded } from './superseded-file.ts'
+
+export interface OfflineOptions {
+  readonly config: BrokerConfig
+  readonly fileSystem: FileSystem
+  /** Undefined for a standalone broker. */
+  readonly network: MessageNetwork | undefined
+  readonly clock: Clock
+  readonly random: Random
+  /** Creates an empty directory, which disposal removes with its content. */
+  readonly createScratch: () => Promise<AsyncDisposable & { readonly path: string }>
+}
+
+export interface StoppedBroker {
+  readonly key: VoterKey
+  /** The path of the metadata log. */
+  readonly directory: string
+  /** Time of the recovery that is known to have superseded the log. */
+  readonly supersededAtMs: bigint | undefined
+}
+
+/** Throws if the broker runs, or could not start on its directories. Writes nothing. */
+export async function inspectStoppedBroker(options: OfflineOptions): Promise<StoppedBroker> {
+  const { config, fileSystem } = options
+  const { meta, hasMetadataLog } =
+    (await checkStorage(options)).find((it) => it.isMetadataDir) ?? {}
+  if (meta?.directoryId === undefined || !hasMetadataLog) throw noMetadataError(config)
+  const directory = `${config.metadataDir}/${metadataLogName}`
+  return {
+    key: { nodeId: config.nodeId, directoryId: meta.directoryId },
+    directory,
+    supersededAtMs: await readSuperseded(fileSystem, directory),
+  }
+}
+
+/** Reads a copy of the metadata log, which leaves the original untouched. */
+export async function readLog(options: OfflineOptions, broker: StoppedBroker): Promise<OfflineLog> {
+  const { config, fileSystem } = options
+  await using scratch = await options.createScratch()
+  await copyLog(fileSystem, broker.directory, scratch.path)
+  const log = await readOfflineLog(fileSystem, scratch.path)
+  if (log.image.clusterId === '') throw noMetadataError(config)
+  return log
+}
+
+/** The brokers with a metadata log that respond at any address known to this one. */
+export async function runningPeers(
+  { config, network, clock, random }: OfflineOptions,
+  { key }: StoppedBroker,
+  { brokers, clusterId }: MetadataImage,
+): Promise<RunningPeer[]> {
+  const { internal, quorum, peerAddresses } = config
+  if (network === undefined || internal === undefined) return []
+  const registered = [...brokers.values()].flatMap(
+    (broker) => peerAddresses.get(broker.nodeId) ?? internalAddressOf(broker) ?? [],
+  )
+  const self = { ...key, ...internal.advertised, clusterId, incarnationId: randomId(random) }
+  const addresses = [...quorum.voters, ...quorum.bootstrapServers, ...registered]
+  return findRunningPeers({ network, clock }, self, addresses)
+}
+
+/** Copies the metadata log next to itself, and returns the path. A partial copy ends in `.tmp`. */
+export async function backUpLog(
+  { config, fileSystem, clock }: OfflineOptions,
+  { directory }: StoppedBroker,
+  operation: 'recover' | 'rejoin',
+): Promise<string> {
+  // A name that ends in a hyphen and a number would look like a partition.
+  const path = `${directory}.before-${operation}.${Math.floor(clock.now())}`
+  await copyLog(fileSystem, directory, `${path}.tmp`)
+  await fileSystem.rename(`${path}.tmp`, path)
+  await fileSystem.syncDirectory(config.metadataDir)
+  return path
+}
+
+/** Omits the timeline, which is large and is not needed to restore the log. */
+async function copyLog(fileSystem: FileSystem, from: string, to: string): Promise<void> {
+  await makeDurableDirectory(fileSystem, to)
+  for (const name of await fileSystem.list(from)) {
+    const path = `${from}/${name}`
+    if (!(await fileSystem.stat(path))?.isDirectory)
+      await copyFile(fileSystem, path, { to: `${to}/${name}` })
+    else if (name !== 'timeline') await copyLog(fileSystem, path, `${to}/${name}`)
+  }
+}
+
+function noMetadataError({ nodeId, metadataDir }: BrokerConfig): DirectoryValidationError {
+  return new DirectoryValidationError(
+    'RECOVERY_REJECTED',
+    `Broker ${nodeId} has no cluster metadata in ${metadataDir}`,
+    'Check the config. An empty broker needs no command: start it once the quorum is recovered',
+  )
+}

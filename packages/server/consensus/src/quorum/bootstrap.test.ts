@@ -1,0 +1,43 @@
+import { silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
+import { expect, it } from 'vitest'
+import type { PeerHandshake } from '../peers/frame.ts'
+import { MemoryDisk, MemoryRaftStorage } from '../storage/memory-raft-storage.ts'
+import { votersOf } from '../storage/raft-storage.ts'
+import { contactIntervalMs, maybeBootstrap } from './bootstrap.ts'
+
+const address = { host: 'localhost', port: 9_292 }
+
+/** Starts one of three empty voters. Another peer shows its log after `contactMs`. */
+async function votersAfterStart(nodeId: number, contactMs = Number.POSITIVE_INFINITY) {
+  const clock = new SimulatedClock()
+  const disk = new MemoryDisk()
+  const storage = maybeBootstrap(new MemoryRaftStorage(disk), {
+    nodeId,
+    self: `${nodeId}/d`,
+    quorum: {
+      voters: new Map([1, 2, 3].map((id) => [id, address])),
+      bootstrapServers: [],
+      electionTimeoutMs: 600,
+      listen: address,
+      advertised: address,
+      peerAddresses: new Map(),
+    },
+    openStorage: async () => new MemoryRaftStorage(disk),
+    handshake: async (id) => ({ nodeId: id, directoryId: 'd', isEmpty: true }) as PeerHandshake,
+    findCluster: async () => clock.monotonic() >= contactMs,
+    onBootstrap() {},
+    clock,
+    logger: silentLogger,
+  })
+  return votersOf((await clock.drive(storage)).stored)
+}
+
+it('only the voter with the lowest id bootstraps the cluster', async () => {
+  expect(await votersAfterStart(1)).toEqual(['1/d', '2/d', '3/d'])
+  expect(await votersAfterStart(2)).toEqual([])
+})
+
+it('empty voters leave the controller of a recovered quorum time to contact them', async () => {
+  expect(await votersAfterStart(1, 2 * contactIntervalMs)).toEqual([])
+})
