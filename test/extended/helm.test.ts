@@ -4,6 +4,7 @@ import { type Client, connect } from '@naru/client'
 import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { services } from '../../packages/apps/cli/src/services/service-table.ts'
+import { commandsOf } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { type Kubernetes, startKubernetes } from './support/kubernetes.ts'
@@ -97,6 +98,23 @@ it('runs three voters, an observer and every service in plaintext', async () => 
   for (const { name } of services) await startReady(pods, [`naru-${name}-0`])
   const upgrade = ['upgrade', 'naru', chart, '-n', 'plain', '--reuse-values']
   await kubernetes.helm([...upgrade, '--set', 'broker.replicas=5,zones.enabled=true'])
+})
+
+it('stops the brokers and mounts a volume for recovery, as the guide describes', async () => {
+  const { helm, kubectl } = kubernetes
+  await using _ = await install('recovery', { tls: { secretName: 'tls' } })
+  const [enter, , leave] = commandsOf('docs/guides/RECOVERY.md', 'With the Helm chart').map(
+    (line) => line.replace('deploy/helm/naru', chart).replaceAll("'", '').split(' ').slice(1),
+  )
+  const get = (kind: string, path: string) =>
+    kubectl(['get', '-n', 'recovery', kind, '-o', `jsonpath={.items[*].${path}}`])
+  await helm([...(enter ?? []), '-n', 'recovery'])
+  expect(await get('statefulsets', 'spec.replicas')).toBe('0')
+  expect(await get('pods', 'metadata.name')).toBe('naru-recovery-0')
+  expect(await get('pods', 'spec.volumes[0].persistentVolumeClaim.claimName')).toBe('data-naru-0')
+  await helm([...(leave ?? []), '-n', 'recovery', '--set', 'broker.voters=0'])
+  expect(await get('statefulsets', 'spec.replicas')).toBe('3')
+  expect(await get('pods', 'metadata.name')).toBe('')
 })
 
 it('runs brokers with TLS, users and zones, and a registry with HTTPS', async () => {

@@ -11,7 +11,8 @@ clusterDomain: cluster.local
 
 broker:
   replicas: 3
-  # Brokers 0 to voters - 1 form the first quorum. Do not change it after installation.
+  # Brokers 0 to voters - 1 form the first quorum. Later, change it only to 0, with which no
+  # broker can form a new cluster.
   voters: 3
   # Entries of server.properties, such as `num.partitions: 6`.
   config: {}
@@ -30,6 +31,13 @@ broker:
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
+
+# See docs/guides/RECOVERY.md.
+recovery:
+  # Scales the brokers to zero, and keeps their volumes.
+  stopBrokers: false
+  # Broker ids. Each gets an idle pod NAME-recovery-ID with the broker's volume and config.
+  brokers: []
 
 zones:
   # Spreads the brokers evenly over zones, and sets broker.rack to each one's zone.

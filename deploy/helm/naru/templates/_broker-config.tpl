@@ -20,6 +20,7 @@
   "inter.broker.listener.name" "BROKER"
   "listener.security.protocol.map" (printf "CLIENT:%s,BROKER:%s,CONTROLLER:%s" (include "naru.clientProtocol" .) $internal $internal)
   "controller.quorum.voters" (join "," $voters)
+  "controller.quorum.bootstrap.servers" (printf "%s.%s:9292" $name (include "naru.domain" .))
   "naru.internal.listeners" "0.0.0.0:9292"
   "naru.grpc.listeners" "0.0.0.0:9192"
   "naru.http.listeners" "0.0.0.0:9392" }}
@@ -44,4 +45,22 @@
 {{- $_ := set $config "sasl.enabled.mechanisms" "SCRAM-SHA-512" }}
 {{- end }}
 {{- include "naru.properties" (mergeOverwrite $config $broker.config) | trim }}
+{{- end }}
+
+{{/* The variables that give a pod its addresses and users. They refer to POD_NAME. */}}
+{{- define "naru.brokerEnv" -}}
+{{- $host := printf "$(POD_NAME).%s-brokers.%s" (include "naru.name" .) (include "naru.domain" .) -}}
+- name: KAFKA_ADVERTISED_LISTENERS
+  value: CLIENT://{{ $host }}:9092,BROKER://{{ $host }}:9093
+- name: NARU_INTERNAL_ADVERTISED_LISTENERS
+  value: {{ $host }}:9292
+- name: NARU_GRPC_ADVERTISED_LISTENERS
+  value: {{ $host }}:9192
+{{- with .Values.auth.usersSecret }}
+- name: NARU_BOOTSTRAP_USERS
+  valueFrom: { secretKeyRef: { name: {{ . }}, key: users } }
+{{- end }}
+{{- with .Values.broker.env }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}

@@ -3,14 +3,14 @@
 {{- $zones := .Values.zones }}
 {{- $config := include "naru.brokerConfig" . }}
 {{- $selector := include "naru.selector" (list . "broker") | fromYaml | toJson }}
-{{- $host := printf "$(POD_NAME).%s-brokers.%s" $name (include "naru.domain" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
 data:
   server.properties: | {{- $config | nindent 4 }}
 ---
-# For bootstrapping.
+# For bootstrapping. It selects only ready pods, so an empty broker that reaches one knows that the
+# cluster exists, wherever the votes have moved since the installation.
 apiVersion: v1
 kind: Service
 metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
@@ -19,6 +19,7 @@ spec:
   ports:
     - { name: kafka, port: 9092 }
     - { name: grpc, port: 9192 }
+    - { name: internal, port: 9292 }
 ---
 # Gives each broker a DNS name, before it is ready: it needs the quorum to become ready.
 apiVersion: v1
@@ -46,7 +47,7 @@ kind: StatefulSet
 metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-brokers
-  replicas: {{ $broker.replicas }}
+  replicas: {{ .Values.recovery.stopBrokers | ternary 0 $broker.replicas }}
   # No broker is ready until the other voters run.
   podManagementPolicy: Parallel
   updateStrategy: { type: {{ $broker.updateStrategy }} }
@@ -107,19 +108,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            - name: KAFKA_ADVERTISED_LISTENERS
-              value: CLIENT://{{ $host }}:9092,BROKER://{{ $host }}:9093
-            - name: NARU_INTERNAL_ADVERTISED_LISTENERS
-              value: {{ $host }}:9292
-            - name: NARU_GRPC_ADVERTISED_LISTENERS
-              value: {{ $host }}:9192
-            {{- with .Values.auth.usersSecret }}
-            - name: NARU_BOOTSTRAP_USERS
-              valueFrom: { secretKeyRef: { name: {{ . }}, key: users } }
-            {{- end }}
-            {{- with $broker.env }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "naru.brokerEnv" . | nindent 12 }}
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: forwarding, containerPort: 9093 }
