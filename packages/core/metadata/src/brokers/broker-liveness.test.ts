@@ -140,6 +140,17 @@ describe('session timeout', () => {
     expect(harness.commands).toEqual([])
   })
 
+  it('is longer for a broker that is repeatedly late', () => {
+    for (let round = 0; round < 3; round++) {
+      harness.advance(1_400, [1, 3])
+      harness.advance(200, [1, 2, 3])
+    }
+    harness.advance(2_500, [1, 3])
+    expect(harness.commands).toEqual([])
+    harness.advance(1_500, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (session timeout)'])
+  })
+
   it('does not count a pause of the controller', () => {
     harness.nowMs += 10_000
     harness.liveness.paused(10_000)

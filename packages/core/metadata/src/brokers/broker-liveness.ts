@@ -133,7 +133,9 @@ export class BrokerLiveness {
       this.#outputs.push({ type: 'response', nodeId, response: stale })
       return
     }
-    session.timeout.recordHeartbeat(nowMs - session.lastHeartbeatMs, nowMs)
+    // A silence that ended in fencing was an outage, and must not delay the next failover.
+    if (this.#isMonitored(session))
+      session.timeout.recordHeartbeat(nowMs - session.lastHeartbeatMs, nowMs)
     session.lastHeartbeatMs = nowMs
     session.metadataOffset = heartbeat.metadataOffset
     this.#markAlive(session, nowMs)
