@@ -43,6 +43,8 @@ const maxChangeTimeoutMs = 300_000
 const commitReserveMs = 2_000
 /** Timeout for confirming that the local image is up to date. */
 const readIndexTimeoutMs = 1_000
+/** Covers the election that follows a silent failure of the controller. */
+const confirmTimeoutMs = 3_000
 /** Keeps a command, and the entry that it becomes, within one message between brokers. */
 const maxCommandBytes = 16 << 20
 const emptyPayload = Buffer.alloc(0)
@@ -57,6 +59,8 @@ export class MetadataRuntime implements AsyncDisposable {
   readonly #nodeId: number
   readonly #channel: ControllerChannel
   readonly #settings: ControllerSettings
+  /** Pending while `#confirmController` runs. All commands wait for it, to keep their order. */
+  #confirmation: Promise<void> | undefined
 
   private constructor(node: MetadataNode, options: MetadataNodeOptions) {
     const { nodeId, clock, features, controller: settings } = options
@@ -202,10 +206,14 @@ export class MetadataRuntime implements AsyncDisposable {
     }
     const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandTimeoutMs)
     try {
-      const limits = {
-        timeoutMs: Math.min(timeoutMs, commandTimeoutMs),
-        isIdempotent: isIdempotent(type),
+      let remainingMs = Math.min(timeoutMs, commandTimeoutMs)
+      if (!isIdempotent(type) && this.controllerId !== this.#nodeId)
+        this.#confirmation ??= this.#confirmController(Math.min(remainingMs / 2, confirmTimeoutMs))
+      if (this.#confirmation !== undefined) {
+        await this.#confirmation
+        remainingMs = Math.max(1, deadlineMs - this.#clock.monotonic())
       }
+      const limits = { timeoutMs: remainingMs, isIdempotent: isIdempotent(type) }
       const { index, payload } = await this.#send('submit', encoded, limits)
       await this.#awaitVisible(index, deadlineMs)
       return decodeResult<T>(type, payload)
@@ -304,6 +312,20 @@ export class MetadataRuntime implements AsyncDisposable {
       await Promise.race([this.#node.stateMachine.awaitFollower(), timeout])
     } finally {
       timer?.cancel()
+    }
+  }
+
+  /**
+   * Waits for a response of the controller. A command that cannot be retried would otherwise be
+   * sent to a controller whose host has died unnoticed, and fail with an unknown outcome.
+   */
+  async #confirmController(timeoutMs: number): Promise<void> {
+    try {
+      await this.#send('readIndex', emptyPayload, { timeoutMs, isIdempotent: true })
+    } catch (error) {
+      if (!isControllerUnavailable(error)) throw error
+    } finally {
+      this.#confirmation = undefined
     }
   }
 
