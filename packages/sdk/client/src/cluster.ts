@@ -1,13 +1,15 @@
 /** The client's metadata cache, broker connections and retry loop. */
 import { type Address, type Clock, type Logger, type Random, silentLogger, sleep } from '@naru/base'
-import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
-import { type Api, apis, type ResponseOf } from '@naru/protocol'
-import type { Connection, ConnectionOptions } from './connection/connection.ts'
-import { ConnectionPool } from './connection/connection-pool.ts'
-import { advertisedAddressError, formatAddress } from './connection/diagnosis.ts'
+import { isError, kafkaErrors } from '@naru/model'
+import { type Api, apis } from '@naru/protocol'
+import { ClusterState, type MetadataResponse, type Send } from './cluster-state.ts'
+import { type Connection, type ConnectionOptions, clientSoftware } from './connection/connection.ts'
+import type { ConnectionPool } from './connection/connection-pool.ts'
+import { advertisedAddressError, isSameAddress } from './connection/diagnosis.ts'
+import type { CoordinatorType, Route } from './connection/overdue.ts'
 import type { LocalAppend } from './encoded-batch.ts'
 import { brokerError, checkErrorCode, NaruError } from './errors.ts'
-import { mergeMetadata, requirePartition, type TopicView, topicViewOf } from './topic-view.ts'
+import { requirePartition, type TopicView, topicViewOf } from './topic-view.ts'
 
 export interface ClusterOptions extends ConnectionOptions {
   readonly bootstrap: readonly Address[]
@@ -24,41 +26,25 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly logger?: Logger | undefined
 }
 
-type MetadataResponse = ResponseOf<typeof apis.metadata>
-
 const initialBackoffMs = 20
 const maxBackoffMs = 1_000
 const initialEagerBackoffMs = 2
-/** Key types of FindCoordinator. */
-const keyTypes = { group: 0, transaction: 1 }
 
-export type CoordinatorType = keyof typeof keyTypes
-
-/** State shared by all `Cluster` views of one client. */
-class SharedState {
-  readonly connections: ConnectionPool
-  /** Connections owned by individual consumers and group members. */
-  readonly dedicated = new Set<ConnectionPool>()
-  readonly addresses = new Map<number, Address>()
-  readonly topics = new Map<string, { readonly view: TopicView; readonly fetchedAtMs: number }>()
-  readonly closing = new AbortController()
-
-  constructor(options: ClusterOptions) {
-    // A forwarding client serves independent calls, which must not wait for one another.
-    const isUnordered = options.forwardedFor !== undefined
-    this.connections = new ConnectionPool({ ...options, isUnordered })
-  }
+/** Whether sending a request to several brokers is as good as sending it to one. */
+function isRepeatable(api: string): boolean {
+  return /^(Describe|List|(Metadata|FindCoordinator|ApiVersions|InitProducerId)$)/.test(api)
 }
 
 export class Cluster {
   readonly #options: ClusterOptions
-  readonly #state: SharedState
+  readonly #state: ClusterState
   /** In-flight metadata lookups. Callers that share a lookup resume in call order. */
   readonly #lookups = new Map<string, Promise<TopicView>>()
   /** Stops retries when aborted. */
   readonly #signal: AbortSignal | undefined
+  readonly #send: Send = (api, request) => this.sendToAnyBroker(api, request)
 
-  constructor(options: ClusterOptions, state = new SharedState(options), signal?: AbortSignal) {
+  constructor(options: ClusterOptions, state = new ClusterState(options), signal?: AbortSignal) {
     this.#options = options
     this.#state = state
     this.#signal = signal
@@ -113,24 +99,24 @@ export class Cluster {
     return this.#options.observe
   }
 
-  /** Sends a request to any reachable broker. */
+  /**
+   * Sends a request to any broker that responds. A request that changes the cluster is sent only
+   * once, so it fails with an unknown outcome if that broker fails meanwhile.
+   */
   async sendToAnyBroker<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
-    const connection = await this.anyBroker()
-    return connection.request(api, request)
+    const send = (connection: Connection) => connection.request(api, request)
+    return isRepeatable(api.name)
+      ? this.#state.onAnyBroker(send)
+      : send(await this.#respondingBroker())
   }
 
-  /** Tries the bootstrap addresses first, because advertised addresses may be unreachable. */
-  async anyBroker(): Promise<Connection> {
-    const failures: NaruError[] = []
-    for (const address of [...this.#options.bootstrap, ...this.#state.addresses.values()]) {
-      try {
-        return await this.#state.connections.get(address)
-      } catch (error) {
-        if (!(error instanceof NaruError)) throw error
-        failures.push(error)
-      }
-    }
-    throw failures.length === 1 ? failures[0] : combineFailures(failures)
+  /** A connection to a broker that has just responded. An idle one may lead to a dead host. */
+  #respondingBroker(): Promise<Connection> {
+    return this.#state.onAnyBroker(async (connection) => {
+      // A forwarding client's first choice is its own process.
+      if (!this.isForwarding) await connection.request(apis.apiVersions, clientSoftware)
+      return connection
+    })
   }
 
   /** Refreshes metadata, then connects to the broker. */
@@ -139,13 +125,18 @@ export class Cluster {
     return this.broker(nodeId)
   }
 
-  async broker(nodeId: number, connections = this.#state.connections): Promise<Connection> {
+  /** Stops waiting for the connection once the broker is fenced, or has lost its role in `route`. */
+  async broker(
+    nodeId: number,
+    connections = this.#state.connections,
+    route?: Route,
+  ): Promise<Connection> {
     const address = this.#state.addresses.get(nodeId)
     if (address === undefined) {
       throw new NaruError('NARU_UNREACHABLE', `broker ${nodeId} is not in the cluster metadata`)
     }
     try {
-      return await connections.get(address)
+      return connections.peek(address) ?? (await this.#state.connect(address, connections, route))
     } catch (error) {
       const isBootstrap = this.#options.bootstrap.some((entry) => isSameAddress(entry, address))
       if (isBootstrap || !NaruError.is(error) || error.code === 'NARU_AUTHENTICATION') throw error
@@ -155,42 +146,16 @@ export class Cluster {
 
   /** Creates a connection pool that the caller must close. Closing the cluster also closes it. */
   dedicatedConnections(): ConnectionPool {
-    const connections = new ConnectionPool(this.#options, () =>
-      this.#state.dedicated.delete(connections),
-    )
-    this.#state.dedicated.add(connections)
-    return connections
+    return this.#state.dedicatedConnections()
   }
 
   /** Returns the node id of the coordinator of a group or transactional id. */
-  async coordinatorOf(key: string, type: CoordinatorType = 'group'): Promise<number> {
-    const request = { key, keyType: keyTypes[type], coordinatorKeys: [key] }
-    const response = await this.sendToAnyBroker(apis.findCoordinator, request)
-    const {
-      errorCode,
-      errorMessage: message,
-      nodeId,
-      host,
-      port,
-    } = response.coordinators[0] ?? response
-    checkErrorCode(errorCode, `find the coordinator of ${type} ${key}`, { message })
-    this.#state.addresses.set(nodeId, { host, port })
-    return nodeId
+  coordinatorOf(key: string, type: CoordinatorType = 'group'): Promise<number> {
+    return this.#state.findCoordinator(this.#send, key, type)
   }
 
-  async metadata(
-    topics: readonly string[] | null,
-    { create = false } = {},
-  ): Promise<MetadataResponse> {
-    const response = await this.sendToAnyBroker(apis.metadata, {
-      topics: topics?.map((name) => ({ topicId: zeroTopicId, name })) ?? null,
-      allowAutoTopicCreation: create,
-      includeClusterAuthorizedOperations: false,
-      includeTopicAuthorizedOperations: false,
-    })
-    for (const { nodeId, host, port } of response.brokers)
-      this.#state.addresses.set(nodeId, { host, port })
-    return response
+  metadata(topics: readonly string[] | null, { create = false } = {}): Promise<MetadataResponse> {
+    return this.#state.fetchMetadata(this.#send, topics, create)
   }
 
   /** Returns all topics, sorted by name. */
@@ -209,7 +174,7 @@ export class Cluster {
     const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
     if (result === undefined || result.errorCode === unknown) return undefined
     checkErrorCode(result.errorCode, `fetch metadata for topic ${name}`)
-    return this.#cacheTopic(name, result)
+    return this.#state.cacheTopic(name, result)
   }
 
   /**
@@ -259,7 +224,11 @@ export class Cluster {
     const byLeader = Map.groupBy(partitions, (partition) => leaderOf(view, partition))
     return Promise.all(
       [...byLeader].map(async ([nodeId, partitionIds]) => {
-        return { connection: await this.broker(nodeId, connections), partitions: partitionIds }
+        const connection = await this.broker(nodeId, connections, {
+          type: 'leader',
+          partitions: partitionIds.map((partition) => ({ topic, partition })),
+        })
+        return { connection, partitions: partitionIds }
       }),
     )
   }
@@ -305,9 +274,7 @@ export class Cluster {
   /** No-op for a view created by `withSignal`, which does not own the connections. */
   async close(): Promise<void> {
     if (this.#signal !== undefined) return
-    this.#state.closing.abort()
-    const all = [this.#state.connections, ...this.#state.dedicated]
-    await Promise.all(all.map((connections) => connections.close()))
+    await this.#state.close()
   }
 
   /** Waits with exponential backoff and jitter. */
@@ -331,51 +298,13 @@ export class Cluster {
       const [result] = (await this.metadata([name], { create })).topics
       const unknown = kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code
       checkErrorCode(result?.errorCode ?? unknown, `fetch metadata for topic ${name}`)
-      return this.#cacheTopic(name, result as MetadataResponse['topics'][number])
+      return this.#state.cacheTopic(name, result as MetadataResponse['topics'][number])
     })
-  }
-
-  #cacheTopic(name: string, result: MetadataResponse['topics'][number]): TopicView {
-    const view = mergeMetadata(this.#state.topics.get(name)?.view, topicViewOf(result))
-    this.#state.topics.set(name, { view, fetchedAtMs: this.clock.monotonic() })
-    return view
   }
 }
 
 function eagerBackoffMs(retries: number, elapsedMs: number): number {
   return Math.min(initialEagerBackoffMs * 2 ** retries, Math.max(initialBackoffMs, elapsedMs / 5))
-}
-
-function isSameAddress(a: Address, b: Address): boolean {
-  return a.host === b.host && a.port === b.port
-}
-
-/** Combines the failures of all addresses into one error with the code of the first. */
-function combineFailures(failures: readonly NaruError[]): NaruError {
-  const [first] = failures
-  // A rejected login explains more than a broker that is down, and must not be retried.
-  const rejection = failures.find(({ code }) => code === 'NARU_AUTHENTICATION')
-  if (rejection !== undefined) return rejection
-  const byMessage = Map.groupBy(failures, withoutAddress)
-  const messages = [...byMessage].map(([text, errors]) =>
-    text.startsWith(' ') ? `${[...new Set(errors.map(addressOf))].join(', ')}${text}` : text,
-  )
-  return new NaruError(first?.code ?? 'NARU_UNREACHABLE', messages.join('; '), {
-    ...(first?.reason === undefined ? {} : { reason: first.reason }),
-    ...(first?.address === undefined ? {} : { address: first.address }),
-    cause: first,
-  })
-}
-
-function addressOf({ address }: NaruError): string {
-  return address === undefined ? '' : formatAddress(address)
-}
-
-/** Strips the leading address from the error message. */
-function withoutAddress(error: NaruError): string {
-  const address = addressOf(error)
-  const { message } = error
-  return message.startsWith(`${address} `) ? message.slice(address.length) : message
 }
 
 function leaderOf(topic: TopicView, partition: number): number {

@@ -1,17 +1,17 @@
 import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
 
-/** Concatenates what each broker coordinates. One that has left the cluster coordinates nothing. */
-export async function listFromAllBrokers<T>(
+/**
+ * Concatenates what each broker coordinates. If one fails, all are asked again, because they may
+ * have taken over its groups and transactions.
+ */
+export function listFromAllBrokers<T>(
   cluster: Cluster,
   list: (connection: Connection, nodeId: number) => Promise<T[]>,
 ): Promise<T[]> {
-  const liveBrokers = async () => (await cluster.metadata([])).brokers.map(({ nodeId }) => nodeId)
-  const lists = (await liveBrokers()).map((nodeId) =>
-    cluster.retry(async (retries) => {
-      if (retries > 0 && !(await liveBrokers()).includes(nodeId)) return []
-      return list(await cluster.broker(nodeId), nodeId)
-    }),
-  )
-  return (await Promise.all(lists)).flat()
+  return cluster.retry(async () => {
+    const { brokers } = await cluster.metadata([])
+    const lists = brokers.map(async ({ nodeId }) => list(await cluster.broker(nodeId), nodeId))
+    return (await Promise.all(lists)).flat()
+  })
 }

@@ -1,8 +1,7 @@
 /** Describes and alters topic and broker configs. */
 import { resourceTypes } from '@naru/model'
-import { apis } from '@naru/protocol'
+import { type Api, apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode } from '../errors.ts'
 
 /** Indexed by Kafka's ConfigSource id. */
@@ -46,8 +45,7 @@ export class ConfigAdmin {
     keys: readonly string[] | null = null,
   ): Promise<ConfigView[]> {
     const requested = { ...toRequestResource(resource), configurationKeys: keys && [...keys] }
-    const connection = await this.#connectionTo(resource)
-    const response = await connection.request(apis.describeConfigs, {
+    const response = await this.#send(resource, apis.describeConfigs, {
       resources: [requested],
       includeSynonyms: true,
       includeDocumentation: true,
@@ -84,8 +82,7 @@ export class ConfigAdmin {
       const configOperation = operations[value === undefined ? 'delete' : 'set']
       return { name, configOperation, value: value ?? null }
     })
-    const connection = await this.#connectionTo(resource)
-    const response = await connection.request(apis.incrementalAlterConfigs, {
+    const response = await this.#send(resource, apis.incrementalAlterConfigs, {
       resources: [{ ...toRequestResource(resource), configs }],
       validateOnly,
     })
@@ -96,9 +93,10 @@ export class ConfigAdmin {
   }
 
   /** Per-broker configs must be requested from that broker. */
-  #connectionTo({ kind, name }: ConfigResource): Promise<Connection> {
-    const isOneBroker = kind === 'broker' && name !== ''
-    return isOneBroker ? this.#cluster.refreshedBroker(Number(name)) : this.#cluster.anyBroker()
+  async #send<Q, R>({ kind, name }: ConfigResource, api: Api<Q, R>, request: Q): Promise<R> {
+    if (kind !== 'broker' || name === '') return this.#cluster.sendToAnyBroker(api, request)
+    const connection = await this.#cluster.refreshedBroker(Number(name))
+    return connection.request(api, request)
   }
 }
 

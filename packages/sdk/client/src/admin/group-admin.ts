@@ -286,7 +286,8 @@ export class GroupAdmin {
   ): Promise<T> {
     return this.#cluster.retry(async () => {
       const coordinator = await this.#cluster.coordinatorOf(groupId)
-      return send(await this.#cluster.broker(coordinator), coordinator)
+      const route = { type: 'group', key: groupId } as const
+      return send(await this.#cluster.broker(coordinator, undefined, route), coordinator)
     })
   }
 }

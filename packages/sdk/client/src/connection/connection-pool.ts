@@ -6,12 +6,19 @@ import { formatAddress } from './diagnosis.ts'
 export class ConnectionPool {
   readonly #options: ConnectionOptions
   readonly #connections = new Map<string, Promise<Connection>>()
+  readonly #opened = new Map<string, Connection>()
   readonly #closing = new AbortController()
   readonly #onClose: () => void
 
   constructor(options: ConnectionOptions, onClose: () => void = () => {}) {
     this.#options = options
     this.#onClose = onClose
+  }
+
+  /** Returns the connection if it is already open. */
+  peek(address: Address): Connection | undefined {
+    const connection = this.#opened.get(formatAddress(address))
+    return connection?.isOpen ? connection : undefined
   }
 
   async get(address: Address): Promise<Connection> {
@@ -25,7 +32,10 @@ export class ConnectionPool {
     }
     const opening = Connection.open(address, this.#options, this.#closing.signal)
     this.#connections.set(key, opening)
-    opening.catch(() => this.#connections.delete(key))
+    opening.then(
+      (connection) => this.#opened.set(key, connection),
+      () => this.#connections.delete(key),
+    )
     return opening
   }
 
@@ -35,5 +45,6 @@ export class ConnectionPool {
     const all = await Promise.allSettled(this.#connections.values())
     for (const result of all) if (result.status === 'fulfilled') result.value.close()
     this.#connections.clear()
+    this.#opened.clear()
   }
 }

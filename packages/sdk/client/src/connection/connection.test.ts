@@ -91,7 +91,7 @@ it('a stalled write neither blocks other writes nor closes the connection on tim
   expect(await other).toEqual(produceResponse)
 
   const timedOut = expect(stuck).rejects.toMatchObject({ code: 'NARU_TIMEOUT', outcome: 'unknown' })
-  clock.run()
+  await clock.drive(clock.sleep(1_001))
   await timedOut
   const next = write(3)
   await respond(3)
@@ -101,7 +101,7 @@ it('a stalled write neither blocks other writes nor closes the connection on tim
 it('closes the connection when the broker responds to no request in time', async () => {
   const first = expect(write(1)).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
   const second = expect(write(2)).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
-  clock.run()
+  await clock.drive(clock.sleep(1_001))
   await Promise.all([first, second])
   expect(connection.isOpen).toBe(false)
 })

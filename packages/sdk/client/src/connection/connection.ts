@@ -25,6 +25,7 @@ import { NaruError } from '../errors.ts'
 import type { Observer } from '../instrumentation.ts'
 import type { Security } from '../security/security.ts'
 import { formatAddress, notKafkaError, unreachableError } from './diagnosis.ts'
+import { type OverdueListener, overdueAfterMs, type Route, routeOf } from './overdue.ts'
 import { SaslSession } from './sasl-session.ts'
 import { Throttle } from './throttle.ts'
 
@@ -37,6 +38,8 @@ export interface RequestOptions {
   readonly maxWaitMs?: number
   /** Lets a Naru broker send later responses ahead of this one. */
   readonly isUnordered?: boolean
+  /** Why the request goes to this broker. Default: the route that the request implies. */
+  readonly route?: Route
 }
 
 interface InFlightRequest {
@@ -44,7 +47,9 @@ interface InFlightRequest {
   readonly sequence: number
   readonly deliver: (frame: Buffer) => void
   readonly fail: (error: NaruError) => void
-  readonly timer: Timer
+  /** Expires when the request becomes overdue, and then when it times out. */
+  timer: Timer
+  unwatch: (() => void) | undefined
 }
 
 export interface ConnectionOptions {
@@ -58,6 +63,7 @@ export interface ConnectionOptions {
   /** The default of {@link RequestOptions.isUnordered}. */
   readonly isUnordered?: boolean
   readonly observe?: Observer | undefined
+  readonly onOverdue?: OverdueListener | undefined
 }
 
 export class Connection {
@@ -107,7 +113,7 @@ export class Connection {
   ): Promise<Connection> {
     let socket: ByteSocket
     try {
-      socket = await options.transport.connect(address, options.requestTimeoutMs)
+      socket = await connectUnlessAborted(address, options, signal)
     } catch (error) {
       throw unreachableError(address, error)
     }
@@ -160,7 +166,7 @@ export class Connection {
   }
 
   close(): void {
-    const closed = new NaruError('NARU_CLOSED', 'the connection was closed', { reason: 'CLOSED' })
+    const closed = closedError()
     if (this.#inFlight.size > 0) this.#abort(closed)
     this.#markClosed(closed)
     this.#socket.end()
@@ -208,11 +214,12 @@ export class Connection {
       maxWaitMs = 0,
       isUnordered = this.#options.isUnordered ?? false,
       forwardedFor,
+      route,
     }: RequestOptions & HeaderTags = {},
   ): Promise<R> {
     if (this.#closeError !== undefined) return Promise.reject(this.#closeError)
     const sequence = this.#nextSequence++
-    const correlationId = sequence & 0x7fffffff
+    const correlationId = correlationIdOf(sequence)
     const writer = new ByteWriter(256)
     const { clientId } = this.#options
     try {
@@ -238,18 +245,6 @@ export class Connection {
         reject(error)
       }
       const timeoutMs = this.#options.requestTimeoutMs + maxWaitMs
-      const timer = this.#options.clock.setTimer(timeoutMs, () => {
-        const message = `${this.#name} did not respond to ${api.name} in ${timeoutMs} ms`
-        const options = {
-          address: this.address,
-          reason: 'REQUEST_TIMEOUT',
-          outcome: 'unknown',
-        } as const
-        const timeoutError = new NaruError('NARU_TIMEOUT', message, options)
-        if (this.#lastCompletedSequence < sequence) return this.#abort(timeoutError)
-        this.#inFlight.delete(correlationId)
-        fail(timeoutError)
-      })
       const deliver = (frame: Buffer) => {
         try {
           const response = decode(api, apiVersion, frame)
@@ -260,9 +255,59 @@ export class Connection {
           fail(this.#malformedResponseError(error))
         }
       }
-      this.#inFlight.set(correlationId, { sequence, deliver, fail, timer })
+      const timer = this.#options.clock.setTimer(
+        Math.min(overdueAfterMs(maxWaitMs), timeoutMs),
+        () =>
+          this.#onOverdue(inFlight, {
+            api: api.name,
+            maxWaitMs,
+            route: route ?? routeOf(api, request),
+          }),
+      )
+      const inFlight: InFlightRequest = { sequence, deliver, fail, timer, unwatch: undefined }
+      this.#inFlight.set(correlationId, inFlight)
       this.#socket.write([length, ...writer.finishChunks()])
     })
+  }
+
+  /** Reports the request to the listener, and waits for the rest of its timeout. */
+  #onOverdue(
+    inFlight: InFlightRequest,
+    { api, maxWaitMs, route }: { api: string; maxWaitMs: number; route: Route | undefined },
+  ): void {
+    const { clock, requestTimeoutMs, onOverdue } = this.#options
+    const { address } = this
+    const elapsedMs = overdueAfterMs(maxWaitMs)
+    const timeoutMs = requestTimeoutMs + maxWaitMs
+    const timeOut = () => {
+      const message = `${this.#name} did not respond to ${api} in ${timeoutMs} ms`
+      const options = { address, reason: 'REQUEST_TIMEOUT', outcome: 'unknown' } as const
+      const error = new NaruError('NARU_TIMEOUT', message, options)
+      if (this.#lastCompletedSequence < inFlight.sequence) this.#abort(error)
+      else this.#complete(inFlight).fail(error)
+    }
+    if (elapsedMs >= timeoutMs) {
+      timeOut()
+      return
+    }
+    inFlight.timer = clock.setTimer(timeoutMs - elapsedMs, timeOut)
+    // Callers that wait for the handshake watch it themselves.
+    if (!this.#isNegotiated) return
+    inFlight.unwatch = onOverdue?.({
+      address,
+      route,
+      longPollEndMs: clock.monotonic() - elapsedMs + maxWaitMs,
+      abandon: (error, { isBrokerGone }) =>
+        isBrokerGone ? this.#abort(error) : this.#complete(inFlight).fail(error),
+    })
+  }
+
+  /** Stops tracking a request. A response that arrives later is ignored. */
+  #complete(inFlight: InFlightRequest): InFlightRequest {
+    this.#inFlight.delete(correlationIdOf(inFlight.sequence))
+    inFlight.timer.cancel()
+    inFlight.unwatch?.()
+    return inFlight
   }
 
   /** Returns a function that reports the end of a request, if there is an observer. */
@@ -305,10 +350,8 @@ export class Connection {
     const inFlight = this.#inFlight.get(correlationId)
     // Ignore a response with no matching in-flight request.
     if (inFlight === undefined) return
-    this.#inFlight.delete(correlationId)
     this.#lastCompletedSequence = Math.max(this.#lastCompletedSequence, inFlight.sequence)
-    inFlight.timer.cancel()
-    inFlight.deliver(frame)
+    this.#complete(inFlight).deliver(frame)
   }
 
   /**
@@ -323,11 +366,7 @@ export class Connection {
   #markClosed(error: NaruError): void {
     if (this.#closeError !== undefined) return
     this.#closeError = error
-    for (const { fail, timer } of this.#inFlight.values()) {
-      timer.cancel()
-      fail(error)
-    }
-    this.#inFlight.clear()
+    for (const inFlight of this.#inFlight.values()) this.#complete(inFlight).fail(error)
     this.#throttle.release()
     if (error.code !== 'NARU_CLOSED')
       this.#options.observe?.({ type: 'disconnect', broker: this.#name, error })
@@ -353,6 +392,30 @@ export class Connection {
     const reason = 'MALFORMED_RESPONSE'
     return new NaruError('NARU_NOT_KAFKA', text, { reason, address, outcome: 'unknown', cause })
   }
+}
+
+function correlationIdOf(sequence: number): number {
+  return sequence & 0x7fffffff
+}
+
+/** A connection attempt to a dead host lasts until its timeout, which must not delay a close. */
+function connectUnlessAborted(
+  address: Address,
+  { transport, requestTimeoutMs }: ConnectionOptions,
+  signal: AbortSignal,
+): Promise<ByteSocket> {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(closedError())
+    if (signal.aborted) return abort()
+    signal.addEventListener('abort', abort)
+    Promise.try(() => transport.connect(address, requestTimeoutMs))
+      .then((socket) => (signal.aborted ? socket.reset() : resolve(socket)), reject)
+      .finally(() => signal.removeEventListener('abort', abort))
+  })
+}
+
+function closedError(): NaruError {
+  return new NaruError('NARU_CLOSED', 'the connection was closed', { reason: 'CLOSED' })
 }
 
 function decode<Q, R>(api: Api<Q, R>, version: number, frame: Buffer): R {

@@ -132,3 +132,7 @@ function excerpt(received: Buffer): string {
   const isText = /^[\x20-\x7e\r\n\t]+$/.test(text)
   return isText ? `${JSON.stringify(text)}${ellipsis}` : `0x${bytes.toString('hex')}${ellipsis}`
 }
+
+export function isSameAddress(a: Address, b: Address): boolean {
+  return a.host === b.host && a.port === b.port
+}

@@ -2,6 +2,7 @@ import { kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import type { ConnectionPool } from '../connection/connection-pool.ts'
+import type { Route } from '../connection/overdue.ts'
 import { checkErrorCode } from '../errors.ts'
 import { byTopic, formatPartition } from '../partition-views.ts'
 import type { PartitionPosition } from './assignment.ts'
@@ -46,11 +47,12 @@ export class FetchChannel {
   async fetch(
     targets: readonly FetchTarget[],
     maxWaitMs: number,
+    route: Route,
   ): Promise<Map<string, FetchedPartition>> {
-    const connection = await this.#cluster.broker(this.nodeId, this.#connections)
+    const connection = await this.#cluster.broker(this.nodeId, this.#connections, route)
     const send = () => {
       const request = this.session.request(targets, { ...this.#options, fetchMaxWaitMs: maxWaitMs })
-      return connection.request(apis.fetch, request, { maxWaitMs })
+      return connection.request(apis.fetch, request, { maxWaitMs, route })
     }
     try {
       let response = await send()
@@ -79,9 +81,14 @@ export class FetchChannel {
 
   /** Returns where the leader epoch of each position ends in the log, by partition name. */
   async epochEndOffsets(positions: readonly (FetchTarget & PartitionPosition)[]) {
-    const connection = await this.#cluster.broker(this.nodeId, this.#connections)
+    const route = { type: 'leader', partitions: positions } as const
+    const connection = await this.#cluster.broker(this.nodeId, this.#connections, route)
     const topics = byTopic(positions).map(([topic, partitions]) => ({ topic, partitions }))
-    const response = await connection.request(apis.offsetForLeaderEpoch, { replicaId: -1, topics })
+    const response = await connection.request(
+      apis.offsetForLeaderEpoch,
+      { replicaId: -1, topics },
+      { route },
+    )
     return new Map(
       response.topics.flatMap(({ topic, partitions }) =>
         partitions.map(

@@ -203,7 +203,13 @@ export class Fetcher {
     if (hasNewPartition) channel.session.reset()
     const maxWaitMs = hasNewPartition ? 0 : this.#maxWaitMs(channel)
     const targets = states.map(({ target }) => target)
-    const response = await this.#budget.fetch(() => channel.fetch(targets, maxWaitMs), sizeOf)
+    // The other partitions are read from a follower.
+    const partitions = targets.filter((_, index) => states[index]?.leader === channel.nodeId)
+    const route = { type: 'leader', partitions } as const
+    const response = await this.#budget.fetch(
+      () => channel.fetch(targets, maxWaitMs, route),
+      sizeOf,
+    )
     const errors = new Map<FetchState, unknown>()
     const fetches: CompletedFetch[] = []
     for (const state of states) {

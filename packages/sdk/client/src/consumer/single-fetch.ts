@@ -105,7 +105,10 @@ export async function fetchBatches(
         fetchMaxWaitMs: maxWaitMs,
         maxPartitionFetchBytes: maxBytes,
       })
-      const response = await connection.request(apis.fetch, request, { maxWaitMs })
+      const response = await connection.request(apis.fetch, request, {
+        maxWaitMs,
+        route: { type: 'leader', partitions: [from] },
+      })
       const result = response.responses[0]?.partitions[0]
       const operation = `read ${formatPartition(from)} at offset ${from.offset}`
       checkErrorCode(response.errorCode || (result?.errorCode ?? -1), operation, {

@@ -41,7 +41,10 @@ export class CoordinatorClient {
 
   async connection(connections = this.#connections): Promise<Connection> {
     this.#coordinatorId ??= await this.#cluster.coordinatorOf(this.#groupId)
-    return this.#cluster.broker(this.#coordinatorId, connections)
+    return this.#cluster.broker(this.#coordinatorId, connections, {
+      type: 'group',
+      key: this.#groupId,
+    })
   }
 
   /**

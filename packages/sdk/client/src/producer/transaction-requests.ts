@@ -1,9 +1,10 @@
 /** The requests of a transactional id to its coordinators, retried across coordinator changes. */
 import { isError, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
-import type { Cluster, CoordinatorType } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { ConnectionPool } from '../connection/connection-pool.ts'
+import type { CoordinatorType } from '../connection/overdue.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, type TopicPartition } from '../partition-views.ts'
@@ -171,7 +172,10 @@ export class TransactionRequests {
       const nodeId = cached.get(key) ?? (await this.#cluster.coordinatorOf(key, type))
       cached.set(key, nodeId)
       try {
-        return await attempt(await this.#cluster.broker(nodeId, this.#connections), nodeId)
+        return await attempt(
+          await this.#cluster.broker(nodeId, this.#connections, { type, key }),
+          nodeId,
+        )
       } catch (error) {
         const isBusy =
           NaruError.is(error) && isError(error.kafka, kafkaErrors.CONCURRENT_TRANSACTIONS)

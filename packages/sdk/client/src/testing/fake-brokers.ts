@@ -65,8 +65,8 @@ export class FakeBrokers extends Cluster {
     return this
   }
 
-  override anyBroker(): Promise<Connection> {
-    return this.broker(1)
+  override async sendToAnyBroker<Q, R>(api: Api<Q, R>, request: Q): Promise<R> {
+    return (await this.broker(1)).request(api, request)
   }
 
   override async broker(nodeId: number): Promise<Connection> {
