@@ -1,9 +1,10 @@
 // End-to-end tests of `naru demo`, which kills and restarts brokers and audits the records.
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
@@ -44,6 +45,30 @@ it('kills the combined leader and controller without data loss, and cleans up', 
     expect(stallMs).toBeGreaterThan(0)
   }
   expect(readdirSync(directory)).toEqual([])
+}, 240_000)
+
+it('pauses the combined leader and controller without data loss', async () => {
+  const args = ['demo', 'failover', '--fault', 'pause', '--target', 'both', '--format', 'json']
+  const env = { TMPDIR: directory }
+  const { code, stdout, stderr } = await naru(args, { env, timeoutMs: maxRunMs })
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  const rounds = [{ fault: 'pause', fenceReason: 'session timeout' }]
+  expect(JSON.parse(stdout).items).toMatchObject([{ ...clean, rounds }])
+  expect(readdirSync(directory)).toEqual([])
+}, 240_000)
+
+it('resumes a paused process even if the demo is killed', async () => {
+  const victim = spawn('sleep', ['600'])
+  const module = new URL('../../packages/apps/cli/src/demo/pause.ts', import.meta.url)
+  const script = `await (await import('${module}')).pauseProcess(${victim.pid}); process.stdin.resume()`
+  const demo = spawn(process.execPath, ['--input-type=module', '--eval', script])
+  onTestFinished(() => {
+    for (const child of [victim, demo]) child.kill('SIGKILL')
+  })
+  const isStopped = () => /^State:\s+T/m.test(readFileSync(`/proc/${victim.pid}/status`, 'utf8'))
+  await expect.poll(isStopped, { timeout: maxRunMs }).toBe(true)
+  demo.kill('SIGKILL')
+  await expect.poll(isStopped, { timeout: maxRunMs }).toBe(false)
 }, 240_000)
 
 it('exits and cleans up when interrupted during a broker restart', async () => {

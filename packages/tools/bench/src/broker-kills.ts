@@ -31,9 +31,13 @@ export async function measureKillStalls(options: KillOptions): Promise<StallStat
         printHint(`round ${round} of ${rounds}`)
         const before = awaited.acknowledged.length
         let killedAtMs = Number.POSITIVE_INFINITY
-        const { stallMs } = await runFailoverRound(context, { round, target }, () => {
-          killedAtMs = Date.now()
-        })
+        const { stallMs } = await runFailoverRound(
+          context,
+          { round, target, fault: 'kill' },
+          () => {
+            killedAtMs = Date.now()
+          },
+        )
         const stall = await awaited.until(() => stallAfter(killedAtMs, awaited.since(before)), {
           description: 'an acknowledgement for the synchronous producer',
           timeoutMs: recoveryTimeoutMs,

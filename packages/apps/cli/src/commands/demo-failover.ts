@@ -1,26 +1,33 @@
 import { finishReport, formatAudit, tableLine } from '../demo/demo-report.ts'
 import {
   failoverView,
-  killLine,
+  faultLine,
   roundView,
   stallSummary,
   timelineLines,
 } from '../demo/failover-report.ts'
 import { type FailoverRound, runFailoverRound } from '../demo/failover-round.ts'
-import type { FailoverTarget } from '../demo/failover-target.ts'
+import type { FailoverFault, FailoverTarget } from '../demo/failover-target.ts'
 import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
 import { usageError } from '../failure.ts'
 
 export interface FailoverOptions extends DemoOptions {
   readonly rounds: number
   readonly target: FailoverTarget
+  readonly fault: FailoverFault
 }
 
 export const view = failoverView
 
-/** Kills brokers under load. Fails if an acknowledged record is lost, duplicated or reordered. */
+/** Injects faults under load. Fails if an acknowledged record is lost, duplicated or reordered. */
 export async function run(options: FailoverOptions): Promise<void> {
-  const { rounds: count, target, format, bootstrap, compose } = options
+  const { rounds: count, target, fault, format, bootstrap, compose } = options
+  if (target === 'all' && fault === 'pause') {
+    throw usageError(
+      '--target all cannot be used with --fault pause: no broker would be left to fail over to',
+      'Choose another --target',
+    )
+  }
   if (target === 'all' && bootstrap !== undefined && compose !== true) {
     throw usageError(
       '--target all cannot be used with --bootstrap: the launcher exits with its last broker',
@@ -31,8 +38,8 @@ export async function run(options: FailoverOptions): Promise<void> {
     const rounds: FailoverRound[] = []
     for (let round = 1; round <= count; round++) {
       const showsTimeline = count === 1
-      const result = await runFailoverRound(context, { round, target }, (killed) => {
-        if (showsTimeline) printProgress(killLine(killed, target))
+      const result = await runFailoverRound(context, { round, target, fault }, (killed) => {
+        if (showsTimeline) printProgress(faultLine({ killed, target, fault }))
       })
       printProgress(
         showsTimeline ? timelineLines(result) : tableLine(roundView, result, round === 1),

@@ -7,6 +7,7 @@ import { Failure } from '../failure.ts'
 import { pluralize } from '../output/style.ts'
 import { resolveUserPath } from '../working-directory.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import { type Pause, pauseWith } from './pause.ts'
 import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
 const execute = promisify(execFile)
@@ -32,11 +33,13 @@ export async function findComposeCluster(
   const result = brokers.map(
     ({ nodeId, port }) => [nodeId, containerForPort(containers, port)] as const,
   )
-  const control = new RestoringBrokerControl(new ComposeControl(new Map(result)))
+  const compose = new ComposeControl(new Map(result))
+  const control = new RestoringBrokerControl(compose)
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
     security,
     control,
+    pause: (nodeId) => compose.pause(nodeId),
     description: `${pluralize(brokers.length, 'broker')} in containers`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),
   }
@@ -54,6 +57,11 @@ class ComposeControl implements BrokerControl {
     const { ID: id } = this.#containers.get(nodeId) as Container
     await this.#compose('kill', nodeId)
     return Date.parse(await docker('inspect', '--format', '{{.State.FinishedAt}}', id))
+  }
+
+  pause(nodeId: number): Promise<Pause> {
+    const { ID: id } = this.#containers.get(nodeId) as Container
+    return pauseWith(() => docker('pause', id), ['docker', 'unpause', id])
   }
 
   stop(nodeId: number): Promise<void> {

@@ -1,11 +1,14 @@
 /** The cluster into which a demo injects faults. */
 import type { SecurityOptions } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
+import type { Pause } from './pause.ts'
 
 export interface DemoCluster extends AsyncDisposable {
   readonly bootstrap: string
   readonly security: SecurityOptions
   readonly control: BrokerControl
+  /** Freezes a broker without closing its connections. */
+  pause(nodeId: number): Promise<Pause>
   /** Human-readable summary. */
   readonly description: string
 }

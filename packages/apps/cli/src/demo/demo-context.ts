@@ -5,6 +5,7 @@ import { findPersistent, metadataDelayMs } from '../scaling/retry.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import { EventFeed } from './event-feed.ts'
 import { type LoadOptions, NumberedLoad } from './numbered-load.ts'
+import type { Pause } from './pause.ts'
 import { auditRecords, mergeAudits, type RecordAudit } from './record-audit.ts'
 import { RecordReader, storedNumbers } from './record-reader.ts'
 
@@ -51,6 +52,7 @@ export class DemoContext implements AsyncDisposable {
   readonly events: EventFeed
   readonly #reader: RecordReader
   readonly #partitions: number
+  readonly #pauses = new AsyncDisposableStack()
 
   private constructor(cluster: DemoCluster, client: Client, topic: string, shape: LoadShape) {
     this.#partitions = shape.partitions ?? 1
@@ -96,6 +98,11 @@ export class DemoContext implements AsyncDisposable {
     }
   }
 
+  /** Freezes a broker until the result or this context is disposed. */
+  async pause(nodeId: number): Promise<Pause> {
+    return this.#pauses.use(await this.cluster.pause(nodeId))
+  }
+
   /** Called only after a successful run. After a failure the topic is kept for inspection. */
   async deleteTopic(): Promise<void> {
     await this.client.admin.deleteTopic(this.topic)
@@ -103,6 +110,7 @@ export class DemoContext implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.load.end()
+    await this.#pauses.disposeAsync()
     await Promise.all([this.events.stop(), this.#reader.stop()])
     await this.client[Symbol.asyncDispose]()
   }

@@ -6,7 +6,6 @@ import { pluralize, styled } from '../output/style.ts'
 import { quantile } from '../quantile.ts'
 import { type DemoReport, recordFields } from './demo-report.ts'
 import type { FailoverRound } from './failover-round.ts'
-import type { FailoverTarget } from './failover-target.ts'
 
 export interface FailoverReport extends DemoReport {
   readonly rounds: readonly FailoverRound[]
@@ -18,6 +17,7 @@ export const roundView: View<FailoverRound> = {
   fields: [
     { name: 'round', type: 'int32', value: ({ round }) => round },
     { name: 'target', type: 'string', value: ({ target }) => target },
+    { name: 'fault', type: 'string', in: 'json', value: ({ fault }) => fault },
     { name: 'killed', type: 'int32[]', value: ({ killed }) => killed },
     { name: 'controller', type: 'int32', in: 'json', value: ({ controller }) => controller },
     { name: 'controllerMs', type: 'int32', in: 'json', value: ({ controllerMs }) => controllerMs },
@@ -55,9 +55,19 @@ const roles = {
   all: 'full outage',
 } as const
 
-export function killLine(killed: readonly number[], target: FailoverTarget): string {
-  const text = `✗ ${brokersText(killed)} killed`
-  return stepLine({ ms: 0, text, detail: `SIGKILL; ${roles[target]}` })
+const faults = {
+  kill: { failed: 'killed', signal: 'SIGKILL', returned: 'restarted' },
+  pause: { failed: 'paused', signal: 'SIGSTOP', returned: 'resumed' },
+} as const
+
+export function faultLine({
+  killed,
+  target,
+  fault,
+}: Pick<FailoverRound, 'killed' | 'target' | 'fault'>): string {
+  const { failed, signal } = faults[fault]
+  const text = `✗ ${brokersText(killed)} ${failed}`
+  return stepLine({ ms: 0, text, detail: `${signal}; ${roles[target]}` })
 }
 
 /** Formats the recovery steps in chronological order. */
@@ -75,7 +85,7 @@ export function timelineLines(round: FailoverRound): string {
     {
       ms: recoveredMs,
       text: `○ ${brokersText(killed)} in sync`,
-      detail: 'restarted and caught up',
+      detail: `${faults[round.fault].returned} and caught up`,
     },
   ]
   return steps

@@ -1,16 +1,17 @@
-/** One round of `naru demo failover`: brokers are killed under load, and the cluster recovers. */
+/** One round of `naru demo failover`: brokers fail under load, and the cluster recovers. */
 import type { QuorumView } from '@naru/client'
 import { failoverTimeline, recoveryTime } from '@naru/monitoring'
 import { Failure } from '../failure.ts'
 import { type DemoContext, replicas } from './demo-context.ts'
-import type { FailoverTarget } from './failover-target.ts'
+import type { FailoverFault, FailoverTarget } from './failover-target.ts'
 import { stallAfter } from './failover-times.ts'
 
-/** Times are milliseconds after the kill. */
+/** Times are milliseconds after the fault. */
 export interface FailoverRound {
   readonly round: number
   readonly target: FailoverTarget
-  /** Node ids. */
+  readonly fault: FailoverFault
+  /** Node ids of the killed or paused brokers. */
   readonly killed: readonly number[]
   /** The new quorum leader; undefined if unchanged. */
   readonly controller: number | undefined
@@ -36,26 +37,24 @@ const warmUpAcks = 10
 
 export async function runFailoverRound(
   context: DemoContext,
-  { round, target }: { round: number; target: FailoverTarget },
+  { round, target, fault }: Pick<FailoverRound, 'round' | 'target' | 'fault'>,
   onKilled: (killed: readonly number[]) => void,
 ): Promise<FailoverRound> {
-  const { load, events, topic, cluster } = context
+  const { load, events, topic } = context
   const { leader, controller, killed } = await selectVictims(context, target)
   await load.waitForAcks(warmUpAcks)
   const before = { acks: load.acknowledged.length - 1, events: events.count }
-  const killTimes = await Promise.all(killed.map((nodeId) => cluster.control.kill(nodeId)))
-  const atMs = Math.min(...killTimes)
+  const outage = await (fault === 'pause' ? pause : kill)(context, killed)
+  const { atMs } = outage
   onKilled(killed)
   const names = `broker ${killed.join(', ')}`
-  const restart = () => Promise.all(killed.map((nodeId) => cluster.control.restart(nodeId)))
   // After a full outage, writes cannot resume until the brokers restart.
-  const restartingAll = target === 'all' ? restart() : undefined
+  const restartingAll = target === 'all' ? outage.end() : undefined
   const stall = await load.until(() => stallAfter(atMs, load.since(before.acks)), {
-    description: `an acknowledgement after killing ${names}`,
+    description: `an acknowledgement after the failure of ${names}`,
     timeoutMs: recoveryTimeoutMs,
   })
-  const restarting = restartingAll ?? restart()
-  await restarting
+  await (restartingAll ?? outage.end())
   const expected = { nodeIds: killed, topic, replicas }
   const recoveredMs = await events.until(
     () => recoveryTime(events.since(before.events), expected),
@@ -67,12 +66,33 @@ export async function runFailoverRound(
   return {
     round,
     target,
+    fault,
     killed,
     ...failoverTimeline(events.since(before.events), { atMs, killed, leader, controller, topic }),
     writtenMs: stall.endMs - atMs,
     stallMs: stall.durationMs,
     recoveredMs: recoveredMs - atMs,
   }
+}
+
+/** If the demo ends first, its disposal brings the brokers back. */
+interface Outage {
+  readonly atMs: number
+  end(): Promise<unknown>
+}
+
+async function kill(
+  { cluster: { control } }: DemoContext,
+  nodeIds: readonly number[],
+): Promise<Outage> {
+  const times = await Promise.all(nodeIds.map((nodeId) => control.kill(nodeId)))
+  const end = () => Promise.all(nodeIds.map((nodeId) => control.restart(nodeId)))
+  return { atMs: Math.min(...times), end }
+}
+
+async function pause(context: DemoContext, [nodeId]: readonly number[]): Promise<Outage> {
+  const paused = await context.pause(nodeId as number)
+  return { atMs: paused.atMs, end: async () => paused[Symbol.asyncDispose]() }
 }
 
 /** Selects the brokers to kill, first transferring quorum leadership if the target requires it. */

@@ -8,6 +8,7 @@ import type { ProcessInfo } from '../processes/process-info.ts'
 import { findListener, readProcessInfo } from '../processes/process-table.ts'
 import { clearWrapperEnv } from '../wrapper-watch.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import { pauseProcess } from './pause.ts'
 import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
 /** Poll interval for the exit of a process that is not a child of this one. */
@@ -24,11 +25,13 @@ export async function findRunningCluster(
   await using client = await connect(bootstrap, { ...security, clientId: 'naru-demo' })
   const { brokers } = await client.admin.cluster.describe()
   const ports = new Map(brokers.map(({ nodeId, port }) => [nodeId, port]))
-  const control = new RestoringBrokerControl(new ProcessControl(ports))
+  const processes = new ProcessControl(ports)
+  const control = new RestoringBrokerControl(processes)
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
     security,
     control,
+    pause: (nodeId) => pauseProcess(processes.pidOf(nodeId)),
     description: `${pluralize(brokers.length, 'broker')} at ${bootstrap}`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),
   }
@@ -42,6 +45,10 @@ class ProcessControl implements BrokerControl {
   constructor(ports: ReadonlyMap<number, number>) {
     this.#ports = ports
     for (const nodeId of ports.keys()) this.#find(nodeId)
+  }
+
+  pidOf(nodeId: number): number {
+    return (this.#processes.get(nodeId) as ProcessInfo).pid
   }
 
   async kill(nodeId: number): Promise<number> {
@@ -74,7 +81,7 @@ class ProcessControl implements BrokerControl {
   }
 
   async #terminate(nodeId: number, signal: NodeJS.Signals): Promise<void> {
-    const { pid } = this.#processes.get(nodeId) as ProcessInfo
+    const pid = this.pidOf(nodeId)
     process.kill(pid, signal)
     while (readProcessInfo(pid) !== undefined) await sleep(exitPollMs)
   }

@@ -1,6 +1,7 @@
 import { launchTemporaryCluster } from '../dev/temporary-cluster.ts'
 import { adminOptions } from '../security/dev-security.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import { pauseProcess } from './pause.ts'
 
 const brokers = 3
 
@@ -19,6 +20,7 @@ export async function startTemporaryCluster(
     bootstrap: cluster.bootstrap,
     security: await adminOptions(cluster.security),
     control: cluster.control,
+    pause: async (nodeId) => pauseProcess(await cluster.control.pidOf(nodeId)),
     description: `${brokers} temporary brokers${isSecure ? ' with SASL_SSL' : ''}, ready in ${seconds} s`,
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   }

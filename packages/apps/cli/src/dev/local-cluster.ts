@@ -82,6 +82,13 @@ export class LocalCluster implements BrokerControl {
     return [...this.#brokers.values()].filter(({ isReady }) => !isReady).map(({ nodeId }) => nodeId)
   }
 
+  /** Resolves once the broker is ready. */
+  async pidOf(nodeId: number): Promise<number> {
+    const broker = this.#brokers.get(nodeId)
+    if (broker === undefined) throw new Error(`Broker ${nodeId} has not been started`)
+    return (await broker.ready).pid
+  }
+
   async kill(nodeId: number): Promise<number> {
     const broker = this.#brokers.get(nodeId)
     const atMs = Date.now()

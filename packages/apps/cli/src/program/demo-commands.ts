@@ -1,6 +1,6 @@
 /** Self-verifying demos that kill or restart brokers under load and check for data loss. */
 import { type Command, Option } from 'commander'
-import { failoverTargets } from '../demo/failover-target.ts'
+import { failoverFaults, failoverTargets } from '../demo/failover-target.ts'
 import { addClientConfig, type CommandLoader, defineCommand } from './command-views.ts'
 import { integer } from './options.ts'
 
@@ -14,13 +14,19 @@ export function addDemos(naru: Command): void {
   const failover = () => import('../commands/demo-failover.ts')
   const command = demo
     .command('failover')
-    .description('kill brokers (SIGKILL) under load; fails when an acknowledged record is lost')
+    .description('kill or pause brokers under load; fails when an acknowledged record is lost')
     .option('--rounds <n>', 'number of failovers', integer('--rounds', 1, 10_000), 1)
     .addOption(
-      new Option('--target <role>', 'broker to kill').choices(failoverTargets).default('leader'),
+      new Option('--target <role>', 'broker to fail').choices(failoverTargets).default('leader'),
+    )
+    .addOption(
+      new Option('--fault <kind>', 'SIGKILL, or SIGSTOP to imitate a dead host')
+        .choices(failoverFaults)
+        .default('kill'),
     )
   defineDemo(addSecurity(command), failover, [
     'naru demo failover',
+    'naru demo failover --fault pause',
     'naru demo failover --secure',
     'naru demo failover --rounds 20 --target both',
     'naru demo failover -b localhost:9092 --format json',
