@@ -28,7 +28,7 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
     }
     const sizeOf = (name: string) => sizes.get(name) ?? 0
     return {
-      brokers: states.map(({ nodeId, rack, isEligible, directories }) => {
+      brokers: states.map(({ nodeId, rack, isEligible, isDown, directories }) => {
         const pendingBytes = reassignments
           .filter(({ adding }) => adding.includes(nodeId))
           .reduce(
@@ -37,7 +37,7 @@ export function fetchClusterLoad(admin: Admin): Promise<ClusterLoad> {
             0,
           )
         const freeBytes = Math.max(0, usableShare * freeSpace(directories) - pendingBytes)
-        return { nodeId, rack, isEligible, freeBytes }
+        return { nodeId, rack, isEligible, isDown, freeBytes }
       }),
       partitions: partitions.map(({ topic, partition, leader, replicas, isr }) => ({
         topic,
@@ -60,7 +60,7 @@ export async function isCordoned(admin: Admin, nodeId: number): Promise<boolean>
 async function fetchBroker(admin: Admin, { nodeId, rack, isFenced }: BrokerView) {
   const directories = isFenced ? [] : await admin.cluster.logDirectories(nodeId)
   const isEligible = !isFenced && !(await isCordoned(admin, nodeId))
-  return { nodeId, rack, isEligible, directories }
+  return { nodeId, rack, isEligible, isDown: isFenced, directories }
 }
 
 /** New replicas go to a broker's directories in turn, so the fullest one sets the limit. */

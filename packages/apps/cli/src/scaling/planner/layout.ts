@@ -6,6 +6,8 @@ export interface BrokerLoad {
   readonly rack: string | null
   /** False if the broker is fenced or cordoned. It then takes no part in balancing. */
   readonly isEligible: boolean
+  /** The broker is fenced, and expected to return. */
+  readonly isDown?: boolean
   /** The disk space that a plan may fill. */
   readonly freeBytes: number
 }

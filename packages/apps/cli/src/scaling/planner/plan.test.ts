@@ -282,3 +282,14 @@ it('reports a plan that gives up a rack or the last redundant replica', () => {
   expect(risks(replicate(1))).toEqual([expect.stringContaining('no redundancy')])
   expect([rebalance, decommission(0), replicate(2)].flatMap(risks)).toEqual([])
 })
+
+it('rejects a plan that would use a rack twice because another rack is down', () => {
+  const brokers = brokersOf(5, 3, { 2: { isEligible: false, isDown: true } })
+  const plan = (replicas: readonly number[], goal: Parameters<typeof planMoves>[1]) =>
+    planMoves({ brokers, partitions: [partitionOf(0, replicas)] }, goal)
+  const message = 'needs a replica in the rack of broker 2, which is fenced'
+  expect(() => plan([0, 1], replicate(3))).toThrow(message)
+  expect(() => plan([0, 1, 3], decommission(3))).toThrow(message)
+  expect(copiesOf(plan([0], replicate(2)))).toBe(1)
+  expect(copiesOf(plan([0, 1, 2], decommission(2)))).toBe(1)
+})

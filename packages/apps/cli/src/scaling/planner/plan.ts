@@ -59,7 +59,7 @@ export function planMoves(cluster: ClusterLoad, goal: Goal): Plan {
   const layout = new Layout({
     partitions: cluster.partitions,
     brokers: cluster.brokers.map((broker) =>
-      leaving.includes(broker.nodeId) ? { ...broker, isEligible: false } : broker,
+      leaving.includes(broker.nodeId) ? { ...broker, isEligible: false, isDown: false } : broker,
     ),
   })
   const brokers = [...layout.brokers.values()]
@@ -67,6 +67,7 @@ export function planMoves(cluster: ClusterLoad, goal: Goal): Plan {
   if (goal.kind === 'rebalance') rebalance(layout)
   else if (goal.kind === 'decommission') decommission(layout, leaving)
   else changeReplicationFactor(layout, goal)
+  if (goal.kind !== 'rebalance') checkRacks(layout)
   for (const broker of brokers) checkDiskSpace(broker)
   return {
     moves: layout.partitions.filter(isChanged).map(moveOf).sort(byPartition),
@@ -196,6 +197,28 @@ function checkOnline(partition: PlannedPartition): void {
   )
 }
 
+/** Rejects a copy that shares a rack only because the broker of an emptier rack is down. */
+function checkRacks(layout: Layout): void {
+  const down = [...layout.brokers.values()].filter(({ isDown }) => isDown)
+  for (const partition of layout.partitions) {
+    const { replicas, current } = partition
+    for (const copy of replicas.filter((nodeId) => isCopy(partition, nodeId))) {
+      const better = down.find(
+        ({ nodeId }) =>
+          !replicas.includes(nodeId) &&
+          layout.rackPeers(partition, nodeId, copy) < layout.rackPeers(partition, copy),
+      )
+      if (better === undefined) continue
+      const message = `Partition ${formatPartition(current)} needs a replica in the rack of broker ${better.nodeId}, which is fenced`
+      throw new Failure('PLAN_REJECTED', message, { hint: downHint(better) })
+    }
+  }
+}
+
+function downHint({ nodeId }: PlannedBroker): string {
+  return `Start broker ${nodeId}. If it is lost for good, decommission it too`
+}
+
 function checkDiskSpace({ nodeId, incomingBytes, freeBytes }: PlannedBroker): void {
   if (incomingBytes <= freeBytes) return
   const message = `Broker ${nodeId} would receive ${formatBytes(incomingBytes)}, but has room for ${formatBytes(freeBytes)}`
@@ -205,12 +228,16 @@ function checkDiskSpace({ nodeId, incomingBytes, freeBytes }: PlannedBroker): vo
 }
 
 function tooFewBrokers(
-  { eligible }: Layout,
+  { eligible, brokers }: Layout,
   { current }: PlannedPartition,
   { factor, hint }: { factor: number; hint: string },
 ): Failure {
   const message = `Partition ${formatPartition(current)} needs ${pluralize(factor, 'replica')}, but only ${pluralize(eligible.length, 'broker')} can receive replicas`
-  return new Failure('PLAN_REJECTED', message, { hint })
+  const down = [...brokers.values()].filter(({ isDown }) => isDown)
+  const isTemporary = down[0] !== undefined && eligible.length + down.length >= factor
+  return new Failure('PLAN_REJECTED', message, {
+    hint: isTemporary ? downHint(down[0] as PlannedBroker) : hint,
+  })
 }
 
 function isChanged({ current, replicas }: PlannedPartition): boolean {
