@@ -5,7 +5,7 @@ import type { SupportedFeature } from './settings/feature-levels.ts'
 export interface TopicDefaults {
   readonly partitions: number
   readonly replicationFactor: number
-  /** If false, the default replication factor is capped at the number of brokers. */
+  /** If false, the default replication factor is capped at the number of brokers, running or not. */
   readonly isReplicationFactorSet: boolean
 }
 
@@ -32,4 +32,6 @@ export interface DecideContext {
   readonly settings: ControllerSettings
   /** Feature levels that the controller's build supports. */
   readonly features: readonly SupportedFeature[]
+  /** Node ids of the quorum's voters, which count as brokers even before they register. */
+  readonly voterIds?: readonly NodeId[]
 }

@@ -85,7 +85,7 @@ it('decideCreatePartitions() only increases the partition count', () => {
   const image = imageWith(1)
   createTopic(image)
   const grow = (count: number) =>
-    decideCreatePartitions(image, { name: 'orders', count, assignments: null }, settings)
+    decideCreatePartitions(image, { name: 'orders', count, assignments: null }, { settings })
   expect(errorOf(grow(3))).toBe('INVALID_PARTITIONS')
   expect(grow(5)).toHaveLength(2)
 })
@@ -161,7 +161,7 @@ function recordsFor(
     return [{ type: 'removeTopic', topicId: existing.topicId, pendingBrokers: null }]
   if (kind === 'grow') {
     const count = existing.partitions.length + 1
-    const result = decideCreatePartitions(image, { name, count, assignments: null }, settings)
+    const result = decideCreatePartitions(image, { name, count, assignments: null }, { settings })
     return isError(result) ? [] : result
   }
   const changes = [{ name: 'retention.ms', operation: 'set', value: String(index) }] as const

@@ -250,8 +250,9 @@ export class Cluster {
         isUnknown ||= error.outcome === 'unknown'
         const isMissing = isError(error.kafka, kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
         const elapsedMs = this.clock.monotonic() - startMs
-        const isExpired =
-          this.#isAborted || elapsedMs >= (isMissing ? unknownTopicTimeoutMs : retryTimeoutMs)
+        const isExpired = !this.mayRetry(
+          startMs + (isMissing ? unknownTopicTimeoutMs : retryTimeoutMs),
+        )
         if (!error.isRetriable || isExpired) throw isUnknown ? error.withUnknownOutcome() : error
         this.observe?.({ type: 'retry', retries, error })
         await (isEager ? this.#wait(eagerBackoffMs(retries, elapsedMs)) : this.backOff(retries))
@@ -275,6 +276,11 @@ export class Cluster {
   async close(): Promise<void> {
     if (this.#signal !== undefined) return
     await this.#state.close()
+  }
+
+  /** Whether a call may be retried: the client is open, and `deadlineMs` has not passed. */
+  mayRetry(deadlineMs: number): boolean {
+    return !this.#isAborted && this.clock.monotonic() < deadlineMs
   }
 
   /** Waits with exponential backoff and jitter. */

@@ -22,6 +22,7 @@ export type {
 } from './admin/cluster-views.ts'
 export type { ConfigResource, ConfigView } from './admin/config-admin.ts'
 export { ConfigAdmin } from './admin/config-admin.ts'
+export type { CreateTopicOptions, TopicSize } from './admin/create-topic.ts'
 export type { OffsetReset, PartitionLag, TopicSelection } from './admin/group-admin.ts'
 export { GroupAdmin } from './admin/group-admin.ts'
 export type { GroupListing, GroupMemberView, GroupView } from './admin/group-views.ts'

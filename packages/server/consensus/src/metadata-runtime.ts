@@ -227,8 +227,8 @@ export class MetadataRuntime implements AsyncDisposable {
   async dryRun<T extends CommandType>(
     command: Command & { readonly type: T },
   ): Promise<Result<ResponseOf<T>>> {
-    const { features } = this
-    const context = { index: this.lastIndex + 1n, nowMs: this.#clock.now(), features }
+    const { features, voterIds } = this
+    const context = { index: this.lastIndex + 1n, nowMs: this.#clock.now(), features, voterIds }
     return decide<T>(this.image, command, { ...context, settings: this.#settings }).response
   }
 

@@ -120,13 +120,9 @@ export class ErrorHandler {
     })
   }
 
-  async #openTopic(topic: string, replicationFactor: number): Promise<Producer> {
+  async #openTopic(topic: string, maxReplicas: number): Promise<Producer> {
     const { client } = this.#run
-    const replicas = Math.min(
-      replicationFactor,
-      (await client.admin.cluster.describe()).brokers.length,
-    )
-    await createTopicIfAbsent(client, topic, { partitions: 1, replicas, configs: {} })
+    await createTopicIfAbsent(client, topic, { partitions: 1, maxReplicas })
     return client.producer()
   }
 }

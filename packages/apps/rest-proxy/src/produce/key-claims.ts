@@ -99,11 +99,10 @@ export class KeyClaims {
         'Idempotency-Key requires Naru brokers: others would keep every key in memory for a day'
       throw new HttpError(codes.idempotencyUnsupported, message)
     }
-    const { brokers } = await admin.cluster.describe()
     try {
       await admin.createTopic(config['idempotency.topic'], {
         partitions: 8,
-        replicas: Math.min(3, brokers.length),
+        maxReplicas: 3,
         configs: { 'cleanup.policy': 'delete', 'retention.ms': '3600000', 'segment.ms': '3600000' },
       })
     } catch (error) {

@@ -118,7 +118,7 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     default: '3',
     min: 1,
     documentation:
-      'Default replication factor of new topics. Unless set explicitly, it is capped at the number of brokers.',
+      'Default replication factor of new topics. Unless set explicitly, it is capped at the number of brokers, including those that are down and voters that have not registered yet.',
   },
   {
     name: 'replica.high.watermark.checkpoint.interval.ms',

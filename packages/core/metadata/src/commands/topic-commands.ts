@@ -37,14 +37,14 @@ export const topicCommands = {
     }),
     response: struct({ topicId: uuid, partitions: int32, replicationFactor: int16 }),
     isIdempotent: true,
-    decide(image, { topic, topicId, validateOnly }, { settings }) {
+    decide(image, { topic, topicId, validateOnly }, context) {
       const existing = image.topicsById.get(topicId)
       if (existing?.name === topic.name) return { records: [], response: responseFor(existing) }
       // The topic was created and deleted since. Ids are never reused.
       if (image.deletedIds.has(topicId) || image.deletedTopics.has(topicId)) {
-        return { records: [], response: { topicId, ...requestedSize(topic, settings) } }
+        return { records: [], response: { topicId, ...requestedSize(topic, context.settings) } }
       }
-      const result = decideCreateTopic(image, topic, { topicId, settings })
+      const result = decideCreateTopic(image, topic, { ...context, topicId })
       if (isError(result)) return rejectCommand(result)
       const { records, ...response } = result
       return { records: validateOnly ? [] : records, response }
@@ -82,8 +82,8 @@ export const topicCommands = {
     }),
     response: struct({}),
     isIdempotent: false,
-    decide(image, { validateOnly, ...request }, { settings }) {
-      const result = decideCreatePartitions(image, request, settings)
+    decide(image, { validateOnly, ...request }, context) {
+      const result = decideCreatePartitions(image, request, context)
       if (isError(result)) return rejectCommand(result)
       return { records: validateOnly ? [] : result, response: {} }
     },

@@ -37,6 +37,7 @@ export class TestCluster {
   settings = settingsWith()
   /** Feature levels that the controller supports. */
   features = supportedFeatures
+  voterIds: readonly number[] = []
   index = 0n
   nowMs = 1_000
   /** The records of the last batch. */
@@ -62,9 +63,9 @@ export class TestCluster {
   }
 
   #decide<T extends CommandType>(command: Command & { readonly type: T }) {
-    const { nowMs, settings, features } = this
+    const { nowMs, settings, features, voterIds } = this
     this.index++
-    const context = { index: this.index, nowMs, settings, features }
+    const context = { index: this.index, nowMs, settings, features, voterIds }
     const decision = decide<T>(this.image, command, context)
     const level = encodingLevel(this.image, decision.records)
     this.records = decodeMetadataRecords(encodeMetadataRecords(decision.records, level))

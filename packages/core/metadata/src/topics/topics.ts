@@ -13,15 +13,15 @@ import {
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
-import { isCordoned, validateNewReplicas } from '../brokers/cordon.ts'
-import type { ControllerSettings, TopicDefaults } from '../controller-settings.ts'
+import { validateNewReplicas } from '../brokers/cordon.ts'
+import type { DecideContext } from '../controller-settings.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
 import { validateMirrorState } from './mirror-state.ts'
-import { placeReplicas } from './placement.ts'
+import { assignReplicas } from './replica-assignment.ts'
 
 export const maxPartitionsPerRequest = 10_000
 
@@ -42,18 +42,20 @@ export interface CreatedTopic {
   readonly records: readonly MetadataRecord[]
 }
 
+type PlacementContext = Pick<DecideContext, 'settings' | 'voterIds'>
+
 /** Creates a topic. The caller generates the id to keep the command deterministic. */
 export function decideCreateTopic(
   image: MetadataImage,
   topic: NewTopic,
-  options: { topicId: TopicId; settings: ControllerSettings },
+  options: PlacementContext & { topicId: TopicId },
 ): Result<CreatedTopic> {
   const { name } = topic
   const rejection = validateName(image, name)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(image, topic)
   if (isError(configs)) return configs
-  const assignment = assign(image, topic, options.settings.defaults)
+  const assignment = assign(image, topic, options)
   if (isError(assignment)) return assignment
   const { topicId, settings } = options
   if (image.topicsById.has(topicId)) {
@@ -120,16 +122,12 @@ function validateConfigs(
 function assign(
   image: MetadataImage,
   topic: NewTopic,
-  defaults: TopicDefaults,
+  { settings: { defaults }, voterIds = [] }: PlacementContext,
 ): Result<readonly (readonly NodeId[])[]> {
   if (topic.assignments.length > 0) return manualAssignment(image, topic)
   const count = topic.partitions === -1 ? defaults.partitions : topic.partitions
-  const brokers = activeBrokers(image)
-  const replicationFactor =
-    topic.replicationFactor === -1
-      ? defaultFactor(defaults, brokers.length)
-      : topic.replicationFactor
-  if (replicationFactor < 1) {
+  const { replicationFactor } = topic
+  if (replicationFactor < 1 && replicationFactor !== -1) {
     const message = `Replication factor must be >= 1, got ${replicationFactor}`
     return kafkaErrors.INVALID_REPLICATION_FACTOR.withMessage(message)
   }
@@ -139,33 +137,8 @@ function assign(
     )
   }
   if (count > maxPartitionsPerRequest) return tooManyPartitions(count)
-  const rejection = validateReplicationFactor(brokers, replicationFactor)
-  if (rejection !== undefined) return rejection
-  const start = image.topics.size
-  return placeReplicas(brokers, { firstPartition: 0, count, replicationFactor, start })
-}
-
-/** Brokers that new replicas may be placed on: a fenced one would start out of sync (KIP-841). */
-function activeBrokers(image: MetadataImage): BrokerImage[] {
-  return [...image.brokers.values()].filter(
-    (broker) => isActive(broker) && !isCordoned(image, broker.nodeId),
-  )
-}
-
-function defaultFactor(defaults: TopicDefaults, brokers: number): number {
-  const { replicationFactor, isReplicationFactorSet } = defaults
-  return isReplicationFactorSet
-    ? replicationFactor
-    : Math.max(1, Math.min(replicationFactor, brokers))
-}
-
-function validateReplicationFactor(
-  brokers: readonly BrokerImage[],
-  replicationFactor: number,
-): KafkaError | undefined {
-  if (replicationFactor <= brokers.length) return undefined
-  const message = `Replication factor ${replicationFactor} exceeds the ${brokers.length} available brokers`
-  return kafkaErrors.INVALID_REPLICATION_FACTOR.withMessage(message)
+  const request = { firstPartition: 0, count, replicationFactor, start: image.topics.size }
+  return assignReplicas(image, { ...request, defaults, voterIds })
 }
 
 export function tooManyPartitions(count: number): KafkaError {
@@ -276,7 +249,7 @@ export function findTopic(
 export function decideCreatePartitions(
   image: MetadataImage,
   request: { name: string; count: number; assignments: readonly (readonly NodeId[])[] | null },
-  settings: ControllerSettings,
+  { settings, voterIds = [] }: PlacementContext,
 ): Result<readonly MetadataRecord[]> {
   const topic = image.topics.get(request.name)
   if (topic === undefined) {
@@ -300,14 +273,14 @@ export function decideCreatePartitions(
     const message = `Expected ${added} assignments for the new partitions of ${request.name}, got ${request.assignments.length}`
     return kafkaErrors.INVALID_REPLICA_ASSIGNMENT.withMessage(message)
   }
-  const brokers = activeBrokers(image)
   const rejection =
-    request.assignments === null
-      ? validateReplicationFactor(brokers, replicationFactor)
-      : validateAssignment(image, request.assignments, replicationFactor)
-  if (rejection !== undefined) return rejection
+    request.assignments && validateAssignment(image, request.assignments, replicationFactor)
+  if (rejection) return rejection
   const options = { firstPartition: currentCount, count: added, replicationFactor, start: 0 }
-  const assignments = request.assignments ?? placeReplicas(brokers, options)
+  const assignments =
+    request.assignments ??
+    assignReplicas(image, { ...options, defaults: settings.defaults, voterIds })
+  if (isError(assignments)) return assignments
   const { topicId, name } = topic
   const settingOf = (key: string) => topicSetting(image, name, { name: key, settings })
   return assignments.map((replicas, index) =>

@@ -7,6 +7,7 @@ import type { TopicView } from '../topic-view.ts'
 import { AclAdmin } from './acl-admin.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 import { ConfigAdmin } from './config-admin.ts'
+import { type CreateTopicOptions, createTopic, type TopicSize } from './create-topic.ts'
 import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
 import { GroupAdmin } from './group-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
@@ -70,42 +71,12 @@ export class Admin {
     return this.#cluster.topic(name, { forceRefresh: true })
   }
 
-  /** Omit `partitions` or `replicas`, or pass -1, to use the cluster default. */
-  async createTopic(
-    name: string,
-    options: {
-      partitions?: number
-      replicas?: number
-      /** The replicas of each partition, instead of `partitions` and `replicas`. */
-      assignments?: readonly { partition: number; replicas: readonly number[] }[]
-      configs?: Readonly<Record<string, string>>
-      validateOnly?: boolean
-    } = {},
-  ): Promise<{ partitions: number; replicas: number }> {
-    const configs = Object.entries(options.configs ?? {}).map(([key, value]) => {
-      return { name: key, value }
-    })
-    const response = await this.#cluster.sendToAnyBroker(apis.createTopics, {
-      topics: [
-        {
-          name,
-          numPartitions: options.partitions ?? -1,
-          replicationFactor: options.replicas ?? -1,
-          assignments: (options.assignments ?? []).map(({ partition, replicas }) => ({
-            partitionIndex: partition,
-            brokerIds: [...replicas],
-          })),
-          configs,
-        },
-      ],
-      timeoutMs: this.#cluster.brokerTimeoutMs,
-      validateOnly: options.validateOnly ?? false,
-    })
-    const created = response.topics[0]
-    checkErrorCode(created?.errorCode ?? -1, `create topic ${name}`, {
-      message: created?.errorMessage,
-    })
-    return { partitions: created?.numPartitions ?? -1, replicas: created?.replicationFactor ?? -1 }
+  /**
+   * Omit `partitions` or `replicas`, or pass -1, to use the cluster default. Waits for a new
+   * cluster's brokers to register.
+   */
+  createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicSize> {
+    return createTopic(this.#cluster, name, options)
   }
 
   /** Deletes a topic and its records. Rejects with UNKNOWN_TOPIC_OR_PARTITION if it is missing. */

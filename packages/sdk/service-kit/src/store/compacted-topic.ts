@@ -218,9 +218,12 @@ async function ensureTopic(
     'unclean.leader.election.enable': 'false',
   }
   if ((await admin.findTopic(name)) === undefined) {
-    const replicas = Math.min(replicationFactor, (await admin.cluster.describe()).brokers.length)
     try {
-      await admin.createTopic(name, { partitions: partitions ?? 1, replicas, configs })
+      await admin.createTopic(name, {
+        partitions: partitions ?? 1,
+        maxReplicas: replicationFactor,
+        configs,
+      })
       return
     } catch (error) {
       if (!NaruError.is(error) || !isError(error.kafka, kafkaErrors.TOPIC_ALREADY_EXISTS))

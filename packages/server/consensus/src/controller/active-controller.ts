@@ -22,8 +22,8 @@ import {
   type SupportedFeature,
 } from '@naru/metadata'
 import { ConsensusError } from '../errors.ts'
-import type { SilentLeader } from '../quorum/election-monitor.ts'
 import type { PendingProposal, RaftNode } from '../quorum/raft-node.ts'
+import { nodeOf } from '../quorum/replica-key.ts'
 import { AbsentBrokers } from './absent-brokers.ts'
 import { ControllerSessions, type SessionPorts } from './controller-sessions.ts'
 import { LeaderRebalance } from './leader-rebalance.ts'
@@ -44,7 +44,7 @@ export interface ActiveControllerOptions {
   readonly features: readonly SupportedFeature[]
   readonly sessions: SessionPorts
   /** The previous controller, if it was replaced because it stopped responding. */
-  readonly silentLeader?: SilentLeader | undefined
+  readonly silentLeader?: RaftNode['silentLeader']
   /** Interval between preferred leader elections. Undefined disables them. */
   readonly rebalanceIntervalMs: number | undefined
   /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
@@ -226,7 +226,8 @@ export class ActiveController {
   /** Rejects a decision whose log entry or response could not be sent to other nodes. */
   #decideBatch(image: MetadataImage, command: Command): EncodedDecision {
     const { node, clock, settings, features } = this.#options
-    const context = { index: node.nextIndex, nowMs: clock.now(), settings, features }
+    const voterIds = node.raft.voters.map(nodeOf)
+    const context = { index: node.nextIndex, nowMs: clock.now(), settings, features, voterIds }
     const decision = decide(image, this.#withSessionState(command), context)
     const { type } = command
     const entry = encodeEntry(image, decision.records)

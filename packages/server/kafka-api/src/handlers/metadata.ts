@@ -190,8 +190,11 @@ async function autoCreate(
   const create = async (name: string) => {
     const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }
     const created = await topics.create(topic, false, autoCreateTimeoutMs)
-    if (isError(created) && !isError(created, kafkaErrors.TOPIC_ALREADY_EXISTS))
-      errors.set(name, created)
+    // Clients know LEADER_NOT_AVAILABLE as the error of a topic that is being created.
+    const isPending = [kafkaErrors.TOPIC_ALREADY_EXISTS, kafkaErrors.REPLICA_NOT_AVAILABLE].some(
+      (error) => isError(created, error),
+    )
+    if (isError(created) && !isPending) errors.set(name, created)
   }
   await Promise.all(names.slice(0, count).map(create))
   return errors

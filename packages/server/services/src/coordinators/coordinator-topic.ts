@@ -1,6 +1,6 @@
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { placeReplicas, type TopicImage } from '@naru/metadata'
+import { isCordoned, placeReplicas, type TopicImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 
 export interface CoordinatorTopicOptions {
@@ -69,10 +69,11 @@ export class CoordinatorTopic {
    */
   async #create(): Promise<KafkaError | undefined> {
     const { metadata, random, partitions: count, configs } = this.#options
-    const brokers = [...metadata.image.brokers.values()]
+    const { image, voterIds } = metadata
+    const brokers = [...image.brokers.values()].filter(({ nodeId }) => !isCordoned(image, nodeId))
     const expected = Math.min(
       defaultReplicationFactor,
-      Math.max(brokers.length, metadata.voterIds.length),
+      new Set([...image.brokers.keys(), ...voterIds]).size,
     )
     const replicationFactor = this.#options.replicationFactor ?? expected
     if (brokers.length < replicationFactor) return kafkaErrors.COORDINATOR_NOT_AVAILABLE

@@ -1,5 +1,5 @@
 /** Statements that change the catalog: validate, create what they need, log, and then delete. */
-import { NaruError } from '@naru/client'
+import { NaruError, replicationFactorOf } from '@naru/client'
 import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { fetchWith } from '@naru/service-kit'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -31,10 +31,13 @@ export function environmentOf(backend: Backend, { caller, properties }: Session)
       : backend.registry
   const describeTopic = async (name: string) => {
     await authorize(caller, { DESCRIBE: [name] })
-    const { partitions } = (await context.client.admin.findTopic(name)) ?? {}
-    return (
-      partitions && { partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 1 }
-    )
+    const { admin } = context.client
+    const topic = await admin.findTopic(name)
+    if (topic === undefined) return undefined
+    // Derived topics inherit the factor, so the replicas that a reassignment adds must not count.
+    const [{ partitions } = topic] = await admin.partitions.withAdding([topic])
+    const [first] = partitions
+    return { partitions: partitions.length, replicas: first ? replicationFactorOf(first) : 1 }
   }
   return { functions, registry, properties, describeTopic }
 }

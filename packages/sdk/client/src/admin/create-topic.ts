@@ -1,0 +1,84 @@
+import { kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
+import type { Cluster } from '../cluster.ts'
+import { checkErrorCode } from '../errors.ts'
+import { invalidValue } from '../validation.ts'
+import { ClusterAdmin } from './cluster-admin.ts'
+
+export interface CreateTopicOptions {
+  readonly partitions?: number
+  readonly replicas?: number
+  /**
+   * Instead of `replicas`: this many, or one per broker in a smaller cluster. Brokers that are down
+   * count, so an outage does not lower the replication factor.
+   */
+  readonly maxReplicas?: number
+  /** The replicas of each partition, instead of `partitions` and `replicas`. */
+  readonly assignments?: readonly { partition: number; replicas: readonly number[] }[]
+  readonly configs?: Readonly<Record<string, string>>
+  readonly validateOnly?: boolean
+}
+
+export interface TopicSize {
+  readonly partitions: number
+  readonly replicas: number
+}
+
+export async function createTopic(
+  cluster: Cluster,
+  name: string,
+  options: CreateTopicOptions,
+): Promise<TopicSize> {
+  const { maxReplicas } = options
+  if (maxReplicas !== undefined && (options.replicas ?? options.assignments) !== undefined)
+    throw invalidValue('maxReplicas', 'unset with replicas or assignments', maxReplicas)
+  const deadlineMs = cluster.clock.monotonic() + cluster.retryTimeoutMs
+  let replicas = maxReplicas ?? options.replicas ?? -1
+  // Only rejections are retried: after a lost response, the topic may or may not be this call's.
+  for (let retries = 0; ; ) {
+    const created = await send(cluster, name, { ...options, replicas })
+    const { errorCode = -1, errorMessage: message } = created ?? {}
+    if (errorCode === kafkaErrors.REPLICA_NOT_AVAILABLE.code && cluster.mayRetry(deadlineMs))
+      await cluster.backOff(retries++)
+    else if (maxReplicas !== undefined && (await exceedsCluster(cluster, errorCode, replicas)))
+      replicas--
+    else {
+      checkErrorCode(errorCode, `create topic ${name}`, { message })
+      return {
+        partitions: created?.numPartitions ?? -1,
+        replicas: created?.replicationFactor ?? -1,
+      }
+    }
+  }
+}
+
+/**
+ * The list of brokers alone cannot tell, because it omits those that have not registered. Nor can
+ * the error, which cordoned brokers cause too.
+ */
+async function exceedsCluster(cluster: Cluster, errorCode: number, replicas: number) {
+  if (errorCode !== kafkaErrors.INVALID_REPLICATION_FACTOR.code) return false
+  const { brokers } = await new ClusterAdmin(cluster).describe()
+  return replicas > Math.max(1, brokers.length)
+}
+
+async function send(cluster: Cluster, name: string, options: CreateTopicOptions) {
+  const { partitions = -1, replicas = -1, assignments = [], configs = {} } = options
+  const response = await cluster.sendToAnyBroker(apis.createTopics, {
+    topics: [
+      {
+        name,
+        numPartitions: partitions,
+        replicationFactor: replicas,
+        assignments: assignments.map(({ partition, replicas: brokerIds }) => ({
+          partitionIndex: partition,
+          brokerIds: [...brokerIds],
+        })),
+        configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
+      },
+    ],
+    timeoutMs: cluster.brokerTimeoutMs,
+    validateOnly: options.validateOnly ?? false,
+  })
+  return response.topics[0]
+}
