@@ -263,10 +263,8 @@ export class QuorumMember implements AsyncDisposable {
     else this.#markRestored(reason)
   }
 
-  /** A sole voter has no better log to recover from. */
+  /** Even a sole voter then waits for an election timeout, in case the quorum has grown since. */
   #markRestored(reason: string): void {
-    const { voters } = this.node.raft
-    if (voters.length === 1 && this.isVoter) return
     if (!this.node.markRestored()) return
     this.#options.logger.warn('metadata-log-restored', {
       reason,

@@ -96,6 +96,7 @@ export class LevelRaftStorage implements RaftStorage {
       await hardState.write({
         recoveryEpoch: recoveryEpoch + 1,
         isRecovering: true,
+        isRestored: false,
         flushedIndex: last,
       })
     }

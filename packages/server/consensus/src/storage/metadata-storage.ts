@@ -24,14 +24,14 @@ function validateStorage(
   self: ReplicaKey,
   directory: string,
 ): MetadataStoreError | undefined {
-  const { entries, snapshot, isRecovering } = stored
+  const { entries, snapshot, isRecovering, isRestored } = stored
   const keys = votersOf(stored)
   const [soleVoter] = keys
   // Lost entries can be recovered from other voters.
   if (soleVoter === undefined || keys.length > 1 || nodeOf(soleVoter) !== nodeOf(self))
     return undefined
   if (soleVoter !== self) return directoryMismatchError(soleVoter, self, directory)
-  if (!isRecovering) return undefined
+  if (!isRecovering || isRestored) return undefined
   const lastValidIndex = entries.at(-1)?.index ?? snapshot?.index ?? 0n
   return new MetadataStoreError('METADATA_CORRUPT', {
     directory,

@@ -145,6 +145,21 @@ describe.each([
   })
 })
 
+it('a copy from when a broker was the sole voter follows the quorum that has grown since', async () => {
+  const { cluster, nodes, run, produce, expectRecovery } = await start(5, 1)
+  const [first, ...added] = nodes
+  const backup = backUp(cluster, first)
+  for (const { disk } of added) {
+    cluster.changeQuorum('add', disk.key, cluster.random)
+    await run(1_000)
+  }
+  cluster.changeQuorum('transfer', added[0].disk.key, cluster.random)
+  await produce()
+  await run(1_000)
+  restore(cluster, backup, { isSnapshot: false })
+  await expectRecovery()
+}, 60_000)
+
 it('two of three brokers resume after a power failure, which is not a restore', async () => {
   const { cluster, nodes, produce, expectRecovery } = await start(4)
   for (const node of nodes) cluster.kill(node, { isPowerLost: true })
