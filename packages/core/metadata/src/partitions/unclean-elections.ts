@@ -47,7 +47,7 @@ export function awaitsAllReplicas({
   elr,
   lastKnownElr,
   isRecovering,
-}: PartitionImage): boolean {
+}: Pick<PartitionImage, 'isr' | 'elr' | 'lastKnownElr' | 'isRecovering'>): boolean {
   return isRecovering && isr.length === 0 && elr.length === 0 && lastKnownElr.length > 0
 }
 

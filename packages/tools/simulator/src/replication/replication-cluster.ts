@@ -3,6 +3,7 @@
 import { type ByteTransport, randomId } from '@naru/base'
 import { type SeededRandom, SimulatedProcess, SimulatedTransport } from '@naru/fakes'
 import type { Log } from '@naru/log'
+import { awaitsAllReplicas, type PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
@@ -129,15 +130,10 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   }
 
   /** Whether possible data loss has emptied the ISR and ELR, so that an operator must intervene. */
-  isOffline({
-    isr,
-    elr,
-    isFlushed,
-  }: {
-    isr: readonly number[]
-    elr: readonly number[]
-    isFlushed: boolean
-  }): boolean {
+  isOffline(state: Omit<PartitionImage, 'topicId' | 'partition' | 'leader' | 'replicas'>): boolean {
+    const { isr, elr, isFlushed } = state
+    // Rule D19 needs no operator.
+    if (awaitsAllReplicas(state)) return false
     // A replica assigned between a power loss and the broker's restart is suspected of data loss
     // like the existing ones. So is an unflushed replica after a write failure.
     const isLossSuspected =
