@@ -14,7 +14,7 @@ export interface Assignment {
   readonly members: Readonly<Record<string, readonly string[]>>
   /** The tasks of departed members, which wait for a replacement. */
   readonly delayed: readonly string[]
-  /** How much longer they wait. */
+  /** The time until the `delayed` tasks are reassigned. */
   readonly delayMs: number
 }
 

@@ -9,7 +9,7 @@ export type RecordPart = 'key' | 'value' | 'header'
 
 export interface ConverterConfig {
   readonly className: string
-  /** With their prefix, such as `value.converter.schemas.enable`. */
+  /** The converter's keys with their prefix, such as `value.converter.schemas.enable`. */
   readonly keys: ConfigKeys
   readonly problems: readonly ConfigProblem[]
   /** Undefined if the class is unknown. */

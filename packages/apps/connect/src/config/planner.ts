@@ -56,7 +56,7 @@ export interface Validation {
   readonly connector: Connector | undefined
   /** The keys that apply to this config. */
   readonly keys: ConfigKeys
-  /** Their messages are redacted. */
+  /** The validation errors, with secrets redacted from their messages. */
   readonly problems: readonly ConfigProblem[]
   /** Undefined if there are problems. */
   readonly plan: ConnectorPlan | undefined

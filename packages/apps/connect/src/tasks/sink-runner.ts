@@ -46,7 +46,7 @@ class SinkRunner {
   readonly #failure = new AbortController()
   /** For each open partition, the position after the last successful `put`. */
   readonly #consumed = new Map<string, PartitionOffset>()
-  /** Fetched during a `put`. They are delivered together by the next one. */
+  /** The batches that were fetched during a `put`. The next `put` delivers them together. */
   #pending: GroupBatch[] = []
   /** The undecoded records of the current `put`. */
   #delivering: readonly ConsumedRecord[] = []

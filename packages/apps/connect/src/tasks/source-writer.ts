@@ -65,7 +65,7 @@ export class SourceWriter {
       )
       this.#sent = this.#sent.then(() => sending)
       for (const offset of offsets) this.#offsets.set(stringifyPositions(offset.partition), offset)
-      // Not the batch, whose records would stay in memory until the commit.
+      // Keep only the callback: the batch would hold its records in memory until the commit.
       if (onCommit !== undefined) this.#callbacks.push(onCommit)
       if (offsets.length > 0 || batch.records.length > 0) this.#isAtOffset = offsets.length > 0
       this.#isDirty = true
