@@ -57,7 +57,10 @@ export class Registry {
     })
   }
 
-  /** Like `read`, for a query that may be slow. These take turns, and lookups overtake them. */
+  /**
+   * Like `read`, for a query that may be slow. Scans run one at a time through the pacer, so that
+   * quick lookups do not wait behind them.
+   */
   scan<T>(request: RawRequest, query: Query<T>): Promise<T> {
     return this.#wait(request, (signal) => this.#runPaced(query, signal)).catch((error) => {
       if (!(error instanceof HttpError) || error.statusCode === 429) throw error
@@ -144,7 +147,7 @@ export class Registry {
   /** Bounds the time and memory of requests that depend on other processes. */
   async #wait<T>(request: RawRequest, operation: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, config } = this.#context
-    // Requests with a large body cannot use up the room of the others.
+    // Requests with a large body get half of the budget, so that small ones are still admitted.
     const share = request.rawBody.length > requestOverheadBytes ? 0.5 : 1
     if (this.#waitingBytes >= share * config['max.buffered.bytes']) {
       throw errors.overloaded('Too many requests are waiting for the brokers or the leader')

@@ -47,7 +47,10 @@ export type Change =
   | { readonly type: 'MODE'; readonly subject: Scope; readonly value: Mode | null }
   | { readonly type: 'RETIRED_ID'; readonly id: number; readonly fingerprint: string }
 
-/** Read but never written: their effect depends on records that compaction may remove. */
+/**
+ * Record types that Naru reads but never writes, because their effect depends on records that
+ * compaction may remove.
+ */
 export type ConfluentOnlyChange =
   | ({ readonly type: 'DELETE_SUBJECT' } & SubjectVersion)
   | { readonly type: 'CLEAR_SUBJECT'; readonly subject: Scope }

@@ -13,7 +13,7 @@ interface ApiOptions {
   readonly clusterId: string | null
 }
 
-/** These respond with 404, on which clients fall back as they do for an older registry. */
+/** Unsupported APIs. Their paths return 404, so that clients fall back as for an older registry. */
 const unsupportedPaths = {
   '/associations*': 'Associations',
   '/contexts/*': 'Schema contexts',
