@@ -135,7 +135,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
         const record = batch?.records[ahead.taken]
         if (batch === undefined || record === undefined) {
           if (await refill(ahead, records.length > 0 ? 0 : timeoutMs, signal)) continue
-          // These also pass transaction markers and follow offset resets.
+          // The consumer's positions also pass transaction markers and follow offset resets.
           passed.push(...ahead.consumer.positions())
           break
         }

@@ -11,7 +11,7 @@ import { encode } from '../formats.ts'
 
 export const name = Type.String({ minLength: 1, maxLength: 512 })
 export const int32 = Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 })
-/** Not always a JavaScript number. In a request, `toInt64` validates it. */
+/** An int64, which may not fit a JavaScript number. In a request, `toInt64` validates it. */
 export const int64 = Type.Unknown({ type: 'integer', format: 'int64' })
 export const noContent = { 204: Type.Unknown({ type: 'null', description: 'Success' }) }
 

@@ -50,8 +50,9 @@ export class RecordWriter {
   }
 
   /**
-   * Resolves, once later records cannot overtake these, with the acknowledgement of each. The
-   * caller must handle all of them at once. If this rejects, no record was written.
+   * Submits records, and resolves with a promise per record once later submissions cannot overtake
+   * them. The caller must attach a handler to every promise at once. If the call rejects, no record
+   * was written.
    */
   async submit(
     name: string,
@@ -112,7 +113,8 @@ export class RecordWriter {
         })
       })
     }
-    // Each key is a separate producer, so only completion orders it before the next.
+    // Each idempotency key has its own producer id, so sequence numbers do not order two requests.
+    // Wait for these writes to settle before the next request starts.
     await Promise.allSettled(acknowledgements)
     return acknowledgements
   }

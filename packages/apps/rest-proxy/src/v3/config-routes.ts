@@ -30,7 +30,7 @@ const sources = {
   default: 'DEFAULT_CONFIG',
 }
 
-/** What has configs: a topic, a broker, or all brokers. */
+/** A resource that has configs: a topic, a broker, or all brokers. */
 interface Owner {
   readonly kind: string
   readonly route: string
