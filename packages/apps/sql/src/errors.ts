@@ -49,7 +49,7 @@ export interface Span {
 
 export interface SqlErrorDetails {
   readonly at?: Span | undefined
-  /** What the user can do about it. */
+  /** How the user can fix the error. */
   readonly hint?: string | undefined
 }
 

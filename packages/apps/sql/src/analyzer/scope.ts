@@ -8,7 +8,7 @@ export interface ScopeColumn extends Field {
   /** The alias of its stream or table. The synthetic key of a join has none. */
   readonly source: string | undefined
   readonly role: 'key' | 'value' | 'header' | 'system'
-  /** Its position in the row. */
+  /** The column's position in the row. */
   readonly index: number
 }
 

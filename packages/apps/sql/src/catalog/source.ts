@@ -90,7 +90,7 @@ export function checkColumnCount(count: number, at: Span): void {
   throw new SqlError('LIMIT_EXCEEDED', `There can be at most ${maxColumns} columns`, { at })
 }
 
-/** Each column can repeat a large custom type. */
+/** Limits the total size of the column types, since each column can repeat a large custom type. */
 export function checkColumnTypes(types: readonly SqlType[], at: Span | undefined): void {
   if (types.reduce((parts, type) => parts + checkTypeSize(type).size, 0) <= maxTypeParts) return
   const message = `The types of all columns must have at most ${maxTypeParts} parts`

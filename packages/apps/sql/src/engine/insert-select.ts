@@ -59,7 +59,7 @@ export async function planInsertSelect(
       hint: 'Insert into another stream, or exclude the results with WHERE.',
     })
   }
-  // Records keep their timestamps. Readers of the target take theirs from its column.
+  // Records keep their timestamps. Readers of the target take event time from its TIMESTAMP column.
   const sink = { ...target, timestamp: undefined }
   await validate(plan, sink, environment)
   const query: PersistentQuery = {

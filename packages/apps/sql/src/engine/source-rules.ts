@@ -157,7 +157,10 @@ export function topicToCreate(
   return { name, partitions, replicas, configs: { 'cleanup.policy': policy, ...retention } }
 }
 
-/** Such as `CSAS_ORDERS_3`. It is part of the names of the query's group and internal topics. */
+/**
+ * Returns a query id, such as `CSAS_ORDERS_3`. The id is part of the names of the query's group and
+ * internal topics.
+ */
 export function newQueryId(prefix: string, { queryCount }: Catalog): string {
   return `${prefix.toUpperCase().slice(0, 100)}_${queryCount}`
 }

@@ -29,7 +29,10 @@ export interface Literal extends Node<'literal', []> {
   readonly value: SqlValue
 }
 
-/** Also a lambda's parameter or a time unit, which only the analyzer can tell from a column. */
+/**
+ * A column name. The parser also yields this node for a lambda's parameter or a time unit, which
+ * only the analyzer can tell from a column.
+ */
 export interface ColumnReference extends Node<'column', []> {
   readonly source: string | undefined
   readonly name: string

@@ -50,7 +50,7 @@ const symbolCategories = {
 
 const wordsOf = (text: string) => text.trim().split(/\s+/)
 
-/** These must be quoted to be used as names. */
+/** Keywords that must be quoted to be used as names. */
 const reservedWords = wordsOf(`
   ALL AND AS BETWEEN BY CASE CAST CREATE DISTINCT DROP ELSE END EXISTS FALSE FROM FULL GROUP
   HAVING IN INNER INSERT INTO IS JOIN LEFT LIKE LIMIT NOT NULL ON OR OUTER RIGHT SELECT STREAM

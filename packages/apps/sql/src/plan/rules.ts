@@ -35,7 +35,10 @@ export function checkPlacement(clause: string, root: Typed, ...allowed: Special[
   return root
 }
 
-/** Such a call is computed before its surrounding expression, so outside any lambda around it. */
+/**
+ * Rejects an operand that uses a parameter of an enclosing lambda. An aggregate or table function
+ * is computed before the expression around it, where that parameter has no value.
+ */
 function checkClosed(operand: Typed, call: Typed): void {
   const isFree = (node: Typed): boolean =>
     node.kind === 'variable' || (node.kind !== 'lambda' && node.operands.some(isFree))

@@ -12,7 +12,7 @@ type TopicOperation = 'READ' | 'WRITE' | 'CREATE' | 'DELETE' | 'DESCRIBE'
 
 export type TopicPermissions = Partial<Record<TopicOperation, readonly string[]>>
 
-/** One foreign record can make the state of a broker or a service unreadable. */
+/** Topics in which one foreign record can make the state of a broker or a service unreadable. */
 const internalTopics =
   /^(_naru-sql\..*|_schemas|__consumer_offsets|__transaction_state|connect-(configs|offsets|status))$/
 

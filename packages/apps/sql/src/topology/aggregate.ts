@@ -12,7 +12,10 @@ import { bareKeySerde, type Stream, type Table } from './runtime.ts'
 
 export const aggregateStore = 'aggregate'
 
-/** Combines the step's aggregate functions into one fold, whose state is a row of theirs. */
+/**
+ * Combines the step's aggregate functions into one fold. Its state is a row with one column per
+ * function, which holds that function's state.
+ */
 export function foldOf(step: AggregateStep, context: EvaluationContext) {
   let width = 0
   const parts = step.calls.map((call) => {

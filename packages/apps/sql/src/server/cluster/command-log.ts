@@ -7,7 +7,7 @@ import { namePrefix, type SqlContext } from '../config.ts'
 
 /** The value of a record. Its key is the version of the catalog that it was validated against. */
 export interface LogEntry {
-  /** Such as ``stream/`ORDERS`/create``. */
+  /** The command id, such as ``stream/`ORDERS`/create``. */
   readonly id: string
   readonly message: string
   readonly command: Command

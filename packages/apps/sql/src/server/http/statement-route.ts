@@ -37,7 +37,7 @@ export function addStatementRoute(app: HttpApp, backend: Backend): void {
         current = statement
         throw new HttpError(40002, 'SELECT and PRINT must be sent to /query or /query-stream')
       })
-      // This also satisfies any `commandSequenceNumber`.
+      // Catching up with the command log also satisfies a request's `commandSequenceNumber`.
       await backend.log.catchUp()
       let responseLength = 0
       for (const statement of executable) {

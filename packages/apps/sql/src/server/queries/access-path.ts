@@ -22,7 +22,10 @@ export type Folder = (expression: Typed) => SqlValue | undefined
 type Binding = ReadonlyMap<number, SqlValue>
 
 const maxKeys = 10_000
-/** Each side of an OR can be a product of IN lists, far larger than its text. */
+/**
+ * Limits the expansion of a WHERE clause: each side of an OR can be a product of IN lists, far
+ * larger than its text.
+ */
 const maxAlternatives = 100_000
 const mirrored = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
 const unconstrained: readonly Binding[] = [new Map()]

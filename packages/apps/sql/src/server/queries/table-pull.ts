@@ -82,7 +82,7 @@ function accessPathOf(
     (column) => systemColumns.length + source.columns.indexOf(column),
   )
   const allowsScans = properties['ksql.query.pull.table.scan.enabled']
-  // ksqlDB classifies these as table scans, although less than the table has to be read.
+  // ksqlDB counts several conditions on one key column as a table scan, although they read less.
   if (!allowsScans && where && positions.some((position) => countConditions(where, position) > 1)) {
     throw new SqlError(
       'INVALID_QUERY',

@@ -139,7 +139,7 @@ export class Connectors {
 }
 
 function pathOf(name: string): string {
-  // `fetch` would resolve these, even if they were escaped.
+  // An empty name, `.` or `..` would address another resource, even if it were escaped.
   if (/^\.{0,2}$/.test(name))
     throw new SqlError('INVALID_VALUE', `'${name}' is not a connector name`)
   return `/connectors/${encodeURIComponent(name)}`
