@@ -28,7 +28,7 @@ export interface BatchOptions {
   readonly leaderEpoch?: number
   /** Default: `none`. */
   readonly compression?: CompressionType
-  /** Of an idempotent producer, like `producerEpoch` (KIP-98). Default: -1, for none. */
+  /** The id of an idempotent producer (KIP-98). Default: -1, for none, as for `producerEpoch`. */
   readonly producerId?: bigint
   readonly producerEpoch?: number
   /** The sequence number of the first record. Default: -1, for none. */
