@@ -23,7 +23,7 @@ export const commonKeys = {
     isCaseInsensitive: true,
     documentation: 'The kind of the destination.',
   },
-  // Every config of Confluent's connectors has these, for its license check.
+  // Every config of Confluent's connectors has the following keys, for its license check.
   'confluent.license': { ...unused, type: 'password' },
   'confluent.topic.bootstrap.servers': unused,
   'confluent.topic.replication.factor': unused,

@@ -14,7 +14,7 @@ interface ConnectionOptions {
   readonly clientId?: string | undefined
 }
 
-/** Also how long the broker may be silent, since it sends heartbeats at half this interval. */
+/** Limits the handshake and the broker's silence. The broker sends heartbeats twice as often. */
 const timeoutMs = 30_000
 const closeTimeoutMs = 2000
 
