@@ -71,7 +71,7 @@ export const httpSource = defineSource({
       offsetPointer: config['http.offset.json.pointer'],
       nextPagePointer: config['http.next.page.json.pointer'],
     }
-    // Not the URL, which may hold a secret.
+    // The source partition names the topic rather than the URL, which may hold a secret.
     const partition = { topic }
     const stored = await context.offset(partition)
     let cursor: Cursor = {
