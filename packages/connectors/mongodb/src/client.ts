@@ -22,7 +22,7 @@ export const connectionKeys = {
 /** The options of a connection string that make the driver read a local file. */
 const fileOptions = ['tlsCAFile', 'tlsCertificateKeyFile', 'tlsCRLFile']
 const fileOption = new RegExp(`^(${fileOptions.join('|')})$`, 'i')
-/** The others use the identity of the worker's machine, or read its token files. */
+/** The allowed mechanisms. Any other uses the identity or token files of the worker's machine. */
 const authMechanisms = /^(DEFAULT|SCRAM-SHA-(1|256)|PLAIN|MONGODB-X509)$/i
 
 function optionsOf(uri: string): [string, string][] {
