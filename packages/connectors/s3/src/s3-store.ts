@@ -4,7 +4,7 @@ import type { FileStore, StagedFile, Upload } from '@naru/storage-sink'
 import { describeFailure, statusOf } from './s3-errors.ts'
 import type { S3Config } from './s3-keys.ts'
 
-/** What completes a multipart upload. */
+/** The upload id and part ETags that are needed to complete a multipart upload. */
 interface Handle {
   readonly uploadId: string
   readonly etags: string[]
