@@ -13,7 +13,7 @@ export interface FetchedBatches extends TopicPartition {
   readonly bytes: Buffer
   /** The offset after the last complete batch. */
   readonly nextOffset: bigint
-  /** Of the last complete batch. */
+  /** The leader epoch of the last complete batch. */
   readonly leaderEpoch: number
   /** Decodes the records that the isolation level exposes, in chunks. */
   records(): Iterable<readonly StoredRecord[]>
@@ -22,7 +22,7 @@ export interface FetchedBatches extends TopicPartition {
 export interface BatchPoll {
   /** In offset order for each partition. */
   readonly fetched: readonly FetchedBatches[]
-  /** These partitions are no longer assigned. */
+  /** The partitions that could not be read. They are no longer assigned. */
   readonly failures: readonly (TopicPartition & { readonly error: unknown })[]
 }
 

@@ -13,7 +13,7 @@ import type { GroupSession } from './group-session.ts'
 
 /** `maxRecords` and `maxBytes` limit the input of one transaction. */
 export interface TransformOptions<OutK, OutV> extends SubscribeOptions, PollLimits {
-  /** Its `transactionalId` must be unique among the running members. */
+  /** A producer whose `transactionalId` is unique among the running members. */
   readonly producer: Producer<OutK, OutV>
   /** Maximum consecutive aborts due to rebalances, outages or timeouts. Default: 10. */
   readonly maxRetries?: number

@@ -13,7 +13,7 @@ export interface WriteContext {
   readonly transaction?: TransactionScope | undefined
 }
 
-/** A leader also returns these for a batch that its successor may commit (KAFKA-13574). */
+/** Errors that a leader also returns for a batch that its successor may commit (KAFKA-13574). */
 const errorsAfterAppend = [
   kafkaErrors.NOT_LEADER_OR_FOLLOWER.code,
   kafkaErrors.KAFKA_STORAGE_ERROR.code,

@@ -14,7 +14,7 @@ type FetchPartition = FetchRequest['topics'][number]['partitions'][number]
 export interface Fault {
   /** Fails the request. */
   readonly error?: NaruError
-  /** These apply to partition 0. */
+  /** `errorCode` and `preferredReadReplica` apply to partition 0. */
   readonly errorCode?: number
   readonly preferredReadReplica?: number
 }
