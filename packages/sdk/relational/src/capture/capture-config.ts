@@ -103,7 +103,7 @@ export const captureKeys = {
 
 export type CaptureConfig = ConfigOf<typeof captureKeys>
 
-/** The other modes can publish a row's snapshot more than once. */
+/** False for `always` and `when_needed`, which can publish a row's snapshot more than once. */
 export function isExactlyOnceMode(config: CaptureConfig): boolean {
   return config['snapshot.mode'] !== 'always' && config['snapshot.mode'] !== 'when_needed'
 }
