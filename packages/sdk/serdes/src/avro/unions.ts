@@ -33,7 +33,10 @@ export const branchesOf = memoize(({ branches }: AvroUnion) => {
     byTag,
     /** The branch of an optional type. */
     sole: nonNull.length === 1 ? nonNull[0] : undefined,
-    /** If two branches have the same JavaScript type, values name theirs: `{ [branch]: value }`. */
+    /**
+     * Whether two branches share a JavaScript type, so that a value must name its branch: `{
+     * [branch]: value }`.
+     */
     isAmbiguous: byTag.size < branches.length,
   }
 })

@@ -120,7 +120,7 @@ function ignoreLimit(error: Error): undefined {
   if (!(error.cause instanceof ResourceLimitError)) throw error
 }
 
-/** Errors lose their class in the sandbox. Their message already has its path. */
+/** Restores the class that an error loses in the sandbox. The message already includes the path. */
 function rethrowAs(type: new (message: string) => Error): (error: Error) => never {
   return (error) => {
     const { name, message } = error

@@ -51,7 +51,7 @@ function convert(
   traversal: Traversal,
 ): unknown {
   if (value === null || value === undefined) return value
-  // JSON.stringify would silently write these as null or {}.
+  // JSON.stringify would silently write a non-finite number as null, and a Map or Set as {}.
   if (
     (typeof value === 'number' && !Number.isFinite(value)) ||
     value instanceof Map ||

@@ -46,6 +46,7 @@ export function messagesIn(namespace: NamespaceBase): Type[] {
   return namespace.nestedArray.filter((child) => child instanceof protobuf.Type)
 }
 
+/** Yields the messages of a namespace at any depth, each before its nested ones. */
 export function* allMessages(namespace: NamespaceBase): Generator<Type> {
   for (const child of namespace.nestedArray) {
     if (child instanceof protobuf.Type) yield child

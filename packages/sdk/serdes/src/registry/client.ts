@@ -206,7 +206,7 @@ function pathOf(
   flags: Flags<string> = {},
 ): string {
   const encoded = segments.filter((segment) => segment !== undefined).map(encodeURIComponent)
-  // URL normalization would turn these into the path of a different resource.
+  // URL normalization would turn an empty, `.` or `..` segment into another resource's path.
   if (encoded.some((segment) => /^\.{0,2}$/.test(segment))) {
     throw new SchemaError('A subject must not be empty, "." or ".."')
   }
