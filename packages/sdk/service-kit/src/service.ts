@@ -183,7 +183,7 @@ export function listenerPort({ port, protocol }: URL): number {
 }
 
 function drain(app: HttpApp): Promise<unknown> {
-  // Otherwise a connection that is busy now would be kept alive after its response.
+  // Shorten keep-alive, or a connection that is busy now would stay open after its response.
   Object.assign(app.server, { keepAliveTimeout: 1, keepAliveTimeoutBuffer: 0 })
   return app.close()
 }

@@ -25,7 +25,7 @@ export class Session implements Caller {
     this.principal = principal
     this.client = client
     this.headers = { authorization }
-    // Each request in flight listens.
+    // Each request in flight adds an abort listener to the session's signal.
     setMaxListeners(0, this.signal)
   }
 

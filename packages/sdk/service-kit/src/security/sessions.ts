@@ -23,7 +23,7 @@ interface Entry {
   timer?: Timer
 }
 
-/** Each costs a connection and, with SCRAM, a key derivation. */
+/** Each login costs a connection and, with SCRAM, a key derivation. */
 const maxLoginsInFlight = 32
 
 /** The callers that have logged in. Idle ones expire, and the others are verified periodically. */
