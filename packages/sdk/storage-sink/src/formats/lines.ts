@@ -4,7 +4,7 @@ import { DataError } from '@naru/connect-api'
 import { type DataSchema, jsonWriter, type Value } from '@naru/data'
 import { bytesPerBuffer, type FileFormat } from './format.ts'
 
-// Both formats allow a file to be a concatenation of compressed blocks.
+// gzip and zstd both allow a file to be a concatenation of compressed blocks.
 const compressions = {
   none: { extension: '', compress: (block: Buffer) => block },
   gzip: { extension: '.gz', compress: gzipSync },

@@ -26,7 +26,7 @@ export function parquetFormat(codec: ParquetCodec): FileFormat {
   return {
     extension: `${codecs[codec].extension}.parquet`,
     hasSchema: true,
-    // One row group.
+    // Each block becomes one row group.
     blockBytes: 16 << 20,
     async open(schema) {
       if (schema?.type === 'struct') return new ParquetEncoder(schema, codec)
