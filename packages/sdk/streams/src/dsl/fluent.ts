@@ -260,7 +260,7 @@ export class KStream<K, V> {
 
 /**
  * The latest value of each key. A null value deletes its key, and bypasses predicates and mappers.
- * These and joiners must be pure, because they can run again. Errors are as in `KStream`.
+ * Predicates, mappers and joiners can run again, so they must be pure. Errors are as in `KStream`.
  */
 export class KTable<K, V> {
   readonly [flow]: TableFlow

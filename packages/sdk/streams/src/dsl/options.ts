@@ -17,7 +17,7 @@ export interface Named {
   readonly name?: string | undefined
 }
 
-/** Each defaults to the upstream serde while the type is unchanged, otherwise to the builder's. */
+/** A serde defaults to the upstream one while the type is unchanged, and else to the builder's. */
 export interface Serdes<K = unknown, V = unknown> {
   readonly keySerde?: Serde<NonNullable<K>> | undefined
   readonly valueSerde?: Serde<NonNullable<V>> | undefined

@@ -71,7 +71,7 @@ export class TableWriter implements UpdateBuffer {
     }
     const previous = this.#pending.get(id)
     const newData = isStored ? store.raw.entry(id).data : encodeNullable(store.values, value)
-    // Such a delete writes nothing, so the cache's budget would not bound its pending update.
+    // Deleting an absent row writes nothing, so the cache's budget would not bound its update.
     if (previous === undefined && oldData === null && newData === null) return
     this.#pending.set(id, {
       id,

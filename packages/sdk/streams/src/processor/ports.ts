@@ -50,11 +50,11 @@ export interface TaskOffset {
 
 export interface TaskMetrics {
   processedRecords: number
-  /** Dropped because their window had closed, counted once per window. */
+  /** Records dropped because their window had closed, counted once per window. */
   lateRecords: number
-  /** Dropped because the operator requires a non-null key or value. */
+  /** Records dropped because the operator requires a non-null key or value. */
   droppedRecords: number
-  /** Failed, and passed to the dead-letter topic or to `onError`. */
+  /** Records that failed, and were passed to the dead-letter topic or to `onError`. */
   failedRecords: number
 }
 

@@ -18,7 +18,7 @@ interface Settings {
   readonly standbyReplicas: number
   /** The changelog lag, in records, up to which an instance may take a task. Default: 10,000. */
   readonly acceptableRecoveryLag: number
-  /** Of internal topics. Default: -1, the cluster's default. */
+  /** The replication factor of internal topics. Default: -1, the cluster's default. */
   readonly replicationFactor: number
   /** Where to start in an input partition without a committed offset. Default: `earliest`. */
   readonly autoOffsetReset: 'earliest' | 'latest'

@@ -39,7 +39,7 @@ export async function ensureInternalTopics(
       await checkNotDeleted(client, name, created.topicId, config)
     else added.push(name)
   }
-  // Listed before they are created, so that a reset finds them even after a crash.
+  // List new topics before creating them, so that a reset finds them even after a crash.
   await updateManifest(client, applicationId, [
     ...added.map((name) => [name, { content: contentOf(plan, name) }] as const),
     ...unused.filter(([, { exists }]) => !exists).map(([name]) => [name, null] as const),

@@ -16,7 +16,7 @@ export interface ManifestEntry {
   readonly created?: { readonly topicId: string; readonly manifestId: string }
 }
 
-/** By internal topic, including those that have been deleted. */
+/** The manifest entries by internal topic, including topics that have been deleted. */
 export type Manifest = ReadonlyMap<string, ManifestEntry & { readonly exists: boolean }>
 
 export async function readManifest(client: Client, applicationId: string): Promise<Manifest> {

@@ -36,7 +36,7 @@ class LevelByteStore implements ByteStore {
       if (value === null) batch.del(this.#qualify(key))
       else batch.put(this.#qualify(key), value)
     }
-    // Otherwise a power failure could keep a checkpoint but lose an earlier batch.
+    // Without `sync`, a power failure could keep a checkpoint but lose an earlier batch.
     await batch.write({ sync: true })
   }
 

@@ -35,7 +35,7 @@ export interface Subtopology {
 /** A topology bound to an application ID. All topic names are those in the cluster. */
 export interface TopologyPlan {
   readonly subtopologies: readonly Subtopology[]
-  /** Each is a copy of all partitions of its `topic`, maintained with `StateStore.restore`. */
+  /** Each global store copies all partitions of its `topic`, with `StateStore.restore`. */
   readonly globalStores: readonly PlannedStore[]
   /** The source topics that the application does not create, without those of global stores. */
   readonly inputTopics: readonly string[]
