@@ -30,7 +30,7 @@ export class ConnectionLogin {
   readonly #options: ConnectionLoginOptions
   #state: State = { name: 'unauthenticated' }
   #isPending = false
-  /** Those of the first login, which a re-authentication must not change. */
+  /** The mechanism and principal of the first login, which a re-authentication must not change. */
   #mechanism: string | undefined
   #principal: Principal | undefined
   #expiresAtMs = Number.POSITIVE_INFINITY
