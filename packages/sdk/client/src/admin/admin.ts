@@ -72,8 +72,10 @@ export class Admin {
   }
 
   /**
-   * Omit `partitions` or `replicas`, or pass -1, to use the cluster default. Waits for a new
-   * cluster's brokers to register.
+   * Creates a topic, and resolves with its partition count and replication factor. Omit
+   * `partitions` or `replicas`, or pass -1, to use the cluster default. Waits for a new cluster's
+   * brokers to register. Rejects with TOPIC_ALREADY_EXISTS if the name is taken, and with
+   * INVALID_REPLICATION_FACTOR if the cluster has too few brokers.
    */
   createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicSize> {
     return createTopic(this.#cluster, name, options)
