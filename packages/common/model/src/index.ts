@@ -48,12 +48,14 @@ export { groupConfigKeys, validateGroupConfig } from './group-config.ts'
 export type { NodeId, TopicId, TopicPartition } from './ids.ts'
 export { topicIdFromBytes, topicIdToBytes, topicPartitionKey, zeroTopicId } from './ids.ts'
 export { maxBatchBytes } from './limits.ts'
-export type { MirrorState } from './mirror.ts'
+export type { MirrorState, MirrorTruncation } from './mirror.ts'
 export {
   mirrorAppendLimits,
   mirrorStateConfig,
   mirrorStates,
   mirrorTransactionalId,
+  mirrorTruncationConfig,
+  parseMirrorTruncations,
 } from './mirror.ts'
 export type { NaruErrorEntry, NaruErrorName } from './naru-errors.ts'
 export { naruErrors } from './naru-errors.ts'

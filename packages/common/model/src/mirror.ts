@@ -2,10 +2,29 @@
 
 export const mirrorStateConfig = 'naru.mirror.state'
 
-/** A mirror topic passes through these states in order. Only `none` accepts ordinary writes. */
-export const mirrorStates = ['mirroring', 'promoting', 'none'] as const
+/** A mirror topic cycles through these states in order. Only `none` accepts ordinary writes. */
+export const mirrorStates = ['mirroring', 'promoting', 'none', 'demoting'] as const
 
 export type MirrorState = (typeof mirrorStates)[number]
+
+/**
+ * Where the logs of a demoted topic end. A request lists the offset of each partition, and the
+ * controller stores `OFFSET:LEADER_EPOCH` for each.
+ */
+export const mirrorTruncationConfig = 'naru.mirror.truncation'
+
+/** A replica must discard its records from `offset` on, unless it has reached `leaderEpoch`. */
+export interface MirrorTruncation {
+  readonly offset: bigint
+  readonly leaderEpoch: number
+}
+
+/** Parses the stored value of {@link mirrorTruncationConfig}. The index is the partition. */
+export function parseMirrorTruncations(value: string): MirrorTruncation[] {
+  return Array.from(value.matchAll(/(\d+):(\d+)/g), ([, offset = '', leaderEpoch]) => {
+    return { offset: BigInt(offset), leaderEpoch: Number(leaderEpoch) }
+  })
+}
 
 /** A Produce request with this transactional id is a mirror append, not a transaction. */
 export const mirrorTransactionalId = '__naru_mirror'

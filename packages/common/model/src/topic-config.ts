@@ -7,7 +7,12 @@ import {
   validateConfigValue,
 } from './config-key.ts'
 import { maxBatchBytes } from './limits.ts'
-import { type MirrorState, mirrorStateConfig, mirrorStates } from './mirror.ts'
+import {
+  type MirrorState,
+  mirrorStateConfig,
+  mirrorStates,
+  mirrorTruncationConfig,
+} from './mirror.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
 
 export interface TopicConfigKey extends ConfigKey {
@@ -255,6 +260,14 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     documentation: 'Set by `naru mirror`. The topic is read-only unless the value is `none`.',
   },
   {
+    name: mirrorTruncationConfig,
+    type: 'string',
+    default: '',
+    synonym: '',
+    effect: 'supported',
+    documentation: 'Set by `naru mirror reverse`: where each partition was truncated.',
+  },
+  {
     name: 'preallocate',
     type: 'boolean',
     default: 'false',
@@ -407,11 +420,15 @@ export interface TopicConfig {
   readonly throttledLeaders: ThrottledReplicas
   readonly throttledFollowers: ThrottledReplicas
   readonly mirrorState: MirrorState
+  /** Unparsed, because it is as long as the topic has partitions. */
+  readonly mirrorTruncations: string
 }
 
 /** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
 export function parseTopicConfig(setting: (name: string) => string): TopicConfig {
-  const policies = listOf(setting('cleanup.policy'))
+  const mirrorState = setting(mirrorStateConfig) as MirrorState
+  // A topic that is being demoted holds the only copy of the records that are yet to be saved.
+  const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
   const compaction = policies.includes('compact') ? parseCompaction(setting) : undefined
   return {
@@ -435,7 +452,8 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
     fileDeleteDelayMs: Number(setting('file.delete.delay.ms')),
     throttledLeaders: parseThrottledReplicas(setting('leader.replication.throttled.replicas')),
     throttledFollowers: parseThrottledReplicas(setting('follower.replication.throttled.replicas')),
-    mirrorState: setting(mirrorStateConfig) as MirrorState,
+    mirrorState,
+    mirrorTruncations: setting(mirrorTruncationConfig),
   }
 }
 

@@ -195,7 +195,10 @@ export class Client implements AsyncDisposable {
     return writeBatch(this.#cluster, target, batch)
   }
 
-  /** Appends batches at their own offsets to a mirror topic of a Naru cluster. */
+  /**
+   * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches, waits
+   * until a partition that is being demoted has committed its last record.
+   */
   writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
     return writeMirrored(this.#cluster, target, batches)
   }

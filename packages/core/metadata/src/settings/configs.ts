@@ -3,6 +3,7 @@ import {
   isError,
   kafkaErrors,
   mirrorStateConfig,
+  mirrorTruncationConfig,
   type Result,
   resourceTypes,
   topicConfigKey,
@@ -15,7 +16,11 @@ import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { validateRequiredConfig } from '../topics/coordinator-topics.ts'
-import { validateMirrorState } from '../topics/mirror-state.ts'
+import {
+  completesDemotion,
+  resolveTruncations,
+  validateMirrorState,
+} from '../topics/mirror-state.ts'
 import { topicDefault } from './broker-settings.ts'
 import { applyOperation, type ConfigChange } from './setting-changes.ts'
 
@@ -66,7 +71,9 @@ export function decideTopicConfig(
       value,
     })
   }
-  return [...records, ...changedPartitions(image, { topic: request.topic, records }, settings)]
+  const resolved = resolveTruncations(image, request.topic, records)
+  if (isError(resolved)) return resolved
+  return [...resolved, ...changedPartitions(image, { topic: request.topic, records }, settings)]
 }
 
 /** Changes partitions whose state depends on a setting. */
@@ -84,10 +91,12 @@ function changedPartitions(
   const isMinIsrChange = isAltered('min.insync.replicas')
   // Only clears `isFlushed`. Setting it requires the leader to confirm that all data is flushed.
   const isNoLongerFlushed = isAltered('naru.flush') && settingOf('naru.flush') !== 'ack'
-  if (!isMinIsrChange && !isNoLongerFlushed) return []
+  // Truncation invalidates the acknowledgements of all replicas.
+  const isWiped = completesDemotion(image, topic, records)
+  if (!isMinIsrChange && !isNoLongerFlushed && !isWiped) return []
   const minIsrSetting = Number(settingOf('min.insync.replicas'))
   const context = { ...changeContext(image, topic, { settings }), minIsrSetting }
-  const change = isNoLongerFlushed ? { isMinIsrChange, isFlushed: false } : { isMinIsrChange }
+  const change = { isMinIsrChange, isWiped, ...(isNoLongerFlushed && { isFlushed: false }) }
   const partitions = image.topics.get(topic)?.partitions ?? []
   return partitions.flatMap((before) => {
     const after = applyPartitionChange(before, change, context)
@@ -103,7 +112,11 @@ export function toIncrementalChanges(
 ): ConfigChange[] {
   const overrides = image.configs.get(configKey(resourceTypes.topic, topic))
   // Promotion is never implicit.
-  const names = new Set([mirrorStateConfig, ...configs.map(({ name }) => name)])
+  const names = new Set([
+    mirrorStateConfig,
+    mirrorTruncationConfig,
+    ...configs.map(({ name }) => name),
+  ])
   const removed = [...(overrides?.keys() ?? [])].filter((name) => !names.has(name))
   return [
     ...configs.map(({ name, value }): ConfigChange => ({ name, operation: 'set', value })),

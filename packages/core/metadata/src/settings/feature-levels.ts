@@ -68,6 +68,10 @@ export function validateMirrorsEnabled(image: MetadataImage): KafkaError | undef
   return validateLevel(image, mirrorsLevel, 'Mirror topics')
 }
 
+export function validateDemotionEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, recoveryLevel, 'Reversed mirrors')
+}
+
 export function validateScalingEnabled(image: MetadataImage): KafkaError | undefined {
   return validateLevel(image, scalingLevel, 'Cordons and reassignment throttles')
 }

@@ -5,7 +5,7 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { mirrorStateOf } from '../topics/mirror-state.ts'
+import { mirrorStateOf, usesDemotion } from '../topics/mirror-state.ts'
 import {
   mirrorsLevel,
   naruVersion,
@@ -73,6 +73,9 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
     if (image.recovery !== undefined) return 'older brokers cannot join a recovered quorum'
     const [pendingId] = image.pendingVoters.keys()
     if (pendingId !== undefined) return `node ${pendingId} has not regained its vote yet`
+    const topic = image.topics.keys().find((entry) => usesDemotion(image, entry))
+    if (topic !== undefined)
+      return `older brokers cannot truncate topic ${topic}; promote it, and delete its naru.mirror.truncation`
   }
   if (name === naruVersion && level < mirrorsLevel) {
     const topic = image.topics.keys().find((entry) => mirrorStateOf(image, entry) !== 'none')

@@ -1,5 +1,11 @@
-import { mirrorStateConfig as name, upgradeTypes } from '@naru/model'
+import {
+  mirrorStateConfig as name,
+  resourceTypes,
+  mirrorTruncationConfig as truncation,
+  upgradeTypes,
+} from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
+import { configKey } from '../image.ts'
 import { toIncrementalChanges } from '../settings/configs.ts'
 import { TestCluster } from '../testing/cluster.ts'
 
@@ -8,18 +14,22 @@ beforeEach(() => {
   cluster = new TestCluster(1)
 })
 
-const change = (value: string | null) =>
+const alter = (configs: Record<string, string | null>) =>
   cluster.errorOf({
     type: 'alterTopicConfig',
     topic: 'orders',
-    changes: [{ name, operation: value === null ? 'delete' : 'set', value }],
+    changes: Object.entries(configs).map(([name, value]) => {
+      return { name, operation: value === null ? 'delete' : 'set', value }
+    }),
     validateOnly: false,
   })
 
-const downgrade = () =>
+const change = (value: string | null) => alter({ [name]: value })
+
+const downgrade = (level = 4) =>
   cluster.errorOf({
     type: 'updateFeatures',
-    updates: [{ name: 'naru.version', level: 4, upgradeType: upgradeTypes['safe-downgrade'] }],
+    updates: [{ name: 'naru.version', level, upgradeType: upgradeTypes['safe-downgrade'] }],
     validateOnly: false,
   })
 
@@ -46,4 +56,33 @@ it('requires naru.version 5 for as long as a mirror topic exists', () => {
 it('rejects a mirror topic below naru.version 5', () => {
   downgrade()
   expect(() => cluster.topic([1], { [name]: 'mirroring' })).toThrow(/INVALID_CONFIG|naru.version 5/)
+})
+
+it('truncates a demoted topic in new leader epochs, and at no other time', () => {
+  cluster.topic([1])
+  const truncate = (value: string) => alter({ [name]: 'mirroring', [truncation]: value })
+  expect(truncate('5')).toBe('INVALID_CONFIG')
+  expect(change('demoting')).toBeUndefined()
+  const rejected = [change('mirroring'), change(null), truncate('5,5'), truncate('5:0')]
+  expect([...rejected, alter({ [truncation]: '5' })]).toEqual(Array(5).fill('INVALID_CONFIG'))
+  expect(truncate('5')).toBeUndefined()
+  const [{ leaderEpoch } = { leaderEpoch: -1 }] =
+    cluster.image.topics.get('orders')?.partitions ?? []
+  expect(leaderEpoch).toBe(1)
+  const configs = cluster.image.configs.get(configKey(resourceTypes.topic, 'orders'))
+  expect(configs?.get(truncation)).toBe('5:1')
+  expect([truncate('0'), alter({ [truncation]: null })]).toEqual(Array(2).fill('INVALID_CONFIG'))
+  expect(toIncrementalChanges(cluster.image, 'orders', [])).toEqual([])
+})
+
+it('requires naru.version 6 from a demotion until its truncation is deleted', () => {
+  cluster.topic([1])
+  change('demoting')
+  expect(downgrade(5)).toBe('INVALID_UPDATE_VERSION')
+  alter({ [name]: 'mirroring', [truncation]: '0' })
+  change('promoting')
+  change(null)
+  expect(downgrade(5)).toBe('INVALID_UPDATE_VERSION')
+  expect([alter({ [truncation]: null }), downgrade(5)]).toEqual([undefined, undefined])
+  expect(change('demoting')).toBe('INVALID_CONFIG')
 })

@@ -1,39 +1,109 @@
-/** The rules for changing `naru.mirror.state`. */
+/** The rules for changing `naru.mirror.state` and `naru.mirror.truncation`. */
 import {
   isInternalTopic,
   type KafkaError,
   kafkaErrors,
   type MirrorState,
   mirrorStateConfig,
-  mirrorStates,
+  mirrorTruncationConfig,
+  type Result,
   resourceTypes,
 } from '@naru/model'
 import { configKey, type MetadataImage } from '../image.ts'
-import { validateMirrorsEnabled } from '../settings/feature-levels.ts'
+import type { RecordOf } from '../records/records.ts'
+import { validateDemotionEnabled, validateMirrorsEnabled } from '../settings/feature-levels.ts'
+
+type ConfigRecord = RecordOf<'config'>
+
+/** `demoting` to `promoting` abandons a demotion. */
+const nextStates: Record<MirrorState, readonly string[]> = {
+  mirroring: ['promoting'],
+  promoting: ['none'],
+  none: ['demoting'],
+  demoting: ['mirroring', 'promoting'],
+}
+
+/** The limit of a string in Kafka's protocol, in which configs are described. */
+const maxValueLength = 32_767
 
 export function mirrorStateOf(image: MetadataImage, topic: string): MirrorState {
-  const configs = image.configs.get(configKey(resourceTypes.topic, topic))
-  return (configs?.get(mirrorStateConfig) ?? 'none') as MirrorState
+  return (overrideOf(image, topic, mirrorStateConfig) ?? 'none') as MirrorState
+}
+
+/** Whether brokers below `recoveryLevel` would mishandle the topic. */
+export function usesDemotion(image: MetadataImage, topic: string): boolean {
+  const truncations = overrideOf(image, topic, mirrorTruncationConfig)
+  return mirrorStateOf(image, topic) === 'demoting' || truncations !== null
 }
 
 /**
- * Only a new topic can become a mirror topic, because its log must be a copy of the source's. It
- * cannot skip `promoting`, in which the source's producer state is discarded.
+ * The log of a mirror topic must be a copy of the source's, so the topic is either new or passes
+ * through `demoting`. It cannot skip `promoting`, in which the source's producer state is discarded.
  */
 export function validateMirrorState(
   image: MetadataImage,
   topic: string,
   { name, value }: { readonly name: string; readonly value: string | null },
 ): KafkaError | undefined {
+  const isNew = !image.topics.has(topic)
+  if (name === mirrorTruncationConfig && isNew) return invalid(`A new topic cannot have ${name}`)
   if (name !== mirrorStateConfig) return undefined
-  const disabled = value === null ? undefined : validateMirrorsEnabled(image)
-  if (disabled !== undefined) return kafkaErrors.INVALID_CONFIG.withMessage(disabled.message)
+  const validateEnabled = value === 'demoting' ? validateDemotionEnabled : validateMirrorsEnabled
+  const disabled = value === null ? undefined : validateEnabled(image)
+  if (disabled !== undefined) return invalid(disabled.message)
   const current = mirrorStateOf(image, topic)
-  const isNew = !image.topics.has(topic) && !isInternalTopic(topic)
-  const next = isNew ? mirrorStates[0] : mirrorStates[mirrorStates.indexOf(current) + 1]
+  const allowed = isInternalTopic(topic) ? [] : isNew ? ['mirroring'] : nextStates[current]
   const requested = value ?? 'none'
-  if (requested === current || requested === next) return undefined
-  return kafkaErrors.INVALID_CONFIG.withMessage(
+  if (requested === current || allowed.includes(requested)) return undefined
+  return invalid(
     `Cannot change ${name} of topic ${topic} from ${current} to ${requested}; use naru mirror`,
   )
+}
+
+/** Whether `records` complete a demotion, which starts a new leader epoch in every partition. */
+export function completesDemotion(
+  image: MetadataImage,
+  topic: string,
+  records: readonly ConfigRecord[],
+): boolean {
+  const state = records.find(({ name }) => name === mirrorStateConfig)?.value
+  return state === 'mirroring' && mirrorStateOf(image, topic) === 'demoting'
+}
+
+/**
+ * Validates a change of `naru.mirror.truncation`, which accompanies the completion of a demotion,
+ * and adds the new leader epochs to it.
+ */
+export function resolveTruncations(
+  image: MetadataImage,
+  topic: string,
+  records: readonly ConfigRecord[],
+): Result<readonly ConfigRecord[]> {
+  const partitions = image.topics.get(topic)?.partitions ?? []
+  const change = records.find(({ name }) => name === mirrorTruncationConfig)
+  const subject = `${mirrorTruncationConfig} of topic ${topic}`
+  if (!completesDemotion(image, topic, records)) {
+    if (change === undefined || change.value === overrideOf(image, topic, change.name))
+      return records
+    if (change.value !== null) return invalid(`Cannot change ${subject}; use naru mirror reverse`)
+    // Every replica in the ISR has the promotion markers, and so has been truncated.
+    const isInSync = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
+    if (isInSync && mirrorStateOf(image, topic) === 'none') return records
+    return invalid(`Cannot delete ${subject} until it is promoted and all replicas are in sync`)
+  }
+  const offsets = change?.value?.split(',') ?? []
+  if (offsets.length !== partitions.length || !offsets.every((offset) => /^\d{1,16}$/.test(offset)))
+    return invalid(`${subject} must list ${partitions.length} offsets; use naru mirror reverse`)
+  const value = partitions.map(({ leaderEpoch }, i) => `${offsets[i]}:${leaderEpoch + 1}`).join()
+  if (value.length > maxValueLength)
+    return invalid(`${subject} must have <= ${maxValueLength} characters, got ${value.length}`)
+  return records.map((record) => (record === change ? { ...record, value } : record))
+}
+
+function overrideOf(image: MetadataImage, topic: string, name: string): string | null {
+  return image.configs.get(configKey(resourceTypes.topic, topic))?.get(name) ?? null
+}
+
+function invalid(message: string): KafkaError {
+  return kafkaErrors.INVALID_CONFIG.withMessage(message)
 }

@@ -14,6 +14,7 @@ export interface PromotionPorts {
 
 /** Below the default request timeout of clients. */
 const timeoutMs = 20_000
+const readOnlyStates = ['mirroring', 'promoting', 'demoting']
 
 /**
  * If `changes` would make a mirror topic writable, first commits the promotion markers in all of
@@ -44,6 +45,6 @@ export async function preparePromotion(
 }
 
 function mayAllowWrites({ name, operation, value }: ConfigChange): boolean {
-  const isReadOnly = operation === 'set' && (value === 'mirroring' || value === 'promoting')
+  const isReadOnly = operation === 'set' && readOnlyStates.includes(value?.trim() ?? '')
   return name === mirrorStateConfig && !isReadOnly
 }

@@ -34,6 +34,9 @@ export function appendFromClient(
   const leaderReplica = writableLeader(replica, acks)
   if (isError(leaderReplica)) return leaderReplica
   if (isError(prepared)) return prepared
+  // The topic may have been demoted while the batch was being validated.
+  const readOnly = rejectIfMirrored(replica)
+  if (readOnly !== undefined) return readOnly
   const sequenceCheck = replica.state.producers.check(prepared.header)
   if (isError(sequenceCheck)) return sequenceCheck
   if (sequenceCheck.kind !== 'duplicate') {
@@ -65,7 +68,9 @@ export function appendFromCoordinator(
 export function appendMarker(replica: LocalReplica, marker: TransactionMarker): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
-  const rejection = rejectIfMirrored(replica) ?? replica.state.producers.checkMarker(marker)
+  // The transactions that were open when a demotion began may still end.
+  const readOnly = replica.config.mirrorState === 'demoting' ? undefined : rejectIfMirrored(replica)
+  const rejection = readOnly ?? replica.state.producers.checkMarker(marker)
   if (rejection !== undefined) return rejection
   const { directory, log, deps } = replica
   const nowMs = deps.clock.now()

@@ -17,6 +17,7 @@ import { type PartitionLeader, Verifications } from '@naru/partition'
 import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
 import type { BatchStreamer } from './batch-streamer.ts'
+import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
 import { deleteRecordsBefore } from './record-deletion.ts'
@@ -87,6 +88,8 @@ export class LocalReplica {
   #isRetained = false
   #isRemoved = false
   #opening: Promise<void> | undefined
+  /** The truncation of a demoted topic, during which the replica has no role. */
+  #demotion: Promise<void> | undefined
   readonly #watchers = new Set<() => void>()
 
   constructor(options: {
@@ -217,6 +220,7 @@ export class LocalReplica {
     await this.#opening
     // Wait for any truncation that was started as a follower.
     await this.#followerReplica?.pendingChange
+    await this.#demotion
     return this.#leaderReplica?.core
   }
 
@@ -350,7 +354,7 @@ export class LocalReplica {
   #transition(): void {
     const assignment = this.#assignment
     if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
-    if (this.#isSuspended) return
+    if (this.#isSuspended || this.#demotion !== undefined) return
     const previous = this.#followerReplica
     if (previous !== undefined) {
       if (!previous.isClosed) return
@@ -361,10 +365,27 @@ export class LocalReplica {
       this.#highWatermark = previous.core.highWatermark
       this.#followerReplica = undefined
     }
+    if (this.#leaderReplica === undefined && this.#beginDemotion(assignment)) return
     const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
     else if (assignment.leader >= 0) this.#makeFollower(start)
+  }
+
+  /** Returns true if the log must be truncated before the replica can take a role. */
+  #beginDemotion(assignment: PartitionAssignment): boolean {
+    const endOffset = demotedEndOffset(this, assignment)
+    if (endOffset === undefined) return false
+    // A compacted replica restarts empty, so the new epoch must establish what is committed.
+    this.#highWatermark = 0n
+    const { logStartOffset, logEndOffset } = this.log
+    // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
+    if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
+    this.#demotion = truncateDemoted(this, endOffset).then(() => {
+      this.#demotion = undefined
+      this.#transition()
+    })
+    return true
   }
 
   #makeLeader(start: RoleStart): void {

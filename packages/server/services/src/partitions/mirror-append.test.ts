@@ -13,7 +13,7 @@ import {
   readBatchHeader,
   withCompression,
 } from '@naru/records'
-import { beforeEach, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { type ProduceResult, produce } from '../records/produce.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 import { TestLog } from '../testing/test-log.ts'
@@ -21,12 +21,12 @@ import { appendMarker } from './leader-append.ts'
 import type { LocalReplica } from './local-replica.ts'
 import { appendPromotionMarkers } from './mirror-append.ts'
 
+const alone = { ...assignment, leader: 1, replicas: [1], isr: [1] }
 let clock: SimulatedClock
 let replica: LocalReplica
 
 beforeEach(async () => {
   clock = new SimulatedClock()
-  const alone = { ...assignment, leader: 1, replicas: [1], isr: [1] }
   replica = (await clock.drive(startReplica(clock, alone))).replica
   enter('mirroring')
 })
@@ -117,7 +117,6 @@ it('bounds the segments that the timestamps of one append can roll', async () =>
 })
 
 it.each<[string, () => Buffer[]]>([
-  ['no batch', () => []],
   ['a gap', () => [batch(0n), batch(2n)]],
   ['a partial batch', () => [batch(0n), batch(1n).subarray(0, 62)]],
   ['a corrupt batch', () => [batch(0n), batch(1n).fill(1, 65)]],
@@ -189,4 +188,46 @@ it('retains the producer reset marker through compaction', async () => {
   const request = { offset: 1n, upTo: 2n, maxBytes: 1, minOneBatch: true }
   const header = readBatchHeader(await test.clock.drive(test.log.read(request)))
   expect(header).toMatchObject({ producerId: producerResetMarker.producerId, recordCount: 1 })
+})
+
+describe('a demotion', () => {
+  const barrier = async () => (await send(Buffer.alloc(0), true)).error.name
+
+  async function assign(leaderEpoch: number, offset: bigint): Promise<bigint> {
+    const truncation = { offset, leaderEpoch: 5 }
+    replica.applyAssignment({ ...alone, leaderEpoch, truncation })
+    await clock.drive(replica.open())
+    return replica.log.logEndOffset
+  }
+
+  it('lets open transactions end, and passes the barrier only once writes are rejected', async () => {
+    await mirror(batch(0n, inTransaction(7n)))
+    expect(await barrier()).toBe('POLICY_VIOLATION')
+    enter('none')
+    expect(await barrier()).toBe('LEADER_NOT_AVAILABLE')
+    enter('demoting')
+    expect(await barrier()).toBe('NONE')
+    expect((await send(batch(0n), false)).error.name).toBe('POLICY_VIOLATION')
+    expect(await mirror(batch(1n))).toBe('POLICY_VIOLATION')
+    const commit = { ...from(7n), isCommit: true, coordinatorEpoch: 7, transactionVersion: 1 }
+    expect(appendMarker(replica, commit)).toMatchObject({ endOffset: 2n })
+  })
+
+  it('truncates committed records and their markers once, in the new leader epoch', async () => {
+    await mirror(batch(0n), batch(1n, inTransaction(7n)), marker(2n, 7n, true), batch(3n))
+    expect(await assign(4, 2n)).toBe(4n)
+    expect(await assign(5, 2n)).toBe(2n)
+    expect(replica.lastStableOffset).toBe(1n)
+    expect(await mirror(marker(2n, 7n, false), batch(3n))).toBe('NONE')
+    expect(await assign(6, 2n)).toBe(4n)
+    expect(replica.lastStableOffset).toBe(4n)
+  })
+
+  it('truncates a log whose records have all been deleted', async () => {
+    await mirror(batch(0n), batch(1n))
+    await clock.drive(replica.deleteRecords(2n))
+    enter('demoting')
+    expect(await barrier()).toBe('NONE')
+    expect([await assign(5, 0n), replica.log.logStartOffset]).toEqual([0n, 0n])
+  })
 })

@@ -6,6 +6,7 @@ import {
   baseOffsetAt,
   contentWithin,
   encodeMarker,
+  fillerBatch,
   mirroredRecordScanner,
   producerResetMarker,
   readBatchHeader,
@@ -21,7 +22,7 @@ export async function prepareMirroredBatches(
   { deps: { streamer } }: LocalReplica,
   bytes: Buffer,
 ): Promise<Result<Buffer[]>> {
-  const batches = validateMirroredBatches(bytes)
+  const batches = bytes.length === 0 ? [] : validateMirroredBatches(bytes)
   if (isError(batches)) return batches
   for (const batch of batches) {
     if (streamer.slicer.shouldYield()) await streamer.slicer.yield()
@@ -43,7 +44,8 @@ export async function prepareMirroredBatches(
 
 /**
  * Appends batches unchanged, provided that they start at the log end offset. Retries and zombie
- * workers therefore cannot duplicate or reorder records.
+ * workers therefore cannot duplicate or reorder records. An append without batches is the barrier
+ * of a demotion.
  */
 export function appendFromMirror(
   replica: LocalReplica,
@@ -51,6 +53,7 @@ export function appendFromMirror(
 ): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, -1)
   if (isError(leaderReplica)) return leaderReplica
+  if (!isError(batches) && batches.length === 0) return appendBarrier(replica, leaderReplica)
   if (replica.config.mirrorState !== 'mirroring')
     return kafkaErrors.POLICY_VIOLATION.withMessage(unexpectedState(replica, 'mirroring'))
   if (isError(batches)) return batches
@@ -76,6 +79,22 @@ export function appendPromotionMarkers(replica: LocalReplica): Result<AppendInfo
     return error.withMessage(unexpectedState(replica, 'promoting'))
   }
   return appendAll(replica, leaderReplica, promotionMarkers(replica))
+}
+
+/** Once it is acknowledged, every record that the partition will ever accept is committed. */
+function appendBarrier(replica: LocalReplica, leaderReplica: LeaderReplica): Result<AppendInfo> {
+  const { mirrorState } = replica.config
+  if (mirrorState !== 'demoting') {
+    // A leader that is still writable lags behind the metadata, so the sender must retry.
+    const { LEADER_NOT_AVAILABLE, POLICY_VIOLATION } = kafkaErrors
+    const error = mirrorState === 'none' ? LEADER_NOT_AVAILABLE : POLICY_VIOLATION
+    return error.withMessage(unexpectedState(replica, 'demoting'))
+  }
+  const { logStartOffset, logEndOffset: baseOffset } = replica.log
+  // Without a batch, a replica could not tell whether its log predates the truncation.
+  const needsBatch = baseOffset > 0n && baseOffset === logStartOffset
+  const filler = fillerBatch({ baseOffset, lastOffsetDelta: 0, leaderEpoch: -1 })
+  return appendAll(replica, leaderReplica, needsBatch ? [filler] : [])
 }
 
 function unexpectedState({ topic, config }: LocalReplica, expected: MirrorState): string {

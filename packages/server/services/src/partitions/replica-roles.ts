@@ -2,7 +2,7 @@
 import { type Clock, clamp, type Logger } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import { recoveryEpochGap } from '@naru/metadata'
-import type { NodeId, TopicId } from '@naru/model'
+import type { MirrorTruncation, NodeId, TopicId } from '@naru/model'
 import {
   type BrokersView,
   PartitionFollower,
@@ -18,6 +18,8 @@ export interface PartitionAssignment extends PartitionRegistration {
   readonly leader: NodeId
   readonly elr?: readonly NodeId[]
   readonly addingReplicas?: readonly NodeId[]
+  /** Set if the topic has been demoted to a mirror topic. */
+  readonly truncation?: MirrorTruncation | undefined
 }
 
 export interface RoleDependencies {

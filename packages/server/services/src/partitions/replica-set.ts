@@ -9,6 +9,7 @@ import {
 import {
   kafkaErrors,
   type NodeId,
+  parseMirrorTruncations,
   type TopicConfig,
   type TopicId,
   topicPartitionKey,
@@ -123,18 +124,20 @@ export class ReplicaSet {
   }
 
   async ensureReplicas(topic: TopicImage, claimed: Set<Log>): Promise<void> {
-    const { nodeId } = this.#options
+    const { nodeId, configOf } = this.#options
     const replicas = this.#replicas.get(topic.name) ?? []
     this.#replicas.set(topic.name, replicas)
     this.#topicIds.set(topic.name, topic.topicId)
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
+    // Read together with the leader epochs: `replica.config` may be older than they are.
+    const truncations = parseMirrorTruncations(configOf(topic.name).mirrorTruncations)
     await forEachParallel(assigned, parallelLogs, async (partition) => {
       const { partition: number } = partition
       if (this.#isInWrongDirectory(replicas[number], partition))
         await this.#removeReplica(replicas, number)
       const replica = replicas[number] ?? (await this.#create(topic, partition))
       if (replica === undefined) return
-      replica.applyAssignment(this.#assignmentOf(partition))
+      replica.applyAssignment({ ...this.#assignmentOf(partition), truncation: truncations[number] })
       replicas[number] = replica
       claimed.add(replica.log)
       if (partition.replicas.length > 1) this.#loader.add(replica)

@@ -1,0 +1,34 @@
+/** A replica's part in demoting a topic to a mirror topic. See docs/internals/MIRRORING.md. */
+import { sleep } from '@naru/base'
+import { LogDirectoryError } from '@naru/log'
+import type { LocalReplica } from './local-replica.ts'
+import type { PartitionAssignment } from './replica-roles.ts'
+
+const retryBackoffMs = 1000
+
+/**
+ * The offset to which a demotion has truncated the partition, if the replica has no later leader
+ * epoch. A replica truncates its log before it enters that epoch, so one that has entered it is done.
+ */
+export function demotedEndOffset(
+  { state }: LocalReplica,
+  { truncation, leaderEpoch }: PartitionAssignment,
+): bigint | undefined {
+  if (truncation === undefined || leaderEpoch < truncation.leaderEpoch) return undefined
+  return (state.epochs.latest ?? -1) < truncation.leaderEpoch ? truncation.offset : undefined
+}
+
+/** Durably truncates the log. After an I/O error, resolves when it is time for another attempt. */
+export async function truncateDemoted(
+  { log, directory, deps }: LocalReplica,
+  endOffset: bigint,
+): Promise<void> {
+  const { logEndOffset: previousEndOffset } = log
+  try {
+    await directory.truncate(log, endOffset)
+    deps.logger.info('replica-demoted', { log: log.name, previousEndOffset, endOffset })
+  } catch (error) {
+    if (!(error instanceof LogDirectoryError)) throw error
+    await sleep(deps.clock, retryBackoffMs)
+  }
+}
