@@ -1,17 +1,28 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
 import { max } from '@naru/base'
-import type { Client, FetchedBatches, Producer, Transaction } from '@naru/client'
-import type { RecordHeader, StoredRecord } from '@naru/records'
+import type { Client, FetchedBatches, Producer, TopicConfigEntry, Transaction } from '@naru/client'
+import { type CompressionType, maxDecompressedBytes, type RecordHeader, type StoredRecord } from '@naru/records'
 import { deletedError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { shardOf } from '../shards.ts'
 import { type Checkpoint, partitionKey, stateTopic } from '../store.ts'
+import { changesToAccept } from '../sync/topic-configs.ts'
 import { addRecord } from './offset-runs.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
 const transactionTimeoutMs = 30_000
 const maxBatchBytes = 128 << 10
+/** Uncompressed, a larger record might exceed the request size limit of the target's brokers. */
+const maxUncompressedBytes = 32 << 20
+
+/** The state of one partition, until its first failure. */
+interface Progress {
+  readonly at: MirroredPartition
+  readonly checkpoint: Checkpoint
+  /** Of the target topic, when they were last read. */
+  configs: readonly TopicConfigEntry[]
+}
 
 type Write = (transaction: Transaction) => Promise<void>
 
@@ -21,12 +32,22 @@ type Write = (transaction: Transaction) => Promise<void>
  */
 class ShardWriter {
   readonly producer: Producer
+  readonly compression: CompressionType
   readonly ready: Promise<void>
   failure: { readonly error: unknown } | undefined
   #next: { readonly writes: Write[]; readonly done: Promise<void> } | undefined
 
-  constructor(producer: Producer) {
+  constructor(target: Client, transactionalId: string, compression: CompressionType) {
+    const producer = target.producer({
+      transactionalId,
+      transactionTimeoutMs,
+      compression,
+      allowAutoTopicCreation: false,
+      // Admits any record. Each partition has only one batch in the buffer at a time.
+      bufferMemory: 2 * maxDecompressedBytes,
+    })
     this.producer = producer
+    this.compression = compression
     this.ready = this.#guard(() => producer.initTransactions())
   }
 
@@ -65,13 +86,15 @@ export class PrefixedCopy implements CopyStrategy {
   readonly isolationLevel = 'read_committed'
   readonly #context: WorkerContext
   readonly #writers = new Map<number, ShardWriter>()
+  #compression: CompressionType
 
   constructor(context: WorkerContext) {
     this.#context = context
+    this.#compression = context.compression
   }
 
   async resume(at: MirroredPartition, _: Client, sourceStart: bigint): Promise<PartitionCopy> {
-    const { store } = this.#context
+    const { store, target } = this.#context
     const writer = this.#writerOf(at)
     // The checkpoint is final once the previous owner is fenced and its transaction has ended.
     await writer.ready
@@ -80,13 +103,15 @@ export class PrefixedCopy implements CopyStrategy {
     const checkpoint = structuredClone(
       store.checkpoints.get(partitionKey(at.link, at.partition)) ?? initial,
     )
+    const configs = await target.admin.describeTopicConfigs(at.link.targetTopic)
+    const progress = { at, checkpoint, configs }
     const skippedOffsets = max(0n, sourceStart - BigInt(checkpoint.offset))
     return {
       offset: BigInt(checkpoint.offset) + skippedOffsets,
       leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
       skippedOffsets,
       write: (fetched) =>
-        writer.write((transaction) => this.#copy(transaction, { at, checkpoint, fetched })),
+        writer.write((transaction) => this.#copy({ writer, transaction }, progress, fetched)),
     }
   }
 
@@ -95,33 +120,33 @@ export class PrefixedCopy implements CopyStrategy {
   }
 
   #writerOf({ link, partition }: MirroredPartition): ShardWriter {
-    const { target, compression } = this.#context
     const shard = shardOf(link.topic, partition)
     const current = this.#writers.get(shard)
     if (current !== undefined && current.failure === undefined) return current
     const transactionalId = `naru-mirror-${link.mirror}-${shard}`
-    const writer = new ShardWriter(
-      target.producer({
-        transactionalId,
-        transactionTimeoutMs,
-        compression,
-        allowAutoTopicCreation: false,
-      }),
-    )
+    const writer = new ShardWriter(this.#context.target, transactionalId, this.#compression)
     this.#writers.set(shard, writer)
     return writer
   }
 
   async #copy(
-    transaction: Transaction,
-    work: { at: MirroredPartition; checkpoint: Checkpoint; fetched: readonly FetchedBatches[] },
+    { writer, transaction }: { writer: ShardWriter; transaction: Transaction },
+    progress: Progress,
+    fetched: readonly FetchedBatches[],
   ): Promise<void> {
-    const { at, checkpoint, fetched } = work
+    const { at, checkpoint } = progress
     const { link, partition } = at
     const target = { topic: link.targetTopic, partition }
     for (const batches of fetched) {
       // One batch at a time, because decoded records take many times the memory of a fetch.
-      for (const records of batchesOfRecords(batches.records())) {
+      for (const batch of batchesOfRecords(batches.records())) {
+        const { records, bytes } = batch
+        if (bytes > maxUncompressedBytes && writer.compression === 'none') {
+          // A producer has one codec. The partition resumes with a new writer.
+          this.#compression = 'zstd'
+          throw new Error(`A record of ${bytes} bytes must be compressed`)
+        }
+        await this.#makeRoom(progress, batch)
         let targetOffset = Number(await transaction.sendBatch(target, records))
         for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), targetOffset++)
       }
@@ -134,17 +159,38 @@ export class PrefixedCopy implements CopyStrategy {
     const record = this.#context.store.checkpoints.record(partitionKey(link, partition), checkpoint)
     await transaction.send({ ...record, topic: stateTopic, partition: 0 })
   }
+
+  /** Reconfigures the target topic if it would reject the batch. */
+  async #makeRoom(progress: Progress, { records, bytes }: Batch): Promise<void> {
+    const { admin } = this.#context.target
+    const { targetTopic } = progress.at.link
+    // The margin covers the batch header, and a codec that expands its input.
+    const needs = {
+      bytes: bytes + (bytes >> 5) + 1024,
+      hasAllKeys: records.every(({ key }) => key !== null),
+    }
+    if (Object.keys(changesToAccept(progress.configs, needs)).length === 0) return
+    progress.configs = await admin.describeTopicConfigs(targetTopic)
+    const changes = changesToAccept(progress.configs, needs)
+    if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(targetTopic, changes)
+  }
+}
+
+interface Batch {
+  readonly records: readonly StoredRecord[]
+  /** An upper bound for the encoded records. */
+  readonly bytes: number
 }
 
 /** Regroups records by size, since a compressed source batch may exceed the target's limit. */
-function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator<StoredRecord[]> {
+function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator<Batch> {
   let batch: StoredRecord[] = []
   let batchBytes = 0
   for (const records of chunks) {
     for (const record of records) {
       const bytes = record.headers.reduce((sum, header) => sum + sizeOf(header), sizeOf(record))
       if (batch.length > 0 && batchBytes + bytes > maxBatchBytes) {
-        yield batch
+        yield { records: batch, bytes: batchBytes }
         batch = []
         batchBytes = 0
       }
@@ -152,7 +198,7 @@ function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator
       batchBytes += bytes
     }
   }
-  if (batch.length > 0) yield batch
+  if (batch.length > 0) yield { records: batch, bytes: batchBytes }
 }
 
 /** Of a record without its headers, or of a header. */

@@ -1,6 +1,6 @@
 import type { TopicConfigEntry } from '@naru/client'
 import { expect, it } from 'vitest'
-import { configChanges } from './topic-configs.ts'
+import { changesToAccept, configChanges } from './topic-configs.ts'
 
 const entries = (source: TopicConfigEntry['source'], values: Record<string, string>) =>
   Object.entries(values).map(([name, value]) => ({ name, value, source }))
@@ -43,4 +43,26 @@ it('keeps timestamps in a prefixed copy, and omits naru.* configs on Kafka', () 
     'message.timestamp.type': 'CreateTime',
   })
   expect(Object.keys(changes(false))).not.toContain('naru.flush')
+})
+
+it('raises the limits of a prefixed copy for a batch, and does not lower its message size', () => {
+  const limits = { 'max.message.bytes': '2000000', 'segment.bytes': '3000000' }
+  const accept = (bytes: number) =>
+    changesToAccept(entries('topic', limits), { bytes, hasAllKeys: false })
+  expect(accept(2_000_000)).toEqual({})
+  expect(accept(2_000_001)).toEqual({ 'max.message.bytes': '2000001' })
+  expect(Object.values(accept(4_000_000))).toEqual(['4000000', '4000000'])
+  const source = entries('topic', { 'max.message.bytes': '100', 'retention.bytes': '5' })
+  const changes = configChanges(source, entries('topic', limits), { ...toNaru, mode: 'prefixed' })
+  expect(changes).not.toHaveProperty(['max.message.bytes'])
+  expect(changes['retention.bytes']).toBe('-1')
+})
+
+it('suspends compaction for records without a key, without enabling retention', () => {
+  const accept = (policy: string) => {
+    const target = { 'cleanup.policy': policy, 'max.message.bytes': '9', 'segment.bytes': '9' }
+    return changesToAccept(entries('topic', target), { bytes: 1, hasAllKeys: false })
+  }
+  expect(accept('compact')).toEqual({ 'cleanup.policy': 'delete', 'retention.ms': '-1' })
+  expect(accept('compact,delete')).toEqual({ 'cleanup.policy': 'delete' })
 })

@@ -1,6 +1,6 @@
 /** Decides which topic configs a mirror copies. */
 import type { Client, TopicConfigEntry } from '@naru/client'
-import { mirrorStateConfig, topicConfigKey, validateTopicConfig } from '@naru/model'
+import { listOf, mirrorStateConfig, topicConfigKey, validateTopicConfig } from '@naru/model'
 import type { Definition } from '../definition.ts'
 
 export interface ConfigPolicy extends Pick<Definition, 'mode'> {
@@ -22,8 +22,12 @@ const essentialConfigs = new Set([
   'retention.ms',
 ])
 
-/** A prefixed copy is an ordinary write, which must keep the source's timestamps. */
+/**
+ * A prefixed copy is an ordinary write, which must keep the source's timestamps. Its records take a
+ * different number of bytes, so it follows the source's log start offset instead of a size limit.
+ */
 const prefixedConfigs = {
+  'retention.bytes': '-1',
   'message.timestamp.type': 'CreateTime',
   'message.timestamp.before.max.ms': '9223372036854775807',
   'message.timestamp.after.max.ms': '9223372036854775807',
@@ -32,8 +36,11 @@ const prefixedConfigs = {
 /** Kafka's default. A prefixed copy may have larger batches than its source. */
 const minPrefixedMessageBytes = 1_048_588
 
+/** A batch must fit within both. */
+const batchLimits = ['max.message.bytes', 'segment.bytes']
+
 function isCopied(name: string, { isNaruTarget }: ConfigPolicy): boolean {
-  if (name.startsWith('naru.')) return isNaruTarget && name !== mirrorStateConfig
+  if (name.startsWith('naru.')) return isNaruTarget && !name.startsWith('naru.mirror.')
   return topicConfigKey(name) !== undefined && !localConfigs.test(name)
 }
 
@@ -51,15 +58,41 @@ export function configChanges(
     // Older Kafka versions allow values, such as tiny segments, that newer ones reject.
     if (isSet && isCopied(name, policy)) desired[name] = validateTopicConfig(name, value).value
   }
+  const overrides = target.filter(({ source: level }) => level === 'topic')
+  const current = new Map(overrides.map(({ name, value }) => [name, value]))
   if (policy.mode === 'prefixed') {
     const maxBytes = Math.max(Number(desired['max.message.bytes'] ?? 0), minPrefixedMessageBytes)
     Object.assign(desired, prefixedConfigs, { 'max.message.bytes': String(maxBytes) })
+    // The copier may have raised the limit for a record that it has yet to write.
+    const raised = current.get('max.message.bytes')
+    if (Number(raised) > maxBytes) desired['max.message.bytes'] = raised as string
   }
-  const overrides = target.filter(({ source: level }) => level === 'topic')
-  const current = new Map(overrides.map(({ name, value }) => [name, value]))
   return Object.fromEntries(
     Object.entries(desired).filter(([name, value]) => current.get(name) !== value),
   )
+}
+
+/**
+ * The changes with which a prefixed copy accepts a batch. The source's current configs may not: it
+ * measured the batch compressed, and may have been reconfigured since. The next pass restores the
+ * cleanup policy and the segment size.
+ */
+export function changesToAccept(
+  target: readonly TopicConfigEntry[],
+  { bytes, hasAllKeys }: { readonly bytes: number; readonly hasAllKeys: boolean },
+): Record<string, string> {
+  const exceeded = batchLimits.filter((name) => Number(configValue(target, name)) < bytes)
+  const changes = Object.fromEntries(exceeded.map((name) => [name, String(bytes)]))
+  if (hasAllKeys || !hasPolicy(target, 'compact')) return changes
+  const retention = hasPolicy(target, 'delete') ? {} : { 'retention.ms': '-1' }
+  return { ...changes, ...retention, 'cleanup.policy': 'delete' }
+}
+
+export function hasPolicy(
+  configs: readonly TopicConfigEntry[],
+  policy: 'compact' | 'delete',
+): boolean {
+  return listOf(configValue(configs, 'cleanup.policy')).includes(policy)
 }
 
 export async function mirrorStateOf({ admin }: Client, topic: string): Promise<string> {

@@ -1,11 +1,12 @@
 /** One pass that creates a mirror's target topics and updates their partitions and configs. */
 import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
+import { translate } from '../copy/offset-runs.ts'
 import { selectsTopic, targetTopicOf } from '../definition.ts'
 import { messageOf, recreatedError } from '../errors.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { configTopic, type Link, linkKey, linkTable, partitionKey } from '../store.ts'
-import { type ConfigPolicy, configChanges, configValue, mirrorStateOf } from './topic-configs.ts'
+import { type ConfigPolicy, configChanges, configValue, hasPolicy, mirrorStateOf } from './topic-configs.ts'
 
 export class TopicSync {
   readonly #mirror: Mirror
@@ -135,6 +136,24 @@ export class TopicSync {
     const changes = configChanges(sourceConfigs, targetConfigs, this.#policy)
     if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(copy.name, changes)
     if (isPreserving) await this.#followLogStart({ ...link, partitions }, targetConfigs)
+    else await this.#followSizeLimit({ ...link, partitions }, sourceConfigs)
+  }
+
+  /** Deletes the prefixed copies of the records that the source's `retention.bytes` has deleted. */
+  async #followSizeLimit(link: Link, sourceConfigs: readonly TopicConfigEntry[]): Promise<void> {
+    const isLimited = Number(configValue(sourceConfigs, 'retention.bytes')) >= 0
+    if (!isLimited || !hasPolicy(sourceConfigs, 'delete')) return
+    const { checkpoints, failures } = this.#mirror.context.store
+    const running = partitionsOf(link).filter((p) => !failures.has(partitionKey(link, p)))
+    const sourceStarts = await this.#source.offsets(link.topic, 'earliest', running)
+    const starts = await this.#target.offsets(link.targetTopic, 'earliest', running)
+    const advanced = [...sourceStarts].flatMap(([partition, sourceStart]) => {
+      const runs = checkpoints.get(partitionKey(link, partition))?.runs ?? []
+      const start = BigInt(translate(runs, Number(sourceStart)))
+      return start > (starts.get(partition) ?? start) ? [[partition, start] as const] : []
+    })
+    if (advanced.length > 0)
+      await this.#target.admin.deleteRecords(link.targetTopic, new Map(advanced))
   }
 
   /** Deletes the records that the source has deleted, in partitions that have copied them all. */
