@@ -1,7 +1,7 @@
 // Mirrors between two Naru clusters. test/extended/mirror-kafka.test.ts covers Apache Kafka.
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type Client, connect } from '@naru/client'
+import { type Acl, type Client, connect } from '@naru/client'
 import { encodeBatch } from '@naru/records'
 import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -27,7 +27,7 @@ import {
   untilStatus,
 } from '../support/mirrors.ts'
 import { naru } from '../support/naru.ts'
-import { callJson, type ServiceProcess } from '../support/service-process.ts'
+import { callJson, ServiceProcess } from '../support/service-process.ts'
 
 const resources = new AsyncDisposableStack()
 let sourceCluster: Cluster
@@ -87,9 +87,34 @@ async function pause(name: string, topic: string): Promise<void> {
   worker = resources.use(await startWorker(targetCluster.bootstrap))
 }
 
-it('the guides run as printed', { timeout: 120_000 }, async () => {
+it("the guides run as printed, beside the target's registry and Connect", {
+  timeout: 180_000,
+}, async () => {
+  await using services = new AsyncDisposableStack()
+  const start = async (name: string, { bootstrap }: Cluster) =>
+    services.use(await ServiceProcess.start(name, bootstrap))
+  const [original, registry] = await Promise.all([
+    start('registry', sourceCluster),
+    start('registry', targetCluster),
+    start('connect', targetCluster),
+  ])
+  const register = (at: ServiceProcess, subject: string, type: string) =>
+    callJson(at, `POST /subjects/${subject}/versions`, { schema: `"${type}"` })
+  await register(original, 'orders-value', 'string')
+  await createFilled('connect-configs', 1)
   const from = { client: source, bootstrap: sourceCluster.bootstrap }
   await runMirrorGuides(from, targetCluster.bootstrap, worker)
+  expect(await callJson(registry, 'GET /schemas/ids/1')).toMatchObject({ schema: '"string"' })
+  expect(await register(registry, 'local', 'int')).toMatchObject({ id: 2 })
+
+  await register(original, 'late', 'long')
+  await mirror('s', ['connect-*', '_schemas'])
+  await untilStatus(worker, 's', ({ error }) => error?.includes('Schema id 2 stands for another'))
+  await post('s/remove', { topics: ['_schemas'] })
+  const { warnings } = await untilStatus(worker, 's', ({ error }) => error === null)
+  expect(warnings).toEqual([expect.stringContaining('Topic connect-configs is not copied')])
+  await callJson(worker, 'DELETE /mirrors/s')
+  await source.admin.deleteTopic('_schemas')
 })
 
 describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
@@ -217,6 +242,48 @@ describe('a promotion', { timeout: 120_000 }, () => {
     expect(await rejectionOf({ topics: ['m-busy'] })).toContain('Group busy has members')
   })
 
+  it("gives each group the source's offsets after a trial run, or fails and names it", async () => {
+    const topic = 'tried'
+    await source.admin.createTopic(topic, { partitions: 2 })
+    await source.producer().sendAll(numbered(topic, 8, 2))
+    await commitOffset(source, 'shipping', topic, 1n)
+    await mirror(topic, [topic])
+    await untilCaughtUp(worker, topic)
+    await untilCommitted(target, 'shipping', topic, 1n)
+    const ends = [0, 1].map((partition) => ({
+      topic,
+      partition,
+      offset: 4n,
+      leaderEpoch: -1,
+      metadata: '',
+    }))
+    for (const group of ['shipping', 'trial', 'moved'])
+      await target.admin.groups.commit(group, ends)
+    const offsetsOf = async (group: string) =>
+      (await target.admin.groups.offsets(group)).flatMap((e) => (e.topic === topic ? e.offset : []))
+    {
+      await using _member = await joinGroup(target, 'trial')
+      expect((await post('tried/promote')).message).toContain('Group trial has members')
+    }
+    const command = ['mirror', 'promote', topic, '--keep-groups', 'moved', '--url', worker.url]
+    const { stdout } = await naru([...command, '--dry-run'])
+    expect(stdout).toContain('would move group shipping in tried:0 from offset 4 back to 1')
+    expect(await offsetsOf('shipping')).toEqual([4n, 4n])
+    expect((await naru([...command, '--yes'])).stdout).toContain('deleted offset 4 of group trial')
+    const offsets = await Promise.all(['shipping', 'trial', 'moved'].map(offsetsOf))
+    expect(offsets).toEqual([[1n], [], [4n, 4n]])
+
+    await target.producer().send({ topic, partition: 0, value: 'local' })
+    await source.producer().send({ topic, partition: 1, value: 'forgotten' })
+    expect(await post('tried/verify')).toMatchObject([
+      { records: 4, error: null },
+      {
+        records: 4,
+        error: expect.stringContaining('offset 4 was not copied before the promotion'),
+      },
+    ])
+  })
+
   it('fails if another topic has replaced the copy', async () => {
     const topics = ['m-deleted']
     await post('m/remove', { topics })
@@ -275,6 +342,40 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     const index = originals.findLastIndex(({ partition }) => partition === 0)
     await commitOffset(source, 'analytics', 'clicks', originals[index]!.offset)
     await untilCommitted(target, 'analytics', 'eu.clicks', copies[index]!.offset)
+  })
+
+  it('copies records that the current configs of the source would reject', async () => {
+    const topic = 'documents'
+    await source.admin.createTopic(topic, { partitions: 1 })
+    const sizes = [1, 2 << 20, 1, 40 << 20]
+    const producer = source.producer({ compression: 'zstd', bufferMemory: 64 << 20 })
+    for (const size of sizes)
+      await producer.send({ topic, value: Buffer.alloc(size), timestamp: 1n })
+    await source.admin.alterTopicConfigs(topic, {
+      'max.message.bytes': '100',
+      'segment.bytes': String(1 << 20),
+      'message.timestamp.before.max.ms': '1000',
+      'cleanup.policy': 'compact',
+      'min.cleanable.dirty.ratio': '1',
+      'min.compaction.lag.ms': String(2 ** 52),
+    })
+    await mirror(topic, [topic], 'prefixed')
+    await untilCaughtUp(worker, topic)
+    const verified = await eventually('the last transaction is visible', async () => {
+      const [result] = await post(`${topic}/verify`)
+      return result.records === sizes.length ? result : undefined
+    })
+    expect(verified).toMatchObject({ error: null })
+  })
+
+  it('follows the log start of a source that has a size limit', async () => {
+    await createFilled('limited', 5, { 'retention.bytes': '1000000' })
+    await mirror('limited', ['limited'], 'prefixed')
+    await untilCaughtUp(worker, 'limited')
+    await source.admin.deleteRecords('limited', new Map([[0, 3n]]))
+    await eventually('the copies are deleted', async () => {
+      return (await target.offsets('limited.limited', 'earliest')).get(0) === 3n || undefined
+    })
   })
 
   it('reports a foreign record in verify', async () => {
@@ -449,4 +550,51 @@ it('logs in to secured clusters, and serves only administrators', {
   const promoting = { 'naru.mirror.state': 'promoting' }
   await expect(writer.admin.alterTopicConfigs('copy', promoting)).rejects.toThrow(denied)
   await root.writeMirrored({ topic: 'copy', partition: 0 }, batch)
+})
+
+it('copies ACLs and quotas until the promotion, and names the users that it cannot', {
+  timeout: 120_000,
+}, async () => {
+  await using stack = new AsyncDisposableStack()
+  const start = async () => {
+    const broker = stack.use(await startAclBroker([], { 'group.min.session.timeout.ms': '1' }))
+    const bootstrap = broker.addresses.SASL_PLAINTEXT
+    return { bootstrap, admin: stack.use(await connectAs(superUser, bootstrap)).admin }
+  }
+  const [from, to] = await Promise.all([start(), start()])
+  const reads = allow('alice', 'READ', 'TOPIC', 'orders')
+  const writes = allow('alice', 'WRITE', 'TOPIC', 'orders')
+  const group = allow('alice', 'READ', 'GROUP', 'billing')
+  const local = allow('bob', 'READ', 'TOPIC', 'orders')
+  for (const topic of ['orders', 'payments']) await from.admin.createTopic(topic, { partitions: 1 })
+  await from.admin.acls.create([reads, writes, group, allow('alice', 'READ', 'TOPIC', 'other')])
+  await from.admin.quotas.alter({ user: 'alice', clientId: null }, { producer_byte_rate: 1e6 })
+  await from.admin.users.setPassword('alice', 'secret')
+  await to.admin.acls.create([local])
+  const sourceConfig = join(sourceCluster.directory, 'root.properties')
+  writeFileSync(sourceConfig, clientProperties(superUser).join('\n'))
+  const secured = stack.use(
+    await startWorker(to.bootstrap, [
+      ...clientProperties(superUser),
+      ...['mirror.name=m', `mirror.source=${from.bootstrap}`, 'mirror.topics=orders,payments'],
+      `mirror.source.config=${sourceConfig}`,
+    ]),
+  )
+  const run = (...args: string[]) =>
+    naru(['mirror', ...args, '--command-config', sourceConfig, '--url', secured.url])
+  const untilAcls = (...acls: Acl[]) =>
+    expect
+      .poll(async () => new Set(await to.admin.acls.list()), { timeout: 60_000 })
+      .toEqual(new Set(acls))
+
+  expect((await run('status', '--wait')).stderr).toMatch(
+    /SCRAM passwords cannot be copied.*: alice/,
+  )
+  await untilAcls(reads, writes, group, local)
+  expect(await to.admin.quotas.list()).toEqual(await from.admin.quotas.list())
+  await from.admin.acls.delete([reads])
+  await untilAcls(writes, group, local)
+  expect(await run('promote', 'm', 'orders', '--yes')).toMatchObject({ code: 0 })
+  await from.admin.acls.delete([writes, group])
+  await untilAcls(writes, local)
 })

@@ -31,13 +31,20 @@ export async function runCurlExamples(
   }
 }
 
-/** Runs the `$` lines of a page's first console blocks, which must print exactly the rest. */
+/**
+ * Runs the `$` lines of the first console blocks of a page, or of one of its `##` sections. They must
+ * print exactly the rest.
+ */
 export async function runConsoleExamples(
   page: string,
   env: NodeJS.ProcessEnv & { readonly INIT_CWD: string },
-  { maxBlocks = 1 } = {},
+  { maxBlocks = 1, section = '' } = {},
 ): Promise<void> {
-  const blocks = readFileSync(join(root, page), 'utf8').match(/(?<=^```console\n).*?(?=^```)/gms)
+  const whole = readFileSync(join(root, page), 'utf8')
+  const text = section
+    ? whole.split(/^## /m).find((part) => part.startsWith(`${section}\n`))
+    : whole
+  const blocks = text?.match(/(?<=^```console\n).*?(?=^```)/gms)
   const session = blocks?.slice(0, maxBlocks).join('') ?? ''
   const script = [naruAlias, ...(session.match(/(?<=^\$ ).*/gm) ?? ['false'])].join('\n')
   const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script], {

@@ -3,6 +3,16 @@ import { type Static, Type } from '@naru/service-kit'
 
 export const modes = ['preserve', 'prefixed'] as const
 
+/** What an offset-preserving mirror copies besides topics and group offsets. */
+export const resources = ['acls', 'quotas', 'schemas'] as const
+
+export type Resource = (typeof resources)[number]
+
+export const resourceList = Type.Array(Type.Union(resources.map((name) => Type.Literal(name))))
+
+/** The schema registry's topic. As the name of a topic to copy, it stands for `schemas`. */
+export const schemasTopic = '_schemas'
+
 /** Topic names, in which `*` matches any characters. */
 export const topicPatterns = Type.Array(Type.String({ pattern: '^[\\w.*-]{1,249}$' }), {
   maxItems: 10_000,
@@ -18,6 +28,8 @@ export const mirrorRequest = Type.Object(
     mode: Type.Optional(Type.Union(modes.map((mode) => Type.Literal(mode)))),
     topics: topicPatterns,
     groups: Type.Optional(Type.Array(Type.String())),
+    /** Default: all in the mode `preserve`. Emptied when the last topic is promoted. */
+    include: Type.Optional(resourceList),
   },
   { additionalProperties: false },
 )
@@ -60,6 +72,14 @@ export function selectsTopic(
   return topics.some(
     (pattern) => matches(pattern, topic) && exclusions.every((entry) => matches(entry, pattern)),
   )
+}
+
+export function selectsGroup({ groups }: Pick<Definition, 'groups'>, groupId: string): boolean {
+  return groups.some((pattern) => matches(pattern, groupId))
+}
+
+export function includes({ include = [] }: Definition, resource: Resource): boolean {
+  return include.includes(resource)
 }
 
 /** A command without patterns applies to all topics. */

@@ -1,4 +1,6 @@
 export type { Promotion } from './operations/promote.ts'
+export type { Reversal } from './operations/reverse.ts'
 export type { MirrorStatus, PartitionStatus, TopicStatus } from './operations/status.ts'
 export type { Verification } from './operations/verify.ts'
 export { mirrorWorker } from './service.ts'
+export type { GroupReset } from './sync/group-alignment.ts'

@@ -1,10 +1,16 @@
 /** Reads and compares the logs of either cluster. */
+import { crc32c } from '@naru/base'
 import type { Client, Position, TopicPartition } from '@naru/client'
-import type { Record } from '@naru/records'
+import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
 import { type Mirror, partitionsOf } from './mirror.ts'
 import { type Link, partitionKey } from './store.ts'
 
 export type Offsets = ReadonlyMap<number, bigint>
+
+export interface Batch {
+  readonly bytes: Buffer
+  readonly header: BatchHeader
+}
 
 export async function offsetOf(
   client: Client,
@@ -25,6 +31,50 @@ export async function copiedUpTo({ definition, context }: Mirror, link: Link): P
       return checkpoint === undefined ? [] : [[partition, BigInt(checkpoint.offset)] as const]
     }),
   )
+}
+
+/** The batch that contains `offset`, unless compaction has removed its records. */
+export async function batchAt(
+  client: Client,
+  at: TopicPartition,
+  offset: bigint,
+): Promise<Batch | undefined> {
+  const [bytes] = batchesOf(await client.fetchBatches({ ...at, offset }, { maxBytes: 1 }))
+  if (bytes === undefined) return undefined
+  const header = readBatchHeader(bytes)
+  return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
+}
+
+/** The batches with records or markers that overlap a range of offsets. `to` is exclusive. */
+export async function* batchesIn(
+  client: Client,
+  at: TopicPartition,
+  { from, to }: { readonly from: bigint; readonly to: bigint },
+): AsyncGenerator<Batch, undefined> {
+  for (let offset = from; offset < to; ) {
+    const requested = offset
+    for (const bytes of batchesOf(await client.fetchBatches({ ...at, offset }))) {
+      const header = readBatchHeader(bytes)
+      if (header.recordCount > 0 && header.baseOffset < to) yield { bytes, header }
+      offset = header.lastOffset + 1n
+    }
+    if (offset === requested)
+      throw new Error(`Partition ${at.topic}:${at.partition} returned no batch at offset ${offset}`)
+  }
+}
+
+/** Identifies the record or marker at `offset`. Undefined if compaction has removed it. */
+export async function checksumAt(
+  client: Client,
+  at: TopicPartition,
+  offset: bigint,
+): Promise<number | undefined> {
+  const batch = await batchAt(client, at, offset)
+  const record = batch && recordsOf(batch.bytes).find((entry) => entry.offset === offset)
+  if (batch === undefined || record === undefined) return undefined
+  const { key, value, timestamp } = record
+  const origin = Buffer.from(`${batch.header.producerId}/${timestamp}`)
+  return crc32c(Buffer.concat([origin, key ?? Buffer.of(), value ?? Buffer.of()]))
 }
 
 export function isSameRecord(a: Record, b: Record): boolean {

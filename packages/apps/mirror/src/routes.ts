@@ -1,10 +1,11 @@
 import { Readable } from 'node:stream'
 import { sleep } from '@naru/base'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
-import { isRequested, matches, mirrorRequest, topicPatterns } from './definition.ts'
+import { isRequested, matches, mirrorRequest, selectsTopic, topicPatterns } from './definition.ts'
 import { type Mirror, partitionsOf } from './mirror.ts'
 import * as definitions from './operations/definitions.ts'
 import { promote } from './operations/promote.ts'
+import { reversalRequest, reverse } from './operations/reverse.ts'
 import { statusOf } from './operations/status.ts'
 import { uncopiedTopics, verifyPartition } from './operations/verify.ts'
 import type { Link } from './store.ts'
@@ -16,9 +17,15 @@ const describing = { access: { operation: 'describe', resources: cluster } } as 
 const managing = { access: { operation: 'alter', resources: cluster } } as const
 
 const params = Type.Object({ name: Type.String() })
+const newMirrorParams = Type.Object({ name: mirrorRequest.properties.name })
 const topicsBody = Type.Object({ topics: topicPatterns })
 const flag = Type.Optional(Type.Boolean())
-const promotionBody = Type.Object({ topics: topicPatterns, force: flag, dryRun: flag })
+const promotionBody = Type.Object({
+  topics: topicPatterns,
+  force: flag,
+  dryRun: flag,
+  keepGroups: Type.Optional(Type.Array(Type.String())),
+})
 
 const keepAliveMs = 5000
 
@@ -68,22 +75,34 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
     { config: managing, schema: { params, body: promotionBody } },
     async ({ params, body }) => {
       const mirror = await find(params.name)
-      return promote(mirror, select(mirror, body.topics), body)
+      return promote(mirror, select(mirror, body.topics, mirror.activeLinks), body)
+    },
+  )
+  // A repeated request waits for one whose client has timed out.
+  let lastReversal: Promise<unknown> = Promise.resolve()
+  app.post(
+    '/mirrors/:name/reverse',
+    { config: managing, schema: { params: newMirrorParams, body: reversalRequest } },
+    ({ params, body }) => {
+      const reversal = lastReversal.then(catchUp).then(() => reverse(context, params.name, body))
+      lastReversal = reversal.catch(() => {})
+      return reversal
     },
   )
   app.post('/mirrors/:name/verify', changingTopics, async ({ params, body }, reply) => {
     const mirror = await find(params.name)
-    const results = verifyAll(mirror, select(mirror, body.topics), body.topics)
+    const copies = mirror.links.filter(({ topic }) => selectsTopic(mirror.definition, topic))
+    const results = verifyAll(mirror, select(mirror, body.topics, copies), body.topics)
     return reply.type('application/json').send(Readable.from(results))
   })
 }
 
-/** Without patterns, selects the topics that are being copied. */
-function select(mirror: Mirror, patterns: readonly string[]): Link[] {
-  const { links, activeLinks, definition } = mirror
+/** Without patterns, selects `defaults`. */
+function select(mirror: Mirror, patterns: readonly string[], defaults: Link[]): Link[] {
+  const { links, definition } = mirror
   const unknown = patterns.find((pattern) => !links.some(({ topic }) => matches(pattern, topic)))
   const selected =
-    patterns.length === 0 ? activeLinks : links.filter(({ topic }) => isRequested(patterns, topic))
+    patterns.length === 0 ? defaults : links.filter(({ topic }) => isRequested(patterns, topic))
   if (unknown === undefined && selected.length > 0)
     return selected.sort((a, b) => (a.topic < b.topic ? -1 : 1))
   throw new HttpError(404, `Mirror ${definition.name} is not copying ${unknown ?? 'any topic'}`)

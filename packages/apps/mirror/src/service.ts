@@ -56,10 +56,12 @@ export const mirrorWorker = defineService({
   keys,
   async start(service) {
     const { app, config, client: target, clock, random, logger, resources, metrics } = service
-    const store = await Store.open(service, config['storage.replication.factor'])
+    const replicationFactor = config['storage.replication.factor']
+    const store = await Store.open(service, replicationFactor)
     const syncIntervalMs = config['sync.interval.ms']
     const compression = config['compression.type'] as CompressionType
-    const context = { target, store, clock, random, logger, syncIntervalMs, compression }
+    const settings = { syncIntervalMs, compression, replicationFactor }
+    const context = { target, store, clock, random, logger, ...settings }
     const initial = initialMirror(context, config)
     if (initial !== undefined && !store.mirrors.has(initial.name))
       await createMirror(store, initial)

@@ -1,5 +1,5 @@
 /** The definitions and state of all mirrors, replayed from two topics of the target cluster. */
-import type { Producer } from '@naru/client'
+import type { Client, Producer } from '@naru/client'
 import {
   CompactedTopic,
   compileParser,
@@ -10,7 +10,7 @@ import {
   type TSchema,
   Type,
 } from '@naru/service-kit'
-import { definitionShape } from './definition.ts'
+import { definitionShape, resourceList } from './definition.ts'
 
 export const configTopic = '_mirror-configs'
 export const stateTopic = '_mirror-state'
@@ -27,6 +27,44 @@ const linkShape = Type.Object({
   /** The ids of the clusters through which the records have passed. */
   origins: Type.Array(Type.String()),
   isPromoted: Type.Boolean(),
+  /** The number of times that the direction of copying has been reversed. Default: 0. */
+  epoch: Type.Optional(Type.Integer()),
+})
+
+/** What a partition had copied when its promotion began. It may have copied more before it ended. */
+const promotedPartitionShape = Type.Object({
+  endOffset: Type.Integer(),
+  lastStableOffset: Type.Integer(),
+  /** Of the record before `endOffset`, unless compaction had removed it. */
+  checksum: Type.Optional(Type.Integer()),
+})
+
+/** Outlives its mirror, because a failback may come much later. */
+const promotionShape = Type.Object({
+  link: linkShape,
+  include: resourceList,
+  /** Empty for a topic that was promoted without a worker. */
+  partitions: Type.Array(promotedPartitionShape),
+})
+
+const divergenceShape = Type.Object({
+  /** Both logs are the same below this offset. */
+  offset: Type.Integer(),
+  /** Producer id and first offset of each transaction that is open at `offset`. */
+  transactions: Type.Array(Type.Tuple([Type.String(), Type.Integer()])),
+  /** The committed records that only the former primary has. */
+  records: Type.Integer(),
+  /** `offset`, or 0 if the partition must be copied again. */
+  truncateTo: Type.Integer(),
+})
+
+/** Stored before it is carried out, since the truncation destroys what it is derived from. */
+const demotionShape = Type.Object({
+  /** Of the link that will follow. */
+  epoch: Type.Integer(),
+  /** Null if there is no record to save. */
+  savedTopic: Type.Union([Type.String(), Type.Null()]),
+  partitions: Type.Array(divergenceShape),
 })
 
 const checkpointShape = Type.Object({
@@ -40,9 +78,15 @@ const failureShape = Type.Object({ message: Type.String(), isPermanent: Type.Boo
 const syncErrorsShape = Type.Object({
   mirror: Type.Optional(Type.String()),
   topics: Type.Record(Type.String(), Type.String()),
+  /** What the mirror leaves out. */
+  warnings: Type.Optional(Type.Array(Type.String())),
 })
 
 export type Link = Static<typeof linkShape>
+export type PromotedPartition = Static<typeof promotedPartitionShape>
+export type StoredPromotion = Static<typeof promotionShape>
+export type Divergence = Static<typeof divergenceShape>
+export type Demotion = Static<typeof demotionShape>
 export type Checkpoint = Static<typeof checkpointShape>
 export type PartitionFailure = Static<typeof failureShape>
 export type SyncErrors = Static<typeof syncErrorsShape>
@@ -71,7 +115,21 @@ export class Table<Shape extends TSchema> extends Map<string, Static<Shape>> {
   }
 }
 
+export const mirrorTable = () => new Table('mirror', definitionShape)
 export const linkTable = () => new Table('link', linkShape)
+export const promotionTable = () => new Table('promotion', promotionShape)
+export const copiedSettingTable = () => new Table('setting', Type.Number())
+
+/** Replays a topic of another cluster's workers. */
+export async function readTables(
+  client: Client,
+  topic: string,
+  tables: readonly Pick<Table<TSchema>, 'apply'>[],
+): Promise<void> {
+  const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+  for await (const { key, value } of client.consume(topic, options))
+    for (const table of tables) table.apply({ key: String(key), value: value && String(value) })
+}
 
 export function linkKey({ mirror, topic }: Pick<Link, 'mirror' | 'topic'>): string {
   return `${mirror}/${topic}`
@@ -84,9 +142,13 @@ export function partitionKey({ targetTopicId }: Link, partition: number): string
 
 export class Store {
   /** By name. */
-  readonly mirrors = new Table('mirror', definitionShape)
+  readonly mirrors = mirrorTable()
   /** By {@link linkKey}. */
   readonly links = linkTable()
+  /** By target topic id. */
+  readonly promotions = promotionTable()
+  /** By target topic id. */
+  readonly demotions = new Table('demotion', demotionShape)
   /** By {@link partitionKey}. Only prefixed mirrors have checkpoints. */
   readonly checkpoints = new Table('checkpoint', checkpointShape)
   /** By {@link partitionKey}. */
@@ -95,7 +157,9 @@ export class Store {
   readonly syncErrors = new Table('sync', syncErrorsShape)
   /** By `MIRROR/GROUP`: the offsets that were last copied, by {@link partitionKey}. */
   readonly copiedOffsets = new Table('group', Type.Record(Type.String(), Type.Integer()))
-  /** Holds `mirrors` and `links`, which change only through `writer`. */
+  /** By `MIRROR_ID/RESOURCE/KEY`: the ACLs and quotas that the mirror has written. */
+  readonly copiedSettings = copiedSettingTable()
+  /** Holds `mirrors`, `links`, `promotions` and `demotions`, which change only through `writer`. */
   configs!: CompactedTopic
   writer!: FencedWriter
   state!: CompactedTopic
@@ -115,9 +179,16 @@ export class Store {
       const options = { name, replicationFactor, configs, apply }
       return resources.use(await CompactedTopic.open(context, options))
     }
-    const { mirrors, links, checkpoints, failures, syncErrors, copiedOffsets } = store
-    store.configs = await open(configTopic, [mirrors, links])
-    store.state = await open(stateTopic, [checkpoints, failures, syncErrors, copiedOffsets])
+    const { mirrors, links, promotions, demotions } = store
+    store.configs = await open(configTopic, [mirrors, links, promotions, demotions])
+    const { checkpoints, failures, syncErrors, copiedOffsets, copiedSettings } = store
+    store.state = await open(stateTopic, [
+      checkpoints,
+      failures,
+      syncErrors,
+      copiedOffsets,
+      copiedSettings,
+    ])
     const barrier = { key: 'barrier', value: '' }
     store.writer = new FencedWriter(client, store.configs, { barrier, checkLeadership() {} })
     store.#producer = client.producer()
@@ -125,7 +196,12 @@ export class Store {
   }
 
   /** Writes to the state topic. The tables change once the record is read back. */
-  async report(record: StoreRecord): Promise<void> {
-    await this.#producer.send({ ...record, topic: stateTopic, partition: 0 })
+  async report(...records: StoreRecord[]): Promise<void> {
+    await this.#producer.sendAll(records.map((r) => ({ ...r, topic: stateTopic, partition: 0 })))
+  }
+
+  /** Writes to the config topic. `recordsOf` sees the current tables, and may be called twice. */
+  update(recordsOf: () => readonly StoreRecord[]): Promise<void> {
+    return this.writer.write(() => ({ records: recordsOf(), result: undefined }))
   }
 }

@@ -10,17 +10,18 @@ interface Options extends ServiceCallOptions {
   readonly mode: string
   readonly topics: readonly string[]
   readonly groups?: readonly string[]
+  readonly include?: readonly string[]
 }
 
 export const view = mirrorView
 
 export async function run(name: string, options: Options): Promise<void> {
-  const { source, mode, topics, groups } = options
+  const { source, mode, topics, groups, include } = options
   const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
   const mirror = await callMirror<MirrorStatus>(options, `create mirror ${name}`, {
     method: 'POST',
     path: '/mirrors',
-    body: { name, source, sourceConfig, mode, topics, groups },
+    body: { name, source, sourceConfig, mode, topics, groups, include },
   })
   await printChange(mirror, `created mirror ${name}`, options)
 }

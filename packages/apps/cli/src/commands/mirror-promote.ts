@@ -1,12 +1,14 @@
 import type { Promotion } from '@naru/mirror'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
+import { resetLine } from '../mirror/mirror-view.ts'
+import { escapeText, printRows, type View } from '../output/output.ts'
+import { successLine, warn } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 import { confirm } from '../terminal/confirmation.ts'
 
 interface Options extends ServiceCallOptions {
   readonly force?: boolean
+  readonly keepGroups?: readonly string[]
   readonly yes?: boolean
   readonly dryRun?: boolean
 }
@@ -17,6 +19,7 @@ export const view: View<Promotion> = {
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partitions', type: 'int32', value: ({ partitions }) => partitions },
+    { name: 'resets', type: 'object[]', in: 'json', value: ({ resets }) => resets },
   ],
 }
 
@@ -25,16 +28,20 @@ export async function run(
   topics: readonly string[],
   options: Options,
 ): Promise<void> {
-  const { format, force = false, dryRun = false } = options
+  const { format, force = false, dryRun = false, keepGroups } = options
   const plan = `promote ${topics.join(', ') || 'all topics'} of mirror ${name}`
   await confirm(options, plan, { expectedInput: 'y', prompt: 'Stop copying permanently? (y/n)' })
   const rows = await callMirror<Promotion[]>(options, plan, {
     method: 'POST',
     path: mirrorPath(name, '/promote'),
-    body: { topics, force, dryRun },
+    body: { topics, force, dryRun, keepGroups },
   })
-  const lineOf = ({ topic }: Promotion) =>
-    dryRun ? `would promote ${topic}\n` : successLine(`promoted ${topic}`)
-  const text = () => rows.map(lineOf).join('')
-  await printRows(view, rows, { format, text, document: { applied: !dryRun } })
+  const linesOf = ({ topic, resets }: Promotion) => [
+    dryRun ? `would promote ${topic}\n` : successLine(`promoted ${topic}`),
+    ...resets.map((reset) => resetLine(reset, dryRun)),
+  ]
+  const text = () => rows.flatMap(linesOf).join('')
+  const warnings = rows[0]?.warnings ?? []
+  await printRows(view, rows, { format, text, document: { applied: !dryRun, warnings } })
+  for (const warning of warnings) warn(escapeText(warning))
 }

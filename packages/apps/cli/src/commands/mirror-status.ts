@@ -4,6 +4,7 @@ import { exitCodes } from '../exit-codes.ts'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
 import { topicView } from '../mirror/mirror-view.ts'
 import { escapeText, printRows, table } from '../output/output.ts'
+import { warn } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 
 interface Options extends ServiceCallOptions {
@@ -22,7 +23,10 @@ export async function run(name: string | undefined, options: Options): Promise<v
   const errors = mirrors.flatMap(errorsOf)
   const text = () =>
     table(view, rows, format) + errors.map((error) => `\n${escapeText(error)}\n`).join('')
-  await printRows(view, rows, { format, text, document: { healthy: errors.length === 0, errors } })
+  const warnings = mirrors.flatMap((mirror) => mirror.warnings.map((w) => `${mirror.name}: ${w}`))
+  const document = { healthy: errors.length === 0, errors, warnings }
+  await printRows(view, rows, { format, text, document })
+  for (const warning of warnings) warn(escapeText(warning))
   if (errors.length > 0) process.exitCode = exitCodes.unhealthy
 }
 

@@ -1,5 +1,5 @@
-import type { MirrorStatus, TopicStatus } from '@naru/mirror'
-import { printRows, type View } from '../output/output.ts'
+import type { GroupReset, MirrorStatus, TopicStatus } from '@naru/mirror'
+import { escapeText, printRows, type View } from '../output/output.ts'
 import { successLine } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 
@@ -28,6 +28,14 @@ export const topicView: View<TopicRow> = {
     { name: 'error', type: 'string', in: 'json', value: ({ error }) => error },
     { name: 'partitions', type: 'object[]', in: 'json', value: ({ partitions }) => partitions },
   ],
+}
+
+export function resetLine(reset: GroupReset, dryRun: boolean): string {
+  const { group, topic, partition, before, after } = reset
+  const subject = `group ${escapeText(group)} in ${topic}:${partition}`
+  if (after === null)
+    return `  ${dryRun ? 'would delete' : 'deleted'} offset ${before} of ${subject}\n`
+  return `  ${dryRun ? 'would move' : 'moved'} ${subject} from offset ${before} back to ${after}\n`
 }
 
 export function printChange(

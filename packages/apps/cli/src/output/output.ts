@@ -51,6 +51,8 @@ export interface Document {
   /** For health checks: the overall result. */
   readonly healthy?: boolean
   readonly errors?: readonly unknown[]
+  /** What a successful command has left out. */
+  readonly warnings?: readonly string[]
 }
 
 /** Prints rows in a format. `text` replaces the table. */

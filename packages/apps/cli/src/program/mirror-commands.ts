@@ -18,10 +18,15 @@ interface Subcommand {
 
 const list = (text: string) => text.split(',').filter((entry) => entry !== '')
 
+const sourceConfigOption = () =>
+  new Option('--source-config <file>', 'client properties for the source, read by each worker')
+
 /** Adds to the `mirror` command of the service table. */
 export function addMirrorCommands(naru: Command): void {
   const mirror = naru.commands.find((command) => command.name() === 'mirror') as Command
-  mirror.description('mirrors: start, create, add, remove, status, verify, promote, delete')
+  mirror.description(
+    'mirrors: start, create, add, remove, status, verify, promote, reverse, delete',
+  )
   addDefinitionCommands(mirror)
   addProgressCommands(mirror)
 }
@@ -43,7 +48,12 @@ function addDefinitionCommands(mirror: Command): void {
         .default('preserve'),
     )
     .option('--groups <patterns>', 'groups whose offsets are copied (default: *)', list)
-    .option('--source-config <file>', 'client properties for the source, read by each worker')
+    .option(
+      '--include <list>',
+      'any of acls, quotas and schemas (default: all, unless prefixed)',
+      list,
+    )
+    .addOption(sourceConfigOption())
   define(mirror, {
     usage: 'add <name> <topics...>',
     description: 'add topics to a mirror',
@@ -87,8 +97,24 @@ function addProgressCommands(mirror: Command): void {
     example: 'promote legacy orders --yes',
   })
     .option('--force', 'promote even if records are missing or the source is unreachable')
+    .option(
+      '--keep-groups <patterns>',
+      'groups that keep the offsets that they have on the target',
+      list,
+    )
     .option('-y, --yes', 'skip the confirmation prompt')
     .option('--dry-run', 'only check that the topics have caught up')
+  define(mirror, {
+    usage: 'reverse <name> [topics...]',
+    description: "fail back: copy promoted topics to their former source, the workers' cluster",
+    load: () => import('../commands/mirror-reverse.ts'),
+    example: 'reverse dr --source standby:9092 --url http://old-primary:8084 --dry-run',
+    timeoutMinutes: 5,
+  })
+    .requiredOption('--source <host:port>', 'brokers of the cluster that has promoted the topics')
+    .addOption(sourceConfigOption())
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--dry-run', 'count the records that would be saved and truncated')
 }
 
 function define(mirror: Command, subcommand: Subcommand): Command {

@@ -1,7 +1,12 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
 import { max } from '@naru/base'
 import type { Client, FetchedBatches, Producer, TopicConfigEntry, Transaction } from '@naru/client'
-import { type CompressionType, maxDecompressedBytes, type RecordHeader, type StoredRecord } from '@naru/records'
+import {
+  type CompressionType,
+  maxDecompressedBytes,
+  type RecordHeader,
+  type StoredRecord,
+} from '@naru/records'
 import { deletedError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { shardOf } from '../shards.ts'

@@ -1,9 +1,9 @@
 /** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
 import { max } from '@naru/base'
 import type { Client, ProducerView, TopicPartition } from '@naru/client'
-import { batchesOf, readBatchHeader, recordsOf } from '@naru/records'
+import { recordsOf } from '@naru/records'
 import { DivergenceError } from '../errors.ts'
-import { isSameRecord, offsetOf } from '../logs.ts'
+import { batchAt, batchesIn, isSameRecord, offsetOf } from '../logs.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { AppendPlanner } from './append-planner.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
@@ -71,14 +71,6 @@ export class PreservingCopy implements CopyStrategy {
   }
 }
 
-/** The batch that contains `offset`, unless compaction has removed its records. */
-async function batchAt(client: Client, at: TopicPartition, offset: bigint) {
-  const [bytes] = batchesOf(await client.fetchBatches({ ...at, offset }, { maxBytes: 1 }))
-  if (bytes === undefined) return undefined
-  const header = readBatchHeader(bytes)
-  return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
-}
-
 /**
  * Detects a source that was truncated and has grown again, since the target does not store the
  * source's leader epochs. Returns the source's epoch at that batch, or -1.
@@ -111,16 +103,9 @@ async function hasRecordsOf(
   producerId: bigint,
   client: Client,
   at: TopicPartition,
-  { from, to }: { from: bigint; to: bigint },
+  range: { from: bigint; to: bigint },
 ): Promise<boolean> {
-  for (let offset = from; offset < to; ) {
-    const bytes = await client.fetchBatches({ ...at, offset })
-    const headers = Array.from(batchesOf(bytes), (batch) => readBatchHeader(batch))
-    const own = headers.find((header) => header.producerId === producerId && header.recordCount > 0)
-    if (own !== undefined) return own.baseOffset < to
-    const last = headers.at(-1)
-    if (last === undefined) throw new Error(`The source returned no batch at offset ${offset}`)
-    offset = last.lastOffset + 1n
-  }
+  for await (const { header } of batchesIn(client, at, range))
+    if (header.producerId === producerId) return true
   return false
 }

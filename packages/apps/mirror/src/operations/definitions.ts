@@ -1,18 +1,21 @@
 /** Creates, changes and deletes mirrors. */
 import { randomId } from '@naru/base'
 import { isInternalTopic } from '@naru/model'
-import { HttpError, type StoreRecord } from '@naru/service-kit'
+import { HttpError } from '@naru/service-kit'
 import {
   type Definition,
+  includes,
   type MirrorRequest,
   matches,
+  resources,
+  schemasTopic,
   selectsTopic,
   withoutTopics,
   withTopics,
 } from '../definition.ts'
 import { messageOf } from '../errors.ts'
 import { linksOf, Mirror, type WorkerContext } from '../mirror.ts'
-import { linkKey, type Store } from '../store.ts'
+import { type Link, linkKey, type Store } from '../store.ts'
 import { isNaru } from '../sync/topic-sync.ts'
 
 export function requireMirror({ mirrors }: Store, name: string): Definition {
@@ -23,7 +26,27 @@ export function requireMirror({ mirrors }: Store, name: string): Definition {
 
 export function defineMirror({ random }: WorkerContext, request: MirrorRequest): Definition {
   rejectInternal(request.topics)
-  return { mode: 'preserve', groups: ['*'], ...request, id: randomId(random), excludedTopics: [] }
+  const { mode = 'preserve', groups = ['*'] } = request
+  const { include = mode === 'preserve' ? [...resources] : [] } = request
+  if (mode === 'prefixed' && include.length > 0)
+    throw new HttpError(422, `Only the mode preserve can copy ${include.join(', ')}`)
+  const id = randomId(random)
+  return withSchemas({ ...request, mode, groups, include, id, excludedTopics: [] }, [])
+}
+
+/**
+ * Replaces the topic `_schemas` by the resource `schemas`, because the target's registry may be
+ * using a topic of that name. A mirror that has already copied it as a topic continues to.
+ */
+function withSchemas(definition: Definition, links: readonly Link[]): Definition {
+  const { mode, topics, include = [] } = definition
+  const isLinked = links.some(({ topic }) => topic === schemasTopic)
+  if (mode === 'prefixed' || isLinked || !topics.includes(schemasTopic)) return definition
+  return {
+    ...definition,
+    topics: topics.filter((topic) => topic !== schemasTopic),
+    include: [...new Set([...include, 'schemas' as const])],
+  }
 }
 
 /** Rejects a mirror that cannot work, such as one whose source is unreachable. */
@@ -49,9 +72,10 @@ export function createMirror({ mirrors, writer }: Store, definition: Definition)
 
 export function addTopics(store: Store, name: string, patterns: readonly string[]): Promise<void> {
   rejectInternal(patterns)
-  return update(store, () => [
-    store.mirrors.record(name, withTopics(requireMirror(store, name), patterns)),
-  ])
+  return store.update(() => {
+    const definition = withTopics(requireMirror(store, name), patterns)
+    return [store.mirrors.record(name, withSchemas(definition, linksOf(store, definition)))]
+  })
 }
 
 /** Keeps the links of unpromoted topics, so that adding one again resumes it. */
@@ -60,15 +84,18 @@ export function removeTopics(
   name: string,
   patterns: readonly string[],
 ): Promise<void> {
-  return update(store, () => {
+  return store.update(() => {
     const before = requireMirror(store, name)
     const links = linksOf(store, before)
     const known = [...before.topics, ...links.map(({ topic }) => topic)]
+    if (includes(before, 'schemas')) known.push(schemasTopic)
     const unknown = patterns.find(
       (pattern) => !known.some((entry) => matches(pattern, entry) || matches(entry, pattern)),
     )
     if (unknown !== undefined) throw new HttpError(404, `Mirror ${name} has no topic ${unknown}`)
-    const after = withoutTopics(before, patterns)
+    const stopsSchemas = patterns.includes(schemasTopic)
+    const include = before.include?.filter((entry) => entry !== 'schemas' || !stopsSchemas) ?? []
+    const after = { ...withoutTopics(before, patterns), include }
     const finished = links.filter((link) => link.isPromoted && !selectsTopic(after, link.topic))
     return [
       store.mirrors.record(name, after),
@@ -80,7 +107,7 @@ export function removeTopics(
 /** The links of a prefixed mirror remain: they prevent loops, and let a successor resume. */
 export async function deleteMirror({ store, target }: WorkerContext, name: string): Promise<void> {
   const topicIds = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId))
-  await update(store, () => {
+  await store.update(() => {
     const definition = requireMirror(store, name)
     const links = definition.mode === 'preserve' ? linksOf(store, definition) : []
     const readOnly = links.find((link) => !link.isPromoted && topicIds.has(link.targetTopicId))
@@ -93,10 +120,6 @@ export async function deleteMirror({ store, target }: WorkerContext, name: strin
       ...links.map((link) => store.links.record(linkKey(link), null)),
     ]
   })
-}
-
-function update({ writer }: Store, recordsOf: () => StoreRecord[]): Promise<void> {
-  return writer.write(() => ({ records: recordsOf(), result: undefined }))
 }
 
 function rejectInternal(patterns: readonly string[]): void {

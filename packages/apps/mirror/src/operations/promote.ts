@@ -2,24 +2,41 @@
 import { abortable, sleep } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
-import { isRequested } from '../definition.ts'
+import { isRequested, matches } from '../definition.ts'
 import { deletedError, messageOf } from '../errors.ts'
+import { checksumAt } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
-import { type Link, linkKey, partitionKey } from '../store.ts'
-import { syncGroups } from '../sync/group-sync.ts'
+import { type Link, linkKey, type PromotedPartition, partitionKey } from '../store.ts'
+import {
+  type Alignment,
+  applyAlignment,
+  type GroupReset,
+  groupsWithLocalOffsets,
+  planPromotedOffsets,
+  requireEmpty,
+} from '../sync/group-alignment.ts'
+import { syncResources } from '../sync/resource-sync.ts'
 import { mirrorStateOf } from '../sync/topic-configs.ts'
 import { TopicSync } from '../sync/topic-sync.ts'
 
 export interface Promotion {
   readonly topic: string
   readonly partitions: number
+  /** The offsets that groups had committed on the target, and that the source's have replaced. */
+  readonly resets: readonly GroupReset[]
+  /** What was not copied. The same for all topics of a request. */
+  readonly warnings: readonly string[]
 }
+
+type Outcome = Pick<Promotion, 'resets' | 'warnings'>
 
 export interface PromotionOptions {
   /** The patterns that selected the links. */
   readonly topics: readonly string[]
   /** Promotes topics that have not caught up, or whose source is unreachable. */
   readonly force?: boolean
+  /** Patterns of the groups that keep the offsets that they have on the target. */
+  readonly keepGroups?: readonly string[]
   /** Only checks that the topics can be promoted. */
   readonly dryRun?: boolean
 }
@@ -33,7 +50,7 @@ const forcedSyncMs = 5000
 export async function promote(
   mirror: Mirror,
   links: readonly Link[],
-  { topics, force = false, dryRun = false }: PromotionOptions,
+  options: PromotionOptions,
 ): Promise<Promotion[]> {
   const { name, mode } = mirror.definition
   if (mode === 'prefixed')
@@ -42,20 +59,77 @@ export async function promote(
   const mirroring: Link[] = []
   for (const link of pending)
     if ((await stateOf(mirror, link)) === 'mirroring') mirroring.push(link)
-  if (!force && mirroring.length > 0) {
+  let outcome: Outcome = { resets: [], warnings: [] }
+  if (mirroring.length > 0 && options.force) outcome = await salvage(mirror, mirroring, options)
+  else if (mirroring.length > 0) {
     try {
-      await finishSync(mirror, pending, topics)
+      const skipped = await finishSync(mirror, pending, options.topics)
       await finishCopying(mirror, mirroring)
+      const warnings = [...skipped, ...(await syncResources(mirror))]
+      outcome = { warnings, resets: await finishGroups(mirror, mirroring, options) }
     } catch (error) {
       throw new HttpError(409, `${messageOf(error)}. A forced promotion skips this check`)
     }
-  } else if (!dryRun) {
-    await abortable(syncGroups(mirror, mirroring), AbortSignal.timeout(forcedSyncMs)).catch(
-      () => {},
-    )
   }
-  if (!dryRun) for (const link of pending) await promoteTopic(mirror, link)
-  return links.map(({ topic, partitions }) => ({ topic, partitions }))
+  if (!options.dryRun) for (const link of pending) await promoteTopic(mirror, link)
+  return links.map(({ topic, partitions }) => {
+    const resets = outcome.resets.filter((reset) => reset.topic === topic)
+    return { topic, partitions, resets, warnings: outcome.warnings }
+  })
+}
+
+async function finishGroups(
+  mirror: Mirror,
+  links: readonly Link[],
+  options: PromotionOptions,
+): Promise<GroupReset[]> {
+  const alignments = await planPromotedOffsets(mirror, links, isKeptBy(options))
+  await requireEmpty(
+    mirror.context.target,
+    alignments.map(({ groupId }) => groupId),
+  )
+  if (!options.dryRun) for (const alignment of alignments) await applyAlignment(mirror, alignment)
+  return alignments.flatMap(({ resets }) => resets)
+}
+
+/** Copies what the source still provides, and names the groups whose offsets may be wrong. */
+async function salvage(
+  mirror: Mirror,
+  links: readonly Link[],
+  options: PromotionOptions,
+): Promise<Outcome> {
+  const isKept = isKeptBy(options)
+  const signal = AbortSignal.timeout(forcedSyncMs)
+  const resets: GroupReset[] = []
+  const warnings: string[] = []
+  const resources = abortable(syncResources(mirror), signal).catch((error: unknown) => [
+    `ACLs, quotas and schemas may be out of date: ${signal.aborted ? 'the source does not respond' : messageOf(error)}`,
+  ])
+  let alignments: Alignment[] = []
+  try {
+    alignments = await abortable(planPromotedOffsets(mirror, links, isKept), signal)
+  } catch {
+    for (const groupId of await groupsWithLocalOffsets(mirror, links).catch(() => [])) {
+      if (isKept(groupId)) continue
+      warnings.push(
+        `Group ${groupId} keeps offsets that it has committed on the target, because the source's are unavailable`,
+      )
+    }
+  }
+  for (const alignment of alignments) {
+    try {
+      await requireEmpty(mirror.context.target, [alignment.groupId])
+      if (!options.dryRun) await applyAlignment(mirror, alignment)
+      resets.push(...alignment.resets)
+    } catch (error) {
+      warnings.push(messageOf(error))
+    }
+  }
+  return { resets, warnings: [...warnings, ...(await resources)] }
+}
+
+function isKeptBy({ keepGroups = [] }: PromotionOptions): (groupId: string) => boolean {
+  return (groupId) => keepGroups.some((pattern) => matches(pattern, groupId))
 }
 
 /** Rejects if the copy was deleted: a topic of the same name does not have its records. */
@@ -65,7 +139,7 @@ async function stateOf({ context: { target } }: Mirror, link: Link): Promise<str
   return mirrorStateOf(target, link.topic)
 }
 
-/** Rejects if `links` lack a requested topic or partition of the source. */
+/** Rejects if `links` lack a requested topic or partition of the source. Returns warnings. */
 async function finishSync(mirror: Mirror, links: readonly Link[], patterns: readonly string[]) {
   const sync = await TopicSync.begin(mirror)
   const known = new Map(links.map(({ topic, partitions }) => [topic, partitions]))
@@ -75,6 +149,7 @@ async function finishSync(mirror: Mirror, links: readonly Link[], patterns: read
     ({ topic, partitions }) => isRequested(patterns, topic) && known.get(topic) !== partitions,
   )
   if (added !== undefined) throw new Error(`Topic ${added.topic} has new partitions; try again`)
+  return sync.warnings
 }
 
 async function finishCopying(mirror: Mirror, links: readonly Link[]): Promise<void> {
@@ -90,9 +165,6 @@ async function finishCopying(mirror: Mirror, links: readonly Link[]): Promise<vo
     if (!isQuiet && attempt === catchUpAttempts)
       throw new Error(problem ?? 'The source is still receiving records; stop its producers')
   }
-  const [group] = await syncGroups(mirror, links)
-  if (group !== undefined)
-    throw new Error(`Group ${group} has members on the target; stop them to copy its offsets`)
 }
 
 async function progressOf(mirror: Mirror, link: Link) {
@@ -120,11 +192,42 @@ async function promoteTopic(mirror: Mirror, link: Link): Promise<void> {
   const { target, store } = mirror.context
   const setState = (state?: string) =>
     target.admin.alterTopicConfigs(link.topic, { [mirrorStateConfig]: state })
-  if ((await stateOf(mirror, link)) !== 'none') {
+  const state = await stateOf(mirror, link)
+  const stored = store.promotions.get(link.targetTopicId)
+  if (state === 'mirroring' || stored === undefined || stored.link.epoch !== link.epoch) {
+    const partitions = state === 'mirroring' ? await promotedPartitions(mirror, link) : []
+    const promotion = { link, partitions, include: mirror.definition.include ?? [] }
+    await store.update(() => [store.promotions.record(link.targetTopicId, promotion)])
+  }
+  if (state !== 'none') {
     await setState('promoting')
     // The broker writes the promotion markers before it applies this change.
     await setState(undefined)
   }
-  const record = store.links.record(linkKey(link), { ...link, isPromoted: true })
-  await store.writer.write(() => ({ records: [record], result: undefined }))
+  await store.update(() => {
+    const { definition, activeLinks } = mirror
+    const records = [store.links.record(linkKey(link), { ...link, isPromoted: true })]
+    const isLast = activeLinks.length === 1 && activeLinks[0]?.topic === link.topic
+    // From now on, the target owns its ACLs, quotas and schemas.
+    if (isLast) records.push(store.mirrors.record(definition.name, { ...definition, include: [] }))
+    return records
+  })
+}
+
+async function promotedPartitions({ context: { target } }: Mirror, link: Link) {
+  const { topic } = link
+  const partitions = partitionsOf(link)
+  // In this order, no transaction that is open at the end offset begins below the stable offset.
+  const stableEnds = await target.offsets(topic, 'latest', partitions, 'read_committed')
+  const ends = await target.offsets(topic, 'latest', partitions)
+  const starts = await target.offsets(topic, 'earliest', partitions)
+  const promoted: PromotedPartition[] = []
+  for (const partition of partitions) {
+    const end = ends.get(partition) ?? 0n
+    const isEmpty = end <= (starts.get(partition) ?? 0n)
+    const checksum = isEmpty ? undefined : await checksumAt(target, { topic, partition }, end - 1n)
+    const lastStableOffset = Number(stableEnds.get(partition) ?? 0n)
+    promoted.push({ endOffset: Number(end), lastStableOffset, ...(checksum && { checksum }) })
+  }
+  return promoted
 }

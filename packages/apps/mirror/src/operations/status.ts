@@ -1,7 +1,7 @@
 /** Computes a mirror's status from both clusters and the store. */
 import { abortable } from '@naru/base'
 import type { Client } from '@naru/client'
-import { type Definition, selectsTopic, targetTopicOf } from '../definition.ts'
+import { type Definition, type Resource, selectsTopic, targetTopicOf } from '../definition.ts'
 import { copiedUpTo, type Offsets } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
@@ -28,8 +28,11 @@ export interface TopicStatus {
 
 export interface MirrorStatus extends Pick<Definition, 'name' | 'mode' | 'source' | 'groups'> {
   readonly patterns: readonly string[]
+  readonly include: readonly Resource[]
   readonly lag: number | null
   readonly error: string | null
+  /** What the mirror cannot copy. */
+  readonly warnings: readonly string[]
   readonly topics: readonly TopicStatus[]
 }
 
@@ -37,7 +40,7 @@ const timeoutMs = 4000
 
 export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
   const { definition, context, links } = mirror
-  const { id, name, mode, source, groups, topics: patterns } = definition
+  const { id, name, mode, source, groups, topics: patterns, include = [] } = definition
   const errors = context.store.syncErrors.get(id)
   const topicErrors = new Map(Object.entries(errors?.topics ?? {}))
   const named = patterns.filter((pattern) => !pattern.includes('*'))
@@ -61,7 +64,8 @@ export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
   )
   // Before the first pass, the topics that match a wildcard are unknown.
   const lag = errors === undefined ? null : totalLag(topics)
-  return { name, mode, source, patterns, groups, lag, error: errors?.mirror ?? null, topics }
+  const { mirror: error = null, warnings = [] } = errors ?? {}
+  return { name, mode, source, patterns, groups, include, lag, error, warnings, topics }
 }
 
 async function partitionStatuses(

@@ -3,11 +3,11 @@ import { max, min } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
 import type { StoredRecord } from '@naru/records'
 import { isRequested, selectsTopic } from '../definition.ts'
-import { messageOf, recreatedError } from '../errors.ts'
+import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
-import { configValue } from '../sync/topic-configs.ts'
+import { hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
 
 export interface Verification {
   readonly topic: string
@@ -25,6 +25,8 @@ interface Span {
   readonly target: readonly [from: bigint, to: bigint]
   /** Target offset minus source offset, if that is the same for all records. */
   readonly shift: bigint | undefined
+  /** The target has records of its own here, and the source should have none. */
+  readonly isAfterPromotion?: true
 }
 
 type Records = AsyncIterator<StoredRecord, undefined>
@@ -56,7 +58,7 @@ export async function verifyPartition(
     if ((await source.admin.describeTopic(link.topic)).topicId !== link.topicId)
       throw recreatedError(link.topic)
     const configs = await source.admin.describeTopicConfigs(link.topic)
-    const isCompacted = configValue(configs, 'cleanup.policy').includes('compact')
+    const isCompacted = hasPolicy(configs, 'compact')
     for (const span of await spansOf(mirror, { link, partition, isCompacted })) {
       await using originals = read(source, original, span.source, signal)
       await using copies = read(target, copy, span.target, signal)
@@ -86,7 +88,17 @@ async function spansOf(
       (await client.offsets(link.topic, 'latest', [partition], isolationLevel)).get(partition) ?? 0n
     // The target's end is read first, so that a source that ends before it has been truncated.
     const end = await stableEnd(target)
-    return [shifted(0n, link.isPromoted ? min(end, await stableEnd(source)) : end, 0n)]
+    if ((await mirrorStateOf(target, link.topic)) === 'mirroring') return [shifted(0n, end, 0n)]
+    const sourceEnd = await stableEnd(source)
+    const promotion = store.promotions.get(link.targetTopicId)
+    const promoted = promotion?.link.epoch === link.epoch ? promotion?.partitions : undefined
+    const copiedEnd = BigInt(promoted?.[partition]?.endOffset ?? min(end, sourceEnd))
+    const copied = shifted(0n, min(copiedEnd, end), 0n)
+    // After a failback, the source copies the target, and its own mirror verifies that.
+    if ((await mirrorStateOf(source, link.topic)) === 'mirroring') return [copied]
+    const from = max(copiedEnd, sourceStart)
+    const range = [max(from, targetStart), min(end, sourceEnd)] as const
+    return [copied, { source: [from, sourceEnd], target: range, shift: 0n, isAfterPromotion: true }]
   }
   const { offset = 0, runs = [] } = store.checkpoints.get(partitionKey(link, partition)) ?? {}
   const spans = runs
@@ -114,7 +126,7 @@ async function* read(
 async function compare(
   originals: Records,
   copies: Records,
-  { shift, isCompacted }: Pick<Span, 'shift'> & { readonly isCompacted: boolean },
+  { shift, isAfterPromotion, isCompacted }: Span & { readonly isCompacted: boolean },
   onMatch: () => void,
 ): Promise<void> {
   let original = (await originals.next()).value
@@ -124,7 +136,14 @@ async function compare(
       original && copy && shift !== undefined ? copy.offset - shift - original.offset : 0n
     const hasOriginal = original !== undefined && distance >= 0n
     const hasCopy = copy !== undefined && distance <= 0n
-    if (original && copy && distance === 0n) {
+    if (isAfterPromotion) {
+      if (original === undefined) return
+      if (hasOriginal && !(hasCopy && copy && isSameRecord(original, copy))) {
+        throw new Error(
+          `The record at source offset ${original.offset} was not copied before the promotion; see ${failbackGuide}`,
+        )
+      }
+    } else if (original && copy && distance === 0n) {
       if (!isSameRecord(original, copy))
         throw new Error(`The record at source offset ${original.offset} differs from its copy`)
       onMatch()

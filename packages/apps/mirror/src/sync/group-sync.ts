@@ -3,7 +3,7 @@ import { max, min } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { translate } from '../copy/offset-runs.ts'
-import { matches } from '../definition.ts'
+import { selectsGroup } from '../definition.ts'
 import { hasKafkaError, messageOf } from '../errors.ts'
 import { copiedUpTo, type Offsets } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -17,38 +17,49 @@ interface TopicProgress {
   readonly starts?: Offsets
 }
 
+/** An offset in the target's terms. */
+export interface CopiedOffset extends CommittedOffset {
+  /** See {@link partitionKey}. */
+  readonly key: string
+}
+
 /** By source topic. */
 type Progress = ReadonlyMap<string, TopicProgress>
 
 /** Groups of these protocol types have no committed offsets. */
 const skippedProtocolTypes = ['connect', 'mirror', 'share']
 
-/**
- * Tries every group, and then rejects if one has failed. Returns the groups whose new offsets were
- * not copied, because they have members on the target.
- */
-export async function syncGroups(mirror: Mirror, links: readonly Link[]): Promise<string[]> {
-  const { groups: patterns } = mirror.definition
-  if (patterns.length === 0 || links.length === 0) return []
+/** Skips groups that have members on the target. Tries the others before it rejects for one. */
+export async function syncGroups(mirror: Mirror, links: readonly Link[]): Promise<void> {
+  const { definition } = mirror
+  if (definition.groups.length === 0 || links.length === 0) return
   const source = await mirror.source()
   const progress = await progressOf(mirror, source, links)
-  const activeGroups: string[] = []
   let failure: Error | undefined
-  for (const { groupId, protocolType } of await source.admin.groups.list()) {
-    const isSelected = patterns.some((pattern) => matches(pattern, groupId))
-    if (!isSelected || skippedProtocolTypes.includes(protocolType)) continue
+  for (const groupId of await groupsOf(source)) {
+    if (!selectsGroup(definition, groupId)) continue
     try {
-      if (!(await syncGroup(mirror, source, groupId, progress))) activeGroups.push(groupId)
+      await syncGroup(mirror, source, groupId, progress)
     } catch (cause) {
-      failure ??= new Error(`Cannot copy group ${groupId}: ${messageOf(cause)}`, { cause })
+      failure ??= groupError(groupId, cause)
     }
   }
   if (failure !== undefined) throw failure
-  return activeGroups
+}
+
+/** The groups that may have committed offsets. */
+export async function groupsOf({ admin }: Client): Promise<string[]> {
+  return (await admin.groups.list())
+    .filter(({ protocolType }) => !skippedProtocolTypes.includes(protocolType))
+    .map(({ groupId }) => groupId)
+}
+
+export function groupError(groupId: string, cause: unknown): Error {
+  return new Error(`Cannot copy group ${groupId}: ${messageOf(cause)}`, { cause })
 }
 
 /** Omits topics that were recreated in either cluster, whose offsets refer to other records. */
-async function progressOf(mirror: Mirror, source: Client, links: readonly Link[]) {
+export async function progressOf(mirror: Mirror, source: Client, links: readonly Link[]) {
   const topicIds = new Map((await source.admin.listTopics()).map((t) => [t.name, t.topicId]))
   const { target } = mirror.context
   const targetIds = new Set((await target.admin.listTopics()).map(({ topicId }) => topicId))
@@ -68,19 +79,17 @@ async function progressOf(mirror: Mirror, source: Client, links: readonly Link[]
   return progress
 }
 
-/** Returns false if the group's members on the target prevent a change. */
 async function syncGroup(
   mirror: Mirror,
   source: Client,
   groupId: string,
   progress: Progress,
-): Promise<boolean> {
-  const { target, store } = mirror.context
-  const storeKey = `${mirror.definition.name}/${groupId}`
-  const lastCopied = store.copiedOffsets.get(storeKey) ?? {}
+): Promise<void> {
+  const { target } = mirror.context
+  const lastCopied = lastCopiedOffsets(mirror, groupId)
   const committed = await source.admin.groups.offsets(groupId, { requireStable: false })
   const translated = committed.flatMap((entry) => translateOffset(mirror, entry, progress) ?? [])
-  if (translated.length === 0) return true
+  if (translated.length === 0) return
   const existing = await target.admin.groups.offsets(groupId, { requireStable: false })
   const current = new Map(existing.map((entry) => [formatPartition(entry), entry.offset]))
   const changes = translated.filter((entry) => {
@@ -90,20 +99,36 @@ async function syncGroup(
       entry.offset > offset || (entry.offset < offset && Number(offset) === lastCopied[entry.key])
     )
   })
-  if (changes.length === 0) return true
-  if (await hasMembers(target, groupId)) return false
-  await target.admin.groups.commit(groupId, changes)
-  const copied = Object.fromEntries(changes.map(({ key, offset }) => [key, Number(offset)]))
-  await store.report(store.copiedOffsets.record(storeKey, { ...lastCopied, ...copied }))
-  return true
+  if (changes.length > 0 && !(await hasMembers(target, groupId)))
+    await commitCopies(mirror, groupId, changes)
+}
+
+/** By {@link partitionKey}. */
+export function lastCopiedOffsets(
+  { definition, context }: Mirror,
+  groupId: string,
+): Readonly<Record<string, number>> {
+  return context.store.copiedOffsets.get(`${definition.name}/${groupId}`) ?? {}
+}
+
+export async function commitCopies(
+  mirror: Mirror,
+  groupId: string,
+  offsets: readonly CopiedOffset[],
+): Promise<void> {
+  const { target, store } = mirror.context
+  await target.admin.groups.commit(groupId, offsets)
+  const copied = Object.fromEntries(offsets.map(({ key, offset }) => [key, Number(offset)]))
+  const all = { ...lastCopiedOffsets(mirror, groupId), ...copied }
+  await store.report(store.copiedOffsets.record(`${mirror.definition.name}/${groupId}`, all))
 }
 
 /** The result is never beyond what has been copied, so the group skips no record. */
-function translateOffset(
+export function translateOffset(
   { definition, context: { store } }: Mirror,
   { topic, partition, offset, metadata }: CommittedOffset,
   progress: Progress,
-): (CommittedOffset & { readonly key: string }) | undefined {
+): CopiedOffset | undefined {
   const { link, copied, starts } = progress.get(topic) ?? {}
   const end = copied?.get(partition)
   if (link === undefined || end === undefined) return undefined
@@ -120,7 +145,7 @@ function translateOffset(
 }
 
 /** The coordinator also rejects the commit if a member joins after this check. */
-async function hasMembers({ admin }: Client, groupId: string): Promise<boolean> {
+export async function hasMembers({ admin }: Client, groupId: string): Promise<boolean> {
   try {
     return (await admin.groups.describe(groupId)).members.length > 0
   } catch (error) {

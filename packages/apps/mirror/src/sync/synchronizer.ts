@@ -4,6 +4,7 @@ import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'
 import type { SyncErrors } from '../store.ts'
 import { syncGroups } from './group-sync.ts'
+import { syncResources } from './resource-sync.ts'
 import { TopicSync } from './topic-sync.ts'
 
 const tickMs = 250
@@ -27,9 +28,12 @@ async function syncOnce(mirror: Mirror): Promise<SyncErrors> {
   let topics = {}
   try {
     await mirror.context.store.configs.catchUp()
-    topics = await (await TopicSync.begin(mirror)).syncAll()
-    await syncGroups(mirror, mirror.activeLinks)
-    return { topics }
+    const sync = await TopicSync.begin(mirror)
+    topics = await sync.syncAll()
+    const passes = [syncResources(mirror), syncGroups(mirror, mirror.activeLinks)] as const
+    await Promise.allSettled(passes)
+    const [warnings] = await Promise.all(passes)
+    return { topics, warnings: [...sync.warnings, ...warnings] }
   } catch (error) {
     return { topics, mirror: messageOf(error) }
   }
@@ -41,6 +45,8 @@ async function report({ definition, context, signal }: Mirror, errors: SyncError
   if (signal.aborted || isDeepStrictEqual(stored, errors)) return
   const reason = errors.mirror ?? Object.values(errors.topics)[0]
   if (reason !== undefined) logger.warn('mirror-sync-failed', { mirror: definition.name, reason })
+  for (const reason of new Set(errors.warnings).difference(new Set(stored?.warnings)))
+    logger.warn('mirror-sync-incomplete', { mirror: definition.name, reason })
   // The next pass repeats a report that is lost.
   await store.report(store.syncErrors.record(definition.id, errors)).catch(() => {})
 }

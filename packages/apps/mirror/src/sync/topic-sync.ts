@@ -3,12 +3,23 @@ import type { Client, TopicConfigEntry, TopicView } from '@naru/client'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
 import { translate } from '../copy/offset-runs.ts'
 import { selectsTopic, targetTopicOf } from '../definition.ts'
-import { messageOf, recreatedError } from '../errors.ts'
+import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
-import { configTopic, type Link, linkKey, linkTable, partitionKey } from '../store.ts'
-import { type ConfigPolicy, configChanges, configValue, hasPolicy, mirrorStateOf } from './topic-configs.ts'
+import { configTopic, type Link, linkKey, linkTable, partitionKey, readTables } from '../store.ts'
+import {
+  type ConfigPolicy,
+  configChanges,
+  configValue,
+  hasPolicy,
+  mirrorStateOf,
+} from './topic-configs.ts'
+
+/** The default topics of Connect and of the SQL server, whose names do not start with `_`. */
+const serviceTopics = /^connect-(configs|offsets|status)$|ksql_processing_log$/
 
 export class TopicSync {
+  /** The topics that this pass has skipped, and why. */
+  readonly warnings: string[] = []
   readonly #mirror: Mirror
   readonly #source: Client
   readonly #target: Client
@@ -63,6 +74,13 @@ export class TopicSync {
     const copy = await this.#target.admin.findTopic(targetTopic)
     if (link !== undefined && link.targetTopicId === copy?.topicId)
       return this.#update(link, original, copy)
+    const isWildcard = link === undefined && !definition.topics.includes(topic)
+    if (isWildcard && copy?.name === topic && serviceTopics.test(topic)) {
+      this.warnings.push(
+        `Topic ${topic} is not copied, because the target's services have their own`,
+      )
+      return
+    }
     const origins = await this.#originsOf(topic)
     if (origins === undefined) {
       if (!definition.topics.includes(topic)) return
@@ -100,9 +118,7 @@ export class TopicSync {
   async #readSourceLinks(): Promise<Link[]> {
     if (!this.#sourceTopics.has(configTopic)) return []
     const links = linkTable()
-    const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
-    for await (const { key, value } of this.#source.consume(configTopic, options))
-      links.apply({ key: String(key), value: value && String(value) })
+    await readTables(this.#source, configTopic, [links])
     return [...links.values()]
   }
 
@@ -120,7 +136,9 @@ export class TopicSync {
     const ends = await this.#target.offsets(name, 'latest')
     const isSuitable = (state === 'mirroring') === (this.#policy.mode === 'preserve')
     if (isSuitable && ends.values().every((end) => end === 0n)) return
-    throw new Error(`Topic ${name} already exists on the target; delete it to mirror it`)
+    throw new Error(
+      `Topic ${name} already exists on the target; delete it to mirror it, or fail back to it as described in ${failbackGuide}`,
+    )
   }
 
   async #update(link: Link, original: TopicView, copy: TopicView): Promise<void> {

@@ -28,6 +28,15 @@ export class QuotaAdmin {
     })
   }
 
+  /** Lists the IP addresses that have a quota, which only Apache Kafka supports (KIP-612). */
+  async listAddresses(): Promise<(string | null)[]> {
+    const request = { components: [], strict: false }
+    const response = await this.#cluster.sendToAnyBroker(apis.describeClientQuotas, request)
+    checkErrorCode(response.errorCode, 'list quotas', { message: response.errorMessage })
+    const components = (response.entries ?? []).flatMap(({ entity }) => entity)
+    return components.filter(({ entityType }) => entityType === 'ip').map((ip) => ip.entityName)
+  }
+
   /** Null removes a quota. Byte rates are per second. */
   async alter(
     entity: QuotaEntity,

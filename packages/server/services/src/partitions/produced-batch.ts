@@ -58,6 +58,11 @@ export function prepareBatch(
 /** A mirror topic is read-only until it is promoted. */
 export function rejectIfMirrored({ topic, config }: LocalReplica): KafkaError | undefined {
   if (config.mirrorState === 'none') return undefined
+  if (config.mirrorState === 'demoting') {
+    return kafkaErrors.POLICY_VIOLATION.withMessage(
+      `Topic ${topic} is read-only until naru mirror reverse completes; see docs/guides/RECOVERY.md`,
+    )
+  }
   return kafkaErrors.POLICY_VIOLATION.withMessage(
     `Topic ${topic} is a read-only mirror; write to its source, or run naru mirror promote`,
   )

@@ -1,0 +1,61 @@
+import type { Reversal } from '@naru/mirror'
+import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
+import { resetLine } from '../mirror/mirror-view.ts'
+import { printRows, type View } from '../output/output.ts'
+import { pluralize, successLine } from '../output/style.ts'
+import type { ServiceCallOptions } from '../services/service-call.ts'
+import { confirm } from '../terminal/confirmation.ts'
+import { resolveUserPath } from '../working-directory.ts'
+
+interface Options extends ServiceCallOptions {
+  readonly source: string
+  readonly sourceConfig?: string
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+}
+
+export const view: View<Reversal> = {
+  kind: 'MirrorReversal',
+  name: ({ topic }) => topic,
+  fields: [
+    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'savedRecords', type: 'int64', value: ({ savedRecords }) => BigInt(savedRecords) },
+    { name: 'savedTopic', type: 'string', value: ({ savedTopic }) => savedTopic },
+    {
+      name: 'partitions',
+      type: 'object[]',
+      in: 'json',
+      value: (row) =>
+        row.resumeOffsets.map((resumeOffset, partition) => ({ partition, resumeOffset })),
+    },
+    { name: 'resets', type: 'object[]', in: 'json', value: ({ resets }) => resets },
+  ],
+}
+
+export async function run(
+  name: string,
+  topics: readonly string[],
+  options: Options,
+): Promise<void> {
+  const { format, source, dryRun = false } = options
+  const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
+  const plan = `reverse ${topics.join(', ') || 'all promoted topics'} of mirror ${name}`
+  const prompt = `Make them read-only, and replace what ${source} lacks with its records? (y/n)`
+  await confirm(options, plan, { expectedInput: 'y', prompt })
+  const rows = await callMirror<Reversal[]>(options, plan, {
+    method: 'POST',
+    path: mirrorPath(name, '/reverse'),
+    body: { source, sourceConfig, topics, dryRun },
+  })
+  const text = () => rows.flatMap((row) => linesOf(row, dryRun)).join('')
+  await printRows(view, rows, { format, text, document: { applied: !dryRun } })
+}
+
+function linesOf({ topic, savedRecords, savedTopic, resets }: Reversal, dryRun: boolean): string[] {
+  const saved = `${dryRun ? 'would save' : 'saved'} ${pluralize(savedRecords, 'record')}`
+  return [
+    dryRun ? `would reverse ${topic}\n` : successLine(`reversed ${topic}`),
+    savedTopic === null ? '' : `  ${saved} in topic ${savedTopic}\n`,
+    ...resets.map((reset) => resetLine(reset, dryRun)),
+  ]
+}

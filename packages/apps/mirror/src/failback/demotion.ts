@@ -1,0 +1,192 @@
+/**
+ * Turns a former primary's topic into a copy of the current primary's. The topic's state and the
+ * stored plan record the progress, so every step can be repeated. See docs/internals/MIRRORING.md.
+ */
+import { sleep } from '@naru/base'
+import type { TopicPartition, TopicView } from '@naru/client'
+import { mirrorStateConfig, mirrorTruncationConfig } from '@naru/model'
+import { deletedError } from '../errors.ts'
+import { offsetOf } from '../logs.ts'
+import type { Mirror } from '../mirror.ts'
+import {
+  type Demotion,
+  type Divergence,
+  type Link,
+  linkKey,
+  type PromotedPartition,
+} from '../store.ts'
+import { applyAlignment, type GroupReset, planDemotedOffsets } from '../sync/group-alignment.ts'
+import { hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
+import { findDivergence } from './divergence.ts'
+import { savedTopicName, saveRecords } from './saved-topic.ts'
+
+/** A topic that both clusters have. */
+export interface DemotedTopic {
+  /** The link that will copy it to the former primary. */
+  readonly link: Link & { readonly epoch: number }
+  /** On the former primary. */
+  readonly view: TopicView
+  readonly promoted: readonly PromotedPartition[]
+}
+
+export interface DemotionOutcome {
+  readonly demotion: Demotion
+  readonly resets: readonly GroupReset[]
+}
+
+const pollMs = 250
+const maxPolls = 80
+
+/** Makes the topic read-only. */
+export async function beginDemotion({ context }: Mirror, { link }: DemotedTopic): Promise<void> {
+  const { target, store } = context
+  if ((await mirrorStateOf(target, link.topic)) !== 'none') return
+  await store.update(() => [
+    // An abandoned demotion may have left a plan, and a promotion by hand an active link.
+    store.demotions.record(link.targetTopicId, null),
+    ...[...store.links.values()]
+      .filter(
+        ({ targetTopicId, isPromoted }) => targetTopicId === link.targetTopicId && !isPromoted,
+      )
+      .map((stale) => store.links.record(linkKey(stale), { ...stale, isPromoted: true })),
+  ])
+  await target.admin.alterTopicConfigs(link.topic, { [mirrorStateConfig]: 'demoting' })
+}
+
+/** Saves the records that only the former primary has, and then truncates them. */
+export async function finishDemotion(
+  mirror: Mirror,
+  topic: DemotedTopic,
+): Promise<DemotionOutcome> {
+  const { target, store } = mirror.context
+  const { link } = topic
+  let demotion = storedDemotion(mirror, topic)
+  let resets: GroupReset[] = []
+  if ((await mirrorStateOf(target, link.topic)) === 'demoting') {
+    await endWrites(mirror, topic)
+    if (demotion === undefined) {
+      const planned = await planDemotion(mirror, topic)
+      const record = store.demotions.record(link.targetTopicId, planned)
+      await store.update(() => (storedDemotion(mirror, topic) === undefined ? [record] : []))
+      demotion = storedDemotion(mirror, topic) ?? planned
+    }
+    await saveRecords(target, link.topic, demotion)
+    const alignments = await planDemotedOffsets(mirror, link, commonEndsOf(demotion))
+    for (const alignment of alignments) await applyAlignment(mirror, alignment)
+    resets = alignments.flatMap((alignment) => alignment.resets)
+    await truncate(mirror, topic, demotion)
+  }
+  if (demotion === undefined) throw new Error(`Topic ${link.topic} was changed by another command`)
+  await awaitTruncation(mirror, link.topic, demotion)
+  return { demotion, resets }
+}
+
+/** Changes nothing. A topic that is still writable may change before it is demoted. */
+export async function previewDemotion(
+  mirror: Mirror,
+  topic: DemotedTopic,
+): Promise<DemotionOutcome> {
+  const state = await mirrorStateOf(mirror.context.target, topic.link.topic)
+  const stored = state === 'none' ? undefined : storedDemotion(mirror, topic)
+  const demotion = stored ?? (await planDemotion(mirror, topic))
+  const alignments = await planDemotedOffsets(mirror, topic.link, commonEndsOf(demotion))
+  return { demotion, resets: alignments.flatMap(({ resets }) => resets) }
+}
+
+export function storedDemotion({ context }: Mirror, { link }: DemotedTopic): Demotion | undefined {
+  const demotion = context.store.demotions.get(link.targetTopicId)
+  return demotion?.epoch === link.epoch ? demotion : undefined
+}
+
+/** Resolves once every record is committed or aborted, and no other can follow. */
+async function endWrites(mirror: Mirror, { link: { topic }, view }: DemotedTopic): Promise<void> {
+  const { target } = mirror.context
+  const { transactions } = target.admin
+  for (const { partition } of view.partitions) {
+    const at = { topic, partition }
+    const barrier = () => target.writeMirrored(at, Buffer.alloc(0))
+    const openTransactions = async () =>
+      (await transactions.describeProducers(at)).filter(
+        (p) => p.transactionStartOffset !== undefined,
+      )
+    await barrier()
+    const open = await openTransactions()
+    for (const { producerId } of open) {
+      // Fencing aborts a transaction, unless its coordinator has decided to commit it.
+      const id = await transactions.findProducer(producerId)
+      if (id !== undefined) await transactions.fenceProducers([id])
+    }
+    await until(
+      mirror,
+      at,
+      'has an open transaction',
+      async () => (await openTransactions()).length === 0,
+    )
+    // Waits until the markers are committed too.
+    await barrier()
+  }
+}
+
+async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTopic) {
+  const { target: former, store } = mirror.context
+  const { topic, epoch } = link
+  const source = await mirror.source()
+  const isCompacted = hasPolicy(await former.admin.describeTopicConfigs(topic), 'compact')
+  const partitions: Divergence[] = []
+  for (let partition = 0; partition < view.partitions.length; partition++) {
+    const primary = partition < link.partitions ? source : undefined
+    const sides = { former, primary, promoted: promoted[partition] }
+    partitions.push(await findDivergence({ topic, partition, isCompacted, ...sides }))
+  }
+  const used = new Set([
+    ...(await former.admin.listTopics()).map(({ name }) => name),
+    ...store.demotions.values().map(({ savedTopic }) => savedTopic ?? ''),
+  ])
+  const hasRecords = partitions.some(({ records }) => records > 0)
+  return { epoch, partitions, savedTopic: hasRecords ? savedTopicName(topic, used) : null }
+}
+
+async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: Demotion) {
+  const { target } = mirror.context
+  const { topic } = link
+  const view = await target.admin.describeTopic(topic)
+  if (view.topicId !== link.targetTopicId) throw deletedError(topic)
+  for (const { partition, isr, replicas } of view.partitions) {
+    const start = await offsetOf(target, { topic, partition }, 'earliest')
+    // A replica that has missed the barrier may have an empty log, which it would not truncate.
+    if ((partitions[partition]?.truncateTo ?? 0) < start && isr.length < replicas.length)
+      throw new Error(
+        `Partition ${topic}:${partition} must be copied again, which needs all its replicas in sync`,
+      )
+  }
+  await target.admin.alterTopicConfigs(topic, {
+    [mirrorStateConfig]: 'mirroring',
+    [mirrorTruncationConfig]: partitions.map(({ truncateTo }) => truncateTo).join(),
+  })
+}
+
+/** A leader may lag behind the metadata, and a copier would take its old log for a diverged copy. */
+async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: Demotion) {
+  for (const [partition, { truncateTo }] of partitions.entries()) {
+    const at = { topic, partition }
+    const isTruncated = async () =>
+      (await offsetOf(mirror.context.target, at, 'latest')) <= truncateTo
+    await until(mirror, at, 'is not truncated yet', isTruncated)
+  }
+}
+
+function commonEndsOf({ partitions }: Demotion): bigint[] {
+  return partitions.map(({ offset }) => BigInt(offset))
+}
+
+async function until(
+  { context: { clock } }: Mirror,
+  { topic, partition }: TopicPartition,
+  problem: string,
+  isDone: () => Promise<boolean>,
+): Promise<void> {
+  for (let polls = 0; !(await isDone()); polls++) {
+    if (polls === maxPolls) throw new Error(`Partition ${topic}:${partition} ${problem}`)
+    await sleep(clock, pollMs)
+  }
+}

@@ -1,0 +1,150 @@
+/** Finds where a former primary's log departs from that of its promoted copy. */
+import { max, min } from '@naru/base'
+import type { Client, TopicPartition } from '@naru/client'
+import {
+  decodeMarker,
+  isControl,
+  isTransactional,
+  producerResetMarker,
+  recordsOf,
+} from '@naru/records'
+import { type Batch, batchesIn, checksumAt, isSameRecord, offsetOf } from '../logs.ts'
+import type { Divergence, PromotedPartition } from '../store.ts'
+
+export interface DivergedPartition extends TopicPartition {
+  /** The former primary, whose log must not change. */
+  readonly former: Client
+  /** The current primary. Undefined if it lacks the partition. */
+  readonly primary: Client | undefined
+  readonly promoted: PromotedPartition | undefined
+  readonly isCompacted: boolean
+}
+
+export interface Bounds {
+  readonly start: bigint
+  readonly end: bigint
+}
+
+type Batches = AsyncIterator<Batch, undefined>
+
+export async function boundsOf(client: Client, at: TopicPartition): Promise<Bounds> {
+  return {
+    start: await offsetOf(client, at, 'earliest'),
+    end: await offsetOf(client, at, 'latest'),
+  }
+}
+
+/** Where the logs cannot be compared, errs towards a lower offset, which saves and copies more. */
+export async function findDivergence(diverged: DivergedPartition): Promise<Divergence> {
+  const { former, topic, partition, promoted, isCompacted } = diverged
+  const at = { topic, partition }
+  const { start, end } = await boundsOf(former, at)
+  const offset = await commonEndOf(diverged, { start, end })
+  const stable = BigInt(promoted && offset >= promoted.endOffset ? promoted.lastStableOffset : 0)
+  const open = await openTransactions(
+    batchesIn(former, at, { from: max(start, stable), to: offset }),
+  )
+  const transactions = Array.from(open, ([id, first]): [string, number] => [`${id}`, Number(first)])
+  const divergence = { offset: Number(offset), transactions }
+  const records = await countCommitted(unmirroredBatches(former, at, divergence))
+  // Compaction may have replaced a common record by one that is about to be truncated.
+  const mustRestart = offset <= start || (isCompacted && offset < end)
+  return { ...divergence, records, truncateTo: mustRestart ? 0 : Number(offset) }
+}
+
+/**
+ * The batches that only the former primary has. They include the first part of a transaction that
+ * was open at the divergence: the promotion has aborted it, but the former primary may have committed.
+ */
+export async function* unmirroredBatches(
+  former: Client,
+  at: TopicPartition,
+  { offset, transactions }: Pick<Divergence, 'offset' | 'transactions'>,
+): AsyncGenerator<Batch, undefined> {
+  const { start, end } = await boundsOf(former, at)
+  const firstOffsets = new Map(transactions.map(([id, first]) => [BigInt(id), first]))
+  const first = transactions.reduce((lowest, [, first]) => Math.min(lowest, first), offset)
+  for await (const batch of batchesIn(former, at, { from: max(start, BigInt(first)), to: end })) {
+    const { baseOffset, producerId } = batch.header
+    if (baseOffset >= (firstOffsets.get(producerId) ?? offset)) yield batch
+  }
+}
+
+async function commonEndOf(diverged: DivergedPartition, own: Bounds): Promise<bigint> {
+  const { former, primary, topic, partition, promoted } = diverged
+  if (primary === undefined) return 0n
+  const at = { topic, partition }
+  const other = await boundsOf(primary, at)
+  const to = min(own.end, other.end)
+  // The former primary may have lost or replaced records that it had passed on.
+  let copiedEnd =
+    promoted !== undefined && promoted.endOffset <= to ? BigInt(promoted.endOffset) : 0n
+  const checksum = copiedEnd > own.start ? await checksumAt(former, at, copiedEnd - 1n) : undefined
+  const isComparable = checksum !== undefined && promoted?.checksum !== undefined
+  if (isComparable && checksum !== promoted?.checksum) copiedEnd = 0n
+  const from = max(isComparable ? copiedEnd : 0n, max(own.start, other.start))
+  await using originals = batchesIn(former, at, { from, to })
+  await using copies = batchesIn(primary, at, { from, to })
+  const { matchedEnd, differsAt = to } = await compareBatches(originals, copies)
+  return differsAt < copiedEnd ? matchedEnd : max(matchedEnd, copiedEnd)
+}
+
+/** Reads up to the first difference. Skips batches that compaction has removed from one log. */
+export async function compareBatches(
+  originals: Batches,
+  copies: Batches,
+): Promise<{ matchedEnd: bigint; differsAt?: bigint }> {
+  let matchedEnd = 0n
+  let original = (await originals.next()).value
+  let copy = (await copies.next()).value
+  while (original !== undefined && copy !== undefined) {
+    const differsAt = min(original.header.baseOffset, copy.header.baseOffset)
+    const hasOriginal = original.header.baseOffset <= copy.header.lastOffset
+    const hasCopy = copy.header.baseOffset <= original.header.lastOffset
+    if (hasOriginal && hasCopy) {
+      if (!isSameBatch(original, copy)) return { matchedEnd, differsAt }
+      matchedEnd = original.header.lastOffset + 1n
+    } else if (hasCopy && copy.header.producerId === producerResetMarker.producerId) {
+      // Compaction never removes the marker of a promotion.
+      return { matchedEnd, differsAt }
+    }
+    if (hasOriginal) original = (await originals.next()).value
+    if (hasCopy) copy = (await copies.next()).value
+  }
+  return { matchedEnd }
+}
+
+function isSameBatch(a: Batch, b: Batch): boolean {
+  const fields = ['baseOffset', 'lastOffset', 'producerId', 'baseSequence'] as const
+  if (fields.some((field) => a.header[field] !== b.header[field])) return false
+  const others = new Map(recordsOf(b.bytes).map((record) => [record.offset, record]))
+  return recordsOf(a.bytes).every((record) =>
+    isSameRecord(record, others.get(record.offset) ?? record),
+  )
+}
+
+/** By producer id, the first offset of each transaction that has no marker in `batches`. */
+async function openTransactions(batches: AsyncIterable<Batch>): Promise<Map<bigint, bigint>> {
+  const open = new Map<bigint, bigint>()
+  for await (const { header } of batches) {
+    const { attributes, producerId, baseOffset } = header
+    if (isControl(attributes)) open.delete(producerId)
+    else if (isTransactional(attributes) && !open.has(producerId)) open.set(producerId, baseOffset)
+  }
+  return open
+}
+
+async function countCommitted(batches: AsyncIterable<Batch>): Promise<number> {
+  let count = 0
+  const pending = new Map<bigint, number>()
+  for await (const { bytes, header } of batches) {
+    const { attributes, producerId, recordCount } = header
+    const earlier = pending.get(producerId) ?? 0
+    if (isControl(attributes)) {
+      if (decodeMarker(bytes, header)?.isCommit) count += earlier
+      pending.delete(producerId)
+    } else if (isTransactional(attributes)) pending.set(producerId, earlier + recordCount)
+    else count += recordCount
+  }
+  return count
+}

@@ -1,0 +1,257 @@
+/** Makes this cluster, the former source of a promoted mirror, the target of the same mirror. */
+import type { Client, TopicView } from '@naru/client'
+import { HttpError, type Static, Type } from '@naru/service-kit'
+import {
+  type Definition,
+  isRequested,
+  matches,
+  mirrorRequest,
+  schemasTopic,
+  withTopics,
+} from '../definition.ts'
+import { failbackGuide, messageOf } from '../errors.ts'
+import {
+  beginDemotion,
+  type DemotedTopic,
+  type DemotionOutcome,
+  finishDemotion,
+  previewDemotion,
+  storedDemotion,
+} from '../failback/demotion.ts'
+import { linksOf, Mirror, partitionsOf, type WorkerContext } from '../mirror.ts'
+import {
+  configTopic,
+  copiedSettingTable,
+  linkKey,
+  linkTable,
+  mirrorTable,
+  partitionKey,
+  promotionTable,
+  readTables,
+  type StoredPromotion,
+  stateTopic,
+} from '../store.ts'
+import { type GroupReset, groupsWith, requireEmpty } from '../sync/group-alignment.ts'
+import { mirrorStateOf } from '../sync/topic-configs.ts'
+import { isNaru } from '../sync/topic-sync.ts'
+import { defineMirror, validateMirror } from './definitions.ts'
+
+const { source, sourceConfig, topics } = mirrorRequest.properties
+
+export const reversalRequest = Type.Object(
+  { source, sourceConfig, topics, dryRun: Type.Optional(Type.Boolean()) },
+  { additionalProperties: false },
+)
+
+export interface Reversal {
+  readonly topic: string
+  /** The committed records that only this cluster had. */
+  readonly savedRecords: number
+  /** Holds them at their original partitions and offsets. Null if there were none. */
+  readonly savedTopic: string | null
+  /** By partition, the offset from which the mirror copies. Empty for a topic that was missing. */
+  readonly resumeOffsets: readonly number[]
+  readonly resets: readonly GroupReset[]
+}
+
+/** The mirror in the original direction, as the workers of the current primary have stored it. */
+interface Original {
+  /** Undefined if it was deleted. */
+  readonly definition: Definition | undefined
+  readonly promotions: readonly (StoredPromotion & { readonly view: TopicView })[]
+}
+
+export async function reverse(
+  context: WorkerContext,
+  name: string,
+  { dryRun = false, ...request }: Static<typeof reversalRequest>,
+): Promise<Reversal[]> {
+  if (!(await isNaru(context.target)))
+    throw new HttpError(422, 'Only a Naru cluster can be truncated and mirrored to again')
+  const blank = defineMirror(context, { ...request, name, topics: [] })
+  await validateMirror(context, blank)
+  await using connection = new Mirror(context, blank)
+  const original = await readOriginal(await connection.source(), name, request.topics)
+  const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
+  await using mirror = new Mirror(context, definitionOf())
+  const shared: DemotedTopic[] = []
+  for (const promotion of original.promotions) shared.push(...(await toDemote(mirror, promotion)))
+  const pending = shared.filter((topic) => !isReversed(mirror, topic))
+  const outcomes = new Map<string, DemotionOutcome>()
+  try {
+    const names = new Set(pending.map(({ link }) => link.topic))
+    const groups = await groupsWith(context.target, ({ topic }) => names.has(topic))
+    await requireEmpty(context.target, groups)
+    // All at once, because a transaction may span them.
+    if (!dryRun) for (const topic of pending) await beginDemotion(mirror, topic)
+    for (const topic of pending)
+      outcomes.set(
+        topic.link.topic,
+        await (dryRun ? previewDemotion : finishDemotion)(mirror, topic),
+      )
+    if (!dryRun) await startCopying(mirror, { original, pending, definitionOf })
+  } catch (error) {
+    throw new HttpError(409, `${messageOf(error)}. Then repeat the command; see ${failbackGuide}`)
+  }
+  return original.promotions.map(({ link: { topic } }) => {
+    const demoted = shared.find(({ link }) => link.topic === topic)
+    const { demotion = demoted && storedDemotion(mirror, demoted), resets = [] } =
+      outcomes.get(topic) ?? {}
+    const { savedTopic = null, partitions = [] } = demotion ?? {}
+    const savedRecords = partitions.reduce((sum, { records }) => sum + records, 0)
+    const resumeOffsets = partitions.map(({ truncateTo }) => truncateTo)
+    return { topic, savedRecords, savedTopic, resumeOffsets, resets }
+  })
+}
+
+/** Selects the promoted topics that match `patterns`, sorted by name. */
+async function readOriginal(
+  source: Client,
+  name: string,
+  patterns: readonly string[],
+): Promise<Original> {
+  const views = await source.admin.listTopics()
+  const [mirrors, links, stored] = [mirrorTable(), linkTable(), promotionTable()]
+  if (views.some((view) => view.name === configTopic))
+    await readTables(source, configTopic, [mirrors, links, stored])
+  const promotions: Original['promotions'][number][] = []
+  for (const view of views.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const promotion = stored.get(view.topicId)
+    const link = links.get(linkKey({ mirror: name, topic: view.name })) ?? promotion?.link
+    const isOwn = link?.mirror === name && link.targetTopicId === view.topicId
+    if (!isOwn || !isRequested(patterns, view.name)) continue
+    if ((await mirrorStateOf(source, view.name)) !== 'none') continue
+    // A promotion without a worker leaves no record, or that of an earlier epoch.
+    const known = promotion?.link.epoch === link.epoch ? promotion : undefined
+    promotions.push({ include: [], partitions: [], ...known, link, view })
+  }
+  const unknown = patterns.find(
+    (entry) => !promotions.some(({ view }) => matches(entry, view.name)),
+  )
+  if (unknown === undefined && promotions.length > 0)
+    return { definition: mirrors.get(name), promotions }
+  const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}; see ${failbackGuide}`
+  throw new HttpError(404, message)
+}
+
+/** Extends this cluster's mirror of that name, which an earlier failover may have left. */
+function reversedDefinition(
+  { store }: WorkerContext,
+  blank: Definition,
+  { definition, promotions }: Original,
+  patterns: readonly string[],
+): Definition {
+  const { name, source, sourceConfig } = blank
+  const existing = store.mirrors.get(name)
+  const isSame = existing?.source === source && existing.sourceConfig === sourceConfig
+  const isInUse = existing && linksOf(store, existing).some(({ isPromoted }) => !isPromoted)
+  if (existing?.mode === 'prefixed' || (isInUse && !isSame))
+    throw new HttpError(
+      409,
+      `Mirror ${name} already copies from ${existing.source} to this cluster`,
+    )
+  const { groups = blank.groups, excludedTopics = [], topics = [] } = definition ?? {}
+  const base = isSame ? existing : { ...blank, groups, excludedTopics }
+  const names = promotions.map(({ link }) => link.topic)
+  const wildcards = patterns.length > 0 ? [] : topics.filter((entry) => entry.includes('*'))
+  // Until its last topic is promoted, the original mirror still copies these.
+  const isCopiedThere = (definition?.include?.length ?? 0) > 0
+  const included = isCopiedThere ? [] : promotions.flatMap(({ include }) => include)
+  const include = [...new Set(included)].filter(
+    (r) => r !== 'schemas' || !names.includes(schemasTopic),
+  )
+  return { ...withTopics(base, [...wildcards, ...names]), include }
+}
+
+/** Returns nothing if this cluster has lost the topic, which the mirror then copies as a new one. */
+async function toDemote(
+  mirror: Mirror,
+  { link: original, view: primary, partitions: promoted }: Original['promotions'][number],
+): Promise<DemotedTopic[]> {
+  const { target, store } = mirror.context
+  const { topic } = original
+  const view = await target.admin.findTopic(topic)
+  const current = store.links.get(linkKey(original))
+  const state = view && (await mirrorStateOf(target, topic))
+  if (view === undefined) return []
+  if (view.topicId !== original.topicId) {
+    if (current?.targetTopicId === view.topicId && state === 'mirroring') return []
+    const message = `Topic ${topic} is not the one that mirror ${original.mirror} has copied; check --url, or delete the topic to copy it again`
+    throw new HttpError(409, message)
+  }
+  const { clusterId } = await (await mirror.source()).admin.cluster.describe()
+  const link = {
+    ...original,
+    topicId: primary.topicId,
+    targetTopicId: view.topicId,
+    partitions: Math.min(primary.partitions.length, view.partitions.length),
+    origins: [clusterId],
+    isPromoted: false,
+    epoch: (original.epoch ?? 0) + 1,
+  }
+  const demoted = { link, view, promoted }
+  const own = [current, store.promotions.get(view.topicId)?.link]
+  const isNewer = own.some(
+    (other) => other?.targetTopicId === view.topicId && (other.epoch ?? 0) >= link.epoch,
+  )
+  if (isNewer && state !== 'mirroring') {
+    const message = `Topic ${topic} was promoted here after it was on the source; reverse the mirror on the source instead`
+    throw new HttpError(409, message)
+  }
+  const isResumed = state === 'mirroring' && storedDemotion(mirror, demoted) !== undefined
+  if (state === 'none' || state === 'demoting' || isResumed) return [demoted]
+  throw new HttpError(409, `Topic ${topic} is itself a mirror topic; promote it first`)
+}
+
+function isReversed({ context: { store } }: Mirror, { link }: DemotedTopic): boolean {
+  const current = store.links.get(linkKey(link))
+  return current?.targetTopicId === link.targetTopicId && current.epoch === link.epoch
+}
+
+async function startCopying(
+  mirror: Mirror,
+  {
+    original,
+    pending,
+    definitionOf,
+  }: {
+    original: Original
+    pending: readonly DemotedTopic[]
+    definitionOf: () => Definition
+  },
+): Promise<void> {
+  const { store } = mirror.context
+  const links = pending.map(({ link }) => link)
+  // They stem from an earlier epoch, in which this cluster was the target too.
+  const keys = links.flatMap((link) => partitionsOf(link).map((p) => partitionKey(link, p)))
+  for (const key of keys.filter((key) => store.failures.has(key)))
+    await store.report(store.failures.record(key, null))
+  if (links.length > 0 && original.definition !== undefined)
+    await inheritSettings(mirror, original.definition)
+  await store.update(() => {
+    const definition = definitionOf()
+    // A topic that has been lost here is copied as a new one, unless an old link prevents that.
+    const names = new Set(original.promotions.map(({ link }) => link.topic))
+    const finished = linksOf(store, definition).filter((l) => l.isPromoted && names.has(l.topic))
+    return [
+      store.mirrors.record(definition.name, definition),
+      ...finished.map((link) => store.links.record(linkKey(link), null)),
+      ...links.map((link) => store.links.record(linkKey(link), link)),
+    ]
+  })
+}
+
+/** The ACLs and quotas that the original mirror has copied now follow the source. */
+async function inheritSettings(mirror: Mirror, original: Definition): Promise<void> {
+  const { store } = mirror.context
+  const settings = copiedSettingTable()
+  await readTables(await mirror.source(), stateTopic, [settings])
+  const inherited = [...settings].filter(([key]) => key.startsWith(`${original.id}/`))
+  await Promise.all(
+    inherited.map(([key, value]) =>
+      store.report(
+        store.copiedSettings.record(key.replace(original.id, mirror.definition.id), value),
+      ),
+    ),
+  )
+}
