@@ -121,7 +121,9 @@ describe('a failback', { timeout: 180_000 }, () => {
     for (const partition of [0, 1, 2, 3]) await write(standby, topic, ['new', 'newer'], partition)
     await commitOffset(client, 'local', topic, 5n)
     await commitOffset(client, 'behind', topic, 5n)
-    await commitOffset(standby.client, 'behind', topic, 1n)
+    await commitOffset(standby.client, 'behind', topic, 2n)
+    const added = { topic, partition: 3, offset: 1n, leaderEpoch: -1, metadata: '' }
+    await standby.client.admin.groups.commit('behind', [added])
     await commitOffset(standby.client, 'ahead', topic, 6n)
     {
       await using _member = await joinGroup(client, 'local')
@@ -135,7 +137,7 @@ describe('a failback', { timeout: 180_000 }, () => {
     expect(await valuesIn(primary, savedTopic)).toEqual(['before', 'after', 'stranded', 'stranded'])
     await expect(open.commit()).rejects.toThrow()
     await untilCaughtUp(primary.worker, topic)
-    for (const [group, offset] of Object.entries({ local: 3n, behind: 1n, ahead: 6n }))
+    for (const [group, offset] of Object.entries({ local: 3n, behind: 2n, ahead: 6n }))
       await untilCommitted(client, group, topic, offset)
     expect(await reverse(topic)).toMatchObject([reversal])
     expect(await post(standby, `${topic}/verify`)).toMatchObject(Array(3).fill({ error: null }))
@@ -211,4 +213,17 @@ describe('a failback', { timeout: 180_000 }, () => {
     expect(await valuesIn(primary, '_unmirrored.manual.1')).toEqual(['lost'])
     await expectIdentical(topic)
   })
+})
+
+it('names the groups that a forced promotion cannot set', { timeout: 180_000 }, async () => {
+  const topic = 'tried'
+  await primary.client.admin.createTopic(topic, { partitions: 1 })
+  await write(primary, topic, ['first', 'second'])
+  await commitOffset(primary.client, 'untouched', topic, 1n)
+  await protect(topic, topic)
+  await untilCommitted(standby.client, 'untouched', topic, 1n)
+  await commitOffset(standby.client, 'trial', topic, 2n)
+  await Promise.all([1, 2, 3].map((nodeId) => primary.cluster.kill(nodeId)))
+  const [{ warnings }] = await post(standby, `${topic}/promote`, { force: true })
+  expect(warnings).toContainEqual(expect.stringContaining('Group trial keeps offsets'))
 })

@@ -552,7 +552,7 @@ it('logs in to secured clusters, and serves only administrators', {
   await root.writeMirrored({ topic: 'copy', partition: 0 }, batch)
 })
 
-it('copies ACLs and quotas until the promotion, and names the users that it cannot', {
+it('copies ACLs and quotas in both directions, and names the users that it cannot', {
   timeout: 120_000,
 }, async () => {
   await using stack = new AsyncDisposableStack()
@@ -597,4 +597,14 @@ it('copies ACLs and quotas until the promotion, and names the users that it cann
   expect(await run('promote', 'm', 'orders', '--yes')).toMatchObject({ code: 0 })
   await from.admin.acls.delete([writes, group])
   await untilAcls(writes, local)
+
+  expect(await run('promote', 'm', '--yes')).toMatchObject({ code: 0 })
+  await to.admin.quotas.alter({ user: 'alice', clientId: null }, { producer_byte_rate: 2e6 })
+  const former = stack.use(await startWorker(from.bootstrap, clientProperties(superUser)))
+  const files = ['--source-config', sourceConfig, '--command-config', sourceConfig]
+  const reverse = ['reverse', 'm', '--source', to.bootstrap, '--url', former.url, '--yes']
+  expect(await naru(['mirror', ...reverse, ...files])).toMatchObject({ code: 0 })
+  await expect
+    .poll(() => from.admin.quotas.list(), { timeout: 60_000 })
+    .toEqual(await to.admin.quotas.list())
 })

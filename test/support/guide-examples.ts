@@ -32,8 +32,8 @@ export async function runCurlExamples(
 }
 
 /**
- * Runs the `$` lines of the first console blocks of a page, or of one of its `##` sections. They must
- * print exactly the rest.
+ * Runs the `$` lines of the first console blocks of a page, or of one of its `##` sections.
+ * They must print exactly the rest.
  */
 export async function runConsoleExamples(
   page: string,

@@ -31,7 +31,7 @@ const linkShape = Type.Object({
   epoch: Type.Optional(Type.Integer()),
 })
 
-/** What a partition had copied when its promotion began. It may have copied more before it ended. */
+/** What a partition had copied when its promotion began. It may have copied more since. */
 const promotedPartitionShape = Type.Object({
   endOffset: Type.Integer(),
   lastStableOffset: Type.Integer(),

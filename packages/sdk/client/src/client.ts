@@ -196,8 +196,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches, waits
-   * until a partition that is being demoted has committed its last record.
+   * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches,
+   * waits until a partition that is being demoted has committed its last record.
    */
   writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
     return writeMirrored(this.#cluster, target, batches)

@@ -165,7 +165,7 @@ async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: 
   })
 }
 
-/** A leader may lag behind the metadata, and a copier would take its old log for a diverged copy. */
+/** A leader may lag behind the metadata. A copier would take its old log for a diverged copy. */
 async function awaitTruncation(mirror: Mirror, topic: string, { partitions }: Demotion) {
   for (const [partition, { truncateTo }] of partitions.entries()) {
     const at = { topic, partition }

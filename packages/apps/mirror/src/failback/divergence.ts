@@ -20,14 +20,14 @@ export interface DivergedPartition extends TopicPartition {
   readonly isCompacted: boolean
 }
 
-export interface Bounds {
+interface Bounds {
   readonly start: bigint
   readonly end: bigint
 }
 
 type Batches = AsyncIterator<Batch, undefined>
 
-export async function boundsOf(client: Client, at: TopicPartition): Promise<Bounds> {
+async function boundsOf(client: Client, at: TopicPartition): Promise<Bounds> {
   return {
     start: await offsetOf(client, at, 'earliest'),
     end: await offsetOf(client, at, 'latest'),
@@ -54,7 +54,7 @@ export async function findDivergence(diverged: DivergedPartition): Promise<Diver
 
 /**
  * The batches that only the former primary has. They include the first part of a transaction that
- * was open at the divergence: the promotion has aborted it, but the former primary may have committed.
+ * was open at the divergence: the promotion has aborted what the former primary may have committed.
  */
 export async function* unmirroredBatches(
   former: Client,
@@ -90,7 +90,7 @@ async function commonEndOf(diverged: DivergedPartition, own: Bounds): Promise<bi
 }
 
 /** Reads up to the first difference. Skips batches that compaction has removed from one log. */
-export async function compareBatches(
+async function compareBatches(
   originals: Batches,
   copies: Batches,
 ): Promise<{ matchedEnd: bigint; differsAt?: bigint }> {
@@ -134,7 +134,7 @@ async function openTransactions(batches: AsyncIterable<Batch>): Promise<Map<bigi
   return open
 }
 
-async function countCommitted(batches: AsyncIterable<Batch>): Promise<number> {
+export async function countCommitted(batches: AsyncIterable<Batch>): Promise<number> {
   let count = 0
   const pending = new Map<bigint, number>()
   for await (const { bytes, header } of batches) {

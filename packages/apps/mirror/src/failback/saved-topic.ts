@@ -5,7 +5,7 @@ import { AppendPlanner } from '../copy/append-planner.ts'
 import { type Batch, offsetOf } from '../logs.ts'
 import type { Demotion } from '../store.ts'
 import { mirrorStateOf } from '../sync/topic-configs.ts'
-import { unmirroredBatches } from './divergence.ts'
+import { countCommitted, unmirroredBatches } from './divergence.ts'
 
 const maxTopicLength = 249
 const appendBytes = 1 << 20
@@ -51,7 +51,11 @@ export async function saveRecords(
   }
   if (state !== 'none')
     await admin.alterTopicConfigs(savedTopic, { [mirrorStateConfig]: undefined })
-  await requireComplete(client, savedTopic, demotion)
+  // Counted again, because a compaction that was already running may have finished since the plan.
+  let expected = 0
+  for (const [partition, divergence] of partitions.entries())
+    expected += await countCommitted(unmirroredBatches(client, { topic, partition }, divergence))
+  await requireSaved(client, savedTopic, expected)
 }
 
 async function append(client: Client, at: TopicPartition, batches: AsyncIterable<Batch>) {
@@ -73,15 +77,13 @@ async function append(client: Client, at: TopicPartition, batches: AsyncIterable
 }
 
 /** Reads the records back as a consumer would, since their originals are about to be destroyed. */
-async function requireComplete(client: Client, savedTopic: string, { partitions }: Demotion) {
+async function requireSaved(client: Client, savedTopic: string, expected: number): Promise<void> {
   const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
-  const expected = partitions.reduce((sum, { records }) => sum + records, 0)
   let count = 0
   for await (const { records } of client.consumeBatches(savedTopic, options))
     count += records.length
-  if (count < expected) {
-    throw new Error(
-      `Topic ${savedTopic} must have ${expected} records, got ${count}; delete it to save them again`,
-    )
-  }
+  if (count >= expected) return
+  throw new Error(
+    `Topic ${savedTopic} must have ${expected} records, got ${count}; delete it to save them again`,
+  )
 }

@@ -91,7 +91,10 @@ export async function reverse(
       )
     if (!dryRun) await startCopying(mirror, { original, pending, definitionOf })
   } catch (error) {
-    throw new HttpError(409, `${messageOf(error)}. Then repeat the command; see ${failbackGuide}`)
+    throw new HttpError(
+      409,
+      `${messageOf(error)}. The command can be repeated; see ${failbackGuide}`,
+    )
   }
   return original.promotions.map(({ link: { topic } }) => {
     const demoted = shared.find(({ link }) => link.topic === topic)
@@ -130,7 +133,7 @@ async function readOriginal(
   )
   if (unknown === undefined && promotions.length > 0)
     return { definition: mirrors.get(name), promotions }
-  const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}; see ${failbackGuide}`
+  const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}. Call a worker of the former primary, with the current one as the source; see ${failbackGuide}`
   throw new HttpError(404, message)
 }
 
@@ -163,7 +166,7 @@ function reversedDefinition(
   return { ...withTopics(base, [...wildcards, ...names]), include }
 }
 
-/** Returns nothing if this cluster has lost the topic, which the mirror then copies as a new one. */
+/** Returns nothing if this cluster has lost the topic. The mirror then copies it as a new one. */
 async function toDemote(
   mirror: Mirror,
   { link: original, view: primary, partitions: promoted }: Original['promotions'][number],

@@ -93,7 +93,7 @@ async function spansOf(
     const promotion = store.promotions.get(link.targetTopicId)
     const promoted = promotion?.link.epoch === link.epoch ? promotion?.partitions : undefined
     const copiedEnd = BigInt(promoted?.[partition]?.endOffset ?? min(end, sourceEnd))
-    const copied = shifted(0n, min(copiedEnd, end), 0n)
+    const copied = shifted(0n, min(copiedEnd, min(end, sourceEnd)), 0n)
     // After a failback, the source copies the target, and its own mirror verifies that.
     if ((await mirrorStateOf(source, link.topic)) === 'mirroring') return [copied]
     const from = max(copiedEnd, sourceStart)

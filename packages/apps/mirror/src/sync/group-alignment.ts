@@ -62,8 +62,8 @@ export async function planPromotedOffsets(
 }
 
 /**
- * The changes that keep every group of a demoted topic within `commonEnds`, beyond which the offsets
- * will refer to other records. A selected group also returns to the source's offset.
+ * The changes that keep every group of a demoted topic within `commonEnds`, beyond which the
+ * offsets will refer to other records. A selected group also returns to the source's offset.
  */
 export async function planDemotedOffsets(
   mirror: Mirror,
@@ -74,7 +74,9 @@ export async function planDemotedOffsets(
   const source = await mirror.source()
   return planEach(await groupsOf(context.target), async (groupId) => {
     const inTopic = async (client: Client) =>
-      (await offsetsOf(client, groupId)).filter(({ topic }) => topic === link.topic)
+      (await offsetsOf(client, groupId)).filter(
+        ({ topic, partition }) => topic === link.topic && partition < commonEnds.length,
+      )
     const current = await inTopic(context.target)
     const follows = current.length > 0 && selectsGroup(definition, groupId)
     const originals = follows ? await inTopic(source) : []

@@ -96,10 +96,10 @@ function changedPartitions(
   if (!isMinIsrChange && !isNoLongerFlushed && !isWiped) return []
   const minIsrSetting = Number(settingOf('min.insync.replicas'))
   const context = { ...changeContext(image, topic, { settings }), minIsrSetting }
-  const change = { isMinIsrChange, isWiped, ...(isNoLongerFlushed && { isFlushed: false }) }
+  const change = isNoLongerFlushed ? { isMinIsrChange, isFlushed: false } : { isMinIsrChange }
   const partitions = image.topics.get(topic)?.partitions ?? []
   return partitions.flatMap((before) => {
-    const after = applyPartitionChange(before, change, context)
+    const after = applyPartitionChange(before, { ...change, isWiped }, context)
     return after === before ? [] : [{ type: 'partition' as const, ...after }]
   })
 }

@@ -38,7 +38,7 @@ export function usesDemotion(image: MetadataImage, topic: string): boolean {
 
 /**
  * The log of a mirror topic must be a copy of the source's, so the topic is either new or passes
- * through `demoting`. It cannot skip `promoting`, in which the source's producer state is discarded.
+ * through `demoting`. It cannot skip `promoting`, which discards the source's producer state.
  */
 export function validateMirrorState(
   image: MetadataImage,

@@ -1,17 +1,17 @@
 /** A replica's part in demoting a topic to a mirror topic. See docs/internals/MIRRORING.md. */
 import { sleep } from '@naru/base'
-import { LogDirectoryError } from '@naru/log'
-import type { LocalReplica } from './local-replica.ts'
-import type { PartitionAssignment } from './replica-roles.ts'
+import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
+import type { PartitionState } from './partition-state.ts'
+import type { PartitionAssignment, RoleDependencies } from './replica-roles.ts'
 
 const retryBackoffMs = 1000
 
 /**
  * The offset to which a demotion has truncated the partition, if the replica has no later leader
- * epoch. A replica truncates its log before it enters that epoch, so one that has entered it is done.
+ * epoch. A replica truncates its log before it enters that epoch.
  */
 export function demotedEndOffset(
-  { state }: LocalReplica,
+  state: PartitionState,
   { truncation, leaderEpoch }: PartitionAssignment,
 ): bigint | undefined {
   if (truncation === undefined || leaderEpoch < truncation.leaderEpoch) return undefined
@@ -20,7 +20,7 @@ export function demotedEndOffset(
 
 /** Durably truncates the log. After an I/O error, resolves when it is time for another attempt. */
 export async function truncateDemoted(
-  { log, directory, deps }: LocalReplica,
+  { log, directory, deps }: { log: Log; directory: LogDirectory; deps: RoleDependencies },
   endOffset: bigint,
 ): Promise<void> {
   const { logEndOffset: previousEndOffset } = log

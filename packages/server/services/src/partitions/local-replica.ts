@@ -354,7 +354,8 @@ export class LocalReplica {
   #transition(): void {
     const assignment = this.#assignment
     if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
-    if (this.#isSuspended || this.#demotion !== undefined) return
+    if (this.#isSuspended) return
+    if (this.#demotion !== undefined) return
     const previous = this.#followerReplica
     if (previous !== undefined) {
       if (!previous.isClosed) return
@@ -374,10 +375,11 @@ export class LocalReplica {
 
   /** Returns true if the log must be truncated before the replica can take a role. */
   #beginDemotion(assignment: PartitionAssignment): boolean {
-    const endOffset = demotedEndOffset(this, assignment)
+    const endOffset = demotedEndOffset(this.state, assignment)
     if (endOffset === undefined) return false
     // A compacted replica restarts empty, so the new epoch must establish what is committed.
     this.#highWatermark = 0n
+    this.committed = undefined
     const { logStartOffset, logEndOffset } = this.log
     // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
