@@ -15,6 +15,13 @@ export function isLogFile(name: string): boolean {
   return offsetFile.test(name) || stateFile.test(name) || swapFile.test(name)
 }
 
+/** Whether a file holds state that is derived from the segments: indexes, snapshots and epochs. */
+export function isDerivedFile(name: string): boolean {
+  return (
+    /^\d{20}\.(index|timeindex|snapshot|aborted)$/.test(name) || name === leaderEpochCheckpointName
+  )
+}
+
 export function isSegmentFile(name: string): boolean {
   return offsetOfFileName(name, '.log') !== undefined
 }

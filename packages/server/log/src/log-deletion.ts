@@ -1,4 +1,5 @@
 import type { DelayedRemovals } from './delayed-removals.ts'
+import type { FutureDirectory } from './directories/partition-directories.ts'
 import {
   excessCorruptLogs,
   type QuarantineSuffix,
@@ -7,6 +8,7 @@ import {
 import type { DirectoryHealth } from './directory-health.ts'
 import type { Log } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
+import { join } from './paths.ts'
 import type { Segment } from './segment.ts'
 import type { WritePipeline } from './write-pipeline.ts'
 
@@ -52,6 +54,16 @@ export class LogDeletion {
       for (const path of excess) this.#removals.add(0, path)
     }
     if (suffix === 'delete') this.#removals.add(log.config.fileDeleteDelayMs, renamedPath)
+  }
+
+  async deleteFuture({ name, path }: FutureDirectory): Promise<void> {
+    const { fileSystem, random, clock, path: parent } = this.#options
+    const unique = random.bytes(16).toString('hex')
+    const options = { suffix: 'delete', nowMs: clock.now(), unique } as const
+    const renamedPath = quarantinePath(join(parent, name), options)
+    await this.#health.guard(fileSystem.rename(path, renamedPath))
+    await this.#health.guard(fileSystem.syncDirectory(parent))
+    this.#removals.add(0, renamedPath)
   }
 
   /** Makes `offset` the durable log start offset before it deletes any segment. */

@@ -8,11 +8,18 @@ import { Compaction, type CompactionJob, type CompactionOutcome } from './compac
 import type { Compactor } from './compaction/compactor.ts'
 import { DelayedRemovals } from './delayed-removals.ts'
 import type { DerivedState } from './derived-state.ts'
-import { createEmptyLog, type NewLog } from './directories/log-creation.ts'
+import {
+  createEmptyLog,
+  createFutureDirectory,
+  type NewLog,
+  reserveName,
+  type SealedLog,
+} from './directories/log-creation.ts'
 import type { QuarantineSuffix } from './directories/quarantine.ts'
 import { DirectoryHealth } from './directory-health.ts'
 import { LogDirectoryError, logDeleted } from './errors.ts'
 import type { UnflushedRounds } from './flusher.ts'
+import { directoryFull, FutureLog, guardCopy } from './future-log.ts'
 import type { FlushMode } from './journal/checkpoint.ts'
 import type { Journal } from './journal/journal.ts'
 import { Log } from './log.ts'
@@ -20,6 +27,7 @@ import { LogDeletion } from './log-deletion.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { loadLog } from './log-loader.ts'
 import type { LogOptions } from './log-options.ts'
+import { join } from './paths.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
@@ -42,6 +50,8 @@ export class LogDirectory implements AsyncDisposable {
    */
   hasMissingLogs: boolean
   readonly reserve: DiskReserve | undefined
+  /** The future logs that an earlier process left. Each must be promoted or deleted. */
+  readonly recoveredFutures: readonly FutureLog[]
   readonly #options: LogDirectoryOptions
   readonly #pipeline: WritePipeline
   readonly #compaction: Compaction
@@ -100,8 +110,12 @@ export class LogDirectory implements AsyncDisposable {
       const { name, identity, unflushed } = recoveredLog
       const logId = Buffer.from(identity.logId, 'hex')
       const config = options.configOf(name)
-      this.#add({ ...recoveredLog, logId, config }, identity.topicId, unflushed)
+      const movedFrom = identity.movedFrom ? Buffer.from(identity.movedFrom, 'hex') : undefined
+      this.#add({ ...recoveredLog, logId, movedFrom, config }, identity.topicId, unflushed)
     }
+    this.recoveredFutures = recovered.futures.map(
+      (future) => new FutureLog(future, options, this.#health),
+    )
     for (const path of recovered.deleted) this.#removals.add(0, path)
     this.#pipeline.checkpointer.start()
     this.reserve?.watch(() => this.#reclaimSpace())
@@ -148,6 +162,64 @@ export class LogDirectory implements AsyncDisposable {
       await createEmptyLog(this.#options, this.#health, { ...request, runId }),
       topicId,
     )
+  }
+
+  /** Creates the target of a move. Throws LOG_DIRECTORY_FULL if the source does not fit. */
+  async createFuture({ name, sizeBytes }: Log, topicId: string): Promise<FutureLog> {
+    this.#health.assertOnline()
+    const { path, reserve } = this
+    if (reserve !== undefined && (reserve.isFull || sizeBytes > reserve.availableBytes))
+      throw directoryFull(path, name)
+    const creation = createFutureDirectory(this.#options, { name, topicId })
+    const directory = await guardCopy(creation, { name, path }, this.#health)
+    return new FutureLog(directory, this.#options, this.#health)
+  }
+
+  /**
+   * Turns a complete copy into a log of this directory, durably. The checkpoint precedes the
+   * rename, so a crash leaves either a future log or a log with a known end.
+   */
+  async promoteFuture(future: FutureLog, sealed: SealedLog): Promise<Log> {
+    this.#health.assertOnline()
+    const { name, topicId } = future
+    const existing = this.#logs.get(name)
+    if (existing !== undefined) await this.deleteLog(existing, { suffix: 'stray' })
+    await reserveName(this.#options, name).catch((error: unknown) => {
+      throw this.#health.handleFailure(error)
+    })
+    const { fileSystem } = this.#options
+    const log = this.#add({ ...sealed, path: join(this.path, name) }, topicId)
+    await this.#runExclusive(log, async () => {
+      await this.checkpoint()
+      await this.#health.guard(fileSystem.rename(future.path, log.path))
+      await this.#health.guard(fileSystem.syncDirectory(this.path))
+    })
+    return log
+  }
+
+  async deleteFuture(future: FutureLog): Promise<void> {
+    this.#health.assertOnline()
+    await this.#deletion.deleteFuture(future)
+  }
+
+  /**
+   * Runs `task` once the files of the log are complete, and keeps them so. The caller must have
+   * stopped appending and truncating. Throws LOG_DELETED for a deleted log.
+   */
+  async whileIdle<T>(log: Log, task: () => Promise<T>): Promise<T> {
+    const { groupCommit, storage } = this.#pipeline
+    let outcome: { value: T } | undefined
+    await this.#runExclusive(log, async () => {
+      await groupCommit.waitForIdle(log)
+      // A snapshot at the log end spares the copy a replay, but is not worth waiting for space.
+      const derived = this.reserve?.isFull ? undefined : log.derived
+      if (derived !== undefined) storage.persistDerived(log, log.activeSegment, derived.capture())
+      await storage.waitForIdle(log)
+      this.#health.assertOnline()
+      outcome = { value: await task() }
+    })
+    if (outcome === undefined) throw logDeleted(this.path, log.name)
+    return outcome.value
   }
 
   /**

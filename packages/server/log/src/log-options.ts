@@ -7,6 +7,7 @@ export interface LogOptions {
   readonly path: string
   /** 16 random bytes that identify the log in the journal. */
   readonly logId: Buffer
+  readonly movedFrom?: Buffer | undefined
   readonly flushMode: FlushMode
   readonly config: LogConfig
   readonly logStartOffset: bigint

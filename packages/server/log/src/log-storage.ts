@@ -33,6 +33,8 @@ export class LogStorage {
   /** Tail of each log's write queue, which serializes its writes. */
   readonly #writeQueues = new Map<LogView, Promise<void>>()
   readonly #detached = new WeakSet<LogView>()
+  /** How often each derived file was replaced, by path. Only for logs that are being copied. */
+  readonly #versions = new WeakMap<LogView, Map<string, number>>()
   /** Counter that makes the names of deleted files unique. */
   #deletedCount = 0
   #isStopped = false
@@ -96,14 +98,14 @@ export class LogStorage {
   /** Stores only the leader epochs, after a truncation. */
   persistEpochs(log: LogView, epochs: Buffer): void {
     const path = join(log.path, leaderEpochCheckpointName)
-    void this.#enqueue(log, () => replaceFile(this.fileSystem, path, epochs))
+    void this.#enqueue(log, () => this.#replace(log, path, epochs))
   }
 
   /** Queues a write of a file, or its removal if `content` is undefined. */
   async persistFile(log: LogView, path: string, content: Buffer | undefined): Promise<void> {
     if (this.#detached.has(log)) return
     await this.#enqueue(log, () =>
-      content ? replaceFile(this.fileSystem, path, content) : this.fileSystem.remove(path),
+      content ? this.#replace(log, path, content) : this.fileSystem.remove(path),
     )
   }
 
@@ -207,6 +209,22 @@ export class LogStorage {
     return new LogDirectoryError('LOG_UNREADABLE', log.path, error.message, error)
   }
 
+  /** A number that differs from an earlier result if the derived file was replaced since. */
+  versionOf(log: LogView, name: string): number {
+    const versions = this.#versions.get(log) ?? new Map<string, number>()
+    const path = join(log.path, name)
+    const version = versions.get(path) ?? 0
+    this.#versions.set(log, versions.set(path, version))
+    return version
+  }
+
+  async #replace(log: LogView, path: string, content: Buffer): Promise<void> {
+    await replaceFile(this.fileSystem, path, content)
+    const versions = this.#versions.get(log)
+    const version = versions?.get(path)
+    if (version !== undefined) versions?.set(path, version + 1)
+  }
+
   /** Appends `task` to the log's write queue. Errors go to `onError`. */
   #enqueue(log: LogView, task: () => Promise<void>): Promise<void> {
     const previous = this.#writeQueues.get(log) ?? Promise.resolve()
@@ -226,9 +244,9 @@ export class LogStorage {
     state: { producers: Buffer; epochs: Buffer; index: Buffer; timeIndex: Buffer; offset: bigint },
   ): Promise<void> {
     await this.#storeIndexes(log, segment, state)
-    await replaceFile(this.fileSystem, join(log.path, leaderEpochCheckpointName), state.epochs)
+    await this.#replace(log, join(log.path, leaderEpochCheckpointName), state.epochs)
     const snapshot = join(log.path, segmentFileName(state.offset, '.snapshot'))
-    await replaceFile(this.fileSystem, snapshot, state.producers)
+    await this.#replace(log, snapshot, state.producers)
     await this.#removeOldSnapshots(log, state.offset)
   }
 
@@ -239,8 +257,8 @@ export class LogStorage {
   ): Promise<void> {
     const path = (suffix: '.index' | '.timeindex') =>
       join(log.path, segmentFileName(segment.baseOffset, suffix))
-    await replaceFile(this.fileSystem, path('.index'), index)
-    await replaceFile(this.fileSystem, path('.timeindex'), timeIndex)
+    await this.#replace(log, path('.index'), index)
+    await this.#replace(log, path('.timeindex'), timeIndex)
   }
 
   /** Keeps the newest snapshot and those at segment starts, which truncations need. */

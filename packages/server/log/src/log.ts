@@ -19,6 +19,8 @@ import { Segment } from './segment.ts'
 export class Log {
   readonly name: string
   readonly path: string
+  /** The id of the log in another log directory of which this one began as a copy. */
+  readonly movedFrom: Buffer | undefined
   readonly storage: LogOptions['storage']
   readonly pending = new PendingRuns()
   config: LogConfig
@@ -57,6 +59,7 @@ export class Log {
     this.name = options.name
     this.path = options.path
     this.#logId = options.logId
+    this.movedFrom = options.movedFrom
     this.storage = options.storage
     this.config = options.config
     this.flushMode = options.flushMode

@@ -7,7 +7,7 @@ import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import type { LogOptions } from '../log-options.ts'
 import { join } from '../paths.ts'
 import { encodeIdentity, type LogIdentity } from './log-identity.ts'
-import { classifyEntry } from './partition-directories.ts'
+import { classifyEntry, type FutureDirectory } from './partition-directories.ts'
 import { quarantinePath } from './quarantine.ts'
 
 /** A directory and its identity file take a block each. */
@@ -17,6 +17,9 @@ export interface NewLog extends Pick<LogOptions, 'name' | 'flushMode' | 'config'
   readonly topicId: string
   readonly firstOffset: bigint
 }
+
+/** What a checkpoint needs to adopt the files of a complete copy. */
+export type SealedLog = Omit<LogOptions, 'storage' | 'path'>
 
 /** Creates an empty log on disk, durably, and returns its initial state. */
 export async function createEmptyLog(
@@ -53,12 +56,24 @@ export async function createEmptyLog(
   }
 }
 
+/** Creates the directory of a future log, durably. Its identity proves whose it is. */
+export async function createFutureDirectory(
+  { fileSystem, path: parent, clock, random }: LogDirectoryOptions,
+  { name, topicId }: { name: string; topicId: string },
+): Promise<FutureDirectory> {
+  const unique = random.bytes(16).toString('hex')
+  const path = quarantinePath(join(parent, name), { suffix: 'future', nowMs: clock.now(), unique })
+  const identity = { topicId, name, logId: unique, firstOffset: 0n, flushMode: 'ack' } as const
+  await makeLogDirectory(fileSystem, parent, { name: path.slice(parent.length + 1), identity })
+  return { name, topicId, path }
+}
+
 /**
  * Frees the name of a new log. A valid log of another origin is renamed to `-stray`, as in Kafka.
  * Anything else stays and causes LOG_UNIDENTIFIED: it is either not ours, or acknowledged data
  * that an empty log would hide.
  */
-async function reserveName(options: LogDirectoryOptions, name: string): Promise<void> {
+export async function reserveName(options: LogDirectoryOptions, name: string): Promise<void> {
   const { fileSystem, clock, random, logger } = options
   const path = join(options.path, name)
   const existing = await classifyEntry(fileSystem, path)

@@ -17,6 +17,8 @@ export interface LogIdentity {
   readonly name?: string | undefined
   /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
   readonly runId?: string | undefined
+  /** The id of the log in another log directory of which this one began as a copy, in hex. */
+  readonly movedFrom?: string | undefined
 }
 
 export function encodeIdentity(identity: LogIdentity): Buffer {
@@ -24,7 +26,8 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
     `version: 0\ntopic_id: ${identity.topicId}\nnaru_log_id: ${identity.logId}\n` +
     `naru_first_offset: ${identity.firstOffset}\nnaru_flush: ${identity.flushMode}\n` +
     (identity.name === undefined ? '' : `naru_name: ${identity.name}\n`) +
-    (identity.runId === undefined ? '' : `naru_run_id: ${identity.runId}\n`)
+    (identity.runId === undefined ? '' : `naru_run_id: ${identity.runId}\n`) +
+    (identity.movedFrom === undefined ? '' : `naru_moved_from: ${identity.movedFrom}\n`)
   return Buffer.from(`${fields}naru_crc: ${checksum(fields)}\n`)
 }
 
@@ -53,6 +56,7 @@ export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
     flushMode,
     name: fields.get('naru_name'),
     runId: fields.get('naru_run_id'),
+    movedFrom: fields.get('naru_moved_from'),
   }
 }
 

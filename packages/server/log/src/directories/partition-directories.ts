@@ -5,7 +5,7 @@ import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
 import { listLogFiles, readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
-import { isQuarantined } from './quarantine.ts'
+import { isFuturePath, isQuarantined } from './quarantine.ts'
 
 export interface PartitionDirectory {
   /** The directory name, e.g. `orders-3`. */
@@ -15,9 +15,18 @@ export interface PartitionDirectory {
   readonly fileNames: readonly string[]
 }
 
+/** The target of a move from another log directory. */
+export interface FutureDirectory {
+  /** The name of the log that is moving, e.g. `orders-3`. */
+  readonly name: string
+  readonly topicId: string
+  readonly path: string
+}
+
 export interface PartitionListing {
   readonly partitions: readonly PartitionDirectory[]
-  /** Ids of quarantined logs. */
+  readonly futures: readonly FutureDirectory[]
+  /** Ids of quarantined and future logs. */
   readonly quarantined: ReadonlySet<string>
   /** Directories of deleted logs. The caller removes them once no checkpoint names them. */
   readonly deleted: readonly string[]
@@ -44,11 +53,13 @@ export async function listPartitions(
 ): Promise<PartitionListing> {
   const candidates: PartitionDirectory[] = []
   const deleted: string[] = []
+  const futures: FutureDirectory[] = []
   const quarantined = new Set<string>()
   let accessError: FileSystemError | undefined
   const entries = await fileSystem.list(path)
   const names = entries.filter((name) => topicPartitionOfDirectory(name) !== undefined)
-  await forEachParallel([...names, ...entries.filter(isQuarantined)], 16, async (name) => {
+  const suffixed = entries.filter((name) => isQuarantined(name) || isFuturePath(name))
+  await forEachParallel([...names, ...suffixed], 16, async (name) => {
     const directory = join(path, name)
     try {
       const identity = await readIdentity(fileSystem, directory)
@@ -56,6 +67,9 @@ export async function listPartitions(
       if (isQuarantined(name)) {
         quarantined.add(identity.logId)
         if (name.endsWith('-delete')) deleted.push(directory)
+      } else if (isFuturePath(name)) {
+        quarantined.add(identity.logId)
+        futures.push({ name: identity.name ?? name, topicId: identity.topicId, path: directory })
       } else {
         const fileNames = await listLogFiles(fileSystem, directory)
         candidates.push({ name, path: directory, identity, fileNames })
@@ -69,6 +83,7 @@ export async function listPartitions(
   const owned = new Set(partitions.map(({ name }) => name))
   return {
     partitions,
+    futures,
     quarantined,
     deleted,
     ignored: names.filter((name) => !owned.has(name)),

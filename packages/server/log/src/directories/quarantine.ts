@@ -21,7 +21,7 @@ const corruptLogPattern = /\.(\d{15})[0-9a-f]{32}-damaged$/
 /** `nowMs` is in milliseconds since the Unix epoch. */
 export function quarantinePath(
   path: string,
-  { suffix, nowMs, unique }: { suffix: QuarantineSuffix; nowMs: number; unique: string },
+  { suffix, nowMs, unique }: { suffix: QuarantineSuffix | 'future'; nowMs: number; unique: string },
 ): string {
   // The timestamp lets retention find the oldest corrupt logs.
   const timestamp = suffix === 'damaged' ? String(nowMs).padStart(15, '0') : ''
@@ -29,6 +29,11 @@ export function quarantinePath(
   const directory = dirname(path)
   const name = path.slice(directory.length + 1)
   return join(directory, name.slice(0, maxNameBytes - tail.length) + tail)
+}
+
+/** Whether a path is, or is in, the directory of a future log (KIP-113). */
+export function isFuturePath(path: string): boolean {
+  return /\.[0-9a-f]{32}-future(\/[^/]+)?$/.test(path)
 }
 
 export function isQuarantined(name: string): boolean {

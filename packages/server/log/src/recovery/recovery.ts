@@ -7,6 +7,7 @@ import { type FileSystem, type Logger, max, min } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '../atomic-file.ts'
 import { finishSwaps } from '../compaction/swap-names.ts'
 import {
+  type FutureDirectory,
   listPartitions,
   type Ownership,
   type PartitionDirectory,
@@ -38,6 +39,7 @@ export interface RecoveredDirectory {
   readonly hasMissingLogs: boolean
   /** Directories of deleted logs. Safe to remove, because the new checkpoint omits them. */
   readonly deleted: readonly string[]
+  readonly futures: readonly FutureDirectory[]
   /** Rounds of previous runs that are not flushed yet. */
   readonly retained: RetainedRounds
 }
@@ -64,7 +66,7 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
   const { fileSystem, path, journalPath, onRecovering = () => {} } = options
   const checkpoint = await readCheckpoint(fileSystem, path)
   const checkpointedLogs = new Map(checkpoint?.logs.map((log) => [log.logId.toString('hex'), log]))
-  const { partitions, deleted, hasMissingLogs } = await findLogs(options, checkpointedLogs)
+  const { partitions, deleted, futures, hasMissingLogs } = await findLogs(options, checkpointedLogs)
   const logs = new Map<string, LogRecovery>()
   for (const partition of partitions) {
     const checkpointed = checkpointedLogs.get(partition.identity.logId)
@@ -92,7 +94,7 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
     retained,
   }
   await storeCheckpoint(options, recovered)
-  return { ...recovered, kind, deleted }
+  return { ...recovered, kind, deleted, futures }
 }
 
 /** Finds the logs that the directory owns, and completes their interrupted compactions. */
@@ -101,7 +103,7 @@ async function findLogs(
   checkpointedLogs: ReadonlyMap<string, LogCheckpoint>,
 ) {
   const ownership = { isAssigned, isCheckpointed: (logId: string) => checkpointedLogs.has(logId) }
-  const { partitions, quarantined, deleted, ignored, accessError } = await listPartitions(
+  const { partitions, futures, quarantined, deleted, ignored, accessError } = await listPartitions(
     fileSystem,
     path,
     ownership,
@@ -118,7 +120,7 @@ async function findLogs(
     const fileNames = await finishSwaps(fileSystem, log.path, log.fileNames)
     owned[index] = { ...log, fileNames }
   })
-  return { partitions: owned, deleted, hasMissingLogs }
+  return { partitions: owned, deleted, futures, hasMissingLogs }
 }
 
 async function readCheckpoint(

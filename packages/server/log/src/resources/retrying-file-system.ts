@@ -6,6 +6,7 @@ import {
   type Logger,
   sleep,
 } from '@naru/base'
+import { isFuturePath } from '../directories/quarantine.ts'
 import type { DiskReserve } from './disk-reserve.ts'
 import { Semaphore } from './semaphore.ts'
 
@@ -78,6 +79,8 @@ function retryPolicies({ clock, logger, reserves }: RetryOptions) {
       return true
     }),
     retryWrite: retryWhile(async (error, path) => {
+      // Waiting would hold on to the space of a copy that can simply be abandoned.
+      if (isFuturePath(path)) return false
       const reserve = reserves.find((candidate) =>
         path.startsWith(candidate.path.replace(/\/*$/, '/')),
       )
