@@ -7,17 +7,18 @@ import { topicConfigKeys } from './topic-config.ts'
 const unlimited = '9223372036854775807'
 
 export const cordonKey = 'cordoned.log.dirs'
+export const moveThrottleKey = 'replica.alter.log.dirs.io.max.bytes.per.second'
 export const reassignmentThrottleKey = 'naru.reassignment.throttled.rate'
 
 const dynamicOnlyKeys: readonly ConfigKey[] = [
   {
-    name: cordonKey,
-    type: 'list',
-    default: '',
-    supported: { values: '* or empty', test: (value) => value === '*' || value === '' },
+    name: moveThrottleKey,
+    type: 'long',
+    default: unlimited,
+    min: 0,
     effect: 'supported',
     documentation:
-      'With `*`, no new replicas are placed on this broker (KIP-1066). Single directories cannot be cordoned. Per broker only, and removed when the broker is unregistered.',
+      'Maximum bytes per second that this broker copies between its log directories (KIP-113).',
   },
   {
     name: 'follower.replication.throttled.rate',
@@ -58,6 +59,7 @@ const connectionLimitKeys = brokerConfigKeys
 const dynamicNames = new Set([
   // The controller and all replicas must agree on `naru.flush`, so only topics alter it.
   ...topicConfigKeys.map(({ synonym }) => synonym).filter((name) => name !== 'naru.flush'),
+  cordonKey,
   'log.cleaner.backoff.ms',
   'log.cleaner.dedupe.buffer.size',
   'log.cleaner.io.buffer.load.factor',

@@ -36,6 +36,7 @@ export {
   cordonKey,
   dynamicBrokerConfigKey,
   dynamicBrokerConfigKeys,
+  moveThrottleKey,
   parseThrottleRate,
   reassignmentThrottleKey,
 } from './dynamic-broker-config.ts'

@@ -3,7 +3,7 @@ export { type StoredScramCredential, scramCredentialKey } from './access/scram-c
 export type { LivenessOutput, LivenessTiming } from './brokers/broker-liveness.ts'
 export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'
-export { isCordoned } from './brokers/cordon.ts'
+export { cordonedDirectories, isCordoned } from './brokers/cordon.ts'
 export type { RegisteredDirectory, ShutdownKind } from './brokers/registration.ts'
 export { validateFeatureLevels } from './brokers/registration.ts'
 export { metadataStorageId, reportedGeneration } from './brokers/storage-generations.ts'
@@ -73,6 +73,7 @@ export {
   naruVersion,
   recoveryLevel,
   supportedFeatures,
+  validateDirectoryMovesEnabled,
   validateTransactionsEnabled,
 } from './settings/feature-levels.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'

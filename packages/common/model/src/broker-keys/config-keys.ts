@@ -1,6 +1,6 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 
-import type { ConfigKey } from '../config-key.ts'
+import { type ConfigKey, listOf } from '../config-key.ts'
 import { authenticationKeys } from './authentication-keys.ts'
 import { authorizationKeys } from './authorization-keys.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
@@ -77,6 +77,17 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     ...string,
     default: '/tmp/naru-logs',
     documentation: 'Log directory used if `log.dirs` is not set.',
+  },
+  {
+    name: 'cordoned.log.dirs',
+    ...list,
+    default: '',
+    supported: {
+      values: '* or a list of log directories',
+      test: (value) => value === '*' || !listOf(value).includes('*'),
+    },
+    documentation:
+      'Entries of `log.dirs` that receive no new replicas, or `*` for all (KIP-1066). A dynamic value is per broker only, and is removed when the broker is unregistered.',
   },
   {
     name: 'naru.log.dir.candidates',

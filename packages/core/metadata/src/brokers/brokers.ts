@@ -17,7 +17,8 @@ import {
 import { changeContext, isActive, isAvailable, isDirectoryOnline } from '../partitions/replicas.ts'
 import { type ChangedPartition, partitionRecords } from '../records/partition-records.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { uncordonRecords } from './cordon.ts'
+import { validateDirectoryMovesEnabled } from '../settings/feature-levels.ts'
+import { cordonedDirectoriesRecord, uncordonRecords } from './cordon.ts'
 
 /** Identifies the registration on whose behalf a command is sent. */
 export interface BrokerKey {
@@ -108,6 +109,16 @@ export function decideControlledShutdown(
   const response = { remaining, transferable }
   if (transfers.isPartial || broker.isShuttingDown) return { ...transfers, response }
   return { records: [stateRecord(stopping), ...transfers.records], response }
+}
+
+/** Replaces the set of a broker's cordoned log directories. */
+export function decideCordonedDirectories(
+  image: MetadataImage,
+  key: BrokerKey & { readonly directories: readonly string[] },
+): Decision<Result<object>> {
+  const broker = validateDirectoryMovesEnabled(image) ?? currentBroker(image, key)
+  if (isError(broker)) return { records: [], response: broker }
+  return { records: [cordonedDirectoriesRecord(key.nodeId, key.directories)], response: {} }
 }
 
 /** Removes replicas in failed directories from the ISR. Other directories are unaffected. */

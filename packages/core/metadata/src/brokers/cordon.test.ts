@@ -1,5 +1,6 @@
 import { cordonKey, reassignmentThrottleKey } from '@naru/model'
 import { describe, expect, it } from 'vitest'
+import { directoryOf } from '../partitions/replicas.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 
 function set(cluster: TestCluster, broker: string, name: string, value: string) {
@@ -52,9 +53,51 @@ describe('a cordoned broker', () => {
   })
 })
 
+describe('a cordoned log directory', () => {
+  const ids = [idOf(101), idOf(102), idOf(103)]
+
+  function withCordons(directories: readonly string[]): TestCluster {
+    const cluster = new TestCluster(2)
+    cluster.start(1, {
+      directories: ids.map((directoryId) => cluster.directory(1, { directoryId })),
+    })
+    cluster.unfence(1)
+    cluster.runOrThrow({ type: 'reportCordonedDirectories', ...cluster.key(1), directories })
+    return cluster
+  }
+
+  it('receives no new partitions', () => {
+    const cluster = withCordons([idOf(102)])
+    cluster.topic([1, 2])
+    const used = grow(cluster, 9).map((partition) => directoryOf(partition, 1))
+    expect(new Set(used)).toEqual(new Set([idOf(101), idOf(103)]))
+  })
+
+  it('cordons its broker once the other directories are cordoned or offline', () => {
+    const cluster = withCordons(ids.slice(1))
+    const directories = ids.slice(0, 1)
+    cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(1), directories })
+    expect(() => cluster.topic([1])).toThrow('Broker 1 is cordoned')
+  })
+
+  it('is forgotten when its broker is unregistered', () => {
+    const cluster = withCordons(ids)
+    cluster.fence(1)
+    cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 1 })
+    expect(cluster.image.configs.size).toBe(0)
+  })
+
+  it('is rejected while older brokers may be running', () => {
+    const cluster = new TestCluster(1)
+    cluster.image.features.set('naru.version', 5)
+    expect(set(cluster, '1', cordonKey, '/data')).toBe('UNSUPPORTED_VERSION')
+    expect(set(cluster, '1', cordonKey, '*')).toBeUndefined()
+  })
+})
+
 it.each([
   ['', cordonKey, '*', 'INVALID_CONFIG'],
-  ['1', cordonKey, '/data', 'INVALID_REQUEST'],
+  ['1', cordonKey, '*,/data', 'INVALID_REQUEST'],
   ['1', reassignmentThrottleKey, '100', 'INVALID_CONFIG'],
 ])('broker "%s" rejects %s=%s', (broker, name, value, error) => {
   expect(set(new TestCluster(1), broker, name, value)).toBe(error)

@@ -11,6 +11,7 @@ import {
 } from '@naru/protocol'
 import {
   decideControlledShutdown,
+  decideCordonedDirectories,
   decideFence,
   decideOfflineDirectories,
   decideUnfence,
@@ -20,6 +21,7 @@ import { decideLostReplicas, lossKinds } from '../brokers/lost-replicas.ts'
 import { decideRegisterBroker, shutdownKinds } from '../brokers/registration.ts'
 import { decideStorageGenerations } from '../brokers/storage-generations.ts'
 import { enumeration } from '../enumeration.ts'
+import { decideDirectoryAssignment } from '../partitions/directory-assignment.ts'
 import { decideDivergedReplicas } from '../partitions/diverged-replicas.ts'
 import { decidePendingVoter } from '../quorum/voter-replacement.ts'
 import { decideConfirmDeletion } from '../topics/deletions.ts'
@@ -76,6 +78,24 @@ export const brokerCommands = {
     response: struct({}),
     isIdempotent: true,
     decide: decideOfflineDirectories,
+  }),
+  reportCordonedDirectories: defineCommand({
+    request: struct({ ...key, directories: array(uuid) }),
+    response: struct({}),
+    isIdempotent: true,
+    decide: decideCordonedDirectories,
+  }),
+  assignReplicaDirectory: defineCommand({
+    request: struct({
+      ...key,
+      topicId: uuid,
+      partition: int32,
+      partitionEpoch: int32,
+      directoryId: uuid,
+    }),
+    response: struct({}),
+    isIdempotent: true,
+    decide: decideDirectoryAssignment,
   }),
   reportLostReplicas: defineCommand({
     request: struct({

@@ -25,7 +25,10 @@ export interface PartitionChange {
   readonly isMinIsrChange?: boolean
   /** New replicas: the start, end or cancellation of a reassignment. */
   readonly assignment?: Assignment
-  /** A replica was wiped. Bumps the leader epoch to invalidate its earlier acknowledgements. */
+  /**
+   * A replica was wiped, or the leader has discarded its state. Bumps the leader epoch to
+   * invalidate earlier acknowledgements.
+   */
   readonly isWiped?: boolean
   /** Bumps the partition epoch even without other changes, which fences in-flight requests. */
   readonly bump?: boolean

@@ -18,7 +18,7 @@ import { minIsrOf } from '../partitions/partition-change.ts'
 import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
-import { validateScalingEnabled } from './feature-levels.ts'
+import { validateDirectoryMovesEnabled, validateScalingEnabled } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = kafkaErrors
@@ -78,9 +78,9 @@ function resolveValue(image: MetadataImage, broker: string, change: ConfigChange
     return INVALID_CONFIG.withMessage(`${name} must be at most ${maxValueBytes} bytes, got ${size}`)
   }
   const validated = validateConfigValue(key, rawValue)
-  return validated.problem === undefined
-    ? validated.value
-    : INVALID_REQUEST.withMessage(validated.problem)
+  if (validated.problem !== undefined) return INVALID_REQUEST.withMessage(validated.problem)
+  const isPerDirectory = name === cordonKey && !['', '*'].includes(validated.value)
+  return (isPerDirectory ? validateDirectoryMovesEnabled(image) : undefined) ?? validated.value
 }
 
 function validateScalingKey(

@@ -80,6 +80,10 @@ export function isRecoveryEnabled(image: MetadataImage): boolean {
   return (image.features.get(naruVersion) ?? 0) >= recoveryLevel
 }
 
+export function validateDirectoryMovesEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, recoveryLevel, 'Moves and cordons of single log directories')
+}
+
 function validateLevel(image: MetadataImage, required: number, subject: string) {
   const level = image.features.get(naruVersion) ?? 0
   if (level >= required) return undefined

@@ -13,7 +13,7 @@ import {
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
-import { validateNewReplicas } from '../brokers/cordon.ts'
+import { openDirectories, validateNewReplicas } from '../brokers/cordon.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
@@ -222,11 +222,9 @@ function newPartition(
   }
 }
 
-/** Distributes partitions round-robin over a broker's online log directories. */
+/** Distributes partitions round-robin over a broker's open log directories. */
 export function directoryFor(image: MetadataImage, nodeId: NodeId, partition: number): string {
-  const broker = image.brokers.get(nodeId)
-  const offline = broker?.offlineDirectories ?? []
-  const directories = (broker?.directories ?? []).filter((id) => !offline.includes(id))
+  const directories = openDirectories(image, nodeId)
   const index = image.topics.size + partition
   return directories[index % Math.max(1, directories.length)] ?? zeroTopicId
 }

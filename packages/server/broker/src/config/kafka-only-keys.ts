@@ -69,7 +69,6 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     reason: 'use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms',
   },
   { names: ['config.providers'], reason: 'placeholders in values are not resolved' },
-  { names: ['cordoned.log.dirs'], reason: 'a broker can only be cordoned dynamically' },
   {
     names: ['zookeeper.metadata.migration.enable'],
     off: 'false',
