@@ -220,6 +220,25 @@ export const clusterScenarios: Scenarios = {
     }
   },
 
+  'AlterReplicaLogDirs: current and unknown directories, unknown partitions': async (target) => {
+    await target.createTopic('moved', { numPartitions: 1 })
+    await target.write('moved', batch(['one']))
+    const described = await target.client.request(apis.describeLogDirs, 4, { topics: null })
+    const { results } = described as { results: { logDir: string }[] }
+    const send = (path: string, partition: number, version = 2) =>
+      target.request(apis.alterReplicaLogDirs, version, {
+        dirs: [{ path, topics: [{ name: 'moved', partitions: [partition] }] }],
+      })
+    const current = results[0]?.logDir ?? ''
+    return {
+      current: await send(current, 0),
+      'current, v1': await send(current, 0, 1),
+      'unknown directory': await send('/no/such/directory', 0),
+      'relative directory': await send('data', 0),
+      'unknown partition': await send(current, 7),
+    }
+  },
+
   'DescribeLogDirs: null, empty, some': async (target) => {
     await target.createTopic('dirs', { numPartitions: 2 })
     await target.write('dirs', batch(['one', 'two']))
@@ -233,6 +252,7 @@ export const clusterScenarios: Scenarios = {
       'version 2': await send(selected, 2),
       'version 3': await send(selected, 3),
       'version 4': await send(selected, 4),
+      'version 5': await send(selected, 5),
       'no topics': await send([]),
       'no partitions': await send([{ topic: 'dirs', partitions: [] }]),
       unknown: await send([{ topic: 'no.such', partitions: [0] }]),

@@ -15,13 +15,6 @@ export interface KnownDifference {
 export const knownDifferences: readonly KnownDifference[] = [
   {
     scenario: 'ApiVersions: supported APIs, in every version',
-    path: /apiKeys\/28\/maxVersion$/,
-    kafka: 5,
-    naru: 4,
-    reason: 'DescribeLogDirs v5 was added in Kafka 4.3; Naru advertises the versions of 4.2.',
-  },
-  {
-    scenario: 'ApiVersions: supported APIs, in every version',
     path: /Features/,
     reason: 'Naru does not advertise the group and share group features.',
   },
@@ -127,7 +120,7 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     scenario: 'DescribeConfigs: broker keys',
-    path: /^\/(.*\.policy\.class\.name|client\.quota\.callback\.class|config\.providers|cordoned\.log\.dirs)$/,
+    path: /^\/(.*\.policy\.class\.name|client\.quota\.callback\.class|config\.providers)$/,
     naru: undefined,
     reason: 'These keys are rejected because their features are not implemented.',
   },

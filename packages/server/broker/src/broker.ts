@@ -24,6 +24,7 @@ import { checkListenAddresses } from './listeners/check-addresses.ts'
 import { startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
 import { startKafkaListeners } from './listeners/kafka-listeners.ts'
+import { createLogDirAdmin } from './log-dir-admin.ts'
 import { joinCluster } from './membership.ts'
 import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
@@ -107,7 +108,16 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
     storage,
     generations,
   })
-  const services = createServices(options, { ...local, metadata, storage, health, history })
+  const logDirs = createLogDirAdmin(options, { ...local, metadata, storage, disposables })
+  components.logDirs = logDirs
+  const services = createServices(options, {
+    ...local,
+    logDirs,
+    metadata,
+    storage,
+    health,
+    history,
+  })
   components.logEnds = services.logEnds
   components.watches = services.watches
   metrics.attach({
@@ -127,8 +137,12 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
     directories: services.directories,
     offlineIds: storage.offlineIds,
     generations,
-    onRegistered: (brokerEpoch) => services.replication.onRegistered(brokerEpoch),
+    onRegistered: async (brokerEpoch) => {
+      await services.partitions.settleDirectories()
+      await services.replication.onRegistered(brokerEpoch)
+    },
   })
+  await logDirs.start()
   gate.open()
   health.onJoined(services)
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
@@ -197,6 +211,7 @@ function metadataHooks(
       components.groups?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()
+      components.logDirs?.onMetadataChanged()
       components.markers?.onMetadataChanged()
       components.transactionVerifier?.onMetadataChanged()
     },

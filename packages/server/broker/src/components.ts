@@ -9,6 +9,7 @@ import type {
   TransactionCoordinators,
 } from '@naru/services'
 import type { DynamicConfig } from './config/dynamic-config.ts'
+import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { Replication } from './replication.ts'
 
 export interface TransactionComponents {
@@ -25,5 +26,6 @@ export interface BrokerComponents extends Partial<TransactionComponents> {
   logEnds?: ReplicaLogEnds
   groups?: GroupCoordinators
   dynamicConfig?: DynamicConfig
+  logDirs?: LogDirAdmin
   watches?: MetadataWatches
 }

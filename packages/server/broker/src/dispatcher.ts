@@ -40,11 +40,13 @@ export function createDispatcher(
       ? rackAwareSelector(config.nodeId, metadata.image)
       : leaderSelector,
     directories: [...services.directories.values()],
+    ...services.logDirs,
     failedLogDirs: services.storage.failedPaths,
     diskSpace: (path) => fileSystem.diskSpace(path),
     brokerConfigs: new BrokerConfigs({
       nodeId: config.nodeId,
       metadata,
+      cordons: services.logDirs.cordons,
       describeStatic,
     }),
     scramUsers: new ScramUserAdmin(metadata, systemCryptography),

@@ -5,7 +5,7 @@ import {
   type RecoveryProgress,
   topicPartitionOfDirectory,
 } from '@naru/log'
-import { validateFeatureLevels } from '@naru/metadata'
+import { cordonedDirectories, validateFeatureLevels } from '@naru/metadata'
 import { isAssignedLog, type TopicConfigs } from '@naru/services'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
@@ -67,6 +67,8 @@ export async function openLogDirectories(
     disposables.defer(async () => {
       await directory[Symbol.asyncDispose]()
       if (directory.offline === undefined) await markCleanShutdown(options, metadata, path)
+      if (directory.logs.size === 0 && cordonedDirectories(image, nodeId).includes(id))
+        await storage.markDrained(id, image.clusterId)
     })
     directories.set(id, directory)
     generations.onOpened(image, id, directory)

@@ -80,6 +80,7 @@ export async function startPartitions(
     configOf: (topic) => topicConfigs.of(topic),
     isRegistered: () => metadata.isRegistered,
     onDeleted: createDeletionConfirmer(options, metadata, disposables),
+    onCreated: (replica) => components.logDirs?.moves.onReplicaCreated(replica),
   })
   const brokerConfig = (name: string) => ({ value: config.number(name), isSet: config.isSet(name) })
   const groupConfigs = new GroupConfigs({ metadata, brokerConfig })

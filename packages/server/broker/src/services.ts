@@ -9,12 +9,14 @@ import {
   ReplicaLogEnds,
 } from '@naru/services'
 import type { BrokerContext } from './context.ts'
+import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { PartitionComponents } from './partitions.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 
 interface Dependencies extends PartitionComponents {
   readonly metadata: MetadataRuntime
   readonly storage: BrokerStorage
+  readonly logDirs: LogDirAdmin
   readonly health: BrokerHealth
   readonly history: PartitionHistory
 }

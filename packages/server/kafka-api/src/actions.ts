@@ -179,6 +179,7 @@ const clusterActions = {
   alterConfigs: onConfigResources('ALTER_CONFIGS'),
   incrementalAlterConfigs: onConfigResources('ALTER_CONFIGS'),
   listConfigResources: () => [onCluster('DESCRIBE_CONFIGS')],
+  alterReplicaLogDirs: () => [onCluster('ALTER')],
   describeLogDirs: () => [onCluster('DESCRIBE')],
   describeUserScramCredentials: () => [onCluster('DESCRIBE')],
   alterUserScramCredentials: () => [onCluster('ALTER')],

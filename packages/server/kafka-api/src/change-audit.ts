@@ -24,6 +24,8 @@ const changes: { readonly [A in ApiName]?: (request: RequestOf<(typeof apis)[A]>
   createPartitions: topicNames,
   deleteRecords: topicNames,
   alterPartitionReassignments: topicNames,
+  alterReplicaLogDirs: ({ dirs }) =>
+    dirs.flatMap(({ path, topics }) => topics.map(({ name }) => `${name} to ${path}`)),
   deleteTopics: ({ topics, topicNames: names }) => [
     ...names,
     ...topics.map(({ name, topicId }) => name ?? topicId),

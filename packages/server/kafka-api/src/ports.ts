@@ -6,12 +6,14 @@ import type { AccessControl, AuditLog, RequestContext } from '@naru/pipeline'
 import type {
   BrokerConfigs,
   ClusterAdmin,
+  DirectoryCordons,
   FetchSessions,
   GroupConfigs,
   GroupCoordinators,
   PartitionAdmin,
   Partitions,
   ProducerIds,
+  ReplicaMoves,
   ReplicaSelector,
   ScramUserAdmin,
   TopicConfigs,
@@ -55,6 +57,8 @@ export interface Ports {
   readonly directories: readonly LogDirectory[]
   /** Paths of the log directories that could not be opened at startup. */
   readonly failedLogDirs: readonly string[]
+  readonly moves: Pick<ReplicaMoves, 'alter' | 'describe'>
+  readonly cordons: Pick<DirectoryCordons, 'isCordoned'>
   /** Total and usable bytes of the disk that holds a directory. */
   readonly diskSpace: (path: string) => Promise<{ totalBytes: number; usableBytes: number }>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>

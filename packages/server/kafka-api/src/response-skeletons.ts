@@ -116,6 +116,14 @@ export const responseSkeletons: SkeletonTable = {
   listGroups: topLevel,
   listConfigResources: topLevel,
   describeCluster: topLevel,
+  alterReplicaLogDirs: ({ dirs }) => ({
+    results: dirs
+      .flatMap(({ topics }) => topics)
+      .map(({ name, partitions }) => ({
+        topicName: name,
+        partitions: partitions.map((partitionIndex) => ({ partitionIndex })),
+      })),
+  }),
   describeLogDirs: topLevel,
   describeQuorum: topLevel,
   updateFeatures: topLevel,

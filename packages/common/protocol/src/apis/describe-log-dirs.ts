@@ -1,11 +1,12 @@
-// Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827).
+// Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827);
+// 5 cordons (KIP-1066).
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
 export const describeLogDirsApi = defineApi({
   key: 35,
   name: 'DescribeLogDirs',
-  versions: [1, 4],
+  versions: [1, 5],
   flexibleSince: 2,
   request: s.struct({
     /** Null for all. */
@@ -38,6 +39,7 @@ export const describeLogDirsApi = defineApi({
         /** Size of the volume, or -1 if unknown. */
         totalBytes: s.since(4, s.int64, -1n),
         usableBytes: s.since(4, s.int64, -1n),
+        isCordoned: s.since(5, s.boolean, false),
       }),
     ),
   }),

@@ -4,6 +4,7 @@ import { addRaftVoterApi } from './add-raft-voter.ts'
 import { alterClientQuotasApi } from './alter-client-quotas.ts'
 import { alterConfigsApi } from './alter-configs.ts'
 import { alterPartitionReassignmentsApi } from './alter-partition-reassignments.ts'
+import { alterReplicaLogDirsApi } from './alter-replica-log-dirs.ts'
 import { alterUserScramCredentialsApi } from './alter-user-scram-credentials.ts'
 import { apiVersionsApi } from './api-versions.ts'
 import { consumerGroupDescribeApi } from './consumer-group-describe.ts'
@@ -90,6 +91,7 @@ export const apis = {
   deleteAcls: deleteAclsApi,
   describeConfigs: describeConfigsApi,
   alterConfigs: alterConfigsApi,
+  alterReplicaLogDirs: alterReplicaLogDirsApi,
   describeLogDirs: describeLogDirsApi,
   createPartitions: createPartitionsApi,
   electLeaders: electLeadersApi,

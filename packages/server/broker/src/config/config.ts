@@ -8,6 +8,7 @@ import {
   ConfigError,
   type ConfigKey,
   configSources,
+  cordonKey,
   listOf,
   nearestName,
   type Setting,
@@ -57,6 +58,8 @@ export interface BrokerConfig {
   /** Overrides for the advertised addresses of other brokers, by node id. */
   readonly peerAddresses: ReadonlyMap<number, Address>
   readonly logDirs: readonly string[]
+  /** The static `cordoned.log.dirs`, with `*` expanded. */
+  readonly cordonedLogDirs: readonly string[]
   readonly metadataDir: string
   /** Infinite if `connections.max.idle.ms` is negative. */
   readonly connectionsMaxIdleMs: number
@@ -132,6 +135,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     ...network,
     security,
     logDirs: [...new Set(logDirs)],
+    cordonedLogDirs: resolveCordons(getSetting(cordonKey), logDirs),
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
     ignoredKeys: [...explicit.keys()].filter(
@@ -242,6 +246,16 @@ function validateIgnorable({ name, value, where }: Setting): void {
 }
 
 /** Without a quorum, each broker of a ZooKeeper cluster would bootstrap its own cluster. */
+function resolveCordons({ name, text, where }: SourcedSetting, logDirs: readonly string[]) {
+  const entries = text === '*' ? logDirs : listOf(text)
+  const unknown = entries.find((entry) => !logDirs.includes(entry))
+  if (unknown === undefined) return entries
+  throw new ConfigError('NARU-CFG-003', {
+    message: `${name} must list entries of log.dirs (${logDirs.join(', ')}), got ${unknown}`,
+    where,
+  })
+}
+
 function validateZooKeeperUnused(
   connect: Setting | undefined,
   text: (name: string) => string,

@@ -32,6 +32,7 @@ export async function resolveHostConfig(
   return {
     ...config,
     logDirs: config.logDirs.map(absolute),
+    cordonedLogDirs: config.cordonedLogDirs.map(absolute),
     metadataDir: absolute(config.metadataDir),
   }
 }

@@ -14,7 +14,12 @@ import {
   metaPropertiesName,
 } from './directory-files.ts'
 import { type InspectedDirectory, inspectDirectories, isDiskFailure } from './inspection.ts'
-import { DirectoryValidationError, type Expectations, validateDirectories } from './validation.ts'
+import {
+  DirectoryValidationError,
+  type Expectations,
+  isRetired,
+  validateDirectories,
+} from './validation.ts'
 
 interface StorageOptions {
   readonly config: BrokerConfig
@@ -113,7 +118,8 @@ export class BrokerStorage implements AsyncDisposable {
     validateDirectories(inspected, expected)
     await this.#lockAll(inspected)
     const directories = await inspectDirectories(fileSystem, config)
-    this.#missing = validateDirectories(directories, expected).missing
+    const { missing } = validateDirectories(directories, expected)
+    this.#missing = missing.filter((entry) => !isRetired(entry, config, image))
     const entries: (ManifestEntry & { path: string })[] = []
     for (const { path, meta, isLogDir, isMetadataDir, error } of directories) {
       const id = meta?.directoryId ?? randomId(random)
@@ -145,6 +151,15 @@ export class BrokerStorage implements AsyncDisposable {
       if (!(error instanceof FileSystemError)) throw error
       this.#options.logger.warn('meta-properties-not-updated', { directory: path, err: error })
     }
+  }
+
+  /** Lets the next startup do without a closed, empty log directory. It clears the mark. */
+  async markDrained(id: string, clusterId: string): Promise<void> {
+    this.#entries = this.#entries.map((entry) =>
+      entry.id === id ? { ...entry, isDrained: true } : entry,
+    )
+    const manifest = formatManifest(clusterId, [...this.#entries, ...this.#missing])
+    await this.#write(this.#metadataPath, manifestName, manifest)
   }
 
   /**

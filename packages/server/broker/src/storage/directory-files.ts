@@ -38,6 +38,8 @@ export interface ManifestEntry {
   /** False for a directory that holds only the metadata log. */
   readonly isLogDir: boolean
   readonly isMetadataDir?: boolean
+  /** It was cordoned and empty at the last shutdown, so it may be removed or replaced. */
+  readonly isDrained?: boolean
 }
 
 export function parseMetaProperties(text: string): MetaProperties {

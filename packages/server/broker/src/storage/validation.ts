@@ -1,4 +1,5 @@
 /** Decides whether a broker may start on its directories. Pure. See docs/guides/STORAGE.md. */
+import type { MetadataImage } from '@naru/metadata'
 import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 
@@ -186,9 +187,22 @@ function knownDirectories(
 ): ManifestEntry[] {
   // The metadata directory is required for every startup, so its copy is never stale.
   const manifest = metadataDir.manifest ?? logDirs.find((dir) => dir.manifest)?.manifest
-  const known =
+  const known: readonly ManifestEntry[] =
     manifest?.directories ?? registeredIds.map((id) => ({ id, path: null, isLogDir: true }))
-  return known.filter(({ id }) => !lostIds.includes(id))
+  return known.filter(({ id, isDrained }) => !lostIds.includes(id) && isDrained !== true)
+}
+
+/** Whether a missing directory was removed from `log.dirs`, and has no replica assigned to it. */
+export function isRetired(
+  { id, path }: ManifestEntry,
+  { nodeId, logDirs }: { nodeId: number; logDirs: readonly string[] },
+  { brokers, topics }: MetadataImage,
+): boolean {
+  if (path === null || logDirs.includes(path)) return false
+  if (brokers.get(nodeId)?.directories.includes(id) !== true) return false
+  return [...topics.values()].every(({ partitions }) =>
+    partitions.every(({ directories }) => !directories.includes(id)),
+  )
 }
 
 /** An unmounted disk looks exactly like a replacement disk, so the operator must decide. */

@@ -1,5 +1,3 @@
-import type { LogDirectory } from '@naru/log'
-import { topicPartitionOfDirectory } from '@naru/log'
 import { kafkaErrors, type TopicPartition } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
@@ -12,45 +10,43 @@ export function describeLogDirs({
   directories,
   failedLogDirs,
   diskSpace,
-}: Pick<Ports, 'directories' | 'failedLogDirs' | 'diskSpace'>) {
+  moves,
+  cordons,
+}: Pick<Ports, 'directories' | 'failedLogDirs' | 'diskSpace' | 'moves' | 'cordons'>) {
   return defineHandler(apis.describeLogDirs, async (request) => {
     const isRequested = partitionFilter(request.topics)
+    // Every directory is listed before the first wait, so a moving replica appears exactly once.
     const opened = await Promise.all(
-      directories.map((directory) => describe(directory, isRequested, diskSpace)),
+      directories.map(async (directory): Promise<Result> => {
+        const logDir = directory.path
+        if (directory.offline !== undefined) return offlineResult(logDir)
+        const topics = topicsOf(moves.describe(directory).filter(isRequested))
+        const { totalBytes, usableBytes } = await diskSpace(logDir)
+        return {
+          errorCode: kafkaErrors.NONE.code,
+          logDir,
+          topics,
+          totalBytes: BigInt(totalBytes),
+          usableBytes: BigInt(usableBytes),
+          isCordoned: cordons.isCordoned(logDir),
+        }
+      }),
     )
     const results = [...failedLogDirs.map(offlineResult), ...opened]
     return { errorCode: kafkaErrors.NONE.code, results }
   })
 }
 
-async function describe(
-  directory: LogDirectory,
-  isRequested: (topicPartition: TopicPartition) => boolean,
-  diskSpace: Ports['diskSpace'],
-): Promise<Result> {
-  const logDir = directory.path
-  if (directory.offline !== undefined) return offlineResult(logDir)
-  const topics = new Map<string, Result['topics'][number]>()
-  for (const log of directory.logs.values()) {
-    const topicPartition = topicPartitionOfDirectory(log.name)
-    if (topicPartition === undefined || !isRequested(topicPartition)) continue
-    const topic = topics.get(topicPartition.topic) ?? { name: topicPartition.topic, partitions: [] }
-    topics.set(topicPartition.topic, topic)
-    topic.partitions.push({
-      partitionIndex: topicPartition.partition,
-      partitionSize: BigInt(log.sizeBytes),
-      offsetLag: 0n,
-      isFutureKey: false,
-    })
-  }
-  const { totalBytes, usableBytes } = await diskSpace(logDir)
-  return {
-    errorCode: kafkaErrors.NONE.code,
-    logDir,
-    topics: [...topics.values()],
-    totalBytes: BigInt(totalBytes),
-    usableBytes: BigInt(usableBytes),
-  }
+function topicsOf(replicas: ReturnType<Ports['moves']['describe']>): Result['topics'] {
+  return [...Map.groupBy(replicas, ({ topic }) => topic)].map(([name, entries]) => ({
+    name,
+    partitions: entries.map(({ partition, sizeBytes, offsetLag, isFuture }) => ({
+      partitionIndex: partition,
+      partitionSize: BigInt(sizeBytes),
+      offsetLag,
+      isFutureKey: isFuture,
+    })),
+  }))
 }
 
 function partitionFilter(requested: RequestedTopics): (topicPartition: TopicPartition) => boolean {
@@ -64,5 +60,5 @@ function partitionFilter(requested: RequestedTopics): (topicPartition: TopicPart
 
 function offlineResult(logDir: string): Result {
   const errorCode = kafkaErrors.KAFKA_STORAGE_ERROR.code
-  return { errorCode, logDir, topics: [], totalBytes: -1n, usableBytes: -1n }
+  return { errorCode, logDir, topics: [], totalBytes: -1n, usableBytes: -1n, isCordoned: false }
 }

@@ -7,6 +7,7 @@ import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
 import { alterConfigs, incrementalAlterConfigs } from './alter-configs.ts'
 import { alterPartitionReassignments } from './alter-partition-reassignments.ts'
+import { alterReplicaLogDirs } from './alter-replica-log-dirs.ts'
 import { apiVersions } from './api-versions.ts'
 import { alterClientQuotas, describeClientQuotas } from './client-quotas.ts'
 import { consumerGroupDescribe } from './consumer-group-describe.ts'
@@ -90,6 +91,7 @@ export function createHandlers(ports: Ports): Record<keyof typeof apis, Handler>
     deleteAcls: deleteAcls(ports),
     describeConfigs: describeConfigs(ports),
     alterConfigs: alterConfigs(ports),
+    alterReplicaLogDirs: alterReplicaLogDirs(ports),
     describeLogDirs: describeLogDirs(ports),
     createPartitions: createPartitions(ports),
     electLeaders: electLeaders(ports),

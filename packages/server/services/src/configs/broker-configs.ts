@@ -11,6 +11,7 @@ import {
   type NodeId,
   resourceTypes,
 } from '@naru/model'
+import type { DirectoryCordons } from '../log-dirs/directory-cordons.ts'
 import type { DescribedConfig } from './topic-configs.ts'
 
 export interface DescribedBrokerConfig extends DescribedConfig {
@@ -21,6 +22,7 @@ export interface DescribedBrokerConfig extends DescribedConfig {
 export interface BrokerConfigsOptions {
   readonly nodeId: NodeId
   readonly metadata: MetadataRuntime
+  readonly cordons: Pick<DirectoryCordons, 'validate' | 'report'>
   /** Static configs, from the properties file and the environment. */
   readonly describeStatic: () => readonly (DescribedConfig & { readonly isSensitive: boolean })[]
 }
@@ -75,8 +77,16 @@ export class BrokerConfigs {
     changes: readonly ConfigChange[],
     validateOnly: boolean,
   ): Promise<KafkaError | undefined> {
+    const { metadata, cordons } = this.#options
+    const invalid = changes
+      .map((change) => cordons.validate(change))
+      .find((error) => error !== undefined)
+    if (invalid !== undefined) return invalid
     const command = { type: 'alterBrokerConfig', broker, changes, validateOnly } as const
-    return errorOf(await this.#options.metadata.submit(command))
+    const error = errorOf(await metadata.submit(command))
+    // A cordon is in force by the time it is acknowledged.
+    if (error === undefined) await cordons.report()
+    return error
   }
 
   /** Like Kafka, omits keys that are not set. Synonyms are in order of precedence. */

@@ -62,6 +62,9 @@ export interface ReplicaDependencies extends RoleDependencies {
   isReassignmentThrottled(): boolean
 }
 
+/** How long a pause waits for pending writes to be acknowledged, which spares them a retry. */
+const drainTimeoutMs = 1_000
+
 export class LocalReplica {
   readonly topic: string
   readonly topicId: TopicId
@@ -87,6 +90,8 @@ export class LocalReplica {
   /** The log is corrupt but stays in service, because there is no better replica. */
   #isRetained = false
   #isRemoved = false
+  /** Set during the handover to another log directory. */
+  #isPaused = false
   #opening: Promise<void> | undefined
   /** The truncation of a demoted topic, during which the replica has no role. */
   #demotion: Promise<void> | undefined
@@ -100,6 +105,8 @@ export class LocalReplica {
     directory: LogDirectory
     config: TopicConfig
     deps: ReplicaDependencies
+    /** That of the replica whose log was moved here. */
+    committed?: CommittedPrefix | undefined
   }) {
     this.topic = options.topic
     this.topicId = options.topicId
@@ -109,7 +116,8 @@ export class LocalReplica {
     this.config = options.config
     this.deps = options.deps
     this.#highWatermark = options.log.logStartOffset
-    this.committed = options.deps.savedPrefix?.(options.topicId, options.partition)
+    this.committed =
+      options.committed ?? options.deps.savedPrefix?.(options.topicId, options.partition)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
   }
@@ -139,9 +147,17 @@ export class LocalReplica {
     return this.directory.offline === undefined
   }
 
-  /** According to the metadata. The log may not be loaded yet. */
+  get isRemoved(): boolean {
+    return this.#isRemoved
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  /** According to the metadata, unless the replica is paused. The log may not be loaded yet. */
   get isLeading(): boolean {
-    return this.#assignment?.leader === this.deps.nodeId
+    return this.#assignment?.leader === this.deps.nodeId && !this.#isPaused
   }
 
   /** Exclusive end for read_committed. The log start offset while the replica is not readable. */
@@ -185,6 +201,25 @@ export class LocalReplica {
     this.#isSuspended = false
     this.#isRetained = true
     this.#transition()
+  }
+
+  /** Gives up the current role. Once this resolves, nothing is appended or truncated. */
+  async pause(): Promise<void> {
+    this.#isPaused = true
+    const leaderReplica = this.#leaderReplica
+    await new Promise((resolve) => {
+      if (leaderReplica?.core.hasMinIsr !== true) resolve(undefined)
+      else leaderReplica.whenCommitted(this.log.logEndOffset, drainTimeoutMs, resolve)
+    })
+    this.fail(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    await this.#followerReplica?.pendingChange
+    await this.#demotion
+  }
+
+  /** Ends a pause. If this broker leads, `assignment` must have a later leader epoch. */
+  resume(assignment: PartitionAssignment): void {
+    this.#isPaused = false
+    this.applyAssignment(assignment)
   }
 
   /** Maps a read failure to a client error. */
@@ -354,7 +389,7 @@ export class LocalReplica {
   #transition(): void {
     const assignment = this.#assignment
     if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
-    if (this.#isSuspended) return
+    if (this.#isSuspended || this.#isPaused) return
     if (this.#demotion !== undefined) return
     const previous = this.#followerReplica
     if (previous !== undefined) {

@@ -1,12 +1,17 @@
 /** Looks up local replicas for requests, and applies metadata changes to them in order. */
 
-import type { Log, LogDirectory } from '@naru/log'
+import type { LogDirectory } from '@naru/log'
 import type { MetadataRecord } from '@naru/metadata'
 import { kafkaErrors, type Result, resourceTypes, type TopicId } from '@naru/model'
 import type { LeaderReplica } from '@naru/replication'
 import type { LocalReplica } from './local-replica.ts'
-import { removeUnclaimedLogs } from './replica-logs.ts'
-import { type MissingReplica, type PartitionsOptions, ReplicaSet } from './replica-set.ts'
+import { removeUnassignedLogs, type UncommittedMove } from './replica-logs.ts'
+import {
+  type CompleteCopy,
+  type MissingReplica,
+  type PartitionsOptions,
+  ReplicaSet,
+} from './replica-set.ts'
 
 /** Yield to the event loop after this many topics: a broker failure may change thousands. */
 const topicsPerTick = 500
@@ -86,11 +91,10 @@ export class Partitions {
   async initialize(): Promise<void> {
     const { image, deps } = this.#options
     deps.onBrokerSettings()
-    const claimed = new Set<Log>()
     await this.#inSlices(image.topics.values(), async (topics) => {
-      for (const topic of topics) await this.#replicas.ensureReplicas(topic, claimed)
+      for (const topic of topics) await this.#replicas.ensureReplicas(topic)
     })
-    await removeUnclaimedLogs(this.#options, claimed)
+    await removeUnassignedLogs(this.#options)
     this.#replicas.confirmDeletions(image.deletedTopics.keys())
     for (const topic of image.topics.values()) this.#replicas.confirmRemovals(topic)
   }
@@ -162,6 +166,26 @@ export class Partitions {
   /** Quarantines the log of a corrupt replica and creates an empty one to replicate into. */
   recreate(replica: LocalReplica): Promise<void> {
     return this.#serialize(() => this.#replicas.recreate(replica))
+  }
+
+  /** Must follow each registration. See {@link ReplicaSet.settleDirectories}. */
+  settleDirectories(): Promise<void> {
+    return this.#serialize(() => this.#replicas.settleDirectories())
+  }
+
+  /** Known once the directories are settled. */
+  get uncommittedMoves(): readonly UncommittedMove[] {
+    return this.#replicas.uncommittedMoves
+  }
+
+  /** See {@link ReplicaSet.promoteFuture}. */
+  promoteFuture(replica: LocalReplica, copy: CompleteCopy): Promise<boolean> {
+    return this.#serialize(() => this.#replicas.promoteFuture(replica, copy))
+  }
+
+  /** See {@link ReplicaSet.resume}. */
+  resume(replica: LocalReplica): Promise<void> {
+    return this.#serialize(() => this.#replicas.resume(replica))
   }
 
   /** Serializes changes to the set of local replicas. */

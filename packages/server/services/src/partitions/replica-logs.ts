@@ -8,10 +8,21 @@ import {
   topicPartitionOfDirectory,
 } from '@naru/log'
 import { directoryOf, type MetadataImage, type PartitionImage } from '@naru/metadata'
-import { type NodeId, type TopicConfig, type TopicId, topicPartitionKey } from '@naru/model'
+import {
+  type NodeId,
+  type TopicConfig,
+  type TopicId,
+  type TopicPartition,
+  topicPartitionKey,
+} from '@naru/model'
 
 /** How many logs are created, reconfigured or deleted at a time. */
 export const parallelLogs = 16
+
+/** A move to the log directory `path` that a restart interrupted during its handover. */
+export interface UncommittedMove extends TopicPartition {
+  readonly path: string
+}
 
 interface LocalLogs {
   readonly nodeId: NodeId
@@ -34,20 +45,14 @@ export async function getOrCreateLog(
   return directory.createLog({ name, topicId, firstOffset: 0n, flushMode: config.flush, config })
 }
 
-/** Deletes the logs that the metadata records as deleted, and renames other unclaimed logs. */
-export async function removeUnclaimedLogs(
-  local: LocalLogs,
-  claimed: ReadonlySet<Log>,
-): Promise<void> {
+/** Deletes the logs that the metadata records as deleted, and renames unknown ones. */
+export async function removeUnassignedLogs(local: LocalLogs): Promise<void> {
   const { image, nodeId, directories, logger } = local
   for (const directory of directories.values()) {
     await forEachParallel([...directory.logs.values()], parallelLogs, async (log) => {
-      if (claimed.has(log)) return
       const topicId = directory.topicIdOf(log)
       const partition = partitionOf(image, log.name, topicId)
-      const assigned = partition && directoryOf(partition, nodeId)
-      // The broker last ran on other disks. Its registration will assign the replica back.
-      if (assigned !== undefined && !directories.has(assigned)) return
+      if (partition?.replicas.includes(nodeId)) return
       const isDeleted =
         image.deletedTopics.has(topicId) || partition?.removedReplicas.includes(nodeId)
       if (!isDeleted) logger.error('stray-log', { log: log.path })
@@ -55,6 +60,34 @@ export async function removeUnclaimedLogs(
       await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
     })
   }
+}
+
+/**
+ * Removes the logs of replicas that are assigned to another log directory. An older image could
+ * name the wrong side of a move, so this must follow the registration, which also fences the
+ * assignments that the previous process left in flight. Returns the moves that were not committed.
+ */
+export async function removeMisplacedLogs(local: LocalLogs): Promise<UncommittedMove[]> {
+  const { image, nodeId, directories, logger } = local
+  const uncommitted: UncommittedMove[] = []
+  for (const directory of directories.values()) {
+    await forEachParallel([...directory.logs.values()], parallelLogs, async (log) => {
+      const partition = partitionOf(image, log.name, directory.topicIdOf(log))
+      const assigned = directories.get((partition && directoryOf(partition, nodeId)) ?? '')
+      // While the assigned directory is offline, this log may be the last copy.
+      if (assigned === undefined || assigned === directory || assigned.offline) return
+      const current = assigned.logs.get(log.name)
+      const isTarget = current !== undefined && log.movedFrom?.equals(current.logId) === true
+      const isSource = current?.movedFrom?.equals(log.logId) === true
+      const isComplete = current?.isCorrupt === false && current.logEndOffset >= log.logEndOffset
+      const suffix = (isTarget || isSource) && isComplete ? 'delete' : 'stray'
+      if (suffix === 'stray') logger.error('stray-log', { log: log.path })
+      await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
+      const key = topicPartitionOfDirectory(log.name)
+      if (isTarget && key !== undefined) uncommitted.push({ ...key, path: directory.path })
+    })
+  }
+  return uncommitted
 }
 
 interface DiscoveredLog {

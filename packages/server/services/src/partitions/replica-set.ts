@@ -1,5 +1,12 @@
 import type { Logger } from '@naru/base'
-import { forEachParallel, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
+import {
+  type FutureLog,
+  forEachParallel,
+  type Log,
+  type LogDirectory,
+  LogDirectoryError,
+  type SealedLog,
+} from '@naru/log'
 import {
   directoryOf,
   type MetadataImage,
@@ -15,9 +22,18 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import type { Deletion } from './deletion-confirmations.ts'
-import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
+import { type CommittedPrefix, LocalReplica, type ReplicaDependencies } from './local-replica.ts'
 import { ReplicaLoader } from './replica-loader.ts'
-import { getOrCreateLog, ignoreDirectoryFailure, parallelLogs } from './replica-logs.ts'
+import {
+  getOrCreateLog,
+  ignoreDirectoryFailure,
+  parallelLogs,
+  removeMisplacedLogs,
+  type UncommittedMove,
+} from './replica-logs.ts'
+import type { PartitionAssignment } from './replica-roles.ts'
+
+type Truncations = ReturnType<typeof parseMirrorTruncations>
 
 export interface PartitionsOptions {
   readonly nodeId: NodeId
@@ -34,6 +50,14 @@ export interface PartitionsOptions {
   readonly isRegistered: () => boolean
   /** Deletions that this broker has carried out. */
   readonly onDeleted: (deletions: readonly Deletion[]) => void
+  readonly onCreated?: (replica: LocalReplica) => void
+}
+
+/** The copy of a paused replica's log in another log directory. */
+export interface CompleteCopy {
+  readonly target: LogDirectory
+  readonly future: FutureLog
+  readonly sealed: SealedLog
 }
 
 /** `unknown`: the previous incarnation did not have the log either. */
@@ -52,6 +76,11 @@ export class ReplicaSet {
   readonly #loader: ReplicaLoader
   /** Whether the replicas that were missing at startup have been reported to the controller. */
   #isReported = false
+  /** Whether the image is known to have every directory assignment of earlier processes. */
+  #isSettled = false
+  /** The second log of each replica whose handover awaits the controller. */
+  readonly #copies = new Map<LocalReplica, { directory: LogDirectory; log: Log }>()
+  uncommittedMoves: readonly UncommittedMove[] = []
 
   constructor(options: PartitionsOptions) {
     this.#options = options
@@ -87,13 +116,32 @@ export class ReplicaSet {
     }
   }
 
+  /**
+   * Opens each replica in its assigned directory, and removes its logs in other ones. Until the
+   * registration, the image may be replaying moves that were later reversed, so they are ignored.
+   */
+  async settleDirectories(): Promise<void> {
+    if (this.#isSettled) return
+    const { image, nodeId } = this.#options
+    for (const replica of [...this.all()]) {
+      const topic = image.topicsById.get(replica.topicId)
+      const partition = topic?.partitions[replica.partition]
+      if (topic === undefined || partition?.replicas.includes(nodeId) !== true) continue
+      if (this.#directoryOf(partition) !== replica.directory)
+        await this.#reopen(replica, topic, partition)
+    }
+    this.#isSettled = true
+    this.uncommittedMoves = await removeMisplacedLogs(this.#options)
+  }
+
   async createMissing(): Promise<LogDirectory[]> {
     const { image, directories } = this.#options
     const topicIds = new Set([...this.missingReplicas()].map(({ topicId }) => topicId))
     this.#isReported = true
+    this.#isSettled = true
     for (const topicId of topicIds) {
       const topic = image.topicsById.get(topicId)
-      if (topic !== undefined) await this.ensureReplicas(topic, new Set())
+      if (topic !== undefined) await this.ensureReplicas(topic)
     }
     const incomplete = [...directories.values()].filter(({ hasMissingLogs }) => hasMissingLogs)
     for (const directory of incomplete) directory.hasMissingLogs = false
@@ -101,14 +149,56 @@ export class ReplicaSet {
   }
 
   async recreate(replica: LocalReplica): Promise<void> {
-    const { topic, partition, directory, log } = replica
+    const { topic, partition } = replica
     const replicas = this.#replicas.get(topic) ?? []
     if (replicas[partition] !== replica) return
     replica.remove(kafkaErrors.KAFKA_STORAGE_ERROR)
     delete replicas[partition]
-    await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix: 'damaged' }))
+    await this.#deleteLogs(replica, 'damaged')
     const existing = this.#options.image.topicsById.get(replica.topicId)
-    if (existing !== undefined) await this.ensureReplicas(existing, new Set())
+    if (existing !== undefined) await this.ensureReplicas(existing)
+  }
+
+  /** Makes the copy a log of its directory. False if the replica was removed in the meantime. */
+  async promoteFuture(replica: LocalReplica, copy: CompleteCopy): Promise<boolean> {
+    if (replica.isRemoved) return false
+    const log = await copy.target.promoteFuture(copy.future, copy.sealed)
+    this.#copies.set(replica, { directory: copy.target, log })
+    return true
+  }
+
+  /** Serves a paused replica from its assigned directory, and deletes its other log. */
+  async resume(paused: LocalReplica): Promise<void> {
+    const topic = this.#options.image.topicsById.get(paused.topicId)
+    const partition = topic?.partitions[paused.partition]
+    const assigned = partition && this.#directoryOf(partition)
+    // Otherwise the metadata has changed again, and its reconciliation removes the replica.
+    if (paused.isRemoved || topic === undefined || partition === undefined) return
+    if (assigned !== undefined && assigned === this.#copies.get(paused)?.directory) {
+      this.#copies.delete(paused)
+      // If the target has just failed, the source may be the last copy. The next startup decides.
+      if (await this.#reopen(paused, topic, partition)) await this.#deleteLogs(paused, 'delete')
+    } else if (assigned === paused.directory) {
+      paused.resume(this.#assignmentOf(partition, this.#truncationsOf(topic)))
+      await this.#deleteCopy(paused)
+    } else {
+      await this.#removeReplica(this.#replicas.get(topic.name) ?? [], paused.partition)
+      await this.reconcile([topic.name])
+    }
+  }
+
+  /** Replaces a replica with one on the log in its assigned directory. False if that failed. */
+  async #reopen(old: LocalReplica, topic: TopicImage, partition: PartitionImage): Promise<boolean> {
+    const replicas = this.#replicas.get(topic.name) ?? []
+    const truncations = this.#truncationsOf(topic)
+    const moved = await this.#create(topic, partition, old.committed)
+    delete replicas[old.partition]
+    old.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+    if (moved === undefined) return false
+    moved.applyAssignment(this.#assignmentOf(partition, truncations))
+    replicas[old.partition] = moved
+    if (old.log.isLoaded || partition.replicas.length > 1) this.#loader.add(moved)
+    return true
   }
 
   /** Reconciles the replicas of the named topics with the image. */
@@ -118,28 +208,27 @@ export class ReplicaSet {
       const topic = this.#options.image.topics.get(name)
       // If the topic was replaced in the meantime, the next reconciliation handles it.
       if (topic === undefined || this.#isStale(name)) continue
-      await this.ensureReplicas(topic, new Set())
+      await this.ensureReplicas(topic)
       this.confirmRemovals(topic)
     }
   }
 
-  async ensureReplicas(topic: TopicImage, claimed: Set<Log>): Promise<void> {
-    const { nodeId, configOf } = this.#options
+  async ensureReplicas(topic: TopicImage): Promise<void> {
+    const { nodeId } = this.#options
     const replicas = this.#replicas.get(topic.name) ?? []
     this.#replicas.set(topic.name, replicas)
     this.#topicIds.set(topic.name, topic.topicId)
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
-    // Read together with the leader epochs: `replica.config` may be older than they are.
-    const truncations = parseMirrorTruncations(configOf(topic.name).mirrorTruncations)
+    const truncations = this.#truncationsOf(topic)
     await forEachParallel(assigned, parallelLogs, async (partition) => {
       const { partition: number } = partition
-      if (this.#isInWrongDirectory(replicas[number], partition))
+      if (this.#isSettled && this.#isInWrongDirectory(replicas[number], partition))
         await this.#removeReplica(replicas, number)
       const replica = replicas[number] ?? (await this.#create(topic, partition))
       if (replica === undefined) return
-      replica.applyAssignment({ ...this.#assignmentOf(partition), truncation: truncations[number] })
+      replica.applyAssignment(this.#assignmentOf(partition, truncations))
+      if (replicas[number] === undefined) this.#options.onCreated?.(replica)
       replicas[number] = replica
-      claimed.add(replica.log)
       if (partition.replicas.length > 1) this.#loader.add(replica)
     })
     const removed = topic.partitions.filter(({ removedReplicas }) =>
@@ -197,20 +286,26 @@ export class ReplicaSet {
    * Withholds leadership until this process is registered, since it was granted to the previous
    * incarnation.
    */
-  #assignmentOf(partition: PartitionImage): PartitionImage {
+  #assignmentOf(partition: PartitionImage, truncations: Truncations): PartitionAssignment {
     const { nodeId, isRegistered } = this.#options
     const isApplicable = partition.leader !== nodeId || isRegistered()
-    return isApplicable ? partition : { ...partition, leader: -1 }
+    const leader = isApplicable ? partition.leader : -1
+    return { ...partition, leader, truncation: truncations[partition.partition] }
+  }
+
+  /** Must be read together with the leader epochs: `replica.config` may be older than they are. */
+  #truncationsOf({ name }: TopicImage): Truncations {
+    return parseMirrorTruncations(this.#options.configOf(name).mirrorTruncations)
   }
 
   /**
    * True if the replica was reassigned away and back, to a different log directory, before this
    * broker applied the first change. The log must be recreated there, or it would appear lost at
-   * the next startup.
+   * the next startup. A paused replica is left to {@link resume}.
    */
   #isInWrongDirectory(replica: LocalReplica | undefined, partition: PartitionImage): boolean {
     const directory = this.#directoryOf(partition)
-    return replica !== undefined && directory !== undefined && replica.directory !== directory
+    return replica?.isPaused === false && directory !== undefined && replica.directory !== directory
   }
 
   /** Undefined when this broker has no such directory. */
@@ -225,10 +320,25 @@ export class ReplicaSet {
     if (replica === undefined) return
     delete replicas[partition]
     replica.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log))
+    await this.#deleteLogs(replica, 'delete')
   }
 
-  async #create(topic: TopicImage, partition: PartitionImage): Promise<LocalReplica | undefined> {
+  async #deleteLogs(replica: LocalReplica, suffix: 'delete' | 'stray' | 'damaged'): Promise<void> {
+    await this.#deleteCopy(replica)
+    await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log, { suffix }))
+  }
+
+  async #deleteCopy(replica: LocalReplica): Promise<void> {
+    const copy = this.#copies.get(replica)
+    this.#copies.delete(replica)
+    if (copy !== undefined) await ignoreDirectoryFailure(() => copy.directory.deleteLog(copy.log))
+  }
+
+  async #create(
+    topic: TopicImage,
+    partition: PartitionImage,
+    committed?: CommittedPrefix,
+  ): Promise<LocalReplica | undefined> {
     const { deps, configOf, logger } = this.#options
     const offline = { topic: topic.name, partition: partition.partition }
     const directory = this.#directoryOf(partition)
@@ -251,6 +361,7 @@ export class ReplicaSet {
         directory,
         config,
         deps,
+        committed,
       })
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error
@@ -273,7 +384,7 @@ export class ReplicaSet {
     await forEachParallel(replicas, parallelLogs, async (replica) => {
       const suffix = this.#options.image.deletedTopics.has(replica.topicId) ? 'delete' : 'stray'
       replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
-      await ignoreDirectoryFailure(() => replica.directory.deleteLog(replica.log, { suffix }))
+      await this.#deleteLogs(replica, suffix)
     })
   }
 

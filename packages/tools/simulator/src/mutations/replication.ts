@@ -184,7 +184,7 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'a replica reassigned away and back uses its assigned directory',
     file: services('partitions/replica-set'),
-    from: '      if (this.#isInWrongDirectory(replicas[number], partition))\n        await this.#removeReplica(replicas, number)\n',
+    from: '      if (this.#isSettled && this.#isInWrongDirectory(replicas[number], partition))\n        await this.#removeReplica(replicas, number)\n',
     to: '',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
   },
@@ -330,8 +330,8 @@ const lossRules: readonly Mutation[] = [
   {
     rule: 'loss: a corrupt replica neither leads nor follows until its loss is resolved',
     file: services('partitions/local-replica'),
-    from: '    if (this.#isSuspended) return\n',
-    to: '',
+    from: '    if (this.#isSuspended || this.#isPaused) return\n',
+    to: '    if (this.#isPaused) return\n',
     detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
   },
 ]
