@@ -4,6 +4,7 @@ import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateGroups } from './groups/group-simulation.ts'
 import { simulateLogFaults } from './log/log-faults-simulation.ts'
 import { simulateLog } from './log/log-simulation.ts'
+import { simulateMoves } from './moves/move-simulation.ts'
 import { simulatePartition } from './partition/partition-simulation.ts'
 import { simulateRaft } from './raft/raft-simulation.ts'
 import { simulateReplication } from './replication/replication-simulation.ts'
@@ -31,6 +32,7 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['groups', simulateGroups],
   ['log', withoutSummary(simulateLog)],
   ['log-faults', withoutSummary(simulateLogFaults)],
+  ['moves', simulateMoves],
   ['partition', withoutSummary(simulatePartition)],
   ['raft', withoutSummary(simulateRaft)],
   ['replication', simulateReplication],

@@ -40,6 +40,8 @@ export class ReplicaInvariants {
   readonly #trackers = new Map<string, ReplicaTracker>()
   readonly #byLog = new WeakMap<Log, ReplicaTracker>()
   readonly #disks = new Map<ReplicaTracker, DataDisk>()
+  /** The target of an unfinished move, which the metadata may assign at any time. */
+  readonly #copyDisks = new Map<ReplicaTracker, DataDisk>()
   /** The last checked high watermarks. */
   readonly #checkedLeaders = new WeakMap<PartitionLeader, bigint>()
   readonly #watched = new Map<SimulatedBroker, WatchedBroker>()
@@ -91,6 +93,25 @@ export class ReplicaInvariants {
     return tracker
   }
 
+  onLogCopied(source: Log, data: DataDisk): void {
+    const tracker = this.#byLog.get(source)
+    if (tracker !== undefined) this.#copyDisks.set(tracker, data)
+  }
+
+  /** Stops tracking the log that `log` replaces. Returns false if there is nothing to replace. */
+  releaseSource(location: ReplicaLocation, log: Log): boolean {
+    const { nodeId, topicId, name } = location
+    const partition = Number(name.slice(name.lastIndexOf('-') + 1))
+    const tracker = this.#trackers.get(keyOf(nodeId, topicId, partition))
+    if (tracker === undefined || tracker.log === log) return false
+    if (tracker.log !== undefined) tracker.onProcessExited({ isPowerLost: false })
+    return true
+  }
+
+  #mayUse(tracker: ReplicaTracker, data: DataDisk): boolean {
+    return this.#disks.get(tracker) === data || this.#copyDisks.get(tracker) === data
+  }
+
   onProcessStarted(nodeId: number, incarnationId: string): void {
     this.#incarnationsOf(nodeId).push(incarnationId)
   }
@@ -118,7 +139,7 @@ export class ReplicaInvariants {
   onDiskLost(nodeId: number, dataDisk: DataDisk): void {
     const { length } = this.#incarnationsOf(nodeId)
     for (const [key, tracker] of this.#trackers) {
-      const isOnDisk = key.startsWith(`${nodeId}/`) && this.#disks.get(tracker) === dataDisk
+      const isOnDisk = key.startsWith(`${nodeId}/`) && this.#mayUse(tracker, dataDisk)
       if (isOnDisk) tracker.onDataLost(length, { isReportedLater: false })
     }
   }
@@ -127,7 +148,7 @@ export class ReplicaInvariants {
   onLogLost(nodeId: number, { data: dataDisk, name }: { data: DataDisk; name: string }): void {
     const { length } = this.#incarnationsOf(nodeId)
     for (const [key, tracker] of this.#trackers) {
-      const isOnDisk = key.startsWith(`${nodeId}/`) && this.#disks.get(tracker) === dataDisk
+      const isOnDisk = key.startsWith(`${nodeId}/`) && this.#mayUse(tracker, dataDisk)
       if (isOnDisk && tracker.name.startsWith(`${name} (`)) {
         tracker.onDataLost(length, { isReportedLater: true })
       }
@@ -178,7 +199,8 @@ export class ReplicaInvariants {
 
   /** Drops the durability expectations for a replica that was reassigned or deleted. */
   onDeleting(log: Log): void {
-    this.#byLog.get(log)?.onDeleting()
+    const tracker = this.#byLog.get(log)
+    if (tracker?.log === log) tracker.onDeleting()
   }
 
   onTruncated(log: Log, endOffset: bigint): void {

@@ -160,12 +160,13 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     broker: SimulatedBroker,
     log: Log,
     { directory, data: dataDisk, isCreated }: OpenedLog,
+    isAssigned = isCreated,
   ): void {
     const { id: nodeId } = broker.incarnation.node
     const topicId = directory.topicIdOf(log)
     // Stray logs are never used, so they are not tracked.
     const location = { nodeId, topicId, name: log.name, data: dataDisk }
-    if (!isCreated && this.invariants.isStray(location)) return
+    if (!isAssigned && this.invariants.isStray(location)) return
     const partition = Number(log.name.slice(log.name.lastIndexOf('-') + 1))
     const committed = this.invariants.committedOf(topicId, partition)
     const shadow = isCreated
@@ -174,11 +175,32 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
     this.invariants.onLogOpened(log, tracker)
-    const append = log.append.bind(log)
+    // From the prototype, because a log may be tracked again.
+    const append = (Object.getPrototypeOf(log) as Log).append.bind(log)
     log.append = (batch, header) => {
       append(batch, header)
       for (const original of committed.originalsOf(batch)) tracker.shadow.append(original)
     }
+  }
+
+  /** A moved log takes over the expectations for its source. */
+  onLogLoading(broker: SimulatedBroker, log: Log, opened: OpenedLog): void {
+    const { directory, data } = opened
+    if (this.dataOptions.movesReplicas !== true || directory.logs.get(log.name) !== log) return
+    const nodeId = broker.incarnation.node.id
+    const location = { nodeId, topicId: directory.topicIdOf(log), name: log.name, data }
+    // The image of a registered broker may be ahead of the committed metadata of the simulator.
+    if (broker.incarnation.runtime?.isRegistered !== true && this.invariants.isStray(location))
+      return
+    try {
+      if (this.invariants.releaseSource(location, log)) this.onLogOpened(broker, log, opened, true)
+    } catch (error) {
+      broker.incarnation.unexpectedError ??= error
+    }
+  }
+
+  onLogCopied(log: Log, data: DataDisk): void {
+    this.invariants.onLogCopied(log, data)
   }
 
   onTruncating(broker: SimulatedBroker, log: Log, endOffset: bigint): void {
@@ -219,6 +241,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     offset: bigint,
   ): void {
     const committed = this.invariants.committedOf(topicId, partition)
+    // The high watermark may have advanced in this very event.
+    this.invariants.check()
     const targetOffset = offset < 0n ? committed.endOffset : offset
     if (targetOffset > committed.deletedBefore) committed.deletedBefore = targetOffset
   }

@@ -10,6 +10,8 @@ export interface ReplicationOptions {
   readonly restoresStorage: boolean
   /** Log directories per broker. */
   readonly directories: number
+  /** Whether the workload moves replicas between log directories (KIP-113). */
+  readonly movesReplicas?: boolean
   readonly topics: number
   readonly producers: number
   readonly consumers: number

@@ -26,6 +26,10 @@ export interface BrokerEnvironment extends NodeEnvironment {
   onPreviousEpoch(broker: SimulatedBroker, brokerEpoch: bigint): void
   /** Called when a log is loaded or created. */
   onLogOpened(broker: SimulatedBroker, log: Log, opened: OpenedLog): void
+  /** Called when a replica begins to use a log, which may have been moved to its directory. */
+  onLogLoading(broker: SimulatedBroker, log: Log, opened: OpenedLog): void
+  /** Called when a move has given a replica a second log. */
+  onLogCopied(log: Log, data: DataDisk): void
   onTruncating(broker: SimulatedBroker, log: Log, endOffset: bigint): void
   onDeleting(log: Log): void
   onResetting(broker: SimulatedBroker, log: Log, startOffset: bigint): void
@@ -162,6 +166,8 @@ export class SimulatedBroker implements NodeProgram {
       const replica = getLeader(topic, partition)
       if (!isError(replica)) {
         replica.deleteRecords = async (offset) => {
+          // Loading may advance the high watermark.
+          await replica.open()
           this.#cluster.onDeletingRecords(replica, offset)
           const start = await LocalReplica.prototype.deleteRecords.call(replica, offset)
           if (!isError(start)) this.#cluster.onRecordsDeleted(replica.log, start)
@@ -182,6 +188,19 @@ export class SimulatedBroker implements NodeProgram {
       const log = await create(request)
       cluster.onLogOpened(this, log, { directory, data: dataDisk, isCreated: true })
       return log
+    }
+    const promote = directory.promoteFuture.bind(directory)
+    directory.promoteFuture = (future, sealed) => {
+      for (const { logs } of this.logDirectories.values()) {
+        const source = logs.get(future.name)
+        if (source !== undefined) cluster.onLogCopied(source, dataDisk)
+      }
+      return promote(future, sealed)
+    }
+    const load = directory.load.bind(directory)
+    directory.load = (log, derived) => {
+      cluster.onLogLoading(this, log, { directory, data: dataDisk, isCreated: false })
+      return load(log, derived)
     }
     const deleteLog = directory.deleteLog.bind(directory)
     directory.deleteLog = (log, options) => {

@@ -8,13 +8,14 @@ import {
 import { type ReplicationSummary, simulateWorkload } from '../replication/replication-simulation.ts'
 import { TransactionWorkload } from './transaction-workload.ts'
 
+export const transactionOptions = { cluster: clusterOptions, data: dataOptions }
+
 /**
  * Simulates transactions under machine, disk and network faults. Once the faults stop, every
  * transaction must end, and the last stable offset of every replica must reach the log end.
  */
 export function simulateTransactions(seed: number): Promise<ReplicationSummary> {
-  const createOptions = { cluster: clusterOptions, data: dataOptions }
-  return simulateWorkload((cluster) => new TransactionWorkload(cluster), seed, createOptions)
+  return simulateWorkload((cluster) => new TransactionWorkload(cluster), seed, transactionOptions)
 }
 
 /** Many short runs find more than a few long ones, which spend most of their time unavailable. */
