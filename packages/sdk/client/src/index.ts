@@ -26,6 +26,11 @@ export type { CreateTopicOptions, TopicSize } from './admin/create-topic.ts'
 export type { OffsetReset, PartitionLag, TopicSelection } from './admin/group-admin.ts'
 export { GroupAdmin } from './admin/group-admin.ts'
 export type { GroupListing, GroupMemberView, GroupView } from './admin/group-views.ts'
+export {
+  type DrainOptions,
+  LogDirectoryAdmin,
+  type ReplicaMove,
+} from './admin/log-directory-admin.ts'
 export { PartitionAdmin } from './admin/partition-admin.ts'
 export type {
   LastElection,

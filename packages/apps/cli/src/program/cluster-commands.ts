@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { featureLevel, integer } from './options.ts'
-import { addDecommission, addRebalance } from './scaling-commands.ts'
+import { addDecommission, addDrain, addRebalance } from './scaling-commands.ts'
 
 export function addClusterCommands(naru: Command): void {
   const cluster = naru
@@ -64,7 +64,7 @@ export function addClusterCommands(naru: Command): void {
 }
 
 export function addBrokerViews(naru: Command): void {
-  const broker = naru.command('broker').description('brokers: list, describe, decommission')
+  const broker = naru.command('broker').description('brokers: list, describe, drain, decommission')
   const list = () => import('../commands/broker-list.ts')
   const listCommand = broker.command('list').description('list brokers, including fenced ones')
   defineClientCommand(listCommand, formats, list, [
@@ -78,5 +78,6 @@ export function addBrokerViews(naru: Command): void {
     .description('describe a broker and its replicas')
     .argument('<id>', 'broker id', integer('id', 0))
   defineClientCommand(describeCommand, formats, describe, ['naru broker describe 1'])
+  addDrain(broker)
   addDecommission(broker)
 }

@@ -17,6 +17,21 @@ export function addRebalance(cluster: Command): void {
   ])
 }
 
+export function addDrain(broker: Command): void {
+  const cancel = new Option('--cancel', 'uncordon the directory, and cancel the unfinished moves')
+  const command = broker
+    .command('drain')
+    .description("cordon a log directory, and move its replicas to the broker's other ones")
+    .argument('<id>', 'broker id', integer('id', 0))
+    .argument('<directory>', "an entry of the broker's log.dirs")
+    .option('--throttle <size>', 'bytes per second to copy, such as 50MiB, or none', throttle)
+    .addOption(cancel.conflicts('throttle'))
+  defineClientCommand(command, formats, () => import('../commands/broker-drain.ts'), [
+    'naru broker drain 1 /disks/b --throttle 50MiB',
+    'naru broker drain 1 /disks/b --cancel',
+  ])
+}
+
 export function addDecommission(broker: Command): void {
   const drainOnly = new Option('--drain-only', 'return once the brokers can be stopped')
   const command = broker

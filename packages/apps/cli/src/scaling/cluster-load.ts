@@ -59,14 +59,19 @@ export async function isCordoned(admin: Admin, nodeId: number): Promise<boolean>
 
 async function fetchBroker(admin: Admin, { nodeId, rack, isFenced }: BrokerView) {
   const directories = isFenced ? [] : await admin.cluster.logDirectories(nodeId)
-  const isEligible = !isFenced && !(await isCordoned(admin, nodeId))
+  const isClosed = directories.some((entry) => entry.isCordoned) && !directories.some(isOpen)
+  const isEligible = !isFenced && !isClosed && !(await isCordoned(admin, nodeId))
   return { nodeId, rack, isEligible, isDown: isFenced, directories }
+}
+
+function isOpen(directory: LogDirectoryView): boolean {
+  return directory.failure === undefined && !directory.isCordoned
 }
 
 /** New replicas go to a broker's directories in turn, so the fullest one sets the limit. */
 function freeSpace(directories: readonly LogDirectoryView[]): number {
   const free = directories
-    .filter(({ failure }) => failure === undefined)
+    .filter(isOpen)
     .map(({ usableBytes }) => Number(usableBytes ?? Number.POSITIVE_INFINITY))
   return free.length === 0 ? 0 : Math.min(...free) * free.length
 }

@@ -10,6 +10,7 @@ import { ConfigAdmin } from './config-admin.ts'
 import { type CreateTopicOptions, createTopic, type TopicSize } from './create-topic.ts'
 import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
 import { GroupAdmin } from './group-admin.ts'
+import { LogDirectoryAdmin } from './log-directory-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
@@ -32,6 +33,7 @@ export class Admin {
   readonly #cluster: Cluster
   readonly cluster: ClusterAdmin
   readonly partitions: PartitionAdmin
+  readonly logDirectories: LogDirectoryAdmin
   readonly groups: GroupAdmin
   readonly configs: ConfigAdmin
   readonly transactions: TransactionAdmin
@@ -43,6 +45,7 @@ export class Admin {
     this.#cluster = cluster
     this.cluster = new ClusterAdmin(cluster)
     this.partitions = new PartitionAdmin(cluster)
+    this.logDirectories = new LogDirectoryAdmin(cluster)
     this.groups = new GroupAdmin(cluster)
     this.configs = new ConfigAdmin(cluster)
     this.transactions = new TransactionAdmin(cluster)

@@ -68,6 +68,14 @@ export interface LogDirectoryView {
   /** Total size of the partitions in the directory. */
   readonly sizeBytes: bigint
   readonly replicas: readonly (TopicPartition & { readonly sizeBytes: bigint })[]
+  /** Copies of replicas that are moving here from another directory of the broker (KIP-113). */
+  readonly futureReplicas: readonly (TopicPartition & {
+    readonly sizeBytes: bigint
+    /** The offsets that remain to be copied. */
+    readonly offsetLag: bigint
+  })[]
+  /** Whether the directory receives no new replicas (KIP-1066). False before Kafka 4.3. */
+  readonly isCordoned: boolean
   /** Volume size. Like `usableBytes`, undefined for an offline directory or before Kafka 3.3. */
   readonly totalBytes: bigint | undefined
   readonly usableBytes: bigint | undefined
@@ -121,20 +129,24 @@ export function featureViewsOf(response: ResponseOf<typeof apis.apiVersions>): F
 export function logDirectoryViewOf(
   directory: ResponseOf<typeof apis.describeLogDirs>['results'][number],
 ): LogDirectoryView {
-  const { errorCode, logDir, topics, totalBytes, usableBytes } = directory
+  const { errorCode, logDir, topics, totalBytes, usableBytes, isCordoned } = directory
   const optionalSize = (bytes: bigint) => (bytes < 0n ? undefined : bytes)
-  const replicas = topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map(({ partitionIndex: partition, partitionSize: sizeBytes }) => ({
-      topic,
-      partition,
-      sizeBytes,
-    })),
-  )
+  const select = (isFuture: boolean) =>
+    topics.flatMap(({ name: topic, partitions }) =>
+      partitions
+        .filter(({ isFutureKey }) => isFutureKey === isFuture)
+        .map(({ partitionIndex: partition, partitionSize: sizeBytes, offsetLag }) => {
+          return { topic, partition, sizeBytes, offsetLag }
+        }),
+    )
+  const replicas = select(false).map(({ offsetLag: _, ...replica }) => replica)
   return {
     path: logDir,
     failure: errorCode === 0 ? undefined : kafkaErrorByCode(errorCode),
     sizeBytes: replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0n),
     replicas,
+    futureReplicas: select(true),
+    isCordoned,
     totalBytes: optionalSize(totalBytes),
     usableBytes: optionalSize(usableBytes),
   }
