@@ -35,7 +35,7 @@ export class ElectionMonitor {
   readonly #options: ElectionMonitorOptions
   readonly #timeout: AdaptiveTimeout
   /** When the last heartbeat or heartbeat response of each voter arrived. */
-  readonly #heartbeatsMs = new Map<ReplicaKey, number>()
+  readonly #heartbeats = new Map<ReplicaKey, { readonly term: bigint; readonly atMs: number }>()
   #lastLeader: { readonly key: ReplicaKey; readonly contactMs: number } | undefined
   /** The cause of the next election, should it start now. */
   #cause: ElectionCause = 'startup'
@@ -62,7 +62,7 @@ export class ElectionMonitor {
   }
 
   /** Called after the replica has processed a message. */
-  onMessage({ type, from }: Message, nowMs: number): void {
+  onMessage({ type, from, term }: Message, nowMs: number): void {
     const { raft } = this.#options
     if (type === 'timeoutNow') this.#cause = 'leadership transfer'
     else if (from === raft.leader) {
@@ -71,8 +71,10 @@ export class ElectionMonitor {
       this.#isCampaignLogged = false
     }
     if ((type !== 'heartbeat' && type !== 'heartbeatReply') || !raft.voters.includes(from)) return
-    this.#timeout.recordHeartbeat(nowMs - (this.#heartbeatsMs.get(from) ?? nowMs), nowMs)
-    this.#heartbeatsMs.set(from, nowMs)
+    const last = this.#heartbeats.get(from)
+    // Across terms, the two replicas may both have been followers, which exchange no heartbeats.
+    this.#timeout.recordHeartbeat(last?.term === term ? nowMs - last.atMs : 0, nowMs)
+    this.#heartbeats.set(from, { term, atMs: nowMs })
   }
 
   /** Called for each message that the replica sends. */
@@ -81,7 +83,7 @@ export class ElectionMonitor {
   }
 
   onPeerExit(peer: ReplicaKey): void {
-    this.#heartbeatsMs.delete(peer)
+    this.#heartbeats.delete(peer)
     if (peer === this.#lastLeader?.key && this.#cause === 'leader timeout')
       this.#cause = 'leader exited'
   }

@@ -140,3 +140,19 @@ it('a controller logs why it resigned, and its successor why it was elected', as
   expect(causes('controller-resigned')).toEqual(['leadership transfer', 'majority timeout'])
   expect(causes('controller-elected')).toEqual(['leadership transfer', 'leader timeout'])
 })
+
+it('repeated outages and leadership transfers do not slow down the next failover', async () => {
+  const cluster = await ObservedCluster.start(1)
+  for (let round = 0; round < 10; round++) {
+    const victim = cluster.nodes[round % 2] as ClusterNode
+    cluster.changeQuorum('transfer', victim.disk.key, cluster.random)
+    await cluster.runFor(300)
+    cluster.network.stop(victim.host)
+    expect(await cluster.runFor(10_000, () => cluster.isFenced(victim))).toBeLessThan(3_000)
+    await cluster.runFor(200)
+    cluster.network.resume(victim.host)
+    await cluster.runFor(500)
+  }
+  const timeouts = cluster.logged('controller-elected').map((fields) => fields['electionTimeoutMs'])
+  expect(new Set(timeouts)).toEqual(new Set([600]))
+})
