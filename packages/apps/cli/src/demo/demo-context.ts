@@ -1,5 +1,6 @@
 /** State of the record demos: a topic, a producer, a consumer and the cluster event feed. */
 import { type Client, connect } from '@naru/client'
+import { findEvent } from '@naru/monitoring'
 import { Failure } from '../failure.ts'
 import { findPersistent, metadataDelayMs } from '../scaling/retry.ts'
 import type { DemoCluster } from './demo-cluster.ts'
@@ -70,6 +71,11 @@ export class DemoContext implements AsyncDisposable {
     const topic = `naru-demo-${Date.now().toString(36)}`
     await client.admin.createTopic(topic, { partitions: shape.partitions ?? 1, replicas })
     const context = resources.use(new DemoContext(cluster, client, topic, shape))
+    // From here on, all events are new, and a fault cannot interrupt the opening of the stream.
+    await context.events.until(
+      () => findEvent('topicCreated', context.events.since(0), (event) => event.topic === topic),
+      { description: `the creation event of ${topic}`, timeoutMs: 60_000 },
+    )
     await context.load.waitForAcks(shape.backlog ?? perSecond / 10)
     resources.move()
     return context

@@ -1,7 +1,10 @@
 import type { Client, ClusterEvent } from '@naru/client'
 import { Conditions } from './conditions.ts'
 
-/** Collects new cluster events. Their timestamps come from the controller's clock. */
+/** Reaches back to the creation of the demo's topic, however long the stream takes to open. */
+const historyMs = 60_000
+
+/** Collects cluster events. Their timestamps come from the controller's clock. */
 export class EventFeed {
   readonly #events: ClusterEvent[] = []
   readonly #stop = new AbortController()
@@ -15,7 +18,7 @@ export class EventFeed {
 
   constructor({ admin }: Client) {
     this.#failed.catch(() => {})
-    const request = { maxAgeMs: 1, follow: true, signal: this.#stop.signal }
+    const request = { maxAgeMs: historyMs, follow: true, signal: this.#stop.signal }
     this.#reading = this.#read(admin.cluster.events(request)).catch(this.#fail)
   }
 
