@@ -206,14 +206,11 @@ export class MetadataRuntime implements AsyncDisposable {
     }
     const deadlineMs = this.#clock.monotonic() + Math.min(timeoutMs, commandTimeoutMs)
     try {
-      let remainingMs = Math.min(timeoutMs, commandTimeoutMs)
+      const limitMs = Math.min(timeoutMs, commandTimeoutMs)
       if (!isIdempotent(type) && this.controllerId !== this.#nodeId)
-        this.#confirmation ??= this.#confirmController(Math.min(remainingMs / 2, confirmTimeoutMs))
-      if (this.#confirmation !== undefined) {
-        await this.#confirmation
-        remainingMs = Math.max(1, deadlineMs - this.#clock.monotonic())
-      }
-      const limits = { timeoutMs: remainingMs, isIdempotent: isIdempotent(type) }
+        this.#confirmation ??= this.#confirmController(Math.min(limitMs / 2, confirmTimeoutMs))
+      if (this.#confirmation !== undefined) await this.#confirmation
+      const limits = { timeoutMs: limitMs, deadlineMs, isIdempotent: isIdempotent(type) }
       const { index, payload } = await this.#send('submit', encoded, limits)
       await this.#awaitVisible(index, deadlineMs)
       return decodeResult<T>(type, payload)
@@ -332,7 +329,7 @@ export class MetadataRuntime implements AsyncDisposable {
   #send(
     operation: Operation,
     payload: ControllerRequest['payload'],
-    limits: { readonly timeoutMs: number; readonly isIdempotent: boolean },
+    limits: Omit<ControllerRequest, 'operation' | 'payload'>,
   ) {
     return this.#channel.send({ operation, payload, ...limits })
   }

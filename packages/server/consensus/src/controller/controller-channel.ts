@@ -11,6 +11,8 @@ export interface ControllerRequest {
   /** The encoded request, or an encoder for requests that carry their remaining timeout. */
   readonly payload: Buffer | ((remainingMs: number) => Buffer)
   readonly timeoutMs: number
+  /** When the timeout expires, if it started before the call. */
+  readonly deadlineMs?: number
   /** Whether the request is safe to retry after an unknown outcome. */
   readonly isIdempotent: boolean
 }
@@ -48,7 +50,8 @@ export class ControllerChannel {
    */
   async send(request: ControllerRequest): Promise<{ index: bigint; payload: Buffer }> {
     const { clock } = this.#options
-    const deadlineMs = clock.monotonic() + request.timeoutMs
+    const { deadlineMs = clock.monotonic() + request.timeoutMs } = request
+    if (deadlineMs < clock.monotonic()) throw timeoutError(request)
     for (;;) {
       const remainingMs = deadlineMs - clock.monotonic()
       const outcome = await this.#attempt(request, remainingMs)
