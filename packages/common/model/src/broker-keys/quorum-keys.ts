@@ -33,7 +33,7 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '600',
     min: 100,
     documentation:
-      'Time without contact from the quorum leader after which a voter starts an election.',
+      'Time without contact from the quorum leader after which a voter starts an election. Rises to at most three times this value while heartbeats are repeatedly late.',
   },
   {
     name: 'controller.listener.names',
@@ -48,7 +48,7 @@ export const quorumKeys: readonly ConfigKey[] = [
     default: '2000',
     min: 1,
     documentation:
-      'Time without a heartbeat after which a broker is fenced; at least twice `broker.heartbeat.interval.ms`. If not set, it is at least 4.5 heartbeat intervals.',
+      'Time without a heartbeat after which a broker is fenced; at least twice `broker.heartbeat.interval.ms`. If not set, it is at least 4.5 heartbeat intervals. Rises to at most twice this value for a broker that is repeatedly late.',
   },
   {
     name: 'broker.heartbeat.interval.ms',
