@@ -54,7 +54,7 @@ it('UpdateFeatures honors the request timeout', async () => {
   expect(await survivor.request(apis.updateFeatures, 2, request)).toMatchObject({
     errorCode: 7,
     errorMessage:
-      'No controller responded within 1234 ms; check that a majority of the voters is running',
+      'No controller responded within 1234 ms; check that a majority of the voters is running, not counting restored ones; see docs/guides/RECOVERY.md',
   })
 })
 

@@ -51,7 +51,6 @@ export class ControllerChannel {
   async send(request: ControllerRequest): Promise<{ index: bigint; payload: Buffer }> {
     const { clock } = this.#options
     const { deadlineMs = clock.monotonic() + request.timeoutMs } = request
-    if (deadlineMs < clock.monotonic()) throw timeoutError(request)
     for (;;) {
       const remainingMs = deadlineMs - clock.monotonic()
       const outcome = await this.#attempt(request, remainingMs)
