@@ -245,7 +245,6 @@ function validateIgnorable({ name, value, where }: Setting): void {
   throw new ConfigError('NARU-CFG-001', { message: `Unknown key ${name}`, where, ...hint })
 }
 
-/** Without a quorum, each broker of a ZooKeeper cluster would bootstrap its own cluster. */
 function resolveCordons({ name, text, where }: SourcedSetting, logDirs: readonly string[]) {
   const entries = text === '*' ? logDirs : listOf(text)
   const unknown = entries.find((entry) => !logDirs.includes(entry))
@@ -256,6 +255,7 @@ function resolveCordons({ name, text, where }: SourcedSetting, logDirs: readonly
   })
 }
 
+/** Without a quorum, each broker of a ZooKeeper cluster would bootstrap its own cluster. */
 function validateZooKeeperUnused(
   connect: Setting | undefined,
   text: (name: string) => string,
