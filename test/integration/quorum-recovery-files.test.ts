@@ -19,8 +19,11 @@ async function offline<T>(path: string, command: (options: OfflineOptions) => Pr
   return runOffline(config, command)
 }
 
-/** Fails the `count`th modification below `directory`, and every later one. */
-function crashingAt(count: number, real: FileSystem, directory: string): FileSystem {
+/** The files of the metadata log, and its finished copy before that is renamed. */
+const guardedPath = /\/__cluster_metadata(\/|\.[^/]*\.tmp$)/
+
+/** Fails the `count`th modification of a guarded path, and every later one. */
+function crashingAt(count: number, real: FileSystem): FileSystem {
   let remaining = count
   const guard = <T extends object>(target: T, names: readonly string[], path?: string): T =>
     new Proxy(target, {
@@ -28,7 +31,7 @@ function crashingAt(count: number, real: FileSystem, directory: string): FileSys
         const method = Reflect.get(target, name)
         if (typeof method !== 'function') return method
         return async (...args: [string]) => {
-          const isGuarded = names.includes(name) && (path ?? args[0]).startsWith(directory)
+          const isGuarded = names.includes(name) && guardedPath.test(path ?? args[0])
           if (isGuarded && --remaining <= 0) throw crash
           const result = await method.apply(target, args)
           return name === 'open' ? guard(result, ['write'], args[0]) : result
@@ -54,10 +57,10 @@ async function* crashes(command: typeof recover, prepare = (_path: string) => {}
     cpSync(broker.dataDirectory, path, { recursive: true, filter })
     prepare(path)
     const outcome = await offline(path, (options) =>
-      command({ ...options, fileSystem: crashingAt(count, options.fileSystem, path) }),
+      command({ ...options, fileSystem: crashingAt(count, options.fileSystem) }),
     ).catch((error: unknown) => error)
     if (outcome !== crash)
-      return void expect([count > 10, outcome]).toEqual([true, expect.any(String)])
+      return void expect([count > 5, outcome]).toEqual([true, expect.any(String)])
     yield path
   }
 }

@@ -61,7 +61,9 @@ it('recovers from a stale survivor, fences the old majority and lets it rejoin',
   }
   await survivor.stop()
   const recover = ['quorum', 'recover', '-c', configOf(survivor)]
-  const refused = await naru([...recover, '--yes'])
+  // The metadata has the addresses of the others, even if the config does not.
+  const flags = ['--set', 'node.id=1', '--set', `log.dirs=${survivor.dataDirectory}`]
+  const refused = await naru(['quorum', 'recover', ...flags, '--yes'])
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('metadata: 2, 3') })
   await using oldClient = await connect(lost[0].bootstrap)
   const oldProducer = await transact(oldClient, 'stranded')
@@ -113,6 +115,7 @@ it('recovers from an observer, and the emptied voters regain their votes', async
   await using cluster = await prepareCluster()
   const [first, second, third] = cluster.brokers as Three
   const survivor = await cluster.add(4)
+  await cluster.enableGrpc()
   await cluster.startAll()
   await waitForObserver(cluster, first, 4)
   {
@@ -138,6 +141,9 @@ it('recovers from an observer, and the emptied voters regain their votes', async
   await follow(survivor, [waitUntilHealthy])
   const { voters } = await client.admin.cluster.quorum()
   expect(voters.map(({ nodeId }) => nodeId)).toEqual([1, 2, 4])
+
+  const events = await naru(['events', '--since', '1h', '-b', first.bootstrap])
+  expect(events).toMatchObject({ code: 0, stdout: expect.stringContaining('unfenced') })
 
   // The recovered cluster survives the loss of the survivor's disk like any other.
   await survivor.kill()

@@ -47,7 +47,7 @@ kind: StatefulSet
 metadata: {{- include "naru.metadata" (list . "broker" $name) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-brokers
-  replicas: {{ .Values.recovery.stopBrokers | ternary 0 $broker.replicas }}
+  replicas: {{ (.Values.recovery).stopBrokers | empty | ternary $broker.replicas 0 }}
   # No broker is ready until the other voters run.
   podManagementPolicy: Parallel
   updateStrategy: { type: {{ $broker.updateStrategy }} }

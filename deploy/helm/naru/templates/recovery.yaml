@@ -1,6 +1,6 @@
 {{- $name := include "naru.name" . }}
 {{- $broker := .Values.broker }}
-{{- range $id := .Values.recovery.brokers }}
+{{- range $id := (.Values.recovery).brokers }}
 ---
 # An idle pod with the volume and config of one broker, for the offline quorum commands.
 apiVersion: v1

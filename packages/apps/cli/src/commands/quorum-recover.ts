@@ -64,7 +64,7 @@ export function run(options: RecoverOptions): Promise<void> {
     if (!isDryRun) assertStopped(report)
     const isAsking = !isDryRun && !yes
     if (isAsking) process.stderr.write(`${formatReport(report)}\n`)
-    const plan = `make broker ${report.nodeId} the only voter, and give up what it lacks`
+    const plan = `make broker ${report.nodeId} the only voter and give up what it lacks`
     await confirm(options, plan, {
       expectedInput: 'recover',
       prompt: 'Type "recover" to continue:',
@@ -96,7 +96,7 @@ function formatReport(report: RecoveryReport): string {
     if (outcome !== 'in-sync') lines.push(`    ${listOf(names)}`)
   }
   lines.push(
-    'Lost for good:',
+    'What may be lost:',
     '  records and committed offsets that only other brokers received',
     '  later changes to topics, configs, ACLs and users; what they deleted or revoked comes back',
     '  open transactions, which are aborted; transactional producers must restart',

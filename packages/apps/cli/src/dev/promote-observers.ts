@@ -18,7 +18,9 @@ export async function promoteObservers(
   const before = await cluster.quorum()
   for (const id of ids.slice(0, maxVoters)) {
     const observer = before.observers.find(({ nodeId }) => nodeId === id)
-    if (observer?.directoryId === undefined) continue
+    // The controller returns the vote of a replaced disk by itself.
+    const isOwed = before.impairedVoters.some(({ nodeId }) => nodeId === id)
+    if (observer?.directoryId === undefined || isOwed) continue
     try {
       await cluster.addVoter({ nodeId: id, directoryId: observer.directoryId })
     } catch (error) {

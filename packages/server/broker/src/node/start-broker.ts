@@ -42,7 +42,8 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       random: systemRandom,
       fileSystem: nodeFileSystem,
       transport: tcpTransport,
-      network: await createNetwork(config, security),
+      // Loading gRPC costs memory and startup time, so a standalone broker skips it.
+      network: config.internal && (await createNetwork(config, security)),
       security,
       bootId: bootId(),
       maxDescriptors: maxDescriptors(),
@@ -63,12 +64,10 @@ export async function createSecurity({
   return openSecurity({ config, logger, audit, clock: systemClock, random: systemRandom })
 }
 
-/** Loading gRPC costs memory and startup time, so a standalone broker skips it. */
 export async function createNetwork(
   config: BrokerConfig,
   security: BrokerSecurity,
-): Promise<MessageNetwork | undefined> {
-  if (config.internal === undefined) return undefined
+): Promise<MessageNetwork> {
   const { createGrpcNetwork } = await import('@naru/rpc')
   return createGrpcNetwork(systemClock, security.of(config.security.controller).tls)
 }

@@ -145,8 +145,9 @@ async function findLogs({ config, fileSystem }: OfflineOptions, image: MetadataI
       const end = await readLogEnd(fileSystem, path).catch(skipFailedDisk)
       if (end === undefined || image.deletedTopics.has(end.topicId)) continue
       const topic = image.topics.get(topicName)
-      const replicas = topic?.topicId === end.topicId ? topic.partitions[partition]?.replicas : []
-      if (!replicas?.includes(config.nodeId)) unknownLogs.push(path)
+      const state = topic?.topicId === end.topicId ? topic.partitions[partition] : undefined
+      if (state?.removedReplicas.includes(config.nodeId)) continue
+      if (!state?.replicas.includes(config.nodeId)) unknownLogs.push(path)
       else if (end.lastEpoch >= (assigned.get(name)?.lastEpoch ?? -1)) assigned.set(name, end)
     }
   }

@@ -19,8 +19,7 @@ import { readSuperseded } from './superseded-file.ts'
 export interface OfflineOptions {
   readonly config: BrokerConfig
   readonly fileSystem: FileSystem
-  /** Undefined for a standalone broker. */
-  readonly network: MessageNetwork | undefined
+  readonly network: MessageNetwork
   readonly clock: Clock
   readonly random: Random
   /** Creates an empty directory, which disposal removes with its content. */
@@ -66,11 +65,12 @@ export async function runningPeers(
   { brokers, clusterId }: MetadataImage,
 ): Promise<RunningPeer[]> {
   const { internal, quorum, peerAddresses } = config
-  if (network === undefined || internal === undefined) return []
+  const own = brokers.get(key.nodeId)
+  const { host = '', port = 0 } = internal?.advertised ?? (own && internalAddressOf(own)) ?? {}
   const registered = [...brokers.values()].flatMap(
     (broker) => peerAddresses.get(broker.nodeId) ?? internalAddressOf(broker) ?? [],
   )
-  const self = { ...key, ...internal.advertised, clusterId, incarnationId: randomId(random) }
+  const self = { ...key, host, port, clusterId, incarnationId: randomId(random) }
   const addresses = [...quorum.voters, ...quorum.bootstrapServers, ...registered]
   return findRunningPeers({ network, clock }, self, addresses)
 }
