@@ -5,7 +5,7 @@ import type { SupportedFeature } from './settings/feature-levels.ts'
 export interface TopicDefaults {
   readonly partitions: number
   readonly replicationFactor: number
-  /** If false, the default replication factor is capped at the number of brokers, running or not. */
+  /** If false, the default replication factor is capped at the number of known brokers. */
   readonly isReplicationFactorSet: boolean
 }
 

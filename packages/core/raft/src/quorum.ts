@@ -18,7 +18,7 @@ export type Tally = 'won' | 'lost' | 'open'
 
 /**
  * The election outcome given the votes received so far. A `restored` voter may have forgotten the
- * entries and votes that make majorities overlap, so its vote counts only if all voters agree (R15).
+ * entries and votes that make majorities overlap, so its vote counts only if all agree (R15).
  */
 export function tally(
   voters: readonly ReplicaKey[],

@@ -152,7 +152,7 @@ export class Raft {
   }
 
   /**
-   * Reports that the storage is an older copy (R15). `recoveryEpoch` must be durable, and must exceed
+   * Reports that the storage is an older copy (R15). `recoveryEpoch` must be durable, and exceed
    * every epoch that the replica has ever used, including forgotten ones.
    */
   markRestored(recoveryEpoch: number, nowMs: number): void {

@@ -125,7 +125,7 @@ export class Cluster {
     return this.broker(nodeId)
   }
 
-  /** Stops waiting for the connection once the broker is fenced, or has lost its role in `route`. */
+  /** Stops waiting for the connection once the broker is fenced or loses its role in `route`. */
   async broker(
     nodeId: number,
     connections = this.#state.connections,

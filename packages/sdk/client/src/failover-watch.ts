@@ -71,7 +71,7 @@ export class FailoverWatch {
   }
 
   async #check(nodeId: number, requests: Set<OverdueRequest>, others: SecondOpinion) {
-    // Only these are judged: the responses may predate the routing of a later request.
+    // Only these requests are checked: the responses may predate the routing of a later request.
     const checked = [...requests]
     const routes = checked.flatMap(({ route }) => route ?? [])
     const partitions = routes.flatMap((route) => (route.type === 'leader' ? route.partitions : []))

@@ -4,7 +4,7 @@ import { formatCause, type TimelineEvent } from '@naru/metadata'
 /** Partitions named in one log line. A failover may change thousands. */
 const maxExamples = 5
 
-/** Logs the fencings and the partition leader elections of one metadata entry, with their causes. */
+/** Logs the fencings and partition leader elections of one metadata entry, with their causes. */
 export function logClusterEvents(logger: Logger, events: readonly TimelineEvent[]): void {
   const byCause = new Map<string, { elected: number; offline: number; examples: string[] }>()
   for (const event of events) {

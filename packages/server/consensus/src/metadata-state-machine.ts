@@ -75,7 +75,7 @@ export class MetadataStateMachine implements StateMachine {
     return this.#followedIndex
   }
 
-  /** Logs the events of later entries. Called after startup, so that history is not logged again. */
+  /** Logs the events of later entries. Called after startup, which replays the history. */
   startLogging(logger: Logger): void {
     this.#logger = logger
   }

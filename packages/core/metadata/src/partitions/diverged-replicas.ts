@@ -1,4 +1,4 @@
-/** Takes a partition offline when its leader lacks records that a follower knows to be committed. */
+/** Takes a partition offline if its leader lacks records that a follower knows are committed. */
 import { isError, type Result, type TopicId } from '@naru/model'
 import { type BrokerKey, currentBroker } from '../brokers/brokers.ts'
 import type { Decision } from '../decision.ts'

@@ -106,8 +106,8 @@ function electUnclean(
 }
 
 /**
- * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the replicas.
- * A log that extends the preferred one always wins, and a restored replica has no preference.
+ * Prefers the last known ELR, then the latest epoch, the longest log, and the order of the
+ * replicas. A log that extends the preferred one wins, and a restored replica has no preference.
  */
 function bestCandidate(
   partition: PartitionImage,

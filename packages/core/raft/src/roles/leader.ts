@@ -327,7 +327,7 @@ export class Leader implements RoleBehavior {
     progress.isRecovering = message.isRecovering
     progress.isRestored = isRestored && !isElector
     progress.isCounted = !message.isRecovering || (isRestored && isElector)
-    // R15: only a new commit proves that this leader was not deposed in a term that the peer forgot.
+    // R15: only a new commit proves that this leader was not deposed in a forgotten term.
     if (hasLostEntries && isRestored) progress.recoveryBarrier = this.#append([{ kind: 'noop' }])
     const { rejected } = message
     const { log } = this.#replica

@@ -25,9 +25,9 @@ export interface TopicConfigEntry {
 
 /**
  * Administers topics, partitions, groups and the cluster. Calls resolve once the change is applied.
- * A broker's refusal rejects with a NARU_BROKER error, whose `kafka` is the error that the method
- * names. If a change fails with the `outcome` `unknown`, it may still have been applied. With
- * `validateOnly`, a request is checked and nothing is changed.
+ * A broker's rejection is a NARU_BROKER error, whose `kafka` is the error that the method names. If
+ * a change fails with the `outcome` `unknown`, it may still have been applied. With `validateOnly`,
+ * a request is checked and nothing is changed.
  */
 export class Admin {
   readonly #cluster: Cluster

@@ -93,7 +93,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     return new StorageGenerations(options, metadataDirectoryId, { metadataLog, found })
   }
 
-  /** The ids of the log directories that may lack acknowledged records, until that is registered. */
+  /** The ids of the log directories that may lack acknowledged records. Empty once registered. */
   get restoredIds(): ReadonlySet<string> {
     return this.#restoredIds
   }

@@ -19,9 +19,9 @@ type ElectionCause =
 /** A leader that was replaced because it stopped responding. Times are on the monotonic clock. */
 export interface SilentLeader {
   readonly nodeId: number
-  /** When this replica last heard from it. */
+  /** When this replica last received a message from the leader. */
   readonly contactMs: number
-  /** The latest time at which a majority may have heard from it (R2). */
+  /** The latest time at which a majority may have had contact with the leader (R2). */
   readonly majorityContactMs: number
 }
 

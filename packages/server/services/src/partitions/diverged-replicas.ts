@@ -24,7 +24,7 @@ export class DivergedReplicas {
     this.#options = options
   }
 
-  /** Reports `follower` until the controller has responded. An older one cannot be told. */
+  /** Reports `follower` until the controller has responded. Requires `naru.version` 6. */
   add(follower: FollowerReplica): void {
     if (!isRecoveryEnabled(this.#options.metadata.image)) return
     this.#pending.add(follower)

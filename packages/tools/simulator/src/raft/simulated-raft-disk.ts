@@ -90,7 +90,7 @@ export class SimulatedDisk {
     this.recoveryEpoch++
   }
 
-  /** Copies the disk. The returned function restores it, so that the replica restarts in recovery. */
+  /** Copies the disk. The returned function restores it, and starts a recovery. */
   backUp(): () => void {
     const { hardState, snapshot, baseIndex } = this
     const [entries, hashes] = [[...this.entries], [...this.#hashes]]

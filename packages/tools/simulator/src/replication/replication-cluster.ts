@@ -1,12 +1,11 @@
 /** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
 
-import { type ByteTransport, randomId } from '@naru/base'
+import { assert, type ByteTransport, randomId } from '@naru/base'
 import { type SeededRandom, SimulatedProcess, SimulatedTransport } from '@naru/fakes'
 import type { Log } from '@naru/log'
 import { awaitsAllReplicas, type PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
-import { checkInvariant } from '../raft/raft-history.ts'
 import { DataDisk, type Machine } from './data-disk.ts'
 import { LogShadow, shadowOf } from './log-shadow.ts'
 import { RecordHistory } from './record-history.ts'
@@ -253,8 +252,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
 
   #machineOf(node: ClusterNode): Machine {
     const machine = this.#machines.get(node)
-    checkInvariant(machine !== undefined, 'every node has a machine', () => String(node.id))
-    return machine as Machine
+    assert(machine !== undefined, `Node ${node.id} has no machine`)
+    return machine
   }
 
   #makeMachine(node: ClusterNode): Machine {

@@ -69,7 +69,7 @@ export function restoreStorage(cluster: ReplicationCluster, random: SeededRandom
   })
 }
 
-/** Whether every committed record and entry has another copy, and this is the only storage fault. */
+/** Whether every committed record and entry has another copy, and no other storage is faulty. */
 function canRestore(
   cluster: ReplicationCluster,
   node: ClusterNode,
@@ -86,7 +86,7 @@ function canRestore(
 
 /**
  * Whether every other node has stored a later generation of `disk` than the backup has. Otherwise a
- * snapshot of the volume cannot be told from a crash.
+ * snapshot of the volume is indistinguishable from a crash.
  */
 function isKnownToBeOutdated(
   cluster: ReplicationCluster,
