@@ -73,6 +73,16 @@ describe('a cordoned log directory', () => {
     expect(new Set(used)).toEqual(new Set([idOf(101), idOf(103)]))
   })
 
+  it('receives no replicas of a lost directory', () => {
+    const cluster = withCordons([idOf(102)])
+    cluster.topic([1, 2])
+    grow(cluster, 9)
+    const remaining = ids.slice(1).map((directoryId) => cluster.directory(1, { directoryId }))
+    cluster.start(1, { directories: remaining })
+    const partitions = cluster.image.topics.get('orders')?.partitions ?? []
+    expect(new Set(partitions.map((it) => directoryOf(it, 1)))).toEqual(new Set([idOf(103)]))
+  })
+
   it('cordons its broker once the other directories are cordoned or offline', () => {
     const cluster = withCordons(ids.slice(1))
     const directories = ids.slice(0, 1)

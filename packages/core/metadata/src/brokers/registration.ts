@@ -13,6 +13,7 @@ import {
   type SupportedFeature,
 } from '../settings/feature-levels.ts'
 import { isLeaderCandidate, isLegacyRegistration, partitionChanges } from './brokers.ts'
+import { cordonedDirectories } from './cordon.ts'
 
 /**
  * How the last process using a log directory exited.
@@ -72,7 +73,11 @@ export function decideRegisterBroker(
   const directories = request.directories.map(({ directoryId }) => directoryId)
   const broker = { nodeId, brokerEpoch, incarnationId, rack, endpoints, directories, features }
   const fenced = { isFenced: true, isShuttingDown: false, offlineDirectories: [] }
-  const restarted = { ...request, directories: directoriesAfterRecovery(image, request) }
+  const restarted = {
+    nodeId,
+    directories: directoriesAfterRecovery(image, request),
+    cordonedIds: cordonedDirectories(image, nodeId),
+  }
   const changes = partitionChanges(
     image,
     { broker: { ...broker, metadataDirectory, ...fenced }, context },
@@ -143,11 +148,15 @@ function directoriesAfterRecovery(
   })
 }
 
+interface Restart extends Pick<Registration, 'nodeId' | 'directories'> {
+  readonly cordonedIds: readonly string[]
+}
+
 /** A restarted replica leaves the ISR, and stays eligible only if it cannot have lost data. */
 function changeOnRestart(
   partition: PartitionImage,
   stored: BrokerImage | undefined,
-  request: Registration,
+  request: Restart,
 ): PartitionChange | undefined {
   const { nodeId } = request
   const assignment = reassignLostDirectory(partition, stored, request)
@@ -212,7 +221,7 @@ function isSoleReplicaIntact(
 function reassignLostDirectory(
   partition: PartitionImage,
   stored: BrokerImage | undefined,
-  { nodeId, directories }: Registration,
+  { nodeId, directories, cordonedIds }: Restart,
 ): Assignment | undefined {
   const registeredIds = directories.map(({ directoryId }) => directoryId)
   const assignedId = directoryOf(partition, nodeId)
@@ -221,7 +230,8 @@ function reassignLostDirectory(
   const readable = directories
     .filter(({ shutdownKind }) => shutdownKind !== 'unknown')
     .map(({ directoryId }) => directoryId)
-  const targets = [added, readable, registeredIds].find((ids) => ids.length > 0)
+  const open = readable.filter((id) => !cordonedIds.includes(id))
+  const targets = [added, open, readable, registeredIds].find((ids) => ids.length > 0)
   if (targets === undefined) return undefined
   const chosen = targets[partition.partition % targets.length] as string
   return {
