@@ -98,6 +98,7 @@ describe('a failback', { timeout: 180_000 }, () => {
     await post(standby, 'dr/promote', { force: true })
     const { message } = await reverse('dr', standby, primary)
     expect(message).toContain('reverse the mirror on the source instead')
+    expect((await reverse('dr', standby, standby)).message).toContain("this worker's own cluster")
   })
 
   it('saves whole transactions, moves groups, and truncates a replica that was down', async () => {
@@ -170,6 +171,24 @@ describe('a failback', { timeout: 180_000 }, () => {
     expect(await reverse(topic)).toMatchObject([{ savedRecords: 2, resumeOffsets: [0] }])
     expect(await valuesIn(primary, '_unmirrored.accounts.1')).toEqual(['a2', 'b2'])
     await expectIdentical(topic)
+  })
+
+  it('does not revive a key whose tombstone has expired during the outage', async () => {
+    const topic = 'users'
+    const configs = { 'cleanup.policy': 'compact' }
+    await primary.client.admin.createTopic(topic, { partitions: 1, configs })
+    await write(primary, topic, ['a1', 'b1'])
+    await failOver(topic)
+    await standby.client.producer().send({ topic, key: 'a', value: null })
+    const eager = { 'max.compaction.lag.ms': '1', 'delete.retention.ms': '1' }
+    await standby.client.admin.alterTopicConfigs(topic, eager)
+    await eventually('the standby has removed the tombstone', async () => {
+      await write(standby, topic, ['c1'])
+      return (await recordsIn(standby.client, topic)).every(({ key }) => key !== 'a') || undefined
+    })
+    expect(await reverse(topic)).toMatchObject([{ savedRecords: 0, resumeOffsets: [0] }])
+    await untilCaughtUp(primary.worker, topic)
+    expect(new Set(await valuesIn(primary, topic))).toEqual(new Set(['b1', 'c1']))
   })
 
   it('finds the divergence after retention has passed it on either side', async () => {

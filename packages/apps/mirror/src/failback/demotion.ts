@@ -16,7 +16,7 @@ import {
   type PromotedPartition,
 } from '../store.ts'
 import { applyAlignment, type GroupReset, planDemotedOffsets } from '../sync/group-alignment.ts'
-import { hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
+import { configValue, hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
 import { findDivergence } from './divergence.ts'
 import { savedTopicName, saveRecords } from './saved-topic.ts'
 
@@ -128,15 +128,21 @@ async function endWrites(mirror: Mirror, { link: { topic }, view }: DemotedTopic
 }
 
 async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTopic) {
-  const { target: former, store } = mirror.context
+  const { target: former, store, clock } = mirror.context
   const { topic, epoch } = link
   const source = await mirror.source()
   const isCompacted = hasPolicy(await former.admin.describeTopicConfigs(topic), 'compact')
+  const configs = await source.admin.describeTopicConfigs(topic)
+  const tombstonesSince = hasPolicy(configs, 'compact')
+    ? clock.now() - Number(configValue(configs, 'delete.retention.ms'))
+    : 0
   const partitions: Divergence[] = []
   for (let partition = 0; partition < view.partitions.length; partition++) {
     const primary = partition < link.partitions ? source : undefined
     const sides = { former, primary, promoted: promoted[partition] }
-    partitions.push(await findDivergence({ topic, partition, isCompacted, ...sides }))
+    partitions.push(
+      await findDivergence({ topic, partition, isCompacted, tombstonesSince, ...sides }),
+    )
   }
   const used = new Set([
     ...(await former.admin.listTopics()).map(({ name }) => name),

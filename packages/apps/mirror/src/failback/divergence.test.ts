@@ -35,14 +35,19 @@ function logOf(text: string) {
 }
 
 /** `copied` is what the promotion has recorded, if anything. */
-async function diverge(formerText: string, primaryText: string, copied?: string) {
+async function diverge(
+  formerText: string,
+  primaryText: string,
+  copied?: string,
+  tombstonesSince = 0,
+) {
   const [former, primary] = [logOf(formerText), logOf(primaryText)]
   const endOffset = copied?.length ?? 0
   const checksum = copied && (await checksumAt(logOf(copied).client, at, BigInt(endOffset - 1)))
   const promoted = copied
     ? { endOffset, lastStableOffset: endOffset, ...(checksum && { checksum }) }
     : undefined
-  const sides = { former: former.client, primary: primary.client }
+  const sides = { former: former.client, primary: primary.client, tombstonesSince }
   const divergence = await findDivergence({ ...at, ...sides, promoted, isCompacted: false })
   return { ...divergence, fetched: [...former.fetched, ...primary.fetched] }
 }
@@ -61,6 +66,17 @@ it.each([
   ['the copy was empty', 'xy', 'z', undefined, 0, 2],
 ])('finds the divergence if %s', async (_, former, primary, copied, offset, records) => {
   expect(await diverge(former, primary, copied)).toMatchObject({ offset, records })
+})
+
+// Every batch has the timestamp 1.
+it.each([
+  ['resumes if the promotion is newer than any expired tombstone', 'abc|.z', 1, 3],
+  ['restarts if a tombstone written after the promotion may have expired', 'abc|.z', 2, 0],
+  ['restarts if the time of the promotion is unknown', '____.z', 1, 0],
+  ['restarts if it lacks records from before the promotion', 'abc.d|', 1, 0],
+])('a compacted partition %s', async (_, primary, tombstonesSince, truncateTo) => {
+  const divergence = await diverge('abc', primary, 'abc', tombstonesSince)
+  expect(divergence).toMatchObject({ offset: 3, records: 0, truncateTo })
 })
 
 it('reads only the last common record', async () => {

@@ -18,6 +18,8 @@ export interface DivergedPartition extends TopicPartition {
   readonly primary: Client | undefined
   readonly promoted: PromotedPartition | undefined
   readonly isCompacted: boolean
+  /** Epoch milliseconds. The current primary still has every tombstone that it has written since. */
+  readonly tombstonesSince: number
 }
 
 interface Bounds {
@@ -48,8 +50,26 @@ export async function findDivergence(diverged: DivergedPartition): Promise<Diver
   const divergence = { offset: Number(offset), transactions }
   const records = await countCommitted(unmirroredBatches(former, at, divergence))
   // Compaction may have replaced a common record by one that is about to be truncated.
-  const mustRestart = offset <= start || (isCompacted && offset < end)
+  const mustRestart =
+    offset <= start || (isCompacted && offset < end) || (await mayLackTombstones(diverged, offset))
   return { ...divergence, records, truncateTo: mustRestart ? 0 : Number(offset) }
+}
+
+/**
+ * Whether the current primary may have removed a tombstone after `offset`. Copying from there would
+ * then revive its key. The marker of the promotion is older than all such tombstones.
+ */
+async function mayLackTombstones(
+  { primary, topic, partition, tombstonesSince }: DivergedPartition,
+  offset: bigint,
+): Promise<boolean> {
+  if (primary === undefined || tombstonesSince <= 0) return false
+  const at = { topic, partition }
+  const { start, end } = await boundsOf(primary, at)
+  if (start > offset) return true
+  for await (const { header } of batchesIn(primary, at, { from: offset, to: end }))
+    return !isControl(header.attributes) || header.maxTimestamp < tombstonesSince
+  return false
 }
 
 /**

@@ -38,6 +38,8 @@ import { defineMirror, validateMirror } from './definitions.ts'
 
 const { source, sourceConfig, topics } = mirrorRequest.properties
 
+const usage = `Call a worker of the former primary, with the current one as the source; see ${failbackGuide}`
+
 export const reversalRequest = Type.Object(
   { source, sourceConfig, topics, dryRun: Type.Optional(Type.Boolean()) },
   { additionalProperties: false },
@@ -71,6 +73,7 @@ export async function reverse(
   const blank = defineMirror(context, { ...request, name, topics: [] })
   await validateMirror(context, blank)
   await using connection = new Mirror(context, blank)
+  await requireOtherCluster(connection)
   const original = await readOriginal(await connection.source(), name, request.topics)
   const definitionOf = () => reversedDefinition(context, blank, original, request.topics)
   await using mirror = new Mirror(context, definitionOf())
@@ -107,6 +110,14 @@ export async function reverse(
   })
 }
 
+async function requireOtherCluster(mirror: Mirror): Promise<void> {
+  const source = await (await mirror.source()).admin.cluster.describe()
+  const target = await mirror.context.target.admin.cluster.describe()
+  if (source.clusterId !== target.clusterId) return
+  const message = `The source ${mirror.definition.source} is this worker's own cluster. ${usage}`
+  throw new HttpError(422, message)
+}
+
 /** Selects the promoted topics that match `patterns`, sorted by name. */
 async function readOriginal(
   source: Client,
@@ -133,7 +144,7 @@ async function readOriginal(
   )
   if (unknown === undefined && promotions.length > 0)
     return { definition: mirrors.get(name), promotions }
-  const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}. Call a worker of the former primary, with the current one as the source; see ${failbackGuide}`
+  const message = `The source has not promoted ${unknown ?? 'any topic'} of mirror ${name}. ${usage}`
   throw new HttpError(404, message)
 }
 
