@@ -75,15 +75,17 @@ it(
     const drain = async (...args: string[]) => {
       const result = await naru(['broker', 'drain', '1', ...args, '--bootstrap', cluster.bootstrap])
       expect(result.code, result.stderr).toBe(0)
-      return result.stdout
+      return result
     }
     let isDone = false
     const writing = transact(client, () => isDone)
     try {
-      await drain(a)
+      expect((await drain(a)).stderr).toContain(`${a} still has the metadata log`)
       expect(await placementOf(admin, 1, topic)).toEqual([[], ['0', '1', '2', '3']])
       await drain(a, '--cancel')
-      expect(await drain(b)).toContain(`drained ${b} of broker 1`)
+      const { stdout, stderr } = await drain(b)
+      expect(stdout).toContain(`drained ${b} of broker 1`)
+      expect(stderr).not.toContain('metadata log')
     } finally {
       isDone = true
     }

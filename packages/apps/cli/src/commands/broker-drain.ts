@@ -1,7 +1,9 @@
-import type { LogDirectoryView } from '@naru/client'
+import { posix } from 'node:path'
+import type { Client, LogDirectoryView } from '@naru/client'
+import { listOf } from '@naru/model'
 import { type ConnectionOptions, withClient } from '../connection.ts'
 import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
+import { pluralize, successLine, warn } from '../output/style.ts'
 
 interface DrainOptions extends ConnectionOptions {
   /** Bytes per second; Infinity removes the limit. */
@@ -36,7 +38,21 @@ export function run(id: number, path: string, options: DrainOptions): Promise<vo
     const text = () =>
       successLine(cancel ? `uncordoned ${subject}` : `drained ${subject}; it stays cordoned`)
     await printRows(view, [{ id, path, state: cancel ? 'cancelled' : 'drained' }], { format, text })
+    if (!cancel && (await hasMetadataLog(admin, id, path)))
+      warn(`${path} still has the metadata log; keep the disk, and name it in metadata.log.dir`)
   })
+}
+
+async function hasMetadataLog(admin: Client['admin'], id: number, path: string): Promise<boolean> {
+  const keys = ['metadata.log.dir', 'log.dirs', 'log.dir']
+  const configs = await admin.configs.describe({ kind: 'broker', name: String(id) }, keys)
+  const [configured] = keys.flatMap((key) =>
+    listOf(configs.find(({ name }) => name === key)?.value ?? ''),
+  )
+  // A relative path is resolved against the broker's working directory, which is unknown here.
+  return (
+    configured !== undefined && posix.resolve('/', path).endsWith(posix.resolve('/', configured))
+  )
 }
 
 function progressPrinter(): (directory: LogDirectoryView) => void {
