@@ -18,7 +18,7 @@ export interface DivergedPartition extends TopicPartition {
   readonly primary: Client | undefined
   readonly promoted: PromotedPartition | undefined
   readonly isCompacted: boolean
-  /** Epoch milliseconds. The current primary still has every tombstone that it has written since. */
+  /** The current primary still has every tombstone written since this time, in epoch ms. */
   readonly tombstonesSince: number
 }
 
