@@ -79,6 +79,18 @@ describe('a leader', () => {
   })
 })
 
+it('a restored voter finds the leader after all voters that it knows were replaced', () => {
+  const leader = new TestReplica({ self: '4', voters: ['4'], term: 1n, log: [1n] })
+  leader.becomeStableLeader()
+  const replica = new TestReplica({ self: '1', term: 1n, log: [1n], contacts: ['4'] })
+  replica.restart({ isRecovering: true, isRestored: true, recoveryEpoch: 7 })
+  for (let round = 0; round < 20; round++) {
+    for (const each of [leader, replica]) each.advance(heartbeatMs)
+    exchange([leader, replica])
+  }
+  expect(replica.raft).toMatchObject({ leader: '4', isRecovering: false })
+})
+
 it('a restored replica confirms no read', () => {
   const replica = restored('2', [1n])
   replica.receive('1', { type: 'heartbeat', commitIndex: 0n, round: 5 })

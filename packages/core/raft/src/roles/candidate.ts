@@ -45,6 +45,7 @@ export class Candidate implements RoleBehavior {
   tick(): Transition {
     const { nowMs, isElectable } = this.#replica
     if (nowMs < this.#deadlineMs) return undefined
+    this.#discoverLeader()
     return isElectable
       ? { to: 'candidate', isTransfer: false }
       : { to: 'follower', leader: undefined }
@@ -73,6 +74,18 @@ export class Candidate implements RoleBehavior {
     this.#votes.set(this.#replica.self, true)
     const body = { type: 'preVote', ...this.#lastEntry() } as const
     for (const voter of this.#others()) this.#replica.sendImmediately(voter, body, term + 1n)
+  }
+
+  /**
+   * The known voters may all have been replaced, as in an old backup. None of them then responds,
+   * so the other contacts are asked for the leader.
+   */
+  #discoverLeader(): void {
+    const { membership, options, self, term } = this.#replica
+    for (const contact of options.contacts) {
+      if (contact === self || membership.isVoter(contact)) continue
+      this.#replica.sendImmediately(contact, { type: 'observe' }, term)
+    }
   }
 
   #campaign(): void {
