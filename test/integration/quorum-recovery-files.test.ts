@@ -140,3 +140,16 @@ it('reuses no epoch or producer id that only the partition logs know', async () 
   expect(second).toMatchObject({ records: 3, producers: 3 })
   expect(second.leaderEpoch).toBeGreaterThan(first.leaderEpoch + 1_000_000)
 })
+
+it('a restored metadata log reuses no producer id of the partition logs', async () => {
+  const log = join(broker.dataDirectory, '__cluster_metadata')
+  const backup = join(broker.directory, 'backup')
+  cpSync(log, backup, { recursive: true })
+  await broker.restart()
+  const { records, producers } = await writeAndStop()
+
+  rmSync(log, { recursive: true })
+  renameSync(backup, log)
+  await broker.restart()
+  expect(await writeAndStop()).toMatchObject({ records: records + 1, producers: producers + 1 })
+})

@@ -3,7 +3,8 @@ import type { Address, FileSystem } from '@naru/base'
 import { internalListener, type MetadataRuntime } from '@naru/consensus'
 import { grpcListener } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
-import type { RegisteredDirectory } from '@naru/metadata'
+import { isRecoveryEnabled, type RegisteredDirectory } from '@naru/metadata'
+import { isError } from '@naru/model'
 import { toRoutable } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Endpoint } from './config/endpoints.ts'
@@ -57,6 +58,8 @@ export async function joinCluster(
       return isRestored ? { ...directory, shutdownKind: 'restored' } : directory
     }),
   })
+  // The registration erases the evidence of a restore, so a crash cannot omit this step.
+  if (generations.restoredReason !== undefined) await skipProducerIds(metadata)
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
     for (const [, { path }] of onlineDirectories(directories))
@@ -65,6 +68,12 @@ export async function joinCluster(
     await onRegistered(brokerEpoch)
   })
   await metadata.membership.requestUnfence()
+}
+
+/** Like the registration that follows, this waits for as long as there is no controller. */
+async function skipProducerIds(metadata: MetadataRuntime): Promise<void> {
+  if (!isRecoveryEnabled(metadata.image)) return
+  while (isError(await metadata.submit({ type: 'skipProducerIds' })));
 }
 
 /** The state of each log directory, for a registration. */

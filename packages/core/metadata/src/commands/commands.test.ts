@@ -51,6 +51,7 @@ const commands: Command[] = [
     validateOnly: true,
   },
   { type: 'allocateProducerIds' },
+  { type: 'skipProducerIds' },
   { type: 'registerBroker', ...new TestCluster(1).registration(1, { rack: 'r' }) },
   { type: 'fenceBroker', nodeId: 1, brokerEpoch: 2n, cause: 'why' },
   { type: 'unfenceBroker', nodeId: 1, brokerEpoch: 2n },
@@ -167,6 +168,17 @@ it('producer id blocks never overlap or overflow', () => {
   const { records, response } = decide(image, { type: 'allocateProducerIds' }, context)
   expect(isError(response)).toBe(true)
   expect(records).toEqual([])
+})
+
+it('two restores of one backup skip to different producer ids, also with a wrong clock', () => {
+  const skip = (nowMs: number) => {
+    const image = emptyImage()
+    const { records } = decide(image, { type: 'skipProducerIds' }, { ...context, nowMs })
+    for (const record of records) replay(image, record)
+    return image.nextProducerId
+  }
+  expect(skip(0)).toBe(10n ** 9n)
+  expect(skip(Date.UTC(2027, 0, 1, 0, 1)) - skip(Date.UTC(2027, 0, 1))).toBe(60_000_000n)
 })
 
 it('validateOnly responds without writing records', () => {

@@ -1,5 +1,6 @@
 import { kafkaErrors } from '@naru/model'
 import { int32, int64, struct } from '@naru/protocol'
+import { firstProducerIdAfterRestore } from '../quorum/quorum-recovery.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 /** Ids per allocation. A broker that crashes forfeits the rest of its block. */
@@ -23,6 +24,16 @@ export const producerIdCommands = {
         records: [{ type: 'producerIds', nextProducerId }],
         response: { firstProducerId, count: blockSize },
       }
+    },
+  }),
+  /** Skips the ids that may have been allocated after a backup of the metadata was taken. */
+  skipProducerIds: defineCommand({
+    request: struct({}),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, _request, { nowMs }) {
+      const nextProducerId = firstProducerIdAfterRestore(image, BigInt(nowMs))
+      return { records: [{ type: 'producerIds', nextProducerId }], response: {} }
     },
   }),
 }

@@ -15,6 +15,8 @@ export const recoveryEpochGap = 1_000_000
 const recoveryIdGap = 10n ** 12n
 /** The gaps also grow with the time since the previous recovery, or else since 2026-01-01. */
 const originMs = 1_767_225_600_000n
+/** The least that a restore adds to the producer id. */
+const restoreIdGap = 10n ** 9n
 
 export interface RecoveryRequest {
   readonly survivor: VoterKey
@@ -91,6 +93,14 @@ export function planRecovery(current: MetadataImage, request: RecoveryRequest): 
     }
   }
   return { image, index, term: request.term + BigInt(epochGap), partitions }
+}
+
+/**
+ * A partition log may be newer than the restored metadata, and would drop the first batch of a
+ * reused producer id as a duplicate. The time separates two restores from the same backup.
+ */
+export function firstProducerIdAfterRestore(image: MetadataImage, nowMs: bigint): bigint {
+  return max(image.nextProducerId + restoreIdGap, (nowMs - originMs) * 1_000n)
 }
 
 /** `holder` is the survivor if it has a log of the partition. */
