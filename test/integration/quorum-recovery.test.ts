@@ -111,6 +111,35 @@ it('recovers from a stale survivor, fences the old majority and lets it rejoin',
   }
 }, 300_000)
 
+it('a second recovery yields to one that is running, or saves its records', async () => {
+  await using cluster = await startCluster({ settings: { 'min.insync.replicas': '1' } })
+  const [first, second, third] = cluster.brokers as Three
+  const recover = step('2. Recover it').slice(0, 1)
+  {
+    await using client = await connect(cluster.bootstrap)
+    await client.admin.createTopic('orders', { partitions: 1 })
+    await send(client, 'orders', 'a')
+    await follow(first, [waitUntilHealthy])
+  }
+  await cluster.killAll()
+  for (const broker of [first, second]) await follow(broker, recover)
+  await first.start()
+  const refused = await naru(['start', '-c', configOf(second)])
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('quorum rejoin') })
+  {
+    await using client = await connect(first.bootstrap)
+    await send(client, 'orders', 'stranded')
+  }
+
+  await first.stop()
+  await follow(second, step('2. Recover it'))
+  third.wipe()
+  await Promise.all([third.start(), follow(first, step('4. Rejoin brokers that have their disks'))])
+  await follow(second, [waitUntilHealthy])
+  const [saved = ''] = globSync(`${first.dataDirectory}/superseded/orders-0/*/*.log`)
+  expect(readFileSync(saved, 'latin1')).toContain('stranded')
+}, 300_000)
+
 it('recovers from an observer, and the emptied voters regain their votes', async () => {
   await using cluster = await prepareCluster()
   const [first, second, third] = cluster.brokers as Three

@@ -29,6 +29,7 @@ import { joinCluster } from './membership.ts'
 import { createMemoryPool } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
+import { yieldToRunningRecovery } from './recovery/first-start.ts'
 import { assertNotSuperseded } from './recovery/superseded-file.ts'
 import { createResources } from './resources/resources.ts'
 import { createServices, type Services } from './services.ts'
@@ -170,7 +171,9 @@ async function acquireStorage(options: BrokerContext, disposables: AsyncDisposab
   await checkListenAddresses(options.transport, options.config)
   for (const reserve of options.diskReserves.values()) await reserve.ensureHeadroom()
   const storage = disposables.use(new BrokerStorage(options))
-  return { storage, identity: await storage.lock(checked) }
+  const identity = await storage.lock(checked)
+  await yieldToRunningRecovery(options, identity)
+  return { storage, identity }
 }
 
 /** Starts the Kafka and gRPC listeners. */

@@ -7,6 +7,7 @@ import {
   GroupConfigs,
   type GroupCoordinators,
   HighWatermarkCheckpoint,
+  isRejoiningBroker,
   Partitions,
   type PartitionsOptions,
   saveSupersededRecords,
@@ -61,6 +62,7 @@ export async function startPartitions(
   await startDiskReserves(options, directories, disposables)
   const highWatermarks = disposables.use(await openHighWatermarks(options, generations))
   const replication = disposables.use(createReplication(replicationOptions(options), metadata))
+  const isRejoining = isRejoiningBroker(metadata.image, config.nodeId)
   const partitions = new Partitions({
     nodeId: config.nodeId,
     image: metadata.image,
@@ -70,7 +72,8 @@ export async function startPartitions(
       ...replication.deps,
       traffic: metrics.traffic,
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
-      beforeTruncation: (truncation) => saveSupersededRecords(options, truncation),
+      beforeTruncation: (truncation) =>
+        saveSupersededRecords({ ...options, isRejoining }, truncation),
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)

@@ -41,7 +41,7 @@ export { PartitionState } from './partitions/partition-state.ts'
 export { Partitions } from './partitions/partitions.ts'
 export { isAssignedLog } from './partitions/replica-logs.ts'
 export type { PartitionsOptions } from './partitions/replica-set.ts'
-export { saveSupersededRecords } from './partitions/superseded-records.ts'
+export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
 export type { TimestampAndOffset } from './partitions/timestamp-lookup.ts'
 export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
 export type {

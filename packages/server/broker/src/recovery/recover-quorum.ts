@@ -12,6 +12,7 @@ import {
 import { type NodeId, topicPartitionKey } from '@naru/model'
 import { isDiskFailure } from '../storage/inspection.ts'
 import { DirectoryValidationError } from '../storage/validation.ts'
+import { markUnstarted } from './first-start.ts'
 import {
   backUpLog,
   inspectStoppedBroker,
@@ -67,9 +68,11 @@ export async function recoverQuorum(options: RecoverOptions): Promise<string> {
   const { config, fileSystem } = options
   const broker = await inspectStoppedBroker(options)
   await using _lock = await lockDirectory(config.metadataDir)
-  const { plan, report } = await prepare(options, broker)
+  const { plan, report, previousMs } = await prepare(options, broker)
   assertStopped(report)
   const backup = await backUpLog(options, broker, 'recover')
+  const recoveredAtMs = plan.image.recovery?.timestampMs ?? previousMs
+  await markUnstarted(fileSystem, broker.directory, { previousMs, recoveredAtMs })
   await installRecovery(fileSystem, broker.directory, { survivor: broker.key, plan })
   await clearSuperseded(fileSystem, broker.directory)
   return backup
@@ -88,7 +91,7 @@ export function assertStopped({ runningIds }: RecoveryReport): void {
 async function prepare(
   options: RecoverOptions,
   broker: StoppedBroker,
-): Promise<{ plan: RecoveryPlan; report: RecoveryReport }> {
+): Promise<{ plan: RecoveryPlan; report: RecoveryReport; previousMs: bigint }> {
   const { key: survivor, supersededAtMs = 0n } = broker
   const log = await readLog(options, broker)
   const { image, voters, lastTerm, lastIndex, lastChangeMs } = log
@@ -120,7 +123,7 @@ async function prepare(
     })),
     unknownLogs,
   }
-  return { plan, report }
+  return { plan, report, previousMs: image.recovery?.timestampMs ?? 0n }
 }
 
 function validateIntact({ brokers }: MetadataImage, intactIds: readonly NodeId[]): void {

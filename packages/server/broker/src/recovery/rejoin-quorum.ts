@@ -2,6 +2,7 @@
 import { clearOfflineLog, lockDirectory } from '@naru/consensus'
 import { HighWatermarkCheckpoint } from '@naru/services'
 import { DirectoryValidationError } from '../storage/validation.ts'
+import { clearUnstarted } from './first-start.ts'
 import {
   backUpLog,
   inspectStoppedBroker,
@@ -32,6 +33,7 @@ export async function rejoinQuorum(options: OfflineOptions): Promise<string> {
   // The recovery has revoked what the survivor lacked, which must not take partitions offline (D5).
   await HighWatermarkCheckpoint.discard(fileSystem, config.metadataDir)
   await clearOfflineLog(fileSystem, directory)
+  await clearUnstarted(fileSystem, directory)
   await clearSuperseded(fileSystem, directory)
   return backup
 }

@@ -60,9 +60,9 @@ export async function readLog(options: OfflineOptions, broker: StoppedBroker): P
 
 /** The brokers with a metadata log that respond at any address known to this one. */
 export async function runningPeers(
-  { config, network, clock, random }: OfflineOptions,
-  { key }: StoppedBroker,
-  { brokers, clusterId }: MetadataImage,
+  { config, network, clock, random }: Omit<OfflineOptions, 'createScratch'>,
+  { key }: Pick<StoppedBroker, 'key'>,
+  { brokers, clusterId }: Pick<MetadataImage, 'brokers' | 'clusterId'>,
 ): Promise<RunningPeer[]> {
   const { internal, quorum, peerAddresses } = config
   const own = brokers.get(key.nodeId)
@@ -77,9 +77,9 @@ export async function runningPeers(
 
 /** Copies the metadata log next to itself, and returns the path. A partial copy ends in `.tmp`. */
 export async function backUpLog(
-  { config, fileSystem, clock }: OfflineOptions,
-  { directory }: StoppedBroker,
-  operation: 'recover' | 'rejoin',
+  { config, fileSystem, clock }: Pick<OfflineOptions, 'config' | 'fileSystem' | 'clock'>,
+  { directory }: Pick<StoppedBroker, 'directory'>,
+  operation: 'recover' | 'rejoin' | 'restore',
 ): Promise<string> {
   // A name that ends in a hyphen and a number would look like a partition.
   const path = `${directory}.before-${operation}.${Math.floor(clock.now())}`

@@ -4,7 +4,8 @@
  */
 import { type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import { copyLogTail, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
-import { recoveryEpochGap } from '@naru/metadata'
+import { type MetadataImage, recoveryEpochGap } from '@naru/metadata'
+import type { NodeId } from '@naru/model'
 
 /** A follower's log that is about to be truncated to `endOffset`. */
 export interface Truncation {
@@ -17,12 +18,26 @@ export interface Truncation {
   readonly leaderEpoch: number
 }
 
+interface SaveOptions {
+  readonly fileSystem: FileSystem
+  readonly logger: Logger
+  /** Saves every truncation: the epochs of a rival recovery show no gap to those of this one. */
+  readonly isRejoining: boolean
+}
+
+/** Whether the quorum was recovered without the broker, which has not registered since. */
+export function isRejoiningBroker({ brokers, recovery }: MetadataImage, nodeId: NodeId): boolean {
+  if (recovery === undefined || recovery.survivorId === nodeId) return false
+  return (brokers.get(nodeId)?.brokerEpoch ?? 0n) <= recovery.index
+}
+
 /** Undefined if the truncation is an ordinary one. Rejects with LogDirectoryError. */
 export function saveSupersededRecords(
-  { fileSystem, logger }: { readonly fileSystem: FileSystem; readonly logger: Logger },
+  { fileSystem, logger, isRejoining }: SaveOptions,
   { log, directory, endOffset, lastEpoch, leaderEpoch }: Truncation,
 ): Promise<void> | undefined {
-  if (leaderEpoch - lastEpoch < recoveryEpochGap || log.logEndOffset <= endOffset) return undefined
+  const isSuperseded = isRejoining || leaderEpoch - lastEpoch >= recoveryEpochGap
+  if (!isSuperseded || log.logEndOffset <= endOffset) return undefined
   const to = `${directory.path}/superseded/${log.name}/epoch-${lastEpoch}`
   const fields = { log: log.name, from: endOffset, until: log.logEndOffset, directory: to }
   return copyLogTail(fileSystem, log.path, { offset: endOffset, to }).then(
