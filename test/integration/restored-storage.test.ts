@@ -143,3 +143,31 @@ it('followers keep committed records that an unrecognized restore has lost', asy
   await run(commands.slice(-1), first)
   await expectAllRecords()
 }, 180_000)
+
+it('an observer with the latest backup follows the metadata of the restored voters', async () => {
+  onTestFailed(() => console.error(cluster.report))
+  const observer = await cluster.add(4)
+  await observer.start()
+  await cluster.killAll()
+  for (const broker of brokers) {
+    rmSync(backupOf(broker), { recursive: true, force: true })
+    await run(commandsOf(guide, 'Back up'), broker)
+  }
+  const createTopic = async (name: string) => {
+    await using client = await connect(brokers[0].bootstrap, { retryTimeoutMs: 60_000 })
+    await client.admin.createTopic(name, { assignments: [{ partition: 0, replicas: [1] }] })
+  }
+  await Promise.all(brokers.map((broker) => broker.start()))
+  await createTopic('forgotten')
+  await observer.start()
+  await cluster.killAll()
+  await run(commandsOf(guide, 'Back up'), observer)
+  for (const broker of [...brokers, observer]) await restore(broker)
+  await Promise.all(brokers.map((broker) => broker.start()))
+  await createTopic('current')
+  await observer.start()
+  expect(observer.process.log).toContain('observer-log-discarded')
+  const topics = await run(['naru topic list'], observer)
+  expect(topics).toContain('current')
+  expect(topics).not.toContain('forgotten')
+}, 180_000)

@@ -16,6 +16,7 @@ import {
 import { bindHost } from './config/addresses.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerContext } from './context.ts'
+import { openRestoredLog } from './recovery/restored-observer.ts'
 import { fenceWhenSuperseded } from './recovery/superseded-file.ts'
 import { bootstrapUserRecords } from './security/bootstrap-users.ts'
 import { metadataLogName } from './storage/directory-files.ts'
@@ -49,10 +50,13 @@ export async function openMetadata(
   const ensureSpace = async () => options.diskReserves.get(metadataDir)?.ensureHeadroom()
   const open = options.testHooks?.openMetadata ?? MetadataRuntime.open
   const users = await bootstrapUserRecords(config, random)
+  const openLog = () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace })
+  const isRestored = callbacks.localGeneration?.restoredReason !== undefined
   return open({
     nodeId,
     directoryId,
-    openStorage: () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace }),
+    openStorage: () =>
+      isRestored ? openRestoredLog(options, { directory, self, logger, open: openLog }) : openLog(),
     beforeNewCluster: () => {
       if (clusterId !== undefined) throw metadataLogMissing(metadataDir, clusterId)
     },

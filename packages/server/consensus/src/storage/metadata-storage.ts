@@ -19,6 +19,12 @@ export async function openMetadataStorage(
   throw error
 }
 
+/** Whether the log has a voter set, and `self` is not in it. */
+export function isObserverLog({ stored }: LevelRaftStorage, self: ReplicaKey): boolean {
+  const voters = votersOf(stored)
+  return voters.length > 0 && !voters.includes(self)
+}
+
 function validateStorage(
   { stored }: LevelRaftStorage,
   self: ReplicaKey,
