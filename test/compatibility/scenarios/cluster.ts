@@ -221,13 +221,13 @@ export const clusterScenarios: Scenarios = {
   },
 
   'AlterReplicaLogDirs: current and unknown directories, unknown partitions': async (target) => {
-    await target.createTopic('moved', { numPartitions: 1 })
-    await target.write('moved', batch(['one']))
+    await target.createTopic('relocated', { numPartitions: 1 })
+    await target.write('relocated', batch(['one']))
     const described = await target.client.request(apis.describeLogDirs, 4, { topics: null })
     const { results } = described as { results: { logDir: string }[] }
     const send = (path: string, partition: number, version = 2) =>
       target.request(apis.alterReplicaLogDirs, version, {
-        dirs: [{ path, topics: [{ name: 'moved', partitions: [partition] }] }],
+        dirs: [{ path, topics: [{ name: 'relocated', partitions: [partition] }] }],
       })
     const current = results[0]?.logDir ?? ''
     return {
