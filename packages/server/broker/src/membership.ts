@@ -1,5 +1,5 @@
 /** Registers the broker once its listeners are up, and records the session on its disks. */
-import type { Address, FileSystem } from '@naru/base'
+import { type Address, type Clock, type FileSystem, sleep } from '@naru/base'
 import { internalListener, type MetadataRuntime } from '@naru/consensus'
 import { grpcListener } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
@@ -15,6 +15,8 @@ import {
   writeSession,
 } from './session-file.ts'
 import type { StorageGenerations } from './storage/storage-generations.ts'
+
+const retryBackoffMs = 200
 
 /** The log directories by id. */
 export type Directories = ReadonlyMap<string, Pick<LogDirectory, 'path' | 'offline'>>
@@ -59,7 +61,7 @@ export async function joinCluster(
     }),
   })
   // The registration erases the evidence of a restore, so a crash cannot omit this step.
-  if (generations.restoredReason !== undefined) await skipProducerIds(metadata)
+  if (generations.restoredReason !== undefined) await skipProducerIds(metadata, options.clock)
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
     for (const [, { path }] of onlineDirectories(directories))
@@ -71,9 +73,10 @@ export async function joinCluster(
 }
 
 /** Like the registration that follows, this waits for as long as there is no controller. */
-async function skipProducerIds(metadata: MetadataRuntime): Promise<void> {
+async function skipProducerIds(metadata: MetadataRuntime, clock: Clock): Promise<void> {
   if (!isRecoveryEnabled(metadata.image)) return
-  while (isError(await metadata.submit({ type: 'skipProducerIds' })));
+  while (isError(await metadata.submit({ type: 'skipProducerIds' })))
+    await sleep(clock, retryBackoffMs)
 }
 
 /** The state of each log directory, for a registration. */
