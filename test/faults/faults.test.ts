@@ -8,7 +8,7 @@ import { runFaults } from './fault-run.ts'
 import { faultNames } from './fault-schedule.ts'
 
 /** This seed yields short faults, except for a leader freeze that outlasts the broker session. */
-const seed = 14577
+const seed = 21059
 
 it.skipIf(!hasStandaloneConsumer())(
   'clients observe no anomalies under any fault',
