@@ -124,7 +124,9 @@ it('--compose prints a hint when no container is running', async () => {
 })
 
 it('exits with the broker error when every record is rejected', async () => {
-  await using cluster = await TestCluster.start({ settings: { 'message.max.bytes': '1' } })
+  await using cluster = await TestCluster.prepare({ settings: { 'message.max.bytes': '1' } })
+  await cluster.enableGrpc()
+  await cluster.startAll()
   const { bootstrap } = cluster.broker(1)
   const { code, stderr } = await naru(['demo', 'failover', '-b', bootstrap], {
     timeoutMs: maxRunMs,
