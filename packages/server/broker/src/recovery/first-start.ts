@@ -39,12 +39,14 @@ export async function yieldToRunningRecovery(
   options: BrokerOptions,
   { directoryId, clusterId = '' }: { directoryId: string; clusterId?: string | undefined },
 ): Promise<void> {
-  const { config, fileSystem } = options
+  const { config, fileSystem, network } = options
   const directory = `${config.metadataDir}/${metadataLogName}`
   const own = await readUnstarted(fileSystem, directory)
   if (own === undefined) return
   const key = { nodeId: config.nodeId, directoryId }
-  const peers = await runningPeers(options, { key }, { brokers: new Map(), clusterId })
+  const image = { brokers: new Map(), clusterId }
+  // A standalone broker has no peers.
+  const peers = network ? await runningPeers({ ...options, network }, { key }, image) : []
   const rival = peers.find(
     ({ recoveredAtMs }) => recoveredAtMs > own.previousMs && recoveredAtMs < own.recoveredAtMs,
   )
