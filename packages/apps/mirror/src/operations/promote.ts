@@ -109,7 +109,11 @@ async function salvage(
   try {
     alignments = await abortable(planPromotedOffsets(mirror, links, isKept), signal)
   } catch {
-    for (const groupId of await groupsWithLocalOffsets(mirror, links).catch(() => [])) {
+    const groupIds = await groupsWithLocalOffsets(mirror, links).catch((error: unknown) => {
+      warnings.push(`Groups may keep offsets committed on the target: ${messageOf(error)}`)
+      return []
+    })
+    for (const groupId of groupIds) {
       if (isKept(groupId)) continue
       warnings.push(
         `Group ${groupId} keeps offsets that it has committed on the target, because the source's are unavailable`,
