@@ -2,7 +2,7 @@
 import { type Admin, formatPartition, NaruError, type QuorumReplica } from '@naru/client'
 import { cordonKey } from '@naru/model'
 import { Failure } from '../failure.ts'
-import { pluralize } from '../output/style.ts'
+import { pluralize, warn } from '../output/style.ts'
 import { isCordoned } from './cluster-load.ts'
 import type { Plan } from './planner/plan.ts'
 import { planVoterChanges, type QuorumNode, type VoterPlan } from './planner/voter-changes.ts'
@@ -16,7 +16,12 @@ export function setCordon(admin: Admin, nodeIds: readonly number[], isOn: boolea
   return withRetries(async () => {
     for (const nodeId of await liveBrokers(admin, nodeIds)) {
       const resource = { kind: 'broker', name: String(nodeId) } as const
+      const [previous] = await admin.configs.describe(resource, [cordonKey])
       await admin.configs.alter(resource, { [cordonKey]: isOn ? '*' : undefined })
+      if (previous?.value && previous.value !== '*')
+        warn(
+          `the cordon of ${previous.value} on broker ${nodeId} is replaced; if the broker stays, run \`naru broker drain\` again`,
+        )
     }
   })
 }
