@@ -1,3 +1,4 @@
+import { globSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { mutate } from './packages/tools/simulator/src/mutations/mutate.ts'
@@ -23,24 +24,27 @@ const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
 const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
 
-/** Connector tests whose servers take minutes to download and restart. */
-const extendedConnectorTests = [
-  'test/connectors/{activemq,elasticsearch,ftp,hdfs,mongodb,s3}.test.ts',
-  'test/connectors/relational/{mysql,postgres-debezium}.test.ts',
-]
+const kafkaSetup = 'test/support/shared-kafka.ts'
 
-/** Benchmarks, fault injection, large data sets, and long comparisons with Java programs. */
-const longTests = [
-  'test/integration/{bench,demo-pipeline}.test.ts',
-  'test/faults/**/{faults,exactly-once}.test.ts',
-  'test/compatibility/{avro-schemas,quorum-tools,sql-flights,streams-flights}.test.ts',
-]
-
-const serverTimeouts = {
-  testTimeout: 300_000,
-  // The first run downloads the servers.
-  hookTimeout: 1_200_000,
+/** What a component's tests need beyond Kafka's tools. */
+const componentSetup: Readonly<Record<string, readonly string[]>> = {
+  client: [kafkaSetup],
+  compatibility: [kafkaSetup, 'test/faults/clients/librdkafka-consumer.ts'],
+  examples: ['test/support/examples-ready.ts'],
+  registry: [kafkaSetup],
+  'rest-proxy': [kafkaSetup],
+  sql: [kafkaSetup],
+  streams: [kafkaSetup],
+  transactions: [kafkaSetup, 'test/faults/clients/librdkafka-consumer.ts'],
 }
+
+/** Each folder of `test/` that has tests is a component. */
+const components = new Set(
+  globSync('*/**/*.test.ts', {
+    cwd: new URL('test', import.meta.url),
+    exclude: ['**/node_modules'],
+  }).map((path) => path.split('/')[0] as string),
+)
 
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
@@ -66,65 +70,16 @@ export default defineConfig({
       },
       // Run by `npm run check`.
       { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 60_000 } },
-      {
+      ...[...components].map((name) => ({
         test: {
-          name: 'integration',
-          include: ['test/integration/**/*.test.ts'],
-          exclude: longTests,
-          globalSetup,
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
+          name,
+          include: [`test/${name}/**/*.test.ts`],
+          globalSetup: [globalSetup, ...(componentSetup[name] ?? [])],
+          testTimeout: 300_000,
+          // The first run downloads the servers.
+          hookTimeout: 1_200_000,
         },
-      },
-      {
-        test: {
-          name: 'compatibility',
-          include: ['test/compatibility/**/*.test.ts'],
-          exclude: longTests,
-          globalSetup: [
-            globalSetup,
-            'test/faults/clients/librdkafka-consumer.ts',
-            'test/support/examples-ready.ts',
-            'test/support/shared-kafka.ts',
-          ],
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        test: {
-          name: 'packaging',
-          include: ['test/packaging/*.test.ts'],
-          testTimeout: 120_000,
-          hookTimeout: 240_000,
-        },
-      },
-      {
-        test: {
-          name: 'connectors',
-          include: ['test/connectors/**/*.test.ts'],
-          exclude: extendedConnectorTests,
-          ...serverTimeouts,
-        },
-      },
-      {
-        test: {
-          name: 'extended',
-          include: ['test/extended/**/*.test.ts', ...extendedConnectorTests, ...longTests],
-          globalSetup,
-          ...serverTimeouts,
-        },
-      },
-      { test: { name: 'fuzz', include: ['test/fuzz/*.test.ts'] } },
-      {
-        test: {
-          name: 'faults',
-          include: ['test/faults/**/*.test.ts'],
-          exclude: longTests,
-          globalSetup,
-          testTimeout: 60_000,
-        },
-      },
+      })),
     ],
   },
 })

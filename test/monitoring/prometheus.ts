@@ -1,9 +1,9 @@
 /** Debian's Prometheus and promtool. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fromDebian } from '../../connectors/servers/install.ts'
-import { host, responds, Server } from '../../connectors/servers/server.ts'
-import { run } from '../../support/run.ts'
+import { fromDebian } from '../connectors/servers/install.ts'
+import { host, responds, Server } from '../connectors/servers/server.ts'
+import { run } from '../support/run.ts'
 
 export interface Series {
   readonly metric: Readonly<Record<string, string>>

@@ -1,4 +1,4 @@
-// Mirrors between two Naru clusters. test/extended/mirror-kafka.test.ts covers Apache Kafka.
+// Mirrors between two Naru clusters. test/mirror/kafka.test.ts covers Apache Kafka.
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Acl, type Client, connect } from '@naru/client'

@@ -51,7 +51,7 @@ describe.each([
   },
   {
     name: 'cdc without containers',
-    script: join(import.meta.dirname, 'cdc-example/main.ts'),
+    script: join(import.meta.dirname, 'cdc/main.ts'),
     success: 'a replay of the S3 archive has',
     midway: 'started 3 connectors',
     corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),

@@ -2,9 +2,9 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fromConda } from '../../connectors/servers/install.ts'
-import { host, Server } from '../../connectors/servers/server.ts'
-import { run } from '../../support/run.ts'
+import { fromConda } from '../connectors/servers/install.ts'
+import { host, Server } from '../connectors/servers/server.ts'
+import { run } from '../support/run.ts'
 
 export type Kubernetes = Awaited<ReturnType<typeof startKubernetes>>
 

@@ -19,7 +19,7 @@ import { ServiceProcess } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 
 /** A separate npm project, because Confluent's client depends on several cloud SDKs. */
-const project = join(import.meta.dirname, 'registry-clients')
+const project = join(import.meta.dirname, 'clients')
 const load = createRequire(join(project, 'package.json'))
 const read = (file: string) => readFileSync(join(project, file), 'utf8')
 const resources = new AsyncDisposableStack()

@@ -8,7 +8,7 @@ import { TopologyTestDriver } from '@naru/streams'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { hasJavaTools, javaOptions } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
-import { topologyNamed } from './streams-topologies.ts'
+import { topologyNamed } from './topologies.ts'
 
 const seed = Number(process.env['NARU_SEED'] ?? 1)
 const recordsPerTopology = 150
@@ -141,7 +141,7 @@ describe.skipIf(!hasJavaTools())(`Streams matches Kafka Streams (NARU_SEED=${see
       return `${[name, topics, ...records].join(';')}\n`
     })
     const directory = mkdtempSync(join(tmpdir(), 'naru-streams-'))
-    const program = join(import.meta.dirname, 'java', 'StreamsReference.java')
+    const program = join(import.meta.dirname, 'StreamsReference.java')
     try {
       const options = { input: lines.join(''), timeoutMs: 280_000 }
       reference = (await run('java', [...javaOptions(), program, directory], options)).split('\n')

@@ -6,9 +6,9 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../support/run.ts'
-import { ServerProcess } from '../../support/server-process.ts'
-import { root } from '../../support/sources.ts'
+import { run } from '../support/run.ts'
+import { ServerProcess } from '../support/server-process.ts'
+import { root } from '../support/sources.ts'
 import type { Kubernetes } from './kubernetes.ts'
 
 type Strings = Record<string, string>

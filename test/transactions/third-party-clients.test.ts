@@ -16,7 +16,7 @@ import { TestCluster } from '../support/test-cluster.ts'
 const partitions = [0, 1, 2]
 const inEachPartition = (value: string) => partitions.map(() => value)
 const expected = ['fenced', ...inEachPartition('first'), ...inEachPartition('last'), 'offset 1']
-const workload = (file: string) => join(import.meta.dirname, 'transactions', file)
+const workload = (file: string) => join(import.meta.dirname, 'workloads', file)
 const sortedLines = (output: string) => output.trim().split('\n').sort()
 
 let cluster: TestCluster

@@ -1,4 +1,4 @@
-// The metrics of three brokers. test/extended/monitoring.test.ts adds a real Prometheus.
+// The metrics of three brokers. test/monitoring/prometheus.test.ts adds a real Prometheus.
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startScrapedCluster, valuesOf } from '../support/scraped-cluster.ts'

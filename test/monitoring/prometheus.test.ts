@@ -9,7 +9,7 @@ import { httpAddress, scrape, startScrapedCluster } from '../support/scraped-clu
 import { ServiceProcess } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
-import { promtool, startPrometheus } from './support/prometheus.ts'
+import { promtool, startPrometheus } from './prometheus.ts'
 
 const directory = join(root, 'deploy/monitoring')
 const read = (path: string) => readFileSync(join(directory, path), 'utf8')

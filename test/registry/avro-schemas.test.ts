@@ -16,7 +16,7 @@ it.skipIf(!hasJavaTools())(
       const pair = avroPair(`${seed}/${index}`)
       if (pair[0] !== pair[1]) pairs.push(pair)
     }
-    const oracle = join(import.meta.dirname, 'java', 'AvroOracle.java')
+    const oracle = join(import.meta.dirname, 'AvroOracle.java')
     const input = pairs.map((pair) => pair.join('\t')).join('\n')
     const expected = (
       await run('java', [...javaOptions(), oracle], { input, timeoutMs: 110_000 })

@@ -3,9 +3,9 @@ import { type Flight, loadFlights } from '@naru/cli/flights'
 import { connect, serdes } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
+import { weekMs } from '../streams/flights/week.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 import { executeSql, queryRows } from '../support/sql-client.ts'
-import { weekMs } from './flights/week.ts'
 
 const layoverMs = 2 * 3_600_000
 const poll = { timeout: 150_000, interval: 300 }

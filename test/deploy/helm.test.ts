@@ -7,8 +7,8 @@ import { services } from '../../packages/apps/cli/src/services/service-table.ts'
 import { commandsOf } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
-import { type Kubernetes, startKubernetes } from './support/kubernetes.ts'
-import { PodProcesses, podAddresses } from './support/pod-processes.ts'
+import { type Kubernetes, startKubernetes } from './kubernetes.ts'
+import { PodProcesses, podAddresses } from './pod-processes.ts'
 
 const chart = join(root, 'deploy/helm/naru')
 const image = { repository: 'registry.example.com/naru' }
