@@ -14,9 +14,10 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
   core: ['common'],
   server: ['common', 'core', 'server'],
   sdk: ['common', 'sdk'],
-  apps: ['common', 'sdk'],
-  connectors: ['common', 'sdk'],
-  tools: ['common', 'core', 'server', 'sdk', 'apps', 'tools'],
+  kits: ['common', 'sdk', 'kits'],
+  apps: ['common', 'sdk', 'kits'],
+  connectors: ['common', 'sdk', 'connectors'],
+  tools: ['common', 'core', 'server', 'sdk', 'kits', 'apps', 'tools'],
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
@@ -28,6 +29,8 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Imported on demand and not declared, because npm would then always install them. */
 const optionalImports = ['@naru/sql-batch']
+/** The packages of `common` that perform I/O or load libraries. */
+const impureCommon = ['platform', 'proto', 'schemas']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
@@ -44,7 +47,7 @@ const production = files.filter((file) => !file.isTest && file.packageName !== u
 const layerOf = ({ name }: Workspace) => serverLayers.findIndex((layer) => layer.includes(name))
 
 function isPure({ group, name }: Workspace): boolean {
-  return group === 'core' || (group === 'common' && name !== 'platform' && name !== 'proto')
+  return group === 'core' || (group === 'common' && !impureCommon.includes(name))
 }
 
 function mayImport(source: Workspace, target: Workspace): boolean {

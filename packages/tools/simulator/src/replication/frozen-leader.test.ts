@@ -1,5 +1,5 @@
 // Stops a leader (SIGSTOP) in a cluster with production timeouts. Virtual time makes the failover
-// bounds safe to assert on a loaded machine. `test/integration/replication-pause.test.ts` covers
+// bounds safe to assert on a loaded machine. `test/replication/pause.test.ts` covers
 // the same scenario with real processes.
 import { randomId } from '@naru/base'
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
