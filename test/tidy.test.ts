@@ -34,8 +34,10 @@ const impureCommon = ['platform', 'proto', 'schemas']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
-  ['consensus', 'replication', 'coordinator-runtime'],
-  ['services'],
+  ['consensus', 'replication'],
+  ['replicas'],
+  ['coordinators'],
+  ['admin'],
   ['kafka-api', 'grpc-api', 'http-api', 'metrics'],
   ['broker'],
 ]

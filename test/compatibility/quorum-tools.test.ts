@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { ReplicaStatus } from '@naru/services'
+import type { ReplicaStatus } from '@naru/admin'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FakeCluster } from '../support/fake-cluster.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'

@@ -1,4 +1,6 @@
 /** Serves the real handlers over a fake cluster, for states that are hard to reach otherwise. */
+
+import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/admin'
 import { MemoryPool, silentLogger } from '@naru/base'
 import { createRoutes, type Ports } from '@naru/kafka-api'
 import { emptyImage, supportedFeatures } from '@naru/metadata'
@@ -6,7 +8,6 @@ import { kafkaErrors, type VoterKey } from '@naru/model'
 import { Dispatcher, Listener } from '@naru/network'
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, tcpTransport } from '@naru/platform'
-import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/services'
 
 const limits = {
   idleMs: 600_000,

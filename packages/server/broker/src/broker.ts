@@ -1,16 +1,12 @@
 /** The composition root: wires up the broker's components and shuts them down in reverse order. */
 
+import { BrokerHealth, PartitionHistory } from '@naru/admin'
 import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { BrokerMetrics } from '@naru/metrics'
 import { RequestGate } from '@naru/network'
 import { RateLimitedAuditLog, RequestPipeline } from '@naru/pipeline'
-import {
-  BrokerHealth,
-  defaultTopicConfig,
-  logEndsOperation,
-  PartitionHistory,
-} from '@naru/services'
+import { defaultTopicConfig, logEndsOperation } from '@naru/replicas'
 import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
 import type { BrokerComponents } from './components.ts'

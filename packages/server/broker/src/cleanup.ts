@@ -1,4 +1,4 @@
-import { CompactionTask, limitProducerState, type Partitions, RetentionTask } from '@naru/services'
+import { CompactionTask, limitProducerState, type Partitions, RetentionTask } from '@naru/replicas'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 

@@ -1,13 +1,12 @@
+import type { MetadataWatches } from '@naru/admin'
 import type {
   GroupCoordinators,
   MarkerChannel,
-  MetadataWatches,
-  Partitions,
   PartitionVerifier,
   ProducerIds,
-  ReplicaLogEnds,
   TransactionCoordinators,
-} from '@naru/services'
+} from '@naru/coordinators'
+import type { Partitions, ReplicaLogEnds } from '@naru/replicas'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { Replication } from './replication.ts'

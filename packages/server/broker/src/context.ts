@@ -1,3 +1,4 @@
+import type { BrokerHealth } from '@naru/admin'
 import type {
   ByteTransport,
   Clock,
@@ -11,7 +12,6 @@ import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
 import type { AuditLog, PipelineOptions, RequestPipeline } from '@naru/pipeline'
-import type { BrokerHealth } from '@naru/services'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Resources } from './resources/resources.ts'

@@ -1,15 +1,9 @@
+import { BrokerConfigs, ScramUserAdmin, Topics } from '@naru/admin'
 import { BatchExecutor, createRoutes } from '@naru/kafka-api'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import { systemCryptography } from '@naru/platform'
-import {
-  BrokerConfigs,
-  FetchSessions,
-  leaderSelector,
-  rackAwareSelector,
-  ScramUserAdmin,
-  Topics,
-} from '@naru/services'
+import { FetchSessions, leaderSelector, rackAwareSelector } from '@naru/replicas'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerContext } from './context.ts'
 import type { Services } from './services.ts'

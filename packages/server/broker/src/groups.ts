@@ -1,12 +1,9 @@
+import type { GroupConfigs } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
+import { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
 import { listOf, offsetsTopic } from '@naru/model'
-import {
-  CoordinatorTopic,
-  type GroupConfigs,
-  GroupCoordinators,
-  type Partitions,
-} from '@naru/services'
+import type { Partitions } from '@naru/replicas'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerOptions } from './context.ts'
 

@@ -6,7 +6,7 @@ import {
   topicPartitionOfDirectory,
 } from '@naru/log'
 import { cordonedDirectories, validateFeatureLevels } from '@naru/metadata'
-import { isAssignedLog, type TopicConfigs } from '@naru/services'
+import { isAssignedLog, type TopicConfigs } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'

@@ -1,18 +1,18 @@
 /** Creates the local replicas, replication and the coordinators. */
 
+import { GroupConfigs } from '@naru/admin'
 import { type MetadataFollower, type MetadataRuntime, noNetwork } from '@naru/consensus'
+import type { GroupCoordinators } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
 import {
   DeletionConfirmations,
-  GroupConfigs,
-  type GroupCoordinators,
   HighWatermarkCheckpoint,
   isRejoiningBroker,
   Partitions,
   type PartitionsOptions,
   saveSupersededRecords,
   TopicConfigs,
-} from '@naru/services'
+} from '@naru/replicas'
 import type { BrokerComponents, TransactionComponents } from './components.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'

@@ -11,7 +11,6 @@ import type {
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
 import { type NodeId, parseThrottleRate, reassignmentThrottleKey } from '@naru/model'
-import { BatchCacheBudget, LeaderStreams, ReplicationServer, Throttle } from '@naru/replication'
 import {
   BatchStreamer,
   DivergedReplicas,
@@ -19,7 +18,8 @@ import {
   LostReplicas,
   type Partitions,
   type ReplicaDependencies,
-} from '@naru/services'
+} from '@naru/replicas'
+import { BatchCacheBudget, LeaderStreams, ReplicationServer, Throttle } from '@naru/replication'
 
 export interface Replication extends Disposable {
   readonly deps: ReplicaDependencies

@@ -1,4 +1,3 @@
-import type { MetadataRuntime } from '@naru/consensus'
 import {
   type BrokerHealth,
   Cluster,
@@ -6,8 +5,9 @@ import {
   MetadataWatches,
   PartitionAdmin,
   type PartitionHistory,
-  ReplicaLogEnds,
-} from '@naru/services'
+} from '@naru/admin'
+import type { MetadataRuntime } from '@naru/consensus'
+import { ReplicaLogEnds } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { PartitionComponents } from './partitions.ts'

@@ -1,6 +1,6 @@
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
-import type { Partitions } from '@naru/services'
+import type { Partitions } from '@naru/replicas'
 
 /**
  * Lets the simulator replace LevelDB, whose I/O bypasses the injected file system, and observe the

@@ -8,7 +8,7 @@ import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { Partitions, produce, TopicConfigs } from '@naru/services'
+import { Partitions, produce, TopicConfigs } from '@naru/replicas'
 import { describe, expect, it } from 'vitest'
 import { createReplication } from './replication.ts'
 

@@ -1,16 +1,16 @@
 /** Wires up the transaction coordinators and their channels to and from partition leaders. */
 import type { MetadataRuntime } from '@naru/consensus'
-import { transactionStateTopic } from '@naru/model'
 import {
   CoordinatorTopic,
   type GroupCoordinators,
   MarkerChannel,
-  type Partitions,
   PartitionVerifier,
   ProducerIds,
   TransactionCoordinators,
   writeMarker,
-} from '@naru/services'
+} from '@naru/coordinators'
+import { transactionStateTopic } from '@naru/model'
+import type { Partitions } from '@naru/replicas'
 import { type TransactionSettings, transactionRecordCodec } from '@naru/transaction-coordinator'
 import type { TransactionComponents } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'

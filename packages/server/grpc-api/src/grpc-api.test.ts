@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import { loadSync, type Options } from '@grpc/proto-loader'
+import type { EventWatcher } from '@naru/admin'
 import {
   type Clock,
   type ConnectionQuota,
@@ -19,7 +20,6 @@ import { TcpProxy } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
-import type { EventWatcher } from '@naru/services'
 import { protoPath as healthProto } from 'grpc-health-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { AdminPorts } from './admin/admin-services.ts'

@@ -1,5 +1,5 @@
+import type { BrokerHealth, HealthReport } from '@naru/admin'
 import { type Action, onCluster } from '@naru/pipeline'
-import type { BrokerHealth, HealthReport } from '@naru/services'
 
 export type Health = Pick<
   BrokerHealth,

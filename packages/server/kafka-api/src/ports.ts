@@ -1,26 +1,26 @@
+import type {
+  BrokerConfigs,
+  ClusterAdmin,
+  GroupConfigs,
+  PartitionAdmin,
+  ScramUserAdmin,
+  Topics,
+} from '@naru/admin'
 import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import type { GroupCoordinators, ProducerIds, TransactionCoordinators } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
 import type { NodeId } from '@naru/model'
 import type { AccessControl, AuditLog, RequestContext } from '@naru/pipeline'
 import type {
-  BrokerConfigs,
-  ClusterAdmin,
   DirectoryCordons,
   FetchSessions,
-  GroupConfigs,
-  GroupCoordinators,
-  PartitionAdmin,
   Partitions,
-  ProducerIds,
   ReplicaMoves,
   ReplicaSelector,
-  ScramUserAdmin,
   TopicConfigs,
-  Topics,
-  TransactionCoordinators,
   TransactionVerifier,
-} from '@naru/services'
+} from '@naru/replicas'
 import type { BatchExecutor } from './batch-executor.ts'
 
 export interface ResponseLimits {

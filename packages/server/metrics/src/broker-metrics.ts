@@ -1,6 +1,6 @@
+import type { BrokerHealth } from '@naru/admin'
 import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
 import type { TimelineEvent } from '@naru/metadata'
-import type { BrokerHealth } from '@naru/services'
 import { ClusterMetrics, type ClusterSources } from './cluster-metrics.ts'
 import { DurationHistogram } from './counters/duration-histogram.ts'
 import { RequestCounters } from './counters/request-counters.ts'

@@ -1,6 +1,7 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { GroupCoordinators, Partitions } from '@naru/services'
+import type { GroupCoordinators } from '@naru/coordinators'
+import type { Partitions } from '@naru/replicas'
 import { BacklogService } from './lag/backlog-service.ts'
 import { ConsumerLag, collectLag, type LagReport } from './lag/consumer-lag.ts'
 import { memoize } from './memoize.ts'

@@ -15,7 +15,7 @@ import {
   topicConfigKeys,
   validateConfigValue,
 } from '@naru/model'
-import type { DescribedConfig } from '@naru/services'
+import type { DescribedConfig } from '@naru/replicas'
 import {
   isWildcardHost,
   type ListenAddress,

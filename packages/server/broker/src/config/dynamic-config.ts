@@ -3,7 +3,7 @@ import type { Logger } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { dynamicBrokerSetting, type MetadataImage, minIsrOf } from '@naru/metadata'
 import { isError } from '@naru/model'
-import type { TopicConfigs } from '@naru/services'
+import type { TopicConfigs } from '@naru/replicas'
 import type { BrokerConfig } from './config.ts'
 
 export class DynamicConfig {

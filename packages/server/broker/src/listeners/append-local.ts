@@ -2,7 +2,7 @@ import type { LocalAppend } from '@naru/client/internal'
 import { isError } from '@naru/model'
 import { onTopic, type RequestContext } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
-import { type Partitions, type ProduceResult, produce } from '@naru/services'
+import { type Partitions, type ProduceResult, produce } from '@naru/replicas'
 import type { BrokerContext } from '../context.ts'
 
 /**

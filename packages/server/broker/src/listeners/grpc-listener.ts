@@ -1,14 +1,14 @@
-import { createGrpcApi, grpcListener } from '@naru/grpc-api'
-import type { MetadataImage } from '@naru/metadata'
-import type { Dispatcher } from '@naru/network'
 import type {
   BrokerHealth,
   ClusterAdmin,
   EventWatcher,
   MetadataWatcher,
   PartitionAdmin,
-  Partitions,
-} from '@naru/services'
+} from '@naru/admin'
+import { createGrpcApi, grpcListener } from '@naru/grpc-api'
+import type { MetadataImage } from '@naru/metadata'
+import type { Dispatcher } from '@naru/network'
+import type { Partitions } from '@naru/replicas'
 import type { ListenAddress } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
 import { grpcListenerName } from '../config/listener-security.ts'

@@ -1,6 +1,6 @@
 /** `naru quorum rejoin`: lets a broker with superseded metadata join the recovered cluster. */
 import { clearOfflineLog, lockDirectory } from '@naru/consensus'
-import { HighWatermarkCheckpoint } from '@naru/services'
+import { HighWatermarkCheckpoint } from '@naru/replicas'
 import { DirectoryValidationError } from '../storage/validation.ts'
 import { clearUnstarted } from './first-start.ts'
 import {

@@ -1,5 +1,5 @@
 /** The `naru.admin.v1` services, for cluster operators. */
-import type { BrokerHealth } from '@naru/services'
+import type { BrokerHealth } from '@naru/admin'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { AnyService } from '../calls/service.ts'
 import { brokerService } from './broker-service.ts'

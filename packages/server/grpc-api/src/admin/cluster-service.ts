@@ -1,6 +1,6 @@
+import type { ClusterAdmin, EventWatcher, QuorumStatus, ReplicaStatus } from '@naru/admin'
 import { isError, type KafkaError, kafkaErrors, type VoterKey } from '@naru/model'
 import type { GetQuorumResponse, QuorumReplica } from '@naru/proto/admin'
-import type { ClusterAdmin, EventWatcher, QuorumStatus, ReplicaStatus } from '@naru/services'
 import { type LocalMetadata, visibilityFor } from '../calls/local-metadata.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import type { Service, UnaryHandlers } from '../calls/service.ts'

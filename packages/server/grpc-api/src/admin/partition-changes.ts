@@ -1,5 +1,6 @@
 /** `ElectLeaders` and `MovePartition`. */
 
+import type { PartitionAdmin } from '@naru/admin'
 import type { Client, PartitionOutcome } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
@@ -9,7 +10,6 @@ import type {
   MovePartitionRequest,
   MovePartitionResponse,
 } from '@naru/proto/admin'
-import type { PartitionAdmin } from '@naru/services'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { findOperation } from './operation.ts'

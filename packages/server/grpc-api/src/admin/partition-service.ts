@@ -1,12 +1,12 @@
-import { formatCause, type MetadataImage } from '@naru/metadata'
-import { isError } from '@naru/model'
-import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 import type {
   PartitionAdmin,
   PartitionExplanation,
   PartitionProgress,
   ReplicaExplanation,
-} from '@naru/services'
+} from '@naru/admin'
+import { formatCause, type MetadataImage } from '@naru/metadata'
+import { isError } from '@naru/model'
+import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'

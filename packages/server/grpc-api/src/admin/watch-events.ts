@@ -1,5 +1,6 @@
 /** `WatchEvents`: converts cluster events to protobuf messages. */
 
+import type { EventsPage, EventWatcher } from '@naru/admin'
 import { formatCause } from '@naru/metadata'
 import { isError, type Result } from '@naru/model'
 import type {
@@ -9,7 +10,6 @@ import type {
   WatchEventsRequest,
   WatchEventsResponse,
 } from '@naru/proto/admin'
-import type { EventsPage, EventWatcher } from '@naru/services'
 import type { TopicVisibility } from '../calls/local-metadata.ts'
 import { millisecondsOf, timestampOf } from '../calls/proto-time.ts'
 import { nodeIdOf } from '../data/topic-message.ts'

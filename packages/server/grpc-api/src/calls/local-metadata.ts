@@ -3,10 +3,10 @@
  * view, because the Kafka client would keep waiting for their metadata to appear.
  */
 
+import type { ClusterAdmin, MetadataWatcher } from '@naru/admin'
 import type { BrokerImage, MetadataImage, TopicImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { AccessControl, RequestContext } from '@naru/pipeline'
-import type { ClusterAdmin, MetadataWatcher } from '@naru/services'
 import { invalidField } from './rejection.ts'
 
 export interface LocalMetadata {

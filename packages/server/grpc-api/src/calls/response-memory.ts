@@ -14,8 +14,8 @@ import type {
   TimeSlicer,
 } from '@naru/base'
 import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
+import { relayFootprint } from '@naru/replicas'
 import { internalsOf, resetStream } from '@naru/rpc'
-import { relayFootprint } from '@naru/services'
 
 /** Reserved before decoding a batch, whose size is known only afterwards. */
 const estimatedBatchBytes = 1 << 20

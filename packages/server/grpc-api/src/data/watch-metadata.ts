@@ -1,8 +1,8 @@
 /** `WatchMetadata`: a snapshot of the brokers and topics, followed by deltas. */
 
+import type { MetadataWatcher } from '@naru/admin'
 import { isError, type Result } from '@naru/model'
 import type { WatchMetadataResponse } from '@naru/proto/v1'
-import type { MetadataWatcher } from '@naru/services'
 import type { TopicVisibility } from '../calls/local-metadata.ts'
 import { brokerMessage, topicMessage } from './topic-message.ts'
 

@@ -1,6 +1,6 @@
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
-import type { RequestedMove } from '@naru/services'
+import type { RequestedMove } from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 export function alterReplicaLogDirs({ moves }: Pick<Ports, 'moves'>) {

@@ -1,10 +1,10 @@
 // Tests how the quorum and cluster handlers translate between the wire protocol and ClusterAdmin.
 
+import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/admin'
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, type VoterKey, zeroTopicId } from '@naru/model'
 import type { Handler, HandlerContext } from '@naru/network'
-import type { ClusterAdmin, FeatureUpdate, QuorumStatus } from '@naru/services'
 import { describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
 import { addRaftVoter } from './add-raft-voter.ts'

@@ -1,7 +1,8 @@
+import type { DescribedBrokerConfig } from '@naru/admin'
 import { isError, kafkaErrors, type Result, resourceTypes, validateTopicName } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import type { DescribedBrokerConfig, DescribedConfig } from '@naru/services'
+import type { DescribedConfig } from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.describeConfigs>

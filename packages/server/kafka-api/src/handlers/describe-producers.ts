@@ -2,7 +2,7 @@ import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName }
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { isKeyed } from '@naru/records'
-import { type LocalReplica, storageError } from '@naru/services'
+import { type LocalReplica, storageError } from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 

@@ -1,7 +1,7 @@
+import type { QuorumStatus, ReplicaStatus } from '@naru/admin'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import type { QuorumStatus, ReplicaStatus } from '@naru/services'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 

@@ -1,7 +1,7 @@
+import type { PartitionOutcome } from '@naru/admin'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler, type ResponseBody } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import type { PartitionOutcome } from '@naru/services'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'

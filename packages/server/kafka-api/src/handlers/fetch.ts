@@ -12,7 +12,7 @@ import {
   fetch as read,
   type SessionPartition,
   type SessionPlan,
-} from '@naru/services'
+} from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.fetch>

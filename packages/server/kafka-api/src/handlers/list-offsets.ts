@@ -7,7 +7,7 @@ import {
   offsetForTimestamp,
   storageError,
   type TimestampAndOffset,
-} from '@naru/services'
+} from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 

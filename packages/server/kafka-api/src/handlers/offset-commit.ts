@@ -1,9 +1,9 @@
+import { commitTransactionalOffsets } from '@naru/coordinators'
 import type { OffsetToCommit, Outcomes } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result, zeroTopicId } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
-import { commitTransactionalOffsets } from '@naru/services'
 import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 

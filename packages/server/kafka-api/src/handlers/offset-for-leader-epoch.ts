@@ -1,7 +1,7 @@
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { type LocalReplica, storageError } from '@naru/services'
+import { type LocalReplica, storageError } from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 

@@ -1,10 +1,11 @@
 // Tests how the election and reassignment handlers translate between the wire protocol and
 // PartitionAdmin.
+
+import type { PartitionOutcome, Reassignment } from '@naru/admin'
 import type { Clock } from '@naru/base'
 import { emptyImage, type TopicImage } from '@naru/metadata'
 import { kafkaErrors, type Result, type TopicPartition } from '@naru/model'
 import type { Handler, HandlerContext } from '@naru/network'
-import type { PartitionOutcome, Reassignment } from '@naru/services'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Ports } from '../ports.ts'
 import { alterPartitionReassignments } from './alter-partition-reassignments.ts'

@@ -8,7 +8,7 @@ import {
   type ResponseBody,
 } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/services'
+import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 type ProducePorts = Pick<Ports, 'partitions' | 'transactionVerifier'>

@@ -1,7 +1,7 @@
+import type { FeatureUpdate } from '@naru/admin'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf } from '@naru/protocol'
-import type { FeatureUpdate } from '@naru/services'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { timeLeft } from '../time-left.ts'

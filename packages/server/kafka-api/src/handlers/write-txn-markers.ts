@@ -1,7 +1,7 @@
+import { writeMarker } from '@naru/coordinators'
 import { validateTransactionsEnabled } from '@naru/metadata'
 import { defineHandler } from '@naru/network'
 import { apis } from '@naru/protocol'
-import { writeMarker } from '@naru/services'
 import { toErrorCode } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
 

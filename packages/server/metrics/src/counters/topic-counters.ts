@@ -1,4 +1,4 @@
-import type { TrafficObserver } from '@naru/services'
+import type { TrafficObserver } from '@naru/replicas'
 import type { Samples } from '../samples.ts'
 
 /** Not a valid topic name. */

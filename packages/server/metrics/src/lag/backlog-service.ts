@@ -2,7 +2,7 @@
 import { type Clock, max, type TimeSlicer } from '@naru/base'
 import { isError } from '@naru/model'
 import { batchesOf, isControl, readBatchHeader } from '@naru/records'
-import { type LocalReplica, type Partitions, storageError } from '@naru/services'
+import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
 import {
   type Backlog,
   noRecords,

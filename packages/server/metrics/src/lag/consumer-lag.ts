@@ -1,8 +1,8 @@
 /** The coordinator's side: joins its groups' committed offsets with the leaders' backlogs. */
 import { type Clock, max, type TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import type { GroupCoordinators } from '@naru/coordinators'
 import type { NodeId, TopicId } from '@naru/model'
-import type { GroupCoordinators } from '@naru/services'
 import type { LabelsOf } from '../catalog.ts'
 import type { Samples } from '../samples.ts'
 import {

@@ -1,5 +1,5 @@
 import { type Clock, type FileSystem, sleep } from '@naru/base'
-import type { LocalReplica } from '@naru/services'
+import type { LocalReplica } from '@naru/replicas'
 import { memoize } from '../memoize.ts'
 import type { Samples } from '../samples.ts'
 

@@ -1,6 +1,6 @@
 import type { TimeSlicer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
-import type { LocalReplica } from '@naru/services'
+import type { LocalReplica } from '@naru/replicas'
 import { committedEnd } from '../lag/backlog-service.ts'
 import type { Samples } from '../samples.ts'
 

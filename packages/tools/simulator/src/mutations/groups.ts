@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation.ts'
 
 const core = (name: string) => `packages/core/group-coordinator/src/${name}.ts`
-const runtime = 'packages/server/coordinator-runtime/src/coordinator-runtime.ts'
+const runtime = 'packages/server/coordinators/src/runtime/coordinator-runtime.ts'
 
 export const groupMutations: readonly Mutation[] = [
   {
@@ -19,7 +19,7 @@ export const groupMutations: readonly Mutation[] = [
   },
   {
     rule: 'a broker that lost its session stops coordinating',
-    file: 'packages/server/services/src/partitions/partitions.ts',
+    file: 'packages/server/replicas/src/partitions/partitions.ts',
     from: '    if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
     to: '',
   },

@@ -408,7 +408,7 @@ export const logMutations: readonly Mutation[] = [
     file: log('recovery/recovery'),
     from: ' && !log.isResetting',
     to: '',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'a directory can close while one of its logs is being deleted',

@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 
 const replication = (name: string) => `packages/server/replication/src/${name}.ts`
 const partition = (name: string) => `packages/core/partition/src/${name}.ts`
-const services = (name: string) => `packages/server/services/src/${name}.ts`
+const replicas = (name: string) => `packages/server/replicas/src/${name}.ts`
 
 const followerRules: readonly Mutation[] = [
   {
@@ -35,7 +35,7 @@ const followerRules: readonly Mutation[] = [
     file: replication('follower-replica'),
     from: '        if (this.#log.logStartOffset < offset || this.#isClosed) return\n',
     to: '        return\n',
-    detectedBy: 'packages/server/services/src/partitions/deleted-records.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/deleted-records.test.ts',
   },
   {
     rule: 'D16: an electable replica keeps its log end offset',
@@ -51,7 +51,7 @@ const followerRules: readonly Mutation[] = [
   },
   {
     rule: 'a follower acknowledges again when its flush mode has changed',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()\n',
     to: '',
   },
@@ -133,23 +133,23 @@ const leaderRules: readonly Mutation[] = [
   },
   {
     rule: 'early subscriptions are retried when the replica set changes',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '      leaderReplica.updateRegistration(assignment)\n      this.deps.onLeadership(this)\n',
     to: '      leaderReplica.updateRegistration(assignment)\n',
   },
   {
     rule: 'a process does not assume leaderships of its previous incarnation',
-    file: services('partitions/replica-set'),
+    file: replicas('partitions/replica-set'),
     from: '    const isApplicable = partition.leader !== nodeId || isRegistered()\n',
     to: '    const isApplicable = true || partition.leader !== nodeId || isRegistered()\n',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'an unregistered broker backs off before proposing ISR changes',
-    file: services('partitions/isr-proposals'),
+    file: replicas('partitions/isr-proposals'),
     from: '      await sleep(clock, retryBackoffMs)\n',
     to: '',
-    detectedBy: 'packages/server/services/src/partitions/isr-proposals.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/isr-proposals.test.ts',
   },
 ]
 
@@ -177,27 +177,27 @@ const clientRules: readonly Mutation[] = [
   },
   {
     rule: 'acks=all waits for all in-sync replicas',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    else leaderReplica.whenCommitted(endOffset, timeoutMs, done)\n',
     to: '    else leaderReplica.whenWritten(endOffset, timeoutMs, done)\n',
   },
   {
     rule: 'a replica reassigned away and back uses its assigned directory',
-    file: services('partitions/replica-set'),
+    file: replicas('partitions/replica-set'),
     from: '      if (this.#isSettled && this.#isInWrongDirectory(replicas[number], partition))\n        await this.#removeReplica(replicas, number)\n',
     to: '',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'a possibly deposed leader does not return OFFSET_OUT_OF_RANGE',
-    file: services('records/fetch'),
+    file: replicas('records/fetch'),
     from: '      isCurrent = await metadata.isCurrent()\n',
     to: '      isCurrent = true\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'consumers read only below the high watermark',
-    file: services('records/fetch'),
+    file: replicas('records/fetch'),
     from: '  if (fetchOffset >= upTo || (limits.maxBytes <= 0 && !limits.minOneBatch)) return base\n',
     to: '  if (limits.maxBytes <= 0 && !limits.minOneBatch) return base\n',
     and: { from: '      upTo,\n', to: '      upTo: view.logEndOffset,\n' },
@@ -220,56 +220,56 @@ const clientRules: readonly Mutation[] = [
     file: partition('partition-follower'),
     from: '    if (!this.#matchesLeader) return undefined\n',
     to: '',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'a follower serves no fetches during a log reset',
     file: replication('follower-replica'),
     from: '    if (this.#pendingChange !== undefined || this.#isClosed) return undefined\n    return this.core.readableEnd',
     to: '    if (this.#isClosed) return undefined\n    return this.core.readableEnd',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'delayed fetches on a follower wake when the high watermark advances',
     file: replication('follower-replica'),
     from: '    this.#notifiedEnd = readableEnd\n    this.#options.onMoved()\n',
     to: '    this.#notifiedEnd = readableEnd\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'delayed fetches complete when the replica stops following',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    followerReplica.end()\n    this.#wakeWatchers()\n',
     to: '    followerReplica.end()\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'a fetch ahead of the follower is delayed',
-    file: services('records/fetch'),
+    file: replicas('records/fetch'),
     from: '  const hasFailed = error !== kafkaErrors.NONE && !isEarly\n',
     to: '  const hasFailed = error !== kafkaErrors.NONE\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'followers reject fetches from clients without KIP-392 support',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
     to: '    if (!isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'a fetch redirected to a preferred read replica completes immediately',
-    file: services('records/fetch'),
+    file: replicas('records/fetch'),
     from: '  return !hasFailed && divergingEpoch === null && preferredReplica === undefined\n',
     to: '  return !hasFailed && divergingEpoch === null\n',
-    detectedBy: 'packages/server/services/src/records/follower-reads.test.ts',
+    detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
     rule: 'a recreated topic is distinguished by its topic id',
-    file: services('partitions/partitions'),
+    file: replicas('partitions/partitions'),
     from: '    return replica?.topicId === topicId ? replica.leaderReplica : undefined\n',
     to: '    return replica?.leaderReplica\n',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'a producer snapshot retains every batch that may be retried',
@@ -288,7 +288,7 @@ const clientRules: readonly Mutation[] = [
 const lossRules: readonly Mutation[] = [
   {
     rule: 'loss: missing logs are reported before the broker is unfenced',
-    file: services('partitions/lost-replicas'),
+    file: replicas('partitions/lost-replicas'),
     from: '      ...partitions.missingReplicas(),\n',
     to: '',
   },
@@ -304,7 +304,7 @@ const lossRules: readonly Mutation[] = [
     file: 'packages/server/log/src/recovery/recovery.ts',
     from: '...quarantined, ',
     to: '',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'loss: emptying a replica bumps the leader epoch',
@@ -322,17 +322,17 @@ const lossRules: readonly Mutation[] = [
   },
   {
     rule: 'loss: a removed replica neither leads nor follows, even while loading',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    this.#isRemoved = true\n',
     to: '',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'loss: a corrupt replica neither leads nor follows until its loss is resolved',
-    file: services('partitions/local-replica'),
+    file: replicas('partitions/local-replica'),
     from: '    if (this.#isSuspended || this.#isPaused) return\n',
     to: '    if (this.#isPaused) return\n',
-    detectedBy: 'packages/server/services/src/partitions/partitions.test.ts',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
 ]
 

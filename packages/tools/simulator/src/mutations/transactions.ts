@@ -5,13 +5,14 @@ const coordinator = (name: string) => `packages/core/transaction-coordinator/src
 const groups = (name: string) => `packages/core/group-coordinator/src/${name}.ts`
 const partition = (name: string) => `packages/core/partition/src/${name}.ts`
 const log = (name: string) => `packages/server/log/src/${name}.ts`
-const services = (name: string) => `packages/server/services/src/${name}.ts`
-const participantTests = 'packages/server/services/src/transactions'
+const coordinators = (name: string) => `packages/server/coordinators/src/${name}.ts`
+const replicas = (name: string) => `packages/server/replicas/src/${name}.ts`
+const participantTests = 'packages/server/replicas/src/transactions'
 
 export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a transactional write is verified with the coordinator',
-    file: services('transactions/verification'),
+    file: replicas('transactions/verification'),
     from: 'if (!producers.hasOpenTransaction(producer)) {',
     to: 'if (false) {',
   },
@@ -24,20 +25,20 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'a leader change invalidates a verification in flight',
-    file: services('transactions/verification'),
+    file: replicas('transactions/verification'),
     from: 'if (replica.leaderReplica !== leaderReplica)',
     to: 'if (false)',
     detectedBy: participantTests,
   },
   {
     rule: 'a transactional write is acknowledged once replicated',
-    file: services('records/produce'),
+    file: replicas('records/produce'),
     from: '{ ...request, acks: -1 }',
     to: 'request',
   },
   {
     rule: 'a marker is acknowledged once replicated',
-    file: services('transactions/write-marker'),
+    file: coordinators('transactions/write-marker'),
     from: '{ acks: -1,',
     to: '{ acks: 1,',
   },
@@ -64,13 +65,13 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'read_committed ends at the last stable offset',
-    file: services('records/fetch'),
+    file: replicas('records/fetch'),
     from: 'isReadCommitted ? result.lastStableOffset : ',
     to: '',
   },
   {
     rule: 'followers compute the last stable offset',
-    file: services('partitions/readable-replica'),
+    file: replicas('partitions/readable-replica'),
     from: 'unstable.advance(logStartOffset, highWatermark)',
     to: 'highWatermark',
   },
@@ -95,7 +96,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'snapshots contain the abort index',
-    file: services('partitions/partition-state'),
+    file: replicas('partitions/partition-state'),
     from: 'this.aborted.restore(snapshot.abortIndex)',
     to: '',
   },
@@ -107,7 +108,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'compaction stops at the last stable offset',
-    file: services('cleanup/compaction-task'),
+    file: replicas('cleanup/compaction-task'),
     from: 'role.lastStableOffset',
     to: 'role.highWatermark',
     detectedBy: participantTests,
@@ -127,7 +128,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'markers are retained while a replica is out of sync',
-    file: services('cleanup/compaction-task'),
+    file: replicas('cleanup/compaction-task'),
     from: 'if (replica.isUnderReplicated) return undefined',
     to: '',
     detectedBy: participantTests,
@@ -146,7 +147,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'loaded transactional offsets are pending until their marker',
-    file: 'packages/server/coordinator-runtime/src/coordinator-runtime.ts',
+    file: 'packages/server/coordinators/src/runtime/coordinator-runtime.ts',
     from: 'core.replay(record, producerId)',
     to: 'core.replay(record)',
   },
@@ -188,7 +189,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'markers are retried until they are written',
-    file: services('transactions/marker-channel'),
+    file: coordinators('transactions/marker-channel'),
     from: 'if (remaining.length === 0) return',
     to: 'return',
   },

@@ -5,7 +5,7 @@ import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
 import { isError } from '@naru/model'
-import { LocalReplica, type Partitions } from '@naru/services'
+import { LocalReplica, type Partitions } from '@naru/replicas'
 import {
   type Incarnation,
   type NodeEnvironment,

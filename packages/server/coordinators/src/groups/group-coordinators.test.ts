@@ -1,0 +1,97 @@
+import { silentLogger } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
+import { defaultGroupSettings, GroupTopics, groupRecordCodec } from '@naru/group-coordinator'
+import { type MetadataRecord, replay } from '@naru/metadata'
+import { TestCluster } from '@naru/metadata/testing'
+import { kafkaErrors, offsetsTopic } from '@naru/model'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { CoordinatorTopic } from '../hosting/coordinator-topic.ts'
+import { GroupCoordinators } from './group-coordinators.ts'
+
+function createCoordinators(cluster: TestCluster, voterIds: readonly number[]): GroupCoordinators {
+  const submit = async (command: Parameters<TestCluster['run']>[0]) => cluster.run(command)
+  const metadata = { image: cluster.image, voterIds, submit } as never
+  const random = { bytes: (count: number) => Buffer.alloc(count, 1) } as never
+  const placement = { partitions: 50, replicationFactor: undefined, configs: [] }
+  const topic = new CoordinatorTopic({ name: offsetsTopic, metadata, random, ...placement })
+  return new GroupCoordinators({ metadata, random, topic, settings: defaultGroupSettings } as never)
+}
+
+it('creates __consumer_offsets on the first lookup once enough brokers are registered', async () => {
+  const undersized = new TestCluster(1)
+  expect(await createCoordinators(undersized, [1, 2, 3]).find('g')).toBe(
+    kafkaErrors.COORDINATOR_NOT_AVAILABLE,
+  )
+  expect(undersized.image.topics.has(offsetsTopic)).toBe(false)
+  const cluster = new TestCluster(1, 2, 3)
+  expect(await createCoordinators(cluster, [1, 2, 3]).find('g')).toBeGreaterThan(0)
+  expect(cluster.image.topics.get(offsetsTopic)?.partitions).toHaveLength(50)
+})
+
+it.each([
+  ['abc', 96_354 % 50],
+  ['Hello World', 862_545_276 % 50],
+  // Hashes to Integer.MIN_VALUE.
+  ['polygenelubricants', 0],
+])("maps group %s to a partition by Java's String.hashCode", async (groupId, partition) => {
+  // One leader for each partition.
+  const ids = Array.from({ length: 50 }, (_, index) => index + 1)
+  const cluster = new TestCluster(...ids)
+  const leader = await createCoordinators(cluster, ids.slice(0, 3)).find(groupId)
+  expect(cluster.image.topics.get(offsetsTopic)?.partitions[partition]?.leader).toBe(leader)
+  expect(leader).toBe(partition + 1)
+})
+
+it('reloads a coordinator after an exception', async () => {
+  const clock = new SimulatedClock()
+  const replica = {
+    topic: offsetsTopic,
+    partition: 0,
+    leader: {},
+    log: { logStartOffset: 0n, logEndOffset: 0n },
+    watch: () => () => {},
+    whenAcknowledged: (_offset: bigint, _wait: object, done: () => void) => done(),
+  }
+  const groups = new GroupCoordinators({
+    metadata: new TestCluster(1),
+    partitions: { getTrustedLeader: () => replica },
+    topic: { name: offsetsTopic, partitionFor: () => 0 },
+    codec: groupRecordCodec,
+    settings: defaultGroupSettings,
+    clock,
+    logger: silentLogger,
+  } as never)
+  groups.onElection(replica as never)
+  const list = () => groups.execute('g', (coordinator, respond) => coordinator.listGroups(respond))
+  const failed = groups.execute('g', () => {
+    throw new Error('bug')
+  })
+  expect(await failed).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
+  expect(await list()).toBe(kafkaErrors.NOT_COORDINATOR)
+  await clock.drive(clock.sleep(1_000))
+  expect(await list()).toEqual([])
+})
+
+it('evicts deleted topics from cached regex matches', () => {
+  const cluster = new TestCluster(1)
+  const groups = createCoordinators(cluster, [1])
+  const apply = (...records: MetadataRecord[]) => {
+    for (const record of records) replay(cluster.image, record)
+    groups.onMetadataRecords(records)
+  }
+  const create = (name: string, topicId: string) => ({ type: 'topic', name, topicId }) as const
+  const remove = (topicId: string) =>
+    ({ type: 'removeTopic', topicId, pendingBrokers: null }) as const
+  const onChanged = vi.spyOn(GroupTopics.prototype, 'onTopicsChanged')
+  onTestFinished(() => onChanged.mockRestore())
+  apply(create('orders-eu', 'a'))
+  const topics = onChanged.mock.contexts[0] as GroupTopics
+  const matches = () => [...topics.matching('orders-.*')]
+  expect(matches()).toEqual(['orders-eu'])
+  apply(create('orders-us', 'b'), remove('a'))
+  expect(matches()).toEqual(['orders-us'])
+  apply(remove('b'), create('orders-us', 'c'))
+  expect(matches()).toEqual(['orders-us'])
+  apply(remove('c'))
+  expect(matches()).toEqual([])
+})

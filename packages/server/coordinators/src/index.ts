@@ -1,0 +1,8 @@
+export { GroupCoordinators } from './groups/group-coordinators.ts'
+export { CoordinatorTopic } from './hosting/coordinator-topic.ts'
+export { MarkerChannel } from './transactions/marker-channel.ts'
+export { PartitionVerifier } from './transactions/partition-verifier.ts'
+export { ProducerIds } from './transactions/producer-ids.ts'
+export { TransactionCoordinators } from './transactions/transaction-coordinators.ts'
+export { commitTransactionalOffsets } from './transactions/transactional-commit.ts'
+export { writeMarker } from './transactions/write-marker.ts'

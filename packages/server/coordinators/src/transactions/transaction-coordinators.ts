@@ -1,0 +1,196 @@
+/**
+ * The transactional ids that this broker coordinates: those in the partitions of
+ * `__transaction_state` that it leads.
+ */
+import type { MetadataRuntime } from '@naru/consensus'
+import { validateTransactionsEnabled } from '@naru/metadata'
+import {
+  isError,
+  type KafkaError,
+  kafkaErrors,
+  type NodeId,
+  type Result,
+  type TopicPartition,
+} from '@naru/model'
+import type { LocalReplica } from '@naru/replicas'
+import {
+  type AddPartitionsRequest,
+  type EndTransactionRequest,
+  type InitProducerRequest,
+  type ProducerIdAndEpoch,
+  type Transaction,
+  TransactionCoordinator,
+  type TransactionRecord,
+  type TransactionSettings,
+} from '@naru/transaction-coordinator'
+import {
+  type CoordinatorCommand,
+  CoordinatorHost,
+  type CoordinatorHostOptions,
+  type ShardContext,
+} from '../hosting/coordinator-host.ts'
+import type { PartitionErrors } from './batched-operation.ts'
+import type { MarkerChannel } from './marker-channel.ts'
+import type { ProducerIds } from './producer-ids.ts'
+
+export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions<TransactionRecord> {
+  readonly nodeId: NodeId
+  readonly metadata: Pick<MetadataRuntime, 'image'>
+  readonly settings: TransactionSettings
+  readonly producerIds: ProducerIds
+  readonly markers: Pick<MarkerChannel, 'write'>
+}
+
+type Command<T> = CoordinatorCommand<TransactionCoordinator, T>
+
+const noProducerIdReserved = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.withMessage(
+  'Waiting for the controller to allocate producer ids',
+)
+
+export class TransactionCoordinators {
+  readonly #options: TransactionCoordinatorsOptions
+  readonly #host: CoordinatorHost<TransactionCoordinator, TransactionRecord>
+
+  constructor(options: TransactionCoordinatorsOptions) {
+    this.#options = options
+    this.#host = new CoordinatorHost(options, {
+      createCore: (shard) =>
+        new TransactionCoordinator(options.settings, {
+          allocateProducerId: () => options.producerIds.take() ?? noProducerIdReserved,
+          firstProducerId: () => options.metadata.image.recovery?.firstProducerId ?? 0n,
+          usedBytes: () =>
+            this.#host.shards.values().reduce((bytes, { core }) => bytes + core.sizeBytes, 0),
+          writeMarkers: (prepared) => void this.#complete(prepared, shard),
+        }),
+    })
+  }
+
+  /** The broker that coordinates a transactional id. */
+  async find(transactionalId: string): Promise<Result<NodeId>> {
+    const { metadata, topic } = this.#options
+    return validateTransactionsEnabled(metadata.image) ?? topic.findLeader(transactionalId)
+  }
+
+  async initProducer(request: InitProducerRequest): Promise<Result<ProducerIdAndEpoch>> {
+    const { transactionalId } = request
+    return (
+      this.#validateDiskSpace(transactionalId) ??
+      this.#execute<ProducerIdAndEpoch>(transactionalId, (core, respond, time) =>
+        core.initProducer(request, respond, time),
+      )
+    )
+  }
+
+  /** Adds all partitions or none. With `verifyOnly`, checks that they have been added. */
+  async addPartitions(
+    request: AddPartitionsRequest & { readonly verifyOnly: boolean },
+  ): Promise<PartitionErrors> {
+    const { transactionalId, partitions } = request
+    const { topics } = this.#options.metadata.image
+    const exists = ({ topic, partition }: TopicPartition) =>
+      topics.get(topic)?.partitions[partition] !== undefined
+    if (!partitions.every(exists)) {
+      return partitions.map((partition) =>
+        exists(partition)
+          ? kafkaErrors.OPERATION_NOT_ATTEMPTED
+          : kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION,
+      )
+    }
+    if (request.verifyOnly) return this.#verifyPartitions(request)
+    const error =
+      this.#validateDiskSpace(transactionalId) ??
+      (await this.#execute<undefined>(transactionalId, (core, respond, time) =>
+        core.addPartitions(request, respond, time),
+      ))
+    return partitions.map(() => error)
+  }
+
+  endTransaction(request: EndTransactionRequest): Promise<Result<ProducerIdAndEpoch>> {
+    return this.#execute(request.transactionalId, (core, respond, time) =>
+      core.endTransaction(request, respond, time),
+    )
+  }
+
+  describe(transactionalId: string): Promise<Result<Transaction>> {
+    return this.#execute(transactionalId, (core, respond) =>
+      core.describe(transactionalId, respond),
+    )
+  }
+
+  /** Never omits a partition that this broker leads: its transactions would appear to hang. */
+  async list(): Promise<Result<Transaction[]>> {
+    const { topic, nodeId } = this.#options
+    const lists: (readonly Transaction[])[] = []
+    for (const { partition, leader } of topic.image?.partitions ?? []) {
+      if (leader !== nodeId) continue
+      const runtime = await this.#host.getRuntime(partition)
+      const result = await runtime?.execute<readonly Transaction[]>((core, respond) =>
+        core.list(respond),
+      )
+      if (result === undefined || isError(result)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
+      lists.push(result)
+    }
+    return lists.flat()
+  }
+
+  /** Loads the coordinators eagerly at startup, so that unfinished transactions complete. */
+  start(): Promise<void> {
+    return this.#host.start()
+  }
+
+  /** Called when a local replica becomes leader or its assignment changes. */
+  onElection(replica: LocalReplica): void {
+    this.#host.onElection(replica)
+  }
+
+  stop(): void {
+    this.#host.stop()
+  }
+
+  async #verifyPartitions(request: AddPartitionsRequest): Promise<PartitionErrors> {
+    const result = await this.#execute<boolean[]>(request.transactionalId, (core, respond) =>
+      core.verifyPartitions(request, respond),
+    )
+    if (isError(result)) return request.partitions.map(() => result)
+    return result.map((isAdded) => (isAdded ? undefined : kafkaErrors.TRANSACTION_ABORTABLE))
+  }
+
+  async #execute<T>(transactionalId: string, command: Command<T>): Promise<Result<T>> {
+    const disabled = validateTransactionsEnabled(this.#options.metadata.image)
+    if (disabled !== undefined) return disabled
+    if (transactionalId === '') return kafkaErrors.INVALID_REQUEST
+    for (;;) {
+      const result = await this.#host.execute(transactionalId, command)
+      if (result !== noProducerIdReserved) return result
+      if (isError(await this.#options.producerIds.reserve())) return result
+    }
+  }
+
+  /** On a full disk, transactions can still end, but none can begin. */
+  #validateDiskSpace(transactionalId: string): KafkaError | undefined {
+    return this.#host.isDiskExhausted(transactionalId)
+      ? kafkaErrors.COORDINATOR_NOT_AVAILABLE
+      : undefined
+  }
+
+  async #complete(prepared: Transaction, shard: ShardContext): Promise<void> {
+    const { producerId, producerEpoch, transactionVersion, state } = prepared
+    const marker = {
+      producerId,
+      producerEpoch,
+      transactionVersion,
+      coordinatorEpoch: shard.leaderEpoch,
+      isCommit: state === 'PrepareCommit',
+    }
+    const partitions = [...prepared.partitions].flatMap(([topic, indexes]) =>
+      Array.from(indexes, (partition) => ({ topic, partition })),
+    )
+    await this.#options.markers.write(marker, partitions, shard.signal)
+    if (shard.signal.aborted) return
+    // Bypasses the lease check of `execute`, after which nothing would complete the transaction.
+    await this.#host.shards.get(shard.partition)?.runtime.execute((core, respond, time) => {
+      core.onMarkersWritten(prepared, time)
+      respond(undefined)
+    })
+  }
+}

@@ -1,0 +1,49 @@
+export { CompactionTask } from './cleanup/compaction-task.ts'
+export { limitProducerState } from './cleanup/producer-limit.ts'
+export { RetentionTask } from './cleanup/retention-task.ts'
+export { DirectoryCordons } from './log-dirs/directory-cordons.ts'
+export type { RequestedMove } from './log-dirs/replica-moves.ts'
+export { ReplicaMoves } from './log-dirs/replica-moves.ts'
+export { BatchStreamer } from './partitions/batch-streamer.ts'
+export { DeletionConfirmations } from './partitions/deletion-confirmations.ts'
+export { DivergedReplicas } from './partitions/diverged-replicas.ts'
+export { HighWatermarkCheckpoint } from './partitions/high-watermarks.ts'
+export { IsrProposals } from './partitions/isr-proposals.ts'
+export type { Acks } from './partitions/leader-append.ts'
+export { appendFromCoordinator, appendMarker } from './partitions/leader-append.ts'
+export type { ReplicaDependencies, TrafficObserver } from './partitions/local-replica.ts'
+export { LocalReplica } from './partitions/local-replica.ts'
+export { logEndsOperation, ReplicaLogEnds } from './partitions/log-ends.ts'
+export { LostReplicas } from './partitions/lost-replicas.ts'
+export { appendPromotionMarkers } from './partitions/mirror-append.ts'
+export { PartitionState } from './partitions/partition-state.ts'
+export { Partitions } from './partitions/partitions.ts'
+export { isAssignedLog } from './partitions/replica-logs.ts'
+export type { PartitionsOptions } from './partitions/replica-set.ts'
+export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
+export type { TimestampAndOffset } from './partitions/timestamp-lookup.ts'
+export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
+export type {
+  FetchedPartition,
+  FetchPartition,
+  FetchRequest,
+  FollowerReads,
+} from './records/fetch.ts'
+export { fetch, fetchError } from './records/fetch.ts'
+export { FetchMemory, relayFootprint } from './records/fetch-memory.ts'
+export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
+export { FetchSessions } from './records/fetch-sessions.ts'
+export type { ProduceResult } from './records/produce.ts'
+export { produce, produceError } from './records/produce.ts'
+export { readRecords } from './records/readable-records.ts'
+export type { ReplicaSelector } from './records/replica-selectors.ts'
+export { leaderSelector, rackAwareSelector } from './records/replica-selectors.ts'
+export { storageError } from './storage-error.ts'
+export type { DescribedConfig } from './topic-configs.ts'
+export { defaultTopicConfig, TopicConfigs } from './topic-configs.ts'
+export type {
+  TransactionContext,
+  TransactionVerifier,
+  VerificationRequest,
+} from './transactions/verification.ts'
+export { withVerification } from './transactions/verification.ts'
