@@ -1,4 +1,4 @@
-import type { GroupConfigs } from '@naru/admin'
+import { GroupConfigs } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
 import { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
@@ -7,15 +7,19 @@ import type { Partitions } from '@naru/replicas'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerOptions } from './context.ts'
 
+export interface GroupComponents {
+  readonly groupConfigs: GroupConfigs
+  readonly groups: GroupCoordinators
+}
+
 export function createGroups(
   { config, clock, random, logger }: BrokerOptions,
-  components: {
-    readonly metadata: MetadataRuntime
-    readonly partitions: Partitions
-    readonly groupConfigs: GroupConfigs
-  },
-): GroupCoordinators {
-  const { metadata, partitions, groupConfigs } = components
+  { metadata, partitions }: { readonly metadata: MetadataRuntime; readonly partitions: Partitions },
+): GroupComponents {
+  const groupConfigs = new GroupConfigs({
+    metadata,
+    brokerConfig: (name) => ({ value: config.number(name), isSet: config.isSet(name) }),
+  })
   const factor = 'offsets.topic.replication.factor'
   const topic = new CoordinatorTopic({
     name: offsetsTopic,
@@ -29,7 +33,7 @@ export function createGroups(
       { name: 'segment.bytes', value: config.text('offsets.topic.segment.bytes') },
     ],
   })
-  return new GroupCoordinators({
+  const groups = new GroupCoordinators({
     metadata,
     partitions,
     topic,
@@ -40,6 +44,7 @@ export function createGroups(
     random,
     logger: logger.child('groups'),
   })
+  return { groupConfigs, groups }
 }
 
 function groupSettings(config: BrokerConfig, configs: GroupConfigs): GroupSettings {

@@ -1,8 +1,6 @@
 /** Creates the local replicas, replication and the coordinators. */
 
-import { GroupConfigs } from '@naru/admin'
 import { type MetadataFollower, type MetadataRuntime, noNetwork } from '@naru/consensus'
-import type { GroupCoordinators } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
 import {
   DeletionConfirmations,
@@ -16,22 +14,20 @@ import {
 import type { BrokerComponents, TransactionComponents } from './components.ts'
 import { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
-import { createGroups } from './groups.ts'
+import { createGroups, type GroupComponents } from './groups.ts'
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 import type { StorageGenerations } from './storage/storage-generations.ts'
 import { createTransactions } from './transactions.ts'
 
-export interface PartitionComponents extends TransactionComponents {
+export interface PartitionComponents extends GroupComponents, TransactionComponents {
   readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
   /** By directory id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly replication: Replication
   readonly partitions: Partitions
-  readonly groupConfigs: GroupConfigs
-  readonly groups: GroupCoordinators
 }
 
 interface Dependencies {
@@ -85,9 +81,7 @@ export async function startPartitions(
     onDeleted: createDeletionConfirmer(options, metadata, disposables),
     onCreated: (replica) => components.logDirs?.moves.onReplicaCreated(replica),
   })
-  const brokerConfig = (name: string) => ({ value: config.number(name), isSet: config.isSet(name) })
-  const groupConfigs = new GroupConfigs({ metadata, brokerConfig })
-  const groups = createGroups(options, { metadata, partitions, groupConfigs })
+  const { groups, groupConfigs } = createGroups(options, { metadata, partitions })
   disposables.defer(() => groups.stop())
   const transactional = createTransactions(options, { metadata, partitions, groups, dynamicConfig })
   disposables.defer(() => transactional.transactions.stop())
