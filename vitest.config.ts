@@ -1,8 +1,9 @@
-import { globSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { mutate } from './packages/tools/simulator/src/mutations/mutate.ts'
 import { mutationNamed } from './packages/tools/simulator/src/mutations/mutations.ts'
+import { components } from './test/components.ts'
+import { isExtended } from './test/support/run-length.ts'
 
 const mutationName = process.env['NARU_MUTATION']
 
@@ -17,34 +18,10 @@ function mutationPlugin(name: string) {
   }
 }
 
-const globalSetup = 'test/support/java-tools-ready.ts'
-
 /** Checks that every mutation still matches the source text. */
 const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
 const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
-
-const kafkaSetup = 'test/support/shared-kafka.ts'
-
-/** What a component's tests need beyond Kafka's tools. */
-const componentSetup: Readonly<Record<string, readonly string[]>> = {
-  client: [kafkaSetup],
-  compatibility: [kafkaSetup, 'test/faults/clients/librdkafka-consumer.ts'],
-  examples: ['test/support/examples-ready.ts'],
-  registry: [kafkaSetup],
-  'rest-proxy': [kafkaSetup],
-  sql: [kafkaSetup],
-  streams: [kafkaSetup],
-  transactions: [kafkaSetup, 'test/faults/clients/librdkafka-consumer.ts'],
-}
-
-/** Each folder of `test/` that has tests is a component. */
-const components = new Set(
-  globSync('*/**/*.test.ts', {
-    cwd: new URL('test', import.meta.url),
-    exclude: ['**/node_modules'],
-  }).map((path) => path.split('/')[0] as string),
-)
 
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
@@ -54,6 +31,11 @@ export default defineConfig({
     maxWorkers: Math.max(2, availableParallelism() - 1),
     // A cached module could contain the wrong mutation.
     fsModuleCache: mutationName === undefined,
+    coverage: {
+      include: ['packages/*/*/src/**/*.ts'],
+      exclude: ['**/*.{test,contract}.ts', '**/src/{generated,testing}/**', 'packages/tools/**'],
+      reportOnFailure: true,
+    },
     projects: [
       {
         plugins,
@@ -70,12 +52,12 @@ export default defineConfig({
       },
       // Run by `npm run check`.
       { test: { name: 'tidy', include: ['test/*.test.ts', mutationTests], testTimeout: 60_000 } },
-      ...[...components].map((name) => ({
+      ...Object.entries(components).map(([name, { setup = [] }]) => ({
         test: {
           name,
           include: [`test/${name}/**/*.test.ts`],
-          globalSetup: [globalSetup, ...(componentSetup[name] ?? [])],
-          testTimeout: 300_000,
+          globalSetup: ['support/java-tools-ready.ts', ...setup].map((path) => `test/${path}`),
+          testTimeout: isExtended ? 1_800_000 : 300_000,
           // The first run downloads the servers.
           hookTimeout: 1_200_000,
         },

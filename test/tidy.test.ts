@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
 import { protoTypes } from '../dev/proto-types.ts'
+import { components } from './components.ts'
 import { brokenReferences, markdownPages } from './support/markdown.ts'
 import { importsOf, root, sourceFiles, type Workspace, workspaces } from './support/sources.ts'
 
@@ -136,6 +137,22 @@ describe('layers', () => {
   })
 })
 
+describe('test components', () => {
+  it('include every test file under test/, so that CI runs it', () => {
+    const folders = files.flatMap(
+      ({ path }) => /^test\/([^/]+)\/.*\.test\.ts$/.exec(path)?.[1] ?? [],
+    )
+    expect(Object.keys(components)).toEqual(expect.arrayContaining([...new Set(folders)]))
+  })
+
+  it('include every package', () => {
+    const listed = Object.values(components).flatMap((component) => component.packages)
+    const isListed = ({ group, name }: Workspace) =>
+      listed.includes(group) || listed.includes(`${group}/${name}`)
+    expect(packages.filter((entry) => !isListed(entry))).toEqual([])
+  })
+})
+
 describe('purity', () => {
   const isImpure = ({ group, name }: Workspace) =>
     name === 'platform' || group === 'apps' || group === 'tools'
@@ -173,7 +190,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(generate-docs|pack)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(ci-summary|generate-docs|pack|test-component)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)

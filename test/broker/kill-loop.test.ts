@@ -1,11 +1,12 @@
-// Acknowledged records survive SIGKILL, exactly once and in order. Set NARU_KILL_ROUNDS=50 for a
-// long run.
+// Acknowledged records survive SIGKILL, exactly once and in order.
+
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { roundCount } from '../support/run-length.ts'
 
-const rounds = Number(process.env['NARU_KILL_ROUNDS'] ?? 5)
+const rounds = roundCount({ short: 5, extended: 50 })
 const partitions = 3
 
 it(`keeps every acknowledged record over ${rounds} kills under load`, async () => {

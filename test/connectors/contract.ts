@@ -2,9 +2,11 @@
  * The contract of every connector: under continuous writes, it loses nothing while its worker is
  * killed, a broker is killed and its server restarts, and duplicates nothing if it promises so.
  */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { roundCount } from '../support/run-length.ts'
 import { ConnectCluster, type Settings, throwIfFailed } from './connect-cluster.ts'
 
 interface Fixture {
@@ -46,8 +48,7 @@ const name = 'contract'
 const idsPerWrite = 10
 const writeIntervalMs = 25
 const readIntervalMs = 100
-/** Set `NARU_CONNECTOR_ROUNDS` for a longer run. */
-const rounds = Number(process.env['NARU_CONNECTOR_ROUNDS'] ?? 1)
+const rounds = roundCount({ short: 1, extended: 3 })
 
 export async function checkSourceContract(fixture: SourceFixture): Promise<void> {
   const isExact = fixture.guarantee === 'exactly-once'

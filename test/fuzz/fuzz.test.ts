@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
+import { isExtended, seed } from '../support/run-length.ts'
 import { fuzz } from './fuzz.ts'
 
-const seed = Number(process.env['NARU_SEED'] ?? 1)
-const requests = 8_000
+const requests = isExtended ? 80_000 : 8_000
 
 it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async () => {
   const report = await fuzz({ requests, seed, brokers: 1 })
@@ -23,4 +23,4 @@ it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async 
   ]) {
     expect(report.outcomes.get(api)?.get('ok'), api).toBeGreaterThan(0)
   }
-}, 180_000)
+})

@@ -1,5 +1,6 @@
 // A three-voter quorum accepts admin requests on every broker, and keeps acknowledged changes after
 // a full crash, in any restart order.
+
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
@@ -7,12 +8,12 @@ import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually, within } from '../support/eventually.ts'
 import { startCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 
-const isLongRun = process.env['NARU_QUORUM_ROUNDS'] !== undefined
 const restartOrders = [
   [1, 2, 3],
   [3, 1, 2],
-  ...(isLongRun
+  ...(isExtended
     ? [
         [1, 3, 2],
         [2, 1, 3],

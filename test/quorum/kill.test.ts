@@ -1,12 +1,13 @@
 // Kills the controller repeatedly during topic creation. Every acknowledged topic must exist
-// exactly once, and no rejected topic may exist. Set NARU_QUORUM_ROUNDS=100 for a long run. Timings
-// are printed, never asserted.
+// exactly once, and no rejected topic may exist. Timings are printed, never asserted.
+
 import { expect, it } from 'vitest'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations, histogram } from '../support/creation-audit.ts'
 import { startCluster } from '../support/reported-cluster.ts'
+import { roundCount } from '../support/run-length.ts'
 
-const rounds = Number(process.env['NARU_QUORUM_ROUNDS'] ?? 3)
+const rounds = roundCount({ short: 3, extended: 30 })
 
 it(`keeps every acknowledged topic across ${rounds} controller kills`, async () => {
   await using cluster = await startCluster()

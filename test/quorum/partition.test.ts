@@ -1,15 +1,16 @@
 // Network partitions between brokers: only the majority makes progress, and all brokers converge
 // after the partition heals.
+
 import { expect, it } from 'vitest'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
 import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { startCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-const isLongRun = process.env['NARU_QUORUM_ROUNDS'] !== undefined
 /** The number of topics that the majority creates during the partition. */
-const creationsDuringPartition = isLongRun ? 300 : 40
+const creationsDuringPartition = isExtended ? 300 : 40
 
 it.each([
   ['is fully isolated', 'both', false],
@@ -80,7 +81,7 @@ it('makes progress despite repeated connection resets', async () => {
       if (other.id !== id) cluster.network.delay(id, other.id, 5)
     }
   }
-  for (let round = 0; round < (isLongRun ? 50 : 8); round++) {
+  for (let round = 0; round < (isExtended ? 50 : 8); round++) {
     await workload.waitForMore(10)
     cluster.network.reset()
   }

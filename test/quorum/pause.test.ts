@@ -1,5 +1,6 @@
 // A controller that resumes after a pause does not know that it was replaced, and must not commit
-// anything. Setting NARU_QUORUM_ROUNDS extends the pause to ten seconds.
+// anything.
+
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { CreateTopicsWorkload } from '../support/create-topics-workload.ts'
@@ -7,10 +8,10 @@ import { auditCreations } from '../support/creation-audit.ts'
 import { eventually } from '../support/eventually.ts'
 import { startCluster } from '../support/reported-cluster.ts'
 import { create, newTopic } from '../support/requests.ts'
+import { isExtended } from '../support/run-length.ts'
 import { WireClient } from '../support/wire-client.ts'
 
-const isLongRun = process.env['NARU_QUORUM_ROUNDS'] !== undefined
-const pausedMs = isLongRun ? 10_000 : 3_000
+const pausedMs = isExtended ? 10_000 : 3_000
 const version = 7
 
 it('replaces a paused controller and fences its stale writes', async () => {

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest'
 import { avroPair } from '../support/avro-pairs.ts'
 import { hasJavaTools, javaOptions } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
+import { seed } from '../support/run-length.ts'
 
-const seed = process.env['NARU_SEED'] ?? '1'
 const pairCount = 5000
 
 it.skipIf(!hasJavaTools())(

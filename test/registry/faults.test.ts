@@ -1,9 +1,9 @@
-// ROUNDS=50 runs a long series of failovers.
 import { randomInt } from 'node:crypto'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
+import { roundCount } from '../support/run-length.ts'
 import { callJson, ServiceProcess } from '../support/service-process.ts'
 
 interface Registered {
@@ -13,7 +13,7 @@ interface Registered {
   readonly schema: string
 }
 
-const rounds = Number(process.env['ROUNDS'] ?? 4)
+const rounds = roundCount({ short: 4, extended: 30 })
 let broker: BrokerProcess
 
 beforeAll(async () => {

@@ -1,4 +1,5 @@
 // The registry under `naru dev --with`. The tests share its state and run in order.
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +12,7 @@ import { runCurlExamples } from '../support/guide-examples.ts'
 import { isInstalled } from '../support/installed.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { fuzzOpenApi } from '../support/openapi-fuzz.ts'
+import { isExtended, seed } from '../support/run-length.ts'
 import { callJson } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
 
@@ -96,8 +98,8 @@ it('fuzzing reaches every operation and causes no server error', { timeout: 300_
   const bodies = [...Object.values(schemas), { schema: '"int"', id: 900, version: 2 }]
   const report = await fuzzOpenApi({
     url: registry.url,
-    seed: Number(process.env['SEED'] ?? 1),
-    requests: Number(process.env['REQUESTS'] ?? 1500),
+    seed,
+    requests: isExtended ? 15_000 : 1500,
     weight: (operation) => (/^POST .*subject/.test(operation) ? 4 : 1),
     values: {
       version: [1, 2, -1, 'latest'],

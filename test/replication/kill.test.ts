@@ -1,6 +1,6 @@
 // Kills leaders under load. Producers must resume, and every acknowledged record must be stored
-// exactly once and in order. Set NARU_REPLICATION_ROUNDS=200 for a long run. Timings are printed,
-// never asserted.
+// exactly once and in order. Timings are printed, never asserted.
+
 import { connect } from '@naru/client'
 import { expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
@@ -16,10 +16,11 @@ import {
   waitForFullIsr,
 } from '../support/replicated-topic.ts'
 import { startCluster } from '../support/reported-cluster.ts'
+import { roundCount } from '../support/run-length.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-const rounds = Number(process.env['NARU_REPLICATION_ROUNDS'] ?? 3)
+const rounds = roundCount({ short: 3, extended: 20 })
 const partitions = 3
 
 interface Failover {

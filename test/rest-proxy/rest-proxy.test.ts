@@ -1,4 +1,5 @@
 // The proxy under `naru dev --with`. The tests share its state and run in order.
+
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get, request } from 'node:http'
@@ -13,6 +14,7 @@ import { isInstalled } from '../support/installed.ts'
 import { startNaru } from '../support/naru.ts'
 import { fuzzOpenApi } from '../support/openapi-fuzz.ts'
 import { embedded, RestClient, startProxy } from '../support/rest-client.ts'
+import { isExtended, seed } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
 
 const guide = 'docs/guides/REST-PROXY.md'
@@ -185,8 +187,8 @@ it('responds to fuzzed requests without a 5xx', async () => {
   const data = ['YQ==', { id: 1 }, null]
   const { failures, unreached } = await fuzzOpenApi({
     url: proxy.url,
-    seed: Number(process.env['SEED'] ?? 1),
-    requests: 2000,
+    seed,
+    requests: isExtended ? 20_000 : 2000,
     values: {
       cluster_id: [clusterId],
       broker_id: [1],

@@ -1,4 +1,5 @@
 // Runs the same topologies and input on both TopologyTestDrivers, and compares the output bytes.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,9 +9,9 @@ import { TopologyTestDriver } from '@naru/streams'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { hasJavaTools, javaOptions } from '../support/java-tools.ts'
 import { run } from '../support/run.ts'
+import { seed } from '../support/run-length.ts'
 import { topologyNamed } from './topologies.ts'
 
-const seed = Number(process.env['NARU_SEED'] ?? 1)
 const recordsPerTopology = 150
 
 /** Every combination of one alternative per part. */

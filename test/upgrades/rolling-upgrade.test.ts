@@ -1,5 +1,5 @@
 // A rolling upgrade from the oldest supported commit, which is installed from the Git history.
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,12 +23,15 @@ const latestLevel = supportedFeatures.find(({ name }) => name === 'naru.version'
 const topic = 'orders'
 const partitions = 3
 
+/** False in a source archive or a shallow clone. */
+const hasHistory = spawnSync('git', ['-C', root, 'cat-file', '-e', oldestCommit]).status === 0
 const checkout = mkdtempSync(join(tmpdir(), 'naru-oldest-'))
 const oldest = [join(checkout, 'packages/apps/cli/bin/naru.js'), 'start']
 const current = undefined
 
 beforeAll(async () => {
-  const install = 'npm ci --omit=dev --workspace @naru/cli --no-audit --no-fund --ignore-scripts'
+  const install =
+    'npm ci --omit=dev --workspace @naru/cli --prefer-offline --no-audit --ignore-scripts'
   const script = `git -C "$0" archive ${oldestCommit} | tar -x && ${install}`
   await promisify(execFile)('sh', ['-c', script, root], { cwd: checkout })
 }, 600_000)
@@ -94,64 +97,70 @@ async function startGroupMember(bootstrap: string): Promise<Set<string> & AsyncD
   return Object.assign(seen, { [Symbol.asyncDispose]: () => consumer.disconnect() })
 }
 
-it('rolls forward, back and forward under load, finalizes, and then rejects the old code', async () => {
-  await using cluster = await prepareCluster({ settings: { 'log.segment.bytes': '1048576' } })
-  const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
-  for (const broker of cluster.brokers) broker.entryPoint = oldest
-  await cluster.startAll()
-  await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
-  await client.admin.createTopic(topic, { partitions, replicas: 3 })
-  const recorder = new AckRecorder(client, { topic, partitions })
-  recorder.start()
-  await using seen = await startGroupMember(cluster.bootstrap)
-  const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
-  let restarts = 0
-  const roll = async (
-    broker: ClusterBroker,
-    version: typeof oldest | undefined,
-    how: 'stop' | 'kill' = 'stop',
-  ) => {
-    await broker[how]()
-    broker.entryPoint = version
-    await broker.start()
-    await awaitInSync(broker)
-    // Makes the restarted broker lead, and forward a command to or receive one as the controller.
-    await using direct = await connect(broker.bootstrap, { requestTimeoutMs: 60_000 })
-    await direct.admin.partitions.elect('preferred', null)
-    await direct.admin.createTopic(`created-${++restarts}`, { partitions: 1, replicas: 3 })
-    await recorder.until(recorder.acknowledged + 1_000)
-  }
+it.runIf(hasHistory)(
+  'rolls forward, back and forward under load, finalizes, and then rejects the old code',
+  async () => {
+    await using cluster = await prepareCluster({ settings: { 'log.segment.bytes': '1048576' } })
+    const [first, second, third] = cluster.brokers as [ClusterBroker, ClusterBroker, ClusterBroker]
+    for (const broker of cluster.brokers) broker.entryPoint = oldest
+    await cluster.startAll()
+    await using client = await connect(cluster.bootstrap, { retryTimeoutMs: 60_000 })
+    await client.admin.createTopic(topic, { partitions, replicas: 3 })
+    const recorder = new AckRecorder(client, { topic, partitions })
+    recorder.start()
+    await using seen = await startGroupMember(cluster.bootstrap)
+    const upgrade = () => naru(['cluster', 'upgrade', '--yes', '-b', first.bootstrap])
+    let restarts = 0
+    const roll = async (
+      broker: ClusterBroker,
+      version: typeof oldest | undefined,
+      how: 'stop' | 'kill' = 'stop',
+    ) => {
+      await broker[how]()
+      broker.entryPoint = version
+      await broker.start()
+      await awaitInSync(broker)
+      // Makes the restarted broker lead, and forward a command to or receive one as the controller.
+      await using direct = await connect(broker.bootstrap, { requestTimeoutMs: 60_000 })
+      await direct.admin.partitions.elect('preferred', null)
+      await direct.admin.createTopic(`created-${++restarts}`, { partitions: 1, replicas: 3 })
+      await recorder.until(recorder.acknowledged + 1_000)
+    }
 
-  await recorder.until(1_000)
-  await writeTransactions(client, third)
-  await roll(first, current)
-  await roll(second, current)
-  expect((await upgrade()).stderr).toMatch(/supports 1 to 5/)
-  await roll(third, current)
-  expect(await levelOf(client)).toBe(oldestLevel)
+    await recorder.until(1_000)
+    await writeTransactions(client, third)
+    await roll(first, current)
+    await roll(second, current)
+    expect((await upgrade()).stderr).toMatch(/supports 1 to 5/)
+    await roll(third, current)
+    expect(await levelOf(client)).toBe(oldestLevel)
 
-  // After SIGKILL, the old code has to replay the journal that the current code wrote.
-  await roll(second, oldest, 'kill')
-  await roll(third, oldest)
-  await roll(second, current, 'kill')
-  await roll(third, current)
-  expect(await upgrade()).toMatchObject({ code: 0 })
-  await eventually(
-    'the level is final',
-    async () => (await levelOf(client)) === latestLevel || undefined,
-  )
+    // After SIGKILL, the old code has to replay the journal that the current code wrote.
+    await roll(second, oldest, 'kill')
+    await roll(third, oldest)
+    await roll(second, current, 'kill')
+    await roll(third, current)
+    expect(await upgrade()).toMatchObject({ code: 0 })
+    await eventually(
+      'the level is final',
+      async () => (await levelOf(client)) === latestLevel || undefined,
+    )
 
-  expect(await startOldest(third)).toMatch(/^status [12]: .*(newer version of Naru|levels 1 to 5)/s)
-  await roll(third, current, 'kill')
+    expect(await startOldest(third)).toMatch(
+      /^status [12]: .*(newer version of Naru|levels 1 to 5)/s,
+    )
+    await roll(third, current, 'kill')
 
-  const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
-  const ledger = await Array.fromAsync(client.consume('ledger', options))
-  expect(ledger.map(({ value }) => String(value))).toEqual(['paid'])
-  const acks = await recorder.stop()
-  expect(await auditRecords(cluster.bootstrap, topic, acks)).toEqual([])
-  await eventually(
-    'the group has read every record',
-    () => seen.size === recorder.acknowledged || undefined,
-  )
-  console.log(`${recorder.acknowledged} records acknowledged across ${restarts} restarts`)
-}, 600_000)
+    const options = { from: 'earliest', untilEnd: true, isolationLevel: 'read_committed' } as const
+    const ledger = await Array.fromAsync(client.consume('ledger', options))
+    expect(ledger.map(({ value }) => String(value))).toEqual(['paid'])
+    const acks = await recorder.stop()
+    expect(await auditRecords(cluster.bootstrap, topic, acks)).toEqual([])
+    await eventually(
+      'the group has read every record',
+      () => seen.size === recorder.acknowledged || undefined,
+    )
+    console.log(`${recorder.acknowledged} records acknowledged across ${restarts} restarts`)
+  },
+  600_000,
+)

@@ -1,11 +1,14 @@
-// One round of kills. `npm run faults:exactly-once` runs for longer.
+// One round of kills, or five minutes of them. `npm run faults:exactly-once` runs for longer.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFailed } from 'vitest'
 import { hasJavaTools } from '../../support/java-tools.ts'
+import { isExtended } from '../../support/run-length.ts'
 import { runExactlyOnce } from './exactly-once-run.ts'
 import { checkCopy, checkCounts } from './output-checker.ts'
+
+const durationMs = isExtended ? 300_000 : 0
 
 it.skipIf(!hasJavaTools())(
   "Kafka's copier and Kafka Streams stay exact while they and brokers are killed",
@@ -14,13 +17,13 @@ it.skipIf(!hasJavaTools())(
     const lines: string[] = []
     onTestFailed(() => console.error([`broker logs: ${directory}`, ...lines].join('\n')))
     const log = (line: string) => lines.push(line)
-    const { kills, inputs, findings } = await runExactlyOnce({ directory, durationMs: 0, log })
+    const { kills, inputs, findings } = await runExactlyOnce({ directory, durationMs, log })
     expect(findings).toEqual([])
-    expect(kills).toEqual({ copier: 1, streams: 1, leader: 1, coordinator: 1 })
+    expect(Math.min(...Object.values(kills))).toBeGreaterThan(0)
     expect(inputs).toBeGreaterThan(40)
     rmSync(directory, { recursive: true })
   },
-  600_000,
+  durationMs + 600_000,
 )
 
 it.each([

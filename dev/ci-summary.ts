@@ -1,0 +1,57 @@
+// Usage: node dev/ci-summary.ts DIRECTORY...
+// Summarizes vitest runs. Each directory holds a run's results.json and, if any, its lcov.info.
+import { existsSync, readFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import type { JsonTestResults } from 'vitest/node'
+
+const slowestCount = 20
+const directories = process.argv.slice(2)
+const files = directories.flatMap((directory) => {
+  const results: JsonTestResults = JSON.parse(readFileSync(join(directory, 'results.json'), 'utf8'))
+  return results.testResults
+})
+
+/** Whether any run executed a line, by package and then by `file:line`. */
+function readCoverage(): Map<string, Map<string, boolean>> {
+  const packages = new Map<string, Map<string, boolean>>()
+  for (const report of directories.map((path) => join(path, 'lcov.info')).filter(existsSync)) {
+    for (const section of readFileSync(report, 'utf8').split('\nSF:').slice(1)) {
+      const file = section.slice(0, section.indexOf('\n'))
+      const name = file.split('/').slice(1, 3).join('/')
+      const lines = packages.get(name) ?? new Map<string, boolean>()
+      packages.set(name, lines)
+      for (const [, line, hits] of section.matchAll(/^DA:(\d+),(\d+)/gm))
+        lines.set(`${file}:${line}`, hits !== '0' || lines.get(`${file}:${line}`) === true)
+    }
+  }
+  return packages
+}
+
+console.log('\nLine coverage, without the code that runs in child processes and worker threads:')
+for (const [name, lines] of [...readCoverage()].sort(([a], [b]) => a.localeCompare(b))) {
+  const percent = (100 * [...lines.values()].filter(Boolean).length) / lines.size
+  console.log(`  ${name.padEnd(30)}${percent.toFixed(0).padStart(3)}% of ${lines.size}`)
+}
+
+console.log('\nSlowest files:')
+const durations = files.map(({ name, startTime, endTime }) => ({ name, ms: endTime - startTime }))
+for (const { name, ms } of durations.sort((a, b) => b.ms - a.ms).slice(0, slowestCount))
+  console.log(`  ${(ms / 1000).toFixed(0).padStart(4)} s  ${relative('.', name)}`)
+
+const tests = files.flatMap(({ name, assertionResults }) =>
+  assertionResults.map(({ status, fullName }) => ({ status, fullName, file: relative('.', name) })),
+)
+const passed = tests.filter(({ status }) => status === 'passed')
+const failed = tests.filter(({ status }) => status === 'failed')
+const skipped = tests.filter(({ status }) => status !== 'passed' && status !== 'failed')
+// A file can fail without a failed test, such as on import or in a hook.
+const brokenFiles = files.filter(
+  ({ status, assertionResults }) =>
+    status === 'failed' && assertionResults.every((test) => test.status !== 'failed'),
+)
+console.log()
+for (const { status, file, fullName } of [...skipped, ...failed])
+  console.log(`${status}: ${file} > ${fullName}`)
+for (const { name } of brokenFiles) console.log(`failed: ${relative('.', name)}`)
+const counts = `${passed.length} passed, ${failed.length + brokenFiles.length} failed`
+console.log(skipped.length > 0 ? `${counts}, ${skipped.length} skipped` : counts)

@@ -1,0 +1,49 @@
+/** The folders of `test/`. Each is a vitest project, and `npm run test:component` runs one. */
+
+export interface Component {
+  /** The directories under `packages/` whose unit tests belong to the component. */
+  readonly packages: readonly string[]
+  /** Global setup files, relative to `test/`, besides the one that downloads Kafka's tools. */
+  readonly setup?: readonly string[]
+}
+
+const kafka = 'support/shared-kafka.ts'
+const librdkafka = 'faults/clients/librdkafka-consumer.ts'
+const examples = 'support/examples-ready.ts'
+
+export const components: Readonly<Record<string, Component>> = {
+  bench: { packages: ['tools/bench'] },
+  broker: { packages: ['common', 'core', 'server'] },
+  cli: { packages: ['apps/cli', 'kits/cli-kit'] },
+  client: { packages: ['sdk/client'], setup: [kafka] },
+  compatibility: {
+    packages: ['common/protocol', 'core/group-coordinator', 'server/kafka-api'],
+    setup: [librdkafka],
+  },
+  connectors: { packages: ['apps/connect', 'connectors', 'sdk/connect-api', 'sdk/data'] },
+  console: { packages: ['apps/console'] },
+  demo: { packages: ['apps/demo'] },
+  deploy: { packages: [] },
+  dev: { packages: ['kits/launcher', 'sdk/testing'] },
+  docs: { packages: [] },
+  examples: { packages: [], setup: [examples] },
+  faults: { packages: ['tools/fakes', 'tools/simulator'], setup: [librdkafka] },
+  fuzz: { packages: [] },
+  grpc: { packages: ['server/grpc-api', 'server/rpc'] },
+  mirror: { packages: ['apps/mirror'] },
+  monitoring: { packages: ['kits/monitoring', 'server/metrics'] },
+  packaging: { packages: [] },
+  quorum: { packages: ['core/metadata', 'core/raft', 'server/consensus'] },
+  registry: { packages: ['apps/registry', 'common/schemas', 'sdk/serdes'], setup: [kafka] },
+  replication: { packages: ['core/partition', 'server/replicas', 'server/replication'] },
+  'rest-proxy': { packages: ['apps/rest-proxy'], setup: [kafka] },
+  scaling: { packages: ['kits/scaling'] },
+  security: { packages: ['core/authorizer', 'kits/service-kit', 'server/authenticator'] },
+  sql: { packages: ['apps/sql', 'apps/sql-batch', 'tools/conformance'] },
+  streams: { packages: ['sdk/streams'], setup: [kafka] },
+  transactions: {
+    packages: ['core/transaction-coordinator', 'server/coordinators'],
+    setup: [examples, librdkafka],
+  },
+  upgrades: { packages: [] },
+}
