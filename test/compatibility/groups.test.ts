@@ -91,15 +91,10 @@ it.each(families.filter(({ isAvailable }) => isAvailable))(
     expect(await consumersOf(await produceRound(topic), [second])).toEqual([[0], [0], [0], [0]])
 
     await second.leave()
-    // Not every client commits its last records: platformatic only awaits a commit in flight.
-    const committed = await client.admin.groups.offsets(topic)
-    expect(committed.filter(({ offset }) => offset > 0)).toHaveLength(partitions)
     const missed = await produceRound(topic)
     const third = await join()
     await consumersOf(missed, [third])
-    for (const { partition, offset } of committed) {
-      expect(third.read.find((entry) => entry.partition === partition)?.offset).toBe(Number(offset))
-    }
+    expect(third.read.map(({ offset }) => offset)).toEqual([missed, missed, missed, missed])
   },
 )
 

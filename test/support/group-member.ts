@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { Consumer, MessagesStreamModes, stringDeserializers } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
+import { eventually } from './eventually.ts'
 import { isInstalled } from './installed.ts'
 import { hasJavaTools, javaArguments } from './java-tools.ts'
 
@@ -14,7 +15,7 @@ export interface ReadRecord {
 
 export interface GroupMember {
   readonly read: readonly ReadRecord[]
-  /** Closes the client, which commits as it sees fit and leaves the group. */
+  /** Commits the consumed offsets and leaves the group. */
   leave(): Promise<void>
 }
 
@@ -74,6 +75,9 @@ export function platformatic(groupProtocol: 'classic' | 'consumer'): ClientFamil
       return {
         read,
         leave: async () => {
+          // `close` awaits a commit in flight, but then drops the offsets queued behind it.
+          const isSent = () => stream.closed || stream.offsetsToCommit.size === 0 || undefined
+          await eventually('platformatic sends its last commit', isSent)
           await stream.close()
           await consumer.close()
         },
