@@ -155,7 +155,7 @@ describe('test components', () => {
 
 describe('purity', () => {
   const isImpure = ({ group, name }: Workspace) =>
-    name === 'platform' || group === 'apps' || group === 'tools'
+    name === 'platform' || name === 'cli-kit' || group === 'apps' || group === 'tools'
 
   it('injects time, randomness and timers', () => {
     const calls =
@@ -163,7 +163,7 @@ describe('purity', () => {
     expect(offenders(calls, isImpure)).toEqual([])
   })
 
-  it('uses process only in platform, apps and tools', () => {
+  it('uses process only in platform, cli-kit, apps and tools', () => {
     expect(offenders(/\bprocess\./, isImpure)).toEqual([])
   })
 

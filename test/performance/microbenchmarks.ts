@@ -9,7 +9,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { table, type View } from '../../packages/apps/cli/src/output/output.ts'
+import { table, type View } from '@naru/cli-kit'
 import { root } from '../support/sources.ts'
 import { logBenchmarks } from './microbenchmarks/log.ts'
 import { type Cost, costOf } from './microbenchmarks/microbenchmark.ts'

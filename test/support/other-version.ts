@@ -4,8 +4,8 @@
  * Usage: node other-version.ts metadata.version=7-29,naru.version=1-1 -c FILE
  */
 import { join } from 'node:path'
+import { Failure, failureText } from '@naru/cli-kit'
 import { start } from '../../packages/apps/cli/src/commands/start.ts'
-import { Failure, failureText } from '../../packages/apps/cli/src/failure.ts'
 import { root } from './sources.ts'
 
 /** The supported level range of each feature. */

@@ -1,5 +1,5 @@
 import { scheduler } from 'node:timers/promises'
-import { Failure } from '@naru/cli/toolkit'
+import { Failure } from '@naru/cli-kit'
 import { cpuSeconds, residentMb } from './process-usage.ts'
 import type { Measurement } from './streams/measure.ts'
 

@@ -1,5 +1,7 @@
 /** The options that all benchmarks share. */
-import { bootstrapOf, type ConnectionOptions, usageError } from '@naru/cli/toolkit'
+
+import { usageError } from '@naru/cli-kit'
+import { bootstrapOf, type ConnectionOptions } from '@naru/cli-kit/client'
 
 /** A cluster under test. */
 export interface BenchTarget {

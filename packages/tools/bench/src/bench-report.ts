@@ -1,5 +1,5 @@
 /** Benchmark report: one row per cluster and partition count, with ratios to the baseline. */
-import type { Field, View } from '@naru/cli/toolkit'
+import type { Field, View } from '@naru/cli-kit'
 import { type BenchStats, cpuPerGb } from './bench-stats.ts'
 
 export interface BenchRow {

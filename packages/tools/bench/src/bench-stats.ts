@@ -1,5 +1,5 @@
 /** Benchmark statistics and their aggregation across rounds. */
-import { quantile } from '@naru/cli/toolkit'
+import { quantile } from '@naru/cli-kit'
 export interface BenchStats {
   readonly bytesPerS: number
   readonly recordsPerS: number

@@ -1,13 +1,12 @@
 import {
   type FailoverTarget,
-  type Format,
   NumberedLoad,
   perSecond,
-  printHint,
   runDemo,
   runFailoverRound,
   stallAfter,
 } from '@naru/cli/toolkit'
+import { type Format, printHint } from '@naru/cli-kit'
 import type { StallStats } from './stall-report.ts'
 
 export interface KillOptions {

@@ -2,7 +2,9 @@
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { basename } from 'node:path'
-import { findListener, pluralize, readProcessInfo, usageError } from '@naru/cli/toolkit'
+import { pluralize } from '@naru/base'
+import { findListener, readProcessInfo } from '@naru/cli/toolkit'
+import { usageError } from '@naru/cli-kit'
 import type { BrokerView } from '@naru/client'
 import { cpuSeconds } from './process-usage.ts'
 

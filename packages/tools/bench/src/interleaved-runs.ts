@@ -1,6 +1,7 @@
 /** Interleaves benchmark runs so that background load affects all clusters equally. */
 
-import { interruptSignal, printHint, printRows, table, withClient } from '@naru/cli/toolkit'
+import { interruptSignal, printHint, printRows, table } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import type { Client } from '@naru/client'
 import { type BenchOptions, type BenchTarget, benchTargets, roundsOf } from './bench-options.ts'
 import { benchView, formatComparison, withRatios } from './bench-report.ts'

@@ -1,7 +1,7 @@
 import { createHistogram } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address } from '@naru/base'
-import { exitCodes, Failure } from '@naru/cli/toolkit'
+import { exitCodes, Failure } from '@naru/cli-kit'
 import type { BenchStats } from './bench-stats.ts'
 import { type BrokerProcess, cpuOf } from './broker-processes.ts'
 import { PreparedConnection } from './prepared-connection.ts'

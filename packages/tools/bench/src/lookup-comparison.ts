@@ -1,5 +1,5 @@
 /** Compares the lookups of a service with a bare Fastify route that returns a constant. */
-import { type Format, printRows, quantile, type View } from '@naru/cli/toolkit'
+import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
 import { type Lookups, repeatLookup } from './lookup-load.ts'
 import { cpuSeconds } from './process-usage.ts'
 import { startServer } from './server-process.ts'

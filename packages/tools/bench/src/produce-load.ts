@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { ByteReader } from '@naru/base'
-import { usageError } from '@naru/cli/toolkit'
+import { usageError } from '@naru/cli-kit'
 import { checkErrorCode } from '@naru/client'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'

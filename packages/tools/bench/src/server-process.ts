@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { Failure } from '@naru/cli/toolkit'
+import { Failure } from '@naru/cli-kit'
 import { residentMb } from './process-usage.ts'
 
 /** Starts an HTTP server that reports its URL over IPC. */

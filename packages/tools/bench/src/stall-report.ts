@@ -1,4 +1,4 @@
-import { quantile, type View } from '@naru/cli/toolkit'
+import { quantile, type View } from '@naru/cli-kit'
 
 /** Write stalls observed by one type of producer. */
 export interface StallStats {

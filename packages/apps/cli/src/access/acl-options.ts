@@ -1,9 +1,9 @@
 /** The options and the output that the `acl` commands share. */
+
+import { type Field, usageError, type View } from '@naru/cli-kit'
+import type { ChangeOptions } from '@naru/cli-kit/client'
 import type { AccessRequest, Acl, AclFilter, AclOperation, Client } from '@naru/client'
 import { aclKey, clusterResourceName, formatAcl } from '@naru/model'
-import type { ChangeOptions } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import type { Field, View } from '../output/output.ts'
 
 export interface AclOptions extends ChangeOptions {
   readonly user?: string

@@ -1,9 +1,9 @@
 /** The options and the output that the `quota` commands share. */
+
+import { usageError, type View } from '@naru/cli-kit'
+import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ClientQuota, QuotaEntity } from '@naru/client'
 import { quotaEntityKey } from '@naru/model'
-import type { ConnectionOptions } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import type { View } from '../output/output.ts'
 
 export interface QuotaOptions extends ConnectionOptions {
   readonly user?: string

@@ -1,7 +1,7 @@
 import type { OfflineOptions } from '@naru/broker'
 import { runOffline } from '@naru/broker/node'
-import type { ChangeOptions } from '../connection.ts'
-import type { StartOptions } from '../settings.ts'
+import type { StartOptions } from '@naru/cli-kit'
+import type { ChangeOptions } from '@naru/cli-kit/client'
 import { readConfig } from './read-config.ts'
 import { asStartupFailure } from './startup-failure.ts'
 

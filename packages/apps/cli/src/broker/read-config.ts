@@ -1,10 +1,14 @@
 /** Loads the broker configuration. Precedence: flags, then environment, then file. */
 import { type BrokerConfig, environmentSettings } from '@naru/broker'
 import { resolveHostConfig } from '@naru/broker/node'
+import {
+  configFailure,
+  flagSetting,
+  readProperties,
+  resolveUserPath,
+  type StartOptions,
+} from '@naru/cli-kit'
 import { ConfigError } from '@naru/model'
-import { configFailure } from '../failure.ts'
-import { flagSetting, readProperties, type StartOptions } from '../settings.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 /** Environment variables used only by client commands. */
 const clientVariables: readonly string[] = ['NARU_BOOTSTRAP', 'KAFKA_BOOTSTRAP_SERVERS']

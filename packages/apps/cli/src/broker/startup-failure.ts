@@ -1,6 +1,6 @@
 import { StartupError } from '@naru/broker/node'
+import { configFailure, Failure } from '@naru/cli-kit'
 import { ConfigError } from '@naru/model'
-import { configFailure, Failure } from '../failure.ts'
 
 /** Converts an error that an operator can fix to a `Failure`, and returns others unchanged. */
 export function asStartupFailure(error: unknown): unknown {

@@ -1,6 +1,6 @@
+import type { View } from '@naru/cli-kit'
 import { formatAddress } from '@naru/client'
 import type { BrokerRow } from '@naru/monitoring'
-import type { View } from '../output/output.ts'
 
 export const brokerView: View<BrokerRow> = {
   kind: 'BrokerList',

@@ -1,6 +1,7 @@
 /** Event categories accepted by `naru events --kind`. */
+
+import { usageError } from '@naru/cli-kit'
 import type { ClusterEvent } from '@naru/client'
-import { usageError } from '../failure.ts'
 
 type EventType = ClusterEvent['type']
 

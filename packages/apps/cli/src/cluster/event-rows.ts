@@ -1,8 +1,8 @@
 /** Formats cluster events. */
+
+import { escapeText, type Format, jsonItem, styled, tsvLine, type View } from '@naru/cli-kit'
 import type { ClusterEvent } from '@naru/client'
 import { eventCause, eventSubject, eventText } from '@naru/monitoring'
-import { escapeText, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
 
 export const eventView: View<ClusterEvent> = {
   kind: 'EventList',

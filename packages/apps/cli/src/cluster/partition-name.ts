@@ -1,6 +1,6 @@
+import { usageError } from '@naru/cli-kit'
+import { checkPartition, requireTopic } from '@naru/cli-kit/client'
 import type { Client, TopicPartition, TopicSelection } from '@naru/client'
-import { checkPartition, requireTopic } from '../connection.ts'
-import { usageError } from '../failure.ts'
 
 /** Parses `orders:0` or `orders/0`. Topic names cannot contain either separator. */
 export function parsePartition(text: string): TopicPartition {

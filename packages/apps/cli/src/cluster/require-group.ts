@@ -1,6 +1,6 @@
+import { suggestion } from '@naru/cli-kit'
 import { brokerError, type Client, type GroupView, NaruError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { suggestion } from '../suggestion.ts'
 
 /** Describes a group. Throws with a spelling suggestion if it does not exist. */
 export async function requireGroup(

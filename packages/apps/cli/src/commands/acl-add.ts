@@ -1,7 +1,7 @@
+import { printRows } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import type { Acl } from '@naru/client'
 import { type AclOptions, aclView, requestsOf } from '../access/acl-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = aclView('AclCreation')
 

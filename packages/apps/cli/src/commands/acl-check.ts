@@ -1,8 +1,8 @@
+import { printRows, type View } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import type { AccessDecision, AccessRequest } from '@naru/client'
 import { formatAcl } from '@naru/model'
 import { type AclOptions, requestsOf } from '../access/acl-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
 
 type Row = AccessRequest & AccessDecision
 

@@ -1,6 +1,6 @@
+import { printRows } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { type AclOptions, aclView, selectAcls } from '../access/acl-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = aclView('AclList')
 

@@ -1,8 +1,7 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { type AclOptions, aclView, selectAcls } from '../access/acl-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
-import { pluralize } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view = aclView('AclDeletion')
 

@@ -1,19 +1,19 @@
+import { pluralize } from '@naru/base'
+import { warn } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { type Admin, brokerError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { withClient } from '../connection.ts'
-import { pluralize, warn } from '../output/style.ts'
 import {
   checkDrained,
-  drain,
   fetchVoterPlan,
   handOverVotes,
   setCordon,
   unregisterWhenStopped,
-} from '../scaling/decommission.ts'
-import { withRetries } from '../scaling/retry.ts'
+  withRetries,
+} from '@naru/scaling'
 import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
 
-export { planView as view } from '../scaling/plan-view.ts'
+export { planView as view } from '@naru/cli-kit/plan-view'
 
 interface DecommissionOptions extends ScalingOptions {
   /** Return once the brokers can be stopped. */
@@ -29,7 +29,7 @@ export function run(ids: readonly number[], options: DecommissionOptions): Promi
     if (options.cancel === true) {
       if (fenced.length > 0)
         warn(`cannot uncordon ${nameOf(fenced)} while fenced; cancel again after the restart`)
-      if (options.dryRun !== true) await setCordon(admin, nodeIds, false)
+      if (options.dryRun !== true) await setCordon(admin, nodeIds, { isOn: false, warn })
       return command.cancel()
     }
     const reviewed = await command.plan()
@@ -41,7 +41,7 @@ export function run(ids: readonly number[], options: DecommissionOptions): Promi
     const steps = votes.changes.map(({ kind, node }) => `${kind} voter ${node.nodeId}`)
     if (options.drainOnly !== true) steps.push(`unregister ${subject}`)
     if (!(await command.review(reviewed, steps))) return
-    const plan = await drain(admin, command, nodeIds)
+    const plan = await command.drain(nodeIds)
     if (plan === undefined) return
     await checkDrained(admin, nodeIds)
     await handOverVotes(admin, nodeIds, votes)

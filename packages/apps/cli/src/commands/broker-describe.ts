@@ -1,3 +1,6 @@
+import { pluralize } from '@naru/base'
+import { type Format, parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import {
   brokerError,
   formatAddress,
@@ -8,9 +11,6 @@ import {
 import { kafkaErrors } from '@naru/model'
 import { type BrokerRow, brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { type Format, parts, printRows, table, type View } from '../output/output.ts'
-import { pluralize, styled } from '../output/style.ts'
 
 interface Replica extends TopicPartition {
   readonly role: 'leader' | 'in-sync' | 'out-of-sync'

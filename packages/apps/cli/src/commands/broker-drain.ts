@@ -1,9 +1,9 @@
 import { posix } from 'node:path'
+import { pluralize } from '@naru/base'
+import { printRows, successLine, type View, warn } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { Client, LogDirectoryView } from '@naru/client'
 import { listOf } from '@naru/model'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine, warn } from '../output/style.ts'
 
 interface DrainOptions extends ConnectionOptions {
   /** Bytes per second; Infinity removes the limit. */

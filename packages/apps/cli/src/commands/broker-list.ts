@@ -1,7 +1,7 @@
+import { printRows } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = brokerView
 

@@ -1,6 +1,6 @@
+import { printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { FeatureView } from '@naru/client'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
 
 export const view: View<FeatureView> = {
   kind: 'FeatureList',

@@ -1,3 +1,5 @@
+import { exitCodes, Failure, type Format, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import {
   fetchClusterState,
   type HealthCheck,
@@ -5,11 +7,6 @@ import {
   healthSummary,
   isHealthy,
 } from '@naru/monitoring'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
-import { type Format, printRows, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
 
 export interface HealthOptions extends ConnectionOptions {
   /** Polls until the cluster is healthy or `timeout` expires. */

@@ -1,9 +1,9 @@
+import { pluralize } from '@naru/base'
+import { type Format, parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { type BrokerRow, brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { type Format, parts, printRows, table, type View } from '../output/output.ts'
-import { pluralize, styled } from '../output/style.ts'
 
 interface Info {
   readonly clusterId: string

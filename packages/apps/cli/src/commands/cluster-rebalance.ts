@@ -1,10 +1,9 @@
-import { withClient } from '../connection.ts'
-import { warn } from '../output/style.ts'
-import { isCordoned } from '../scaling/cluster-load.ts'
-import { withRetries } from '../scaling/retry.ts'
+import { warn } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
+import { isCordoned, withRetries } from '@naru/scaling'
 import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
 
-export { planView as view } from '../scaling/plan-view.ts'
+export { planView as view } from '@naru/cli-kit/plan-view'
 
 export function run(options: ScalingOptions): Promise<void> {
   return withClient(options, 'rebalance the cluster', async ({ admin }) => {

@@ -1,8 +1,6 @@
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import type { FeatureView } from '@naru/client'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface UpgradeOptions extends ChangeOptions {
   /** Target levels by feature. Default: the highest supported level of every feature. */

@@ -1,12 +1,10 @@
+import { confirm, printRows, successLine } from '@naru/cli-kit'
 import { connectorView, fetchStatus } from '../connect/connector-view.ts'
 import {
   type ConnectCommandOptions,
   callWorker,
   connectorPath,
 } from '../connect/worker-connection.ts'
-import { printRows } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view = connectorView
 

@@ -1,6 +1,6 @@
+import { printRows } from '@naru/cli-kit'
 import { type ConnectorStatus, connectorView } from '../connect/connector-view.ts'
 import { type ConnectCommandOptions, callWorker } from '../connect/worker-connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = connectorView
 

@@ -1,14 +1,11 @@
+import { configFailure, exitCodes, Failure, resolveUserPath, successLine } from '@naru/cli-kit'
 import { InvalidConfigError, standaloneWorker } from '@naru/connect'
 import { ConfigError } from '@naru/model'
 import { startService } from '@naru/service-kit'
 import { type ConnectorConfig, readConnectorFile } from '../connect/connector-file.ts'
 import { RunProgress } from '../connect/run-progress.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { configFailure, Failure } from '../failure.ts'
-import { successLine } from '../output/style.ts'
 import { stopRequested } from '../server-process.ts'
 import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
-import { resolveUserPath } from '../working-directory.ts'
 import { startupFailure } from './service-start.ts'
 
 /** Runs a connector until it is interrupted, a task fails, or its source is exhausted. */

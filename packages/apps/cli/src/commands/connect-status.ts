@@ -1,7 +1,6 @@
+import { exitCodes, printRows, table, type View } from '@naru/cli-kit'
 import { fetchStatus, type TaskStatus } from '../connect/connector-view.ts'
 import type { ConnectCommandOptions } from '../connect/worker-connection.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { printRows, table, type View } from '../output/output.ts'
 
 export const view: View<TaskStatus> = {
   kind: 'ConnectorTaskList',

@@ -1,9 +1,6 @@
+import { exitCodes, printRows, successLine, table, usageError, type View } from '@naru/cli-kit'
 import { readConnectorFile } from '../connect/connector-file.ts'
 import { type ConnectCommandOptions, callWorker } from '../connect/worker-connection.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { usageError } from '../failure.ts'
-import { printRows, table, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 
 interface ConfigInfos {
   readonly configs: readonly { readonly value: { name: string; errors: readonly string[] } }[]

@@ -1,3 +1,5 @@
+import { Failure, interruptSignal, printHint, type RowStream, usageError } from '@naru/cli-kit'
+import { checkPartition, requireTopic, withClient } from '@naru/cli-kit/client'
 import {
   brokerError,
   type Client,
@@ -7,14 +9,9 @@ import {
   type TopicView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { checkPartition, requireTopic, withClient } from '../connection.ts'
-import { Failure, usageError } from '../failure.ts'
-import type { RowStream } from '../output/row-stream.ts'
-import { printHint } from '../output/style.ts'
 import type { OffsetRange } from '../records/offset-range.ts'
 import { recordOutput, recordView } from '../records/record-output.ts'
 import { type DecoderOptions, lazyDecoder } from '../schemas/lazy-codecs.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface ConsumeOptions extends DecoderOptions {
   readonly offset?: OffsetRange

@@ -1,12 +1,11 @@
+import { pluralize } from '@naru/base'
+import { Failure, parts, successLine, type View } from '@naru/cli-kit'
 import { Bank, type BankAudit } from '../demo/bank/bank.ts'
 import { type Fault, injectFaults } from '../demo/bank/fault-round.ts'
 import { accountCount } from '../demo/bank/ledger.ts'
 import { connectToDemoCluster } from '../demo/demo-context.ts'
 import { printReport } from '../demo/demo-report.ts'
 import { type DemoOptions, withDemoCluster } from '../demo/run-demo.ts'
-import { Failure } from '../failure.ts'
-import { parts, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
 
 export interface ExactlyOnceOptions extends DemoOptions {
   readonly rounds: number

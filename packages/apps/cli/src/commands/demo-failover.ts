@@ -1,3 +1,4 @@
+import { usageError } from '@naru/cli-kit'
 import { finishReport, formatAudit, tableLine } from '../demo/demo-report.ts'
 import {
   failoverView,
@@ -9,7 +10,6 @@ import {
 import { type FailoverRound, runFailoverRound } from '../demo/failover-round.ts'
 import type { FailoverFault, FailoverTarget } from '../demo/failover-target.ts'
 import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
-import { usageError } from '../failure.ts'
 
 export interface FailoverOptions extends DemoOptions {
   readonly rounds: number

@@ -1,11 +1,10 @@
+import { pluralize } from '@naru/base'
+import { Failure, successLine, table, type View } from '@naru/cli-kit'
 import { printReport } from '../demo/demo-report.ts'
 import { countFlights, type StateRow } from '../demo/pipeline/audit.ts'
 import { type PipelineReport, runPipeline } from '../demo/pipeline/scenario.ts'
 import { type DemoOptions, withCluster } from '../demo/run-demo.ts'
 import { launchTemporaryCluster } from '../dev/temporary-cluster.ts'
-import { Failure } from '../failure.ts'
-import { table, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
 
 export const view: View<PipelineReport> = {
   kind: 'PipelineReport',

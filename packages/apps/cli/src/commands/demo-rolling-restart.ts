@@ -1,3 +1,4 @@
+import { parts, type View } from '@naru/cli-kit'
 import { type BrokerRestart, restartBroker, restartOrder } from '../demo/broker-restart.ts'
 import {
   type DemoReport,
@@ -7,7 +8,6 @@ import {
   tableLine,
 } from '../demo/demo-report.ts'
 import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
-import { parts, type View } from '../output/output.ts'
 
 interface RestartReport extends DemoReport {
   readonly restarts: readonly BrokerRestart[]

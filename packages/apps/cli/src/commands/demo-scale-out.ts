@@ -1,7 +1,7 @@
+import { parts, table, type View } from '@naru/cli-kit'
 import { type DemoReport, finishReport, formatAudit, recordFields } from '../demo/demo-report.ts'
 import { type DemoOptions, runDemo } from '../demo/run-demo.ts'
 import { type ScalingStep, scaleIn, scaleOut } from '../demo/scaling-steps.ts'
-import { parts, table, type View } from '../output/output.ts'
 
 interface ScaleOutReport extends DemoReport {
   readonly steps: readonly ScalingStep[]

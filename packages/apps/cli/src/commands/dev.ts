@@ -1,3 +1,4 @@
+import { exitCodes, resolveUserPath } from '@naru/cli-kit'
 import { brokerExitFailure, checkExits, nameOf, shutdownTimeoutMs } from '../dev/broker-exit.ts'
 import { planBrokers, writeFiles } from '../dev/broker-specs.ts'
 import type { DevKeys } from '../dev/dev-keys.ts'
@@ -12,9 +13,7 @@ import {
   selectServices,
 } from '../dev/local-services.ts'
 import { supervisorChannel } from '../dev/supervisor-channel.ts'
-import { exitCodes } from '../exit-codes.ts'
 import { prepareSecurity } from '../security/dev-security.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 export interface DevOptions extends ServiceSelection {
   /** Defaults to the existing number of brokers, or 3. */

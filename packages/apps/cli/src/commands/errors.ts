@@ -1,8 +1,14 @@
+import {
+  type Format,
+  kafkaEntry,
+  printRows,
+  styled,
+  suggestion,
+  table,
+  usageError,
+  type View,
+} from '@naru/cli-kit'
 import { type KafkaError, kafkaErrors, type NaruErrorEntry, naruErrors } from '@naru/model'
-import { kafkaEntry, usageError } from '../failure.ts'
-import { type Format, printRows, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
-import { suggestion } from '../suggestion.ts'
 
 interface ErrorRow {
   readonly code: string

@@ -1,10 +1,7 @@
+import { Failure, interruptSignal, printHint, RowStream } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { type EventFilter, matchesFilter } from '../cluster/event-kinds.ts'
 import { eventLine, eventView } from '../cluster/event-rows.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { Failure } from '../failure.ts'
-import { RowStream } from '../output/row-stream.ts'
-import { printHint } from '../output/style.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface EventsOptions extends ConnectionOptions, EventFilter {
   /** Milliseconds. */

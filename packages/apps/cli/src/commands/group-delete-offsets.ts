@@ -1,3 +1,6 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import {
   brokerError,
   type CommittedOffset,
@@ -6,10 +9,6 @@ import {
 } from '@naru/client'
 import { kafkaErrorByCode } from '@naru/model'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view: View<CommittedOffset> = {
   kind: 'GroupOffsetDeletion',

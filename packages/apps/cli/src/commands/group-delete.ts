@@ -1,8 +1,7 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface Deletion {
   readonly group: string

@@ -1,3 +1,6 @@
+import { pluralize } from '@naru/base'
+import { jsonItem, parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import {
   formatPartition,
   type GroupMemberView,
@@ -5,9 +8,6 @@ import {
   type PartitionLag,
 } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { jsonItem, parts, printRows, table, type View } from '../output/output.ts'
-import { pluralize, styled } from '../output/style.ts'
 import { view as memberView } from './group-members.ts'
 
 type Partition = PartitionLag & { readonly member: GroupMemberView | undefined }

@@ -1,9 +1,8 @@
+import { pluralize } from '@naru/base'
+import { printRows, successLine, usageError } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import type { GroupMemberView } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
 import { view } from './group-members.ts'
 
 export { view }

@@ -1,8 +1,8 @@
 import { max } from '@naru/base'
+import { printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { Client, PartitionLag } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
 
 /** Consumer lag of a group on one topic. */
 interface TopicLag {

@@ -1,7 +1,6 @@
+import { printHint, printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { GroupListing } from '@naru/client'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
 
 export const view: View<GroupListing> = {
   kind: 'GroupList',

@@ -1,8 +1,7 @@
+import { printHint, printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type GroupMemberView } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
 
 export const view: View<GroupMemberView> = {
   kind: 'GroupMemberList',

@@ -1,8 +1,6 @@
+import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type OffsetReset, type Position, type TopicSelection } from '@naru/client'
-import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 
 export const view: View<OffsetReset> = {
   kind: 'GroupSeek',

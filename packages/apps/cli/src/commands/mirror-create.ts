@@ -1,8 +1,8 @@
+import { resolveUserPath } from '@naru/cli-kit'
 import type { MirrorStatus } from '@naru/mirror'
 import { callMirror } from '../mirror/mirror-connection.ts'
 import { mirrorView, printChange } from '../mirror/mirror-view.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 interface Options extends ServiceCallOptions {
   readonly source: string

@@ -1,10 +1,8 @@
+import { confirm, printRows, successLine } from '@naru/cli-kit'
 import type { MirrorStatus } from '@naru/mirror'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
 import { mirrorView } from '../mirror/mirror-view.ts'
-import { printRows } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view = mirrorView
 

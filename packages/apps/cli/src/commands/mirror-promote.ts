@@ -1,10 +1,8 @@
+import { confirm, escapeText, printRows, successLine, type View, warn } from '@naru/cli-kit'
 import type { Promotion } from '@naru/mirror'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
 import { resetLine } from '../mirror/mirror-view.ts'
-import { escapeText, printRows, type View } from '../output/output.ts'
-import { successLine, warn } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface Options extends ServiceCallOptions {
   readonly force?: boolean

@@ -1,11 +1,9 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows, resolveUserPath, successLine, type View } from '@naru/cli-kit'
 import type { Reversal } from '@naru/mirror'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
 import { resetLine } from '../mirror/mirror-view.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
-import { confirm } from '../terminal/confirmation.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 interface Options extends ServiceCallOptions {
   readonly source: string

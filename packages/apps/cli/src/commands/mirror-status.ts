@@ -1,10 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { escapeText, exitCodes, printRows, table, warn } from '@naru/cli-kit'
 import type { MirrorStatus } from '@naru/mirror'
-import { exitCodes } from '../exit-codes.ts'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
 import { topicView } from '../mirror/mirror-view.ts'
-import { escapeText, printRows, table } from '../output/output.ts'
-import { warn } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 
 interface Options extends ServiceCallOptions {

@@ -1,7 +1,6 @@
+import { exitCodes, printRows, type View } from '@naru/cli-kit'
 import type { Verification } from '@naru/mirror'
-import { exitCodes } from '../exit-codes.ts'
 import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
-import { printRows, type View } from '../output/output.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 
 export const view: View<Verification> = {

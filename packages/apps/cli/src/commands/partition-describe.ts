@@ -1,10 +1,9 @@
+import { parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { type Client, formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { requirePartition } from '../cluster/partition-name.ts'
 import { type PartitionState, roleOf, statesOf } from '../cluster/partition-state.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { parts, printRows, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
 
 interface Replica {
   readonly name: string

@@ -1,3 +1,14 @@
+import { pluralize } from '@naru/base'
+import {
+  type Confirmation,
+  confirm,
+  Failure,
+  printRows,
+  successLine,
+  usageError,
+  type View,
+} from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import {
   brokerError,
   type Client,
@@ -9,11 +20,6 @@ import {
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { requirePartition } from '../cluster/partition-name.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { Failure, usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { type Confirmation, confirm } from '../terminal/confirmation.ts'
 
 export interface ElectOptions extends ChangeOptions {
   readonly all?: boolean

@@ -1,8 +1,8 @@
+import { printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, requireTopic, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type PartitionView } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, partitionStates, statesOf } from '../cluster/partition-state.ts'
-import { type ConnectionOptions, requireTopic, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
 
 export interface ListOptions extends ConnectionOptions {
   readonly topic?: string

@@ -1,9 +1,7 @@
+import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
 import { requirePartition } from '../cluster/partition-name.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 
 export interface MoveOptions extends ChangeOptions {
   /** Target replicas, preferred leader first. */

@@ -1,3 +1,5 @@
+import { parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import {
   formatPartition,
   type PartitionExplanation,
@@ -6,9 +8,6 @@ import {
 } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { requirePartition } from '../cluster/partition-name.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { parts, printRows, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
 
 type Row = ReplicaExplanation & { readonly name: string }
 

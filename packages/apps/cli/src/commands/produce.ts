@@ -1,3 +1,15 @@
+import { pluralize } from '@naru/base'
+import {
+  exitCodes,
+  Failure,
+  interruptSignal,
+  print,
+  printHint,
+  printRows,
+  type View,
+  warn,
+} from '@naru/cli-kit'
+import { checkPartition, unknownTopicHint, withClient } from '@naru/cli-kit/client'
 import {
   type Client,
   formatPartition,
@@ -5,16 +17,10 @@ import {
   type ProducerRecord,
 } from '@naru/client'
 import { kafkaErrors, nearestName } from '@naru/model'
-import { checkPartition, unknownTopicHint, withClient } from '../connection.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
-import { print, printRows, type View } from '../output/output.ts'
-import { pluralize, printHint, warn } from '../output/style.ts'
 import { type LineSender, sendLines } from '../records/line-sender.ts'
 import { ProduceReport, type WrittenRange } from '../records/produce-report.ts'
 import { type Input, openInput, parseRecordLine, tombstoneInput } from '../records/record-input.ts'
 import { type EncoderOptions, loadEncoder } from '../schemas/lazy-codecs.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
 
 export interface ProduceOptions extends EncoderOptions {
   readonly key?: string

@@ -1,9 +1,7 @@
+import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { brokerError, type Endpoint, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 
 export interface AddOptions extends ChangeOptions {
   /** Defaults to the directory id that the node reports as an observer. */

@@ -1,9 +1,8 @@
+import { pluralize } from '@naru/base'
 import { assertStopped, describeRecovery, type RecoveryReport, recoverQuorum } from '@naru/broker'
+import { confirm, parts, printRows, styled, successLine, type View } from '@naru/cli-kit'
 import { formatPartition } from '@naru/client'
 import { type OfflineCommandOptions, withStoppedBroker } from '../broker/offline-command.ts'
-import { parts, printRows, type View } from '../output/output.ts'
-import { pluralize, styled, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export interface RecoverOptions extends OfflineCommandOptions {
   readonly intact?: readonly number[]

@@ -1,8 +1,6 @@
 import { describeRejoin, rejoinQuorum } from '@naru/broker'
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
 import { type OfflineCommandOptions, withStoppedBroker } from '../broker/offline-command.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface Rejoin {
   readonly id: number

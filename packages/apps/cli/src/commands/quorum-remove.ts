@@ -1,10 +1,8 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { type Admin, brokerError, NaruError, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export interface RemoveOptions extends ChangeOptions {
   /** Defaults to the directory id in the voter set. */

@@ -1,10 +1,8 @@
+import { type Field, formatAge, parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { QuorumView } from '@naru/client'
 import { impairedText, type QuorumRow, quorumRows, votersText } from '@naru/monitoring'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { formatAge } from '../output/format-age.ts'
-import { type Field, parts, printRows, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
 
 interface Status {
   readonly quorum: QuorumView

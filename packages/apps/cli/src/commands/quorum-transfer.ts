@@ -1,9 +1,7 @@
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { brokerError, NaruError, type QuorumView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface Transfer {
   readonly id: number

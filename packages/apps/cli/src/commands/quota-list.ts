@@ -1,6 +1,6 @@
+import { printRows } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { entityOf, type QuotaOptions, quotaView } from '../access/quota-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = quotaView('QuotaList')
 

@@ -1,7 +1,7 @@
+import { printRows } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { quotaEntityKey } from '@naru/model'
 import { type QuotaOptions, quotaView, requireEntity } from '../access/quota-options.ts'
-import { withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
 
 export const view = quotaView('QuotaDeletion')
 

@@ -1,8 +1,7 @@
+import { printRows, usageError } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import { parseSize } from '@naru/model'
 import { type QuotaOptions, quotaView, requireEntity } from '../access/quota-options.ts'
-import { withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows } from '../output/output.ts'
 
 interface SetOptions extends QuotaOptions {
   readonly produce?: string

@@ -1,6 +1,4 @@
-import { Failure } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
+import { Failure, printRows, successLine, type View } from '@naru/cli-kit'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
 import { readSchema, type SchemaFileOptions } from '../schemas/schema-file.ts'
 

@@ -1,9 +1,8 @@
-import { printRows } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
+import { pluralize } from '@naru/base'
+import { confirm, printRows, successLine } from '@naru/cli-kit'
 import { liveVersions } from '../schemas/archive.ts'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
 import { versionView } from '../schemas/version-view.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view = versionView
 

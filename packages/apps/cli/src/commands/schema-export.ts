@@ -1,4 +1,4 @@
-import { print } from '../output/output.ts'
+import { print } from '@naru/cli-kit'
 import { exportArchive } from '../schemas/archive.ts'
 import { type RegistryOptions, withRegistry } from '../schemas/registry-connection.ts'
 

@@ -1,5 +1,4 @@
-import { usageError } from '../failure.ts'
-import { printRows } from '../output/output.ts'
+import { printRows, usageError } from '@naru/cli-kit'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
 import { versionView } from '../schemas/version-view.ts'
 

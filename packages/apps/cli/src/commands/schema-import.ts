@@ -1,6 +1,6 @@
 import { text as readText } from 'node:stream/consumers'
-import { printRows } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
+import { pluralize } from '@naru/base'
+import { printRows, successLine } from '@naru/cli-kit'
 import { openInput, readFailure } from '../records/record-input.ts'
 import { exportArchive, importArchive, parseArchive, planImport } from '../schemas/archive.ts'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'

@@ -1,4 +1,4 @@
-import { printRows } from '../output/output.ts'
+import { printRows } from '@naru/cli-kit'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
 import { versionView } from '../schemas/version-view.ts'
 

@@ -1,5 +1,4 @@
-import { printRows } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
+import { printRows, successLine } from '@naru/cli-kit'
 import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
 import { readSchema, type SchemaFileOptions } from '../schemas/schema-file.ts'
 import { versionView } from '../schemas/version-view.ts'

@@ -1,5 +1,5 @@
+import { resolveUserPath } from '@naru/cli-kit'
 import { clientCommands, ensureSecurityFiles, securityFiles } from '../security/security-files.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 export async function init(
   path: string,

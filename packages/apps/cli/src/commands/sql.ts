@@ -1,4 +1,4 @@
-import { usageError } from '../failure.ts'
+import { usageError } from '@naru/cli-kit'
 import type { BatchEngineOptions } from '../sql/batch-engine.ts'
 import type { SqlEngine } from '../sql/engine.ts'
 import { resultPrinter, type SqlFormat } from '../sql/result-printer.ts'

@@ -1,12 +1,10 @@
 import module from 'node:module'
 import { type NodeBrokerOptions, startBroker, toStartupError } from '@naru/broker/node'
+import { exitCodes, Failure, type StartOptions } from '@naru/cli-kit'
 import { startBufferCollector } from '@naru/platform'
 import { readConfig } from '../broker/read-config.ts'
 import { asStartupFailure } from '../broker/startup-failure.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
 import { createLogger, stopRequested } from '../server-process.ts'
-import type { StartOptions } from '../settings.ts'
 
 /** Runs one broker until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
 export async function start(

@@ -1,9 +1,8 @@
+import { pluralize } from '@naru/base'
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type OffsetReset, type Position } from '@naru/client'
 import { type ApplicationReset, resetApplication } from '@naru/streams'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 import { view as seekView } from './group-seek.ts'
 
 export const view: View<OffsetReset> = { ...seekView, kind: 'StreamsReset' }

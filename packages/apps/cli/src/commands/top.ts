@@ -1,10 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { interruptSignal, isInteractiveTerminal, onKeys, printRows } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import type { Client } from '@naru/client'
 import { clusterSnapshot, sampleCluster } from '@naru/monitoring'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows } from '../output/output.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
-import { isInteractiveTerminal, onKeys } from '../terminal/terminal-keys.ts'
 import { sampleIntervalMs, sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { renderSnapshot, snapshotView } from '../top/snapshot-view.ts'
 

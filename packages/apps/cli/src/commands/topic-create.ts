@@ -1,6 +1,6 @@
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
+import { pluralize } from '@naru/base'
+import { printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 
 export interface CreateOptions extends ChangeOptions {
   /** If undefined, the broker default applies. */

@@ -1,8 +1,7 @@
+import { pluralize } from '@naru/base'
+import { type Confirmation, confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
 import type { TopicView } from '@naru/client'
-import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { type Confirmation, confirm } from '../terminal/confirmation.ts'
 
 interface Deletion {
   readonly name: string

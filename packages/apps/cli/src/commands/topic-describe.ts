@@ -1,3 +1,6 @@
+import { pluralize } from '@naru/base'
+import { type Format, jsonItem, parts, printRows, styled, table, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, requireTopic, withClient } from '@naru/cli-kit/client'
 import {
   type Client,
   formatPartition,
@@ -8,9 +11,6 @@ import {
 } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, statesOf } from '../cluster/partition-state.ts'
-import { type ConnectionOptions, requireTopic, withClient } from '../connection.ts'
-import { type Format, jsonItem, parts, printRows, table, type View } from '../output/output.ts'
-import { pluralize, styled } from '../output/style.ts'
 
 type Partition = PartitionView & {
   readonly states: readonly PartitionState[]

@@ -1,8 +1,7 @@
+import { printHint, printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
 import { isInternalTopic } from '@naru/model'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { printHint } from '../output/style.ts'
 
 export const view: View<TopicView> = {
   kind: 'TopicList',

@@ -1,8 +1,9 @@
-import { requireTopic, withClient } from '../connection.ts'
-import { pluralize, warn } from '../output/style.ts'
+import { pluralize } from '@naru/base'
+import { warn } from '@naru/cli-kit'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
 import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
 
-export { planView as view } from '../scaling/plan-view.ts'
+export { planView as view } from '@naru/cli-kit/plan-view'
 
 export function run(topic: string, factor: number, options: ScalingOptions): Promise<void> {
   const operation = `change the replication factor of ${topic}`

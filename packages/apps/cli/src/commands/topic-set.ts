@@ -1,9 +1,6 @@
+import { printRows, successLine, suggestion, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
 import type { TopicConfigEntry } from '@naru/client'
-import { type ChangeOptions, requireTopic, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
-import { suggestion } from '../suggestion.ts'
 
 interface Change {
   readonly topic: string

@@ -1,3 +1,6 @@
+import { pluralize } from '@naru/base'
+import { confirm, Failure, printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import {
   type Client,
   formatPartition,
@@ -7,11 +10,6 @@ import {
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { requirePartition } from '../cluster/partition-name.ts'
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { Failure, usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 interface AbortPlan {
   /** Undefined for a hanging transaction, which no coordinator knows. */

@@ -1,6 +1,6 @@
+import { printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { formatPartition, type TransactionView } from '@naru/client'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
 import { view as listView } from './txn-list.ts'
 
 export const view: View<TransactionView> = {

@@ -1,6 +1,6 @@
+import { withClient } from '@naru/cli-kit/client'
 import { brokerError } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { withClient } from '../connection.ts'
 import { passwordView, setPassword, type UserPasswordOptions } from '../security/user-password.ts'
 
 export const view = passwordView

@@ -1,8 +1,6 @@
-import { type ChangeOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
+import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
+import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import { requireUser } from '../security/require-user.ts'
-import { confirm } from '../terminal/confirmation.ts'
 
 export const view: View<{ user: string }> = {
   kind: 'UserDeletion',

@@ -1,5 +1,5 @@
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { printRows, type View } from '../output/output.ts'
+import { printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 
 export const view: View<{ user: string; mechanism: string; iterations: number }> = {
   kind: 'UserList',

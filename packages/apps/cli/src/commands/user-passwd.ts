@@ -1,4 +1,4 @@
-import { withClient } from '../connection.ts'
+import { withClient } from '@naru/cli-kit/client'
 import { requireUser } from '../security/require-user.ts'
 import { passwordView, setPassword, type UserPasswordOptions } from '../security/user-password.ts'
 

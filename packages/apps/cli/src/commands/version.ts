@@ -1,4 +1,4 @@
-import { type Format, printRows, type View } from '../output/output.ts'
+import { type Format, printRows, type View } from '@naru/cli-kit'
 import { version } from '../version.ts'
 
 interface Versions {

@@ -1,8 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { basename, extname } from 'node:path'
-import { usageError } from '../failure.ts'
-import { readProperties } from '../settings.ts'
-import { resolveUserPath } from '../working-directory.ts'
+import { readProperties, resolveUserPath, usageError } from '@naru/cli-kit'
 
 export type ConnectorConfig = Readonly<Record<string, string>> & { readonly name: string }
 

@@ -1,5 +1,4 @@
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
+import { printRows, successLine, type View } from '@naru/cli-kit'
 import { type ConnectCommandOptions, callWorker, connectorPath } from './worker-connection.ts'
 
 export interface TaskStatus {

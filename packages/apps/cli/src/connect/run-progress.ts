@@ -1,5 +1,5 @@
-import type { LogFields, Logger } from '@naru/base'
-import { pluralize, warn } from '../output/style.ts'
+import { type LogFields, type Logger, pluralize } from '@naru/base'
+import { warn } from '@naru/cli-kit'
 
 /** The progress of `naru connect run` on stderr: one updating line, or a line at intervals. */
 export class RunProgress implements Disposable {

@@ -1,11 +1,10 @@
 /** Controls the containers of the Docker Compose project in the working directory. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { pluralize } from '@naru/base'
+import { Failure, resolveUserPath } from '@naru/cli-kit'
 import { connect, type SecurityOptions } from '@naru/client'
 import type { BrokerControl } from '../dev/broker-control.ts'
-import { Failure } from '../failure.ts'
-import { pluralize } from '../output/style.ts'
-import { resolveUserPath } from '../working-directory.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import { type Pause, pauseWith } from './pause.ts'
 import { RestoringBrokerControl } from './restoring-broker-control.ts'

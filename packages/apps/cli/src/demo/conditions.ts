@@ -1,4 +1,4 @@
-import { Failure } from '../failure.ts'
+import { Failure } from '@naru/cli-kit'
 
 /** A condition variable: waiters re-evaluate their predicate on each `notifyAll()`. */
 export class Conditions {

@@ -1,8 +1,9 @@
 /** State of the record demos: a topic, a producer, a consumer and the cluster event feed. */
+
+import { Failure } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
 import { findEvent } from '@naru/monitoring'
-import { Failure } from '../failure.ts'
-import { findPersistent, metadataDelayMs } from '../scaling/retry.ts'
+import { findPersistent, metadataDelayMs } from '@naru/scaling'
 import type { DemoCluster } from './demo-cluster.ts'
 import { EventFeed } from './event-feed.ts'
 import { type LoadOptions, NumberedLoad } from './numbered-load.ts'

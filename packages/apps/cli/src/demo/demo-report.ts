@@ -1,7 +1,16 @@
 /** Reports the record audit at the end of a demo. */
-import { Failure, messageOf } from '../failure.ts'
-import { type Field, type Format, printRows, table, type View } from '../output/output.ts'
-import { pluralize, successLine } from '../output/style.ts'
+
+import { pluralize } from '@naru/base'
+import {
+  Failure,
+  type Field,
+  type Format,
+  messageOf,
+  printRows,
+  successLine,
+  table,
+  type View,
+} from '@naru/cli-kit'
 import type { RecordsReport } from './demo-context.ts'
 
 export interface DemoReport {

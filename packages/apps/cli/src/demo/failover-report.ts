@@ -1,9 +1,9 @@
 /**
  * Output of `naru demo failover`: a timeline for one round or a table for several, and a summary.
  */
-import { parts, type View } from '../output/output.ts'
-import { pluralize, styled } from '../output/style.ts'
-import { quantile } from '../quantile.ts'
+
+import { pluralize } from '@naru/base'
+import { parts, quantile, styled, type View } from '@naru/cli-kit'
 import { type DemoReport, recordFields } from './demo-report.ts'
 import type { FailoverRound } from './failover-round.ts'
 

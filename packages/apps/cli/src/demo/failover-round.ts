@@ -1,7 +1,8 @@
 /** One round of `naru demo failover`: brokers fail under load, and the cluster recovers. */
+
+import { Failure } from '@naru/cli-kit'
 import type { QuorumView } from '@naru/client'
 import { failoverTimeline, recoveryTime } from '@naru/monitoring'
-import { Failure } from '../failure.ts'
 import { type DemoContext, replicas } from './demo-context.ts'
 import type { FailoverFault, FailoverTarget } from './failover-target.ts'
 import { stallAfter } from './failover-times.ts'

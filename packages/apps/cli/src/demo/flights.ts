@@ -5,8 +5,8 @@ import { createRequire } from 'node:module'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { Failure, messageOf } from '@naru/cli-kit'
 import { createTemporaryDirectory } from '../dev/temporary-directory.ts'
-import { Failure, messageOf } from '../failure.ts'
 
 export interface Flight {
   /** The position in the order of departures, from 0. */

@@ -1,12 +1,8 @@
 /** Runs a demo against a temporary cluster, a running local cluster or containers. */
 
+import { exitCodes, Failure, type Format, interruptSignal } from '@naru/cli-kit'
+import { type ClientConfigOptions, clientConfig, clientFailure } from '@naru/cli-kit/client'
 import { keepAlive } from '@naru/platform'
-import { clientFailure } from '../client-failure.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
-import type { Format } from '../output/output.ts'
-import { type ClientConfigOptions, clientConfig } from '../security/client-config.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
 import { findComposeCluster } from './compose-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import { DemoContext, type LoadShape, perSecond } from './demo-context.ts'

@@ -1,16 +1,22 @@
 /** The steps of `naru demo scale-out`, built from those of the scaling commands. */
-import { fetchClusterLoad } from '../scaling/cluster-load.ts'
+
+import { warn } from '@naru/cli-kit'
+import { describeMoves, formatPlan, progressPrinter } from '@naru/cli-kit/plan-view'
 import {
   checkDrained,
+  electPreferred,
+  fetchClusterLoad,
   fetchVoterPlan,
+  findPersistent,
+  finishMoves,
+  type Goal,
   handOverVotes,
+  planMoves,
   setCordon,
+  startMoves,
   unregisterWhenStopped,
-} from '../scaling/decommission.ts'
-import { electPreferred, finishMoves, startMoves } from '../scaling/moves.ts'
-import { describeMoves, formatPlan, progressPrinter } from '../scaling/plan-view.ts'
-import { type Goal, planMoves } from '../scaling/planner/plan.ts'
-import { findPersistent, withRetries } from '../scaling/retry.ts'
+  withRetries,
+} from '@naru/scaling'
 import type { DemoContext } from './demo-context.ts'
 
 /** The state after a step, as the cluster reports it. The lists are parallel. */
@@ -53,7 +59,7 @@ export async function scaleIn(context: DemoContext, options: StepOptions): Promi
   const { brokers } = await measure(context)
   const killed = isKilling ? brokers.findLast((nodeId) => !nodeIds.includes(nodeId)) : undefined
   const votes = await fetchVoterPlan(admin, nodeIds)
-  await setCordon(admin, nodeIds, true)
+  await setCordon(admin, nodeIds, { isOn: true, warn })
   await move(context, { kind: 'decommission', nodeIds }, { killed, print })
   await checkDrained(admin, nodeIds)
   await handOverVotes(admin, nodeIds, votes)

@@ -1,5 +1,5 @@
 /** The exit status of a broker process and the corresponding user-facing failure. */
-import { Failure } from '../failure.ts'
+import { Failure } from '@naru/cli-kit'
 
 export interface BrokerExit extends ProcessExit {
   readonly nodeId: number

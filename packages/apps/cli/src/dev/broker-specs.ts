@@ -1,7 +1,7 @@
 /** Config files of the `naru dev` brokers. Each is written only once, to preserve user edits. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { usageError } from '../failure.ts'
+import { usageError } from '@naru/cli-kit'
 import {
   configPath,
   type ExistingBroker,

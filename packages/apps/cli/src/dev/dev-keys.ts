@@ -1,8 +1,7 @@
 /** Interactive key bindings of `naru dev`. */
+
+import { messageOf, onKeys, successLine, warn } from '@naru/cli-kit'
 import { connect, type SecurityOptions } from '@naru/client'
-import { messageOf } from '../failure.ts'
-import { successLine, warn } from '../output/style.ts'
-import { onKeys } from '../terminal/terminal-keys.ts'
 import { sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { keysText } from './dev-report.ts'
 import { EventPrinter } from './event-printer.ts'

@@ -1,9 +1,8 @@
 /** The output of `naru dev`: text, or a line of JSON for each event. */
 
 import { join } from 'node:path'
-import { styled, successLine, warn } from '../output/style.ts'
+import { isInteractiveTerminal, styled, successLine, warn } from '@naru/cli-kit'
 import { clientCommands, securityFiles } from '../security/security-files.ts'
-import { isInteractiveTerminal } from '../terminal/terminal-keys.ts'
 import { version } from '../version.ts'
 import { type BrokerExit, describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { logFileName, type ReadyBroker } from './local-broker.ts'

@@ -1,7 +1,6 @@
+import { messageOf, printHint, warn } from '@naru/cli-kit'
 import { type Client, connect, type SecurityOptions } from '@naru/client'
 import { eventLine } from '../cluster/event-rows.ts'
-import { messageOf } from '../failure.ts'
-import { printHint, warn } from '../output/style.ts'
 
 /**
  * Covers request latency: the broker measures age from the request's arrival, which can be delayed

@@ -1,9 +1,8 @@
 /** Discovers the brokers of earlier `naru dev` runs from their config files. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { configFailure, exitCodes, Failure, usageError } from '@naru/cli-kit'
 import { ConfigError, listOf, parseProperties } from '@naru/model'
-import { exitCodes } from '../exit-codes.ts'
-import { configFailure, Failure, usageError } from '../failure.ts'
 import { isListening } from './free-port.ts'
 import { defaultPort, maxBrokers } from './port-layout.ts'
 

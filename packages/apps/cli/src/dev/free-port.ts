@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
-import { Failure } from '../failure.ts'
+import { Failure } from '@naru/cli-kit'
 import { maxBrokers, portsOf } from './port-layout.ts'
 
 /** Below the ephemeral range, so that no outgoing connection takes a restarting broker's port. */

@@ -1,11 +1,10 @@
 /** Runs the services of `naru dev --with` as child processes. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { Failure, failureText, readProperties } from '@naru/cli-kit'
 import { serviceFlags } from '@naru/platform/v8-flags'
-import { Failure, failureText } from '../failure.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
 import { type ServiceEntry, services as serviceTable } from '../services/service-table.ts'
-import { readProperties } from '../settings.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'
 import { ForkedServer } from './forked-server.ts'
 import { isListening } from './free-port.ts'

@@ -1,5 +1,5 @@
+import { warn } from '@naru/cli-kit'
 import { connect, NaruError, type SecurityOptions } from '@naru/client'
-import { warn } from '../output/style.ts'
 import { maxVoters } from './broker-specs.ts'
 import { bootstrapOf } from './dev-report.ts'
 import type { ReadyBroker } from './local-broker.ts'

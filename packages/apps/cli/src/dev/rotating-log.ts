@@ -1,5 +1,5 @@
 import { appendFileSync, lstatSync, renameSync } from 'node:fs'
-import { warn } from '../output/style.ts'
+import { warn } from '@naru/cli-kit'
 
 /**
  * A log file that is renamed to `PATH.1` when full, replacing the previous one. Writes are

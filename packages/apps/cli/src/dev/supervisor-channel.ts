@@ -1,6 +1,7 @@
 /** Lets the console kill and restart the brokers of `naru dev`, over its private IPC channel. */
+
+import { messageOf } from '@naru/cli-kit'
 import type { Supervisor } from '@naru/console'
-import { messageOf } from '../failure.ts'
 import type { ForkedServer } from './forked-server.ts'
 import type { LocalCluster } from './local-cluster.ts'
 

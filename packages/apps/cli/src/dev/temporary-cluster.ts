@@ -10,7 +10,7 @@ import { maxBrokers, portsOf } from './port-layout.ts'
 import { createTemporaryDirectory } from './temporary-directory.ts'
 import { type TemporaryService, TemporaryServices } from './temporary-services.ts'
 
-export { Failure } from '../failure.ts'
+export { Failure } from '@naru/cli-kit'
 export { maxBrokers, type TemporaryService }
 
 export interface TemporaryClusterOptions {

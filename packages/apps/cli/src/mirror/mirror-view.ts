@@ -1,6 +1,5 @@
+import { escapeText, printRows, successLine, type View } from '@naru/cli-kit'
 import type { GroupReset, MirrorStatus, TopicStatus } from '@naru/mirror'
-import { escapeText, printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 import type { ServiceCallOptions } from '../services/service-call.ts'
 
 export const mirrorView: View<MirrorStatus> = {

@@ -1,6 +1,6 @@
+import { formats } from '@naru/cli-kit'
 import { aclOperations } from '@naru/model'
 import { type Command, Option } from 'commander'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 
 const operations = Object.keys(aclOperations).map((name) => name.toLowerCase().replaceAll('_', '-'))

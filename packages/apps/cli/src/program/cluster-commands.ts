@@ -1,6 +1,7 @@
 /** `naru cluster` and `naru broker`. */
+
+import { formats } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { featureLevel, integer } from './options.ts'
 import { addDecommission, addDrain, addRebalance } from './scaling-commands.ts'

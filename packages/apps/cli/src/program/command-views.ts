@@ -1,7 +1,7 @@
 /** Helpers for declaring commands: connection options, output formats and examples. */
+
+import { type Format, usageError, type View } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
-import { usageError } from '../failure.ts'
-import type { Format, View } from '../output/output.ts'
 import { duration, outputFormat } from './options.ts'
 
 /** A command's implementation and output schema. */

@@ -1,6 +1,6 @@
+import { formats } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
 import { installOptionalPackages } from '../optional-packages.ts'
-import { formats } from '../output/output.ts'
 import {
   addClientConfig,
   type CommandLoader,

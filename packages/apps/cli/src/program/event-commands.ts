@@ -1,7 +1,8 @@
 /** `naru events` and `naru top`. */
+
+import { formats } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
 import { eventKinds, parseEventKinds } from '../cluster/event-kinds.ts'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { duration } from './options.ts'
 

@@ -1,5 +1,5 @@
 /** The output of `--format help`: columns, types and the shape of the JSON. Needs no cluster. */
-import { type Field, type Format, jsonFields, table, type View } from '../output/output.ts'
+import { type Field, type Format, jsonFields, table, type View } from '@naru/cli-kit'
 
 export function formatHelp(view: View<never>, allowed: readonly Format[]): string {
   const { parts } = view

@@ -1,6 +1,6 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
 import { collectTopicSelections } from '../cluster/partition-name.ts'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { position } from './options.ts'
 

@@ -1,5 +1,5 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { addGroupChanges } from './group-changes.ts'
 

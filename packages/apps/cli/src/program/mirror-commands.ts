@@ -1,5 +1,5 @@
+import { formats } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
-import { formats } from '../output/output.ts'
 import {
   addClientConfig,
   type CommandLoader,

@@ -1,9 +1,9 @@
 /** Option value parsers. */
+
+import { type Format, usageError } from '@naru/cli-kit'
 import type { ConsumedRecord, Endpoint, Position } from '@naru/client'
 import { parseDuration } from '@naru/model'
 import type { SchemaReference } from '@naru/serdes'
-import { usageError } from '../failure.ts'
-import type { Format } from '../output/output.ts'
 import {
   type OffsetRange,
   offsetGrammar,

@@ -1,6 +1,6 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
 import { collectPartitions, parsePartition } from '../cluster/partition-name.ts'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { brokerIds, integer } from './options.ts'
 

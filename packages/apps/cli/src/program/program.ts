@@ -1,5 +1,5 @@
+import { usageError } from '@naru/cli-kit'
 import type { Command } from 'commander'
-import { usageError } from '../failure.ts'
 import { version } from '../version.ts'
 import { addAclCommands, addQuotaCommands } from './access-commands.ts'
 import { addBrokerCommands } from './broker-commands.ts'

@@ -1,5 +1,5 @@
+import { formats } from '@naru/cli-kit'
 import { type Command, Option } from 'commander'
-import { formats } from '../output/output.ts'
 import { offsetGrammar } from '../records/offset-range.ts'
 import { templateGrammar } from '../records/record-template.ts'
 import { defineClientCommand, registryOption } from './command-views.ts'

@@ -1,5 +1,5 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
-import { formats } from '../output/output.ts'
 import { defineCommand } from './command-views.ts'
 
 export function addReference(naru: Command): void {

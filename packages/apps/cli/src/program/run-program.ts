@@ -1,9 +1,15 @@
+import {
+  exitCodes,
+  exitCodesText,
+  Failure,
+  failureDocument,
+  failureText,
+  print,
+  setColor,
+  styled,
+  terminateWithWrapper,
+} from '@naru/cli-kit'
 import { Command, CommanderError, Help, Option } from 'commander'
-import { exitCodes, exitCodesText } from '../exit-codes.ts'
-import { Failure, failureText } from '../failure.ts'
-import { failureDocument, print } from '../output/output.ts'
-import { setColor, styled } from '../output/style.ts'
-import { terminateWithWrapper } from '../wrapper-watch.ts'
 import { views } from './command-views.ts'
 import { formatHelp } from './format-help.ts'
 import { requireCommand, resolveCommand, usageFailure } from './usage-failure.ts'

@@ -1,8 +1,8 @@
 /** The commands that move replicas, which share their options. */
+
+import { formats, usageError } from '@naru/cli-kit'
 import { parseSize } from '@naru/model'
 import { type Command, Option } from 'commander'
-import { usageError } from '../failure.ts'
-import { formats } from '../output/output.ts'
 import { type CommandLoader, defineClientCommand } from './command-views.ts'
 import { integer } from './options.ts'
 

@@ -1,5 +1,5 @@
+import { usageError } from '@naru/cli-kit'
 import type { Command } from 'commander'
-import { usageError } from '../failure.ts'
 import { type ServiceEntry, services } from '../services/service-table.ts'
 import { examples } from './command-views.ts'
 import { collect, integer } from './options.ts'

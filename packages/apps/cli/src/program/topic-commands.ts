@@ -1,5 +1,5 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 import { integer, keyValue } from './options.ts'
 import { addSetReplicas } from './scaling-commands.ts'

@@ -1,6 +1,6 @@
+import { formats } from '@naru/cli-kit'
 import type { Command } from 'commander'
 import { parsePartition } from '../cluster/partition-name.ts'
-import { formats } from '../output/output.ts'
 import { defineClientCommand } from './command-views.ts'
 
 export function addTransactionCommands(naru: Command): void {

@@ -1,6 +1,5 @@
+import { type Failure, suggestion, usageError } from '@naru/cli-kit'
 import type { Command, CommanderError } from 'commander'
-import { type Failure, usageError } from '../failure.ts'
-import { suggestion } from '../suggestion.ts'
 
 /** Hints for options that users know from Apache Kafka's tools and other CLIs. */
 const foreignOptionHints: Readonly<Record<string, string>> = {

@@ -1,7 +1,6 @@
 import { addAbortSignal } from 'node:stream'
+import { exitCodes, Failure } from '@naru/cli-kit'
 import type { Producer, ProducerRecord, RecordMetadata } from '@naru/client'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
 import { linesOf } from './input-lines.ts'
 import type { ProduceReport } from './produce-report.ts'
 import { type Input, readFailure } from './record-input.ts'

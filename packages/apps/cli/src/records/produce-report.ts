@@ -1,7 +1,8 @@
 /** Tracks the outcome of each input line: written, rejected or unknown. */
+
+import { pluralize } from '@naru/base'
+import type { Failure } from '@naru/cli-kit'
 import { NaruError, type RecordMetadata, type TopicPartition } from '@naru/client'
-import type { Failure } from '../failure.ts'
-import { pluralize } from '../output/style.ts'
 
 export interface WrittenRange extends TopicPartition {
   readonly records: bigint

@@ -1,10 +1,8 @@
 /** Reads records from the lines of a file or standard input. */
 import { open } from 'node:fs/promises'
 import { Readable } from 'node:stream'
+import { exitCodes, Failure, resolveUserPath } from '@naru/cli-kit'
 import type { ProducerRecord } from '@naru/client'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure } from '../failure.ts'
-import { resolveUserPath } from '../working-directory.ts'
 
 export interface Input {
   /** Display name: a path or `standard input`. */

@@ -1,9 +1,15 @@
 /** Formats consumed records for stdout. */
 import { isUtf8 } from 'node:buffer'
+import {
+  escapeText,
+  type Format,
+  jsonItem,
+  RowStream,
+  styled,
+  tsvLine,
+  type View,
+} from '@naru/cli-kit'
 import { type ConsumedRecord, formatPartition } from '@naru/client'
-import { escapeText, type Format, jsonItem, tsvLine, type View } from '../output/output.ts'
-import { RowStream } from '../output/row-stream.ts'
-import { styled } from '../output/style.ts'
 
 export const recordView: View<ConsumedRecord> = {
   kind: 'RecordList',

@@ -1,13 +1,22 @@
 /** The flow that the scaling commands share: plan, confirm, start, follow, and cancel. */
+
+import { pluralize } from '@naru/base'
+import { confirm, printHint, printRows, successLine, warn } from '@naru/cli-kit'
+import type { ChangeOptions } from '@naru/cli-kit/client'
+import { describeMoves, formatPlan, planView, progressPrinter } from '@naru/cli-kit/plan-view'
 import type { Admin } from '@naru/client'
-import type { ChangeOptions } from '../connection.ts'
-import { printRows } from '../output/output.ts'
-import { pluralize, printHint, successLine, warn } from '../output/style.ts'
-import { confirm } from '../terminal/confirmation.ts'
-import { fetchClusterLoad } from './cluster-load.ts'
-import { cancelMoves, finishMoves, ongoingMoves, startMoves } from './moves.ts'
-import { describeMoves, formatPlan, planView, progressPrinter } from './plan-view.ts'
-import { type Goal, type Plan, planMoves, risksOf } from './planner/plan.ts'
+import {
+  cancelMoves,
+  drain,
+  fetchClusterLoad,
+  finishMoves,
+  type Goal,
+  ongoingMoves,
+  type Plan,
+  planMoves,
+  risksOf,
+  startMoves,
+} from '@naru/scaling'
 
 export interface ScalingOptions extends ChangeOptions {
   /** Bytes per second and broker; Infinity for no limit. */
@@ -80,6 +89,12 @@ export class ScalingCommand {
     const onProgress = progressPrinter((line) => process.stderr.write(line))
     await finishMoves(this.#admin, { goal: this.#goal, moves }, onProgress)
     return true
+  }
+
+  /** Returns undefined if the command ends without waiting for the moves. */
+  drain(nodeIds: readonly number[]): Promise<Plan | undefined> {
+    const steps = { plan: () => this.plan(), execute: (plan: Plan) => this.execute(plan), warn }
+    return drain(this.#admin, steps, nodeIds)
   }
 
   async cancel(): Promise<void> {

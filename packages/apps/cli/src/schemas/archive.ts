@@ -1,4 +1,6 @@
 /** Copies a registry's contents, preserving ids and version numbers. */
+
+import { Failure } from '@naru/cli-kit'
 import {
   type RegistryConfig,
   type RegistryMode,
@@ -6,7 +8,6 @@ import {
   SchemaRegistryError,
   type SubjectVersion,
 } from '@naru/serdes'
-import { Failure } from '../failure.ts'
 
 interface ArchivedVersion extends SubjectVersion {
   /** Soft-deleted versions are kept, because records may still use their ids. */

@@ -1,6 +1,7 @@
 /** Loads the serdes only for records that need them, to keep `produce` and `consume` fast. */
+
+import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ConsumedRecord } from '@naru/client'
-import type { ConnectionOptions } from '../connection.ts'
 import type { RecordDecoder } from './record-decoder.ts'
 import type { EncoderOptions, RecordEncoder } from './record-encoder.ts'
 import type { RegistryOptions } from './registry-connection.ts'

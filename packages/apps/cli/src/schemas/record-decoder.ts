@@ -1,9 +1,7 @@
+import { escapeText, messageOf, printHint, warn } from '@naru/cli-kit'
+import type { ConnectionOptions } from '@naru/cli-kit/client'
 import { type ConsumedRecord, formatPartition } from '@naru/client'
 import { type SchemaRegistryClient, SchemaRegistryError, schemaIdOf } from '@naru/serdes'
-import type { ConnectionOptions } from '../connection.ts'
-import { messageOf } from '../failure.ts'
-import { escapeText } from '../output/output.ts'
-import { printHint, warn } from '../output/style.ts'
 import {
   connectRegistry,
   hasRegistry,

@@ -1,4 +1,6 @@
 import { isUtf8 } from 'node:buffer'
+import { Failure, usageError } from '@naru/cli-kit'
+import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ProducerRecord } from '@naru/client'
 import {
   type RecordCodec,
@@ -6,8 +8,6 @@ import {
   SerializationError,
   type SerializerOptions,
 } from '@naru/serdes'
-import type { ConnectionOptions } from '../connection.ts'
-import { Failure, usageError } from '../failure.ts'
 import { hasRegistry, type RegistryOptions, withRegistry } from './registry-connection.ts'
 import { readSchema, schemaTypeOf } from './schema-file.ts'
 

@@ -1,10 +1,12 @@
+import { exitCodes, Failure, type Format, messageOf, usageError } from '@naru/cli-kit'
+import {
+  bootstrapOf,
+  type ClientConfigOptions,
+  type ConnectionOptions,
+  clientConfig,
+} from '@naru/cli-kit/client'
 import { secureFetch } from '@naru/client'
 import { SchemaError, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
-import { bootstrapOf, type ConnectionOptions } from '../connection.ts'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure, messageOf, usageError } from '../failure.ts'
-import type { Format } from '../output/output.ts'
-import { type ClientConfigOptions, clientConfig } from '../security/client-config.ts'
 
 export interface RegistryOptions extends ClientConfigOptions {
   readonly registry?: string

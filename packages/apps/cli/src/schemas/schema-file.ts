@@ -1,7 +1,7 @@
 import { extname } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { usageError } from '@naru/cli-kit'
 import type { Schema, SchemaReference, SchemaType } from '@naru/serdes'
-import { usageError } from '../failure.ts'
 import { openInput } from '../records/record-input.ts'
 
 export interface SchemaFileOptions {

@@ -1,5 +1,5 @@
+import type { View } from '@naru/cli-kit'
 import type { Schema, SubjectVersion } from '@naru/serdes'
-import type { View } from '../output/output.ts'
 
 /** A schema that was fetched by id has no subject or version. */
 export const versionView: View<

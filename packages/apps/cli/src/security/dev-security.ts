@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { usageError } from '@naru/cli-kit'
 import type { SecurityOptions } from '@naru/client'
-import { usageError } from '../failure.ts'
 import { ensureSecurityFiles, securityFiles } from './security-files.ts'
 
 export interface DevSecurity {
@@ -33,6 +33,6 @@ export async function prepareSecurity(
 /** Imports the client lazily, which most runs of `naru dev` do not need. */
 export async function adminOptions(security: DevSecurity | undefined): Promise<SecurityOptions> {
   if (security === undefined) return {}
-  const { clientConfig } = await import('./client-config.ts')
+  const { clientConfig } = await import('@naru/cli-kit/client')
   return clientConfig(security).security()
 }

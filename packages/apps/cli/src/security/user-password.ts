@@ -1,10 +1,8 @@
 /** What `naru user create` and `naru user passwd` share. */
 import { text } from 'node:stream/consumers'
+import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { Client, PasswordOptions } from '@naru/client'
-import type { ConnectionOptions } from '../connection.ts'
-import { usageError } from '../failure.ts'
-import { printRows, type View } from '../output/output.ts'
-import { successLine } from '../output/style.ts'
 import { newPassword } from './security-files.ts'
 
 export interface UserPasswordOptions extends ConnectionOptions {

@@ -1,8 +1,6 @@
+import { exitCodes, Failure, type Format, messageOf, usageError } from '@naru/cli-kit'
+import { type ClientConfigOptions, serviceFetch } from '@naru/cli-kit/client'
 import type { NaruErrorName } from '@naru/model'
-import { exitCodes } from '../exit-codes.ts'
-import { Failure, messageOf, usageError } from '../failure.ts'
-import type { Format } from '../output/output.ts'
-import { type ClientConfigOptions, serviceFetch } from '../security/client-config.ts'
 
 export interface ServiceCallOptions extends ClientConfigOptions {
   /** May include `user:password@`. */

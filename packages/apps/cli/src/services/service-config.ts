@@ -1,5 +1,7 @@
 /** Loads the configuration of a service. Precedence: flags, then environment, then file. */
 import { isIPv6 } from 'node:net'
+import { flagSetting, readProperties, type StartOptions } from '@naru/cli-kit'
+import { bootstrapOf, clientConfig } from '@naru/cli-kit/client'
 import type { Setting } from '@naru/model'
 import {
   environmentSettings,
@@ -7,9 +9,6 @@ import {
   resolveConfig,
   type ServiceDefinition,
 } from '@naru/service-kit'
-import { bootstrapOf } from '../connection.ts'
-import { clientConfig } from '../security/client-config.ts'
-import { flagSetting, readProperties, type StartOptions } from '../settings.ts'
 
 export interface ServiceStartOptions extends StartOptions {
   readonly bootstrap?: string

@@ -1,16 +1,15 @@
 import { extname } from 'node:path'
+import { pluralize } from '@naru/base'
+import { resolveUserPath, usageError, warn } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { SqlError } from '@naru/sql/errors'
 import type { LoadProgress } from '@naru/sql-batch'
-import { type ConnectionOptions, withClient } from '../connection.ts'
-import { usageError } from '../failure.ts'
 import { installOptionalPackages } from '../optional-packages.ts'
-import { pluralize, warn } from '../output/style.ts'
 import {
   connectRegistry,
   hasRegistry,
   type RegistryOptions,
 } from '../schemas/registry-connection.ts'
-import { resolveUserPath } from '../working-directory.ts'
 import type { ResultPrinter, SqlEngine } from './engine.ts'
 import { rejection } from './server-connection.ts'
 

@@ -1,5 +1,5 @@
 /** Presents the elements of a `/ksql` response. */
-import { warn } from '../output/style.ts'
+import { warn } from '@naru/cli-kit'
 import type { ResultPrinter } from './engine.ts'
 
 interface TypeDescription {

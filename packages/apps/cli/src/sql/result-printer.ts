@@ -1,5 +1,5 @@
-import { escapeText, print } from '../output/output.ts'
-import { pluralize, printHint, styled, successLine } from '../output/style.ts'
+import { pluralize } from '@naru/base'
+import { escapeText, print, printHint, styled, successLine } from '@naru/cli-kit'
 import type { ResultPrinter, ResultSet, Rows } from './engine.ts'
 
 export const sqlFormats = ['table', 'json', 'csv'] as const

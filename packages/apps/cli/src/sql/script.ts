@@ -1,9 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { text } from 'node:stream/consumers'
-import { exitCodes } from '../exit-codes.ts'
-import { messageOf, usageError } from '../failure.ts'
-import { interruptSignal } from '../terminal/interruption.ts'
-import { resolveUserPath } from '../working-directory.ts'
+import { exitCodes, interruptSignal, messageOf, resolveUserPath, usageError } from '@naru/cli-kit'
 import type { SqlEngine } from './engine.ts'
 import { scriptStatements } from './statements.ts'
 

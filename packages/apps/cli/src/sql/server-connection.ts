@@ -1,7 +1,6 @@
 /** ksqlDB's REST API. The global `fetch` would time out an idle push query. */
-import { exitCodes } from '../exit-codes.ts'
-import { Failure, messageOf, usageError } from '../failure.ts'
-import { type ClientConfigOptions, serviceFetch } from '../security/client-config.ts'
+import { exitCodes, Failure, messageOf, usageError } from '@naru/cli-kit'
+import { type ClientConfigOptions, serviceFetch } from '@naru/cli-kit/client'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 

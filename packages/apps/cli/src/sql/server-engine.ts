@@ -1,5 +1,4 @@
-import { Failure } from '../failure.ts'
-import { print } from '../output/output.ts'
+import { Failure, print } from '@naru/cli-kit'
 import type { ResultPrinter, Rows, SqlEngine } from './engine.ts'
 import { type Entity, printEntity } from './entities.ts'
 import { parseExactly, type ServerConnection } from './server-connection.ts'

@@ -1,9 +1,15 @@
 /** Renders `naru top` for the screen and as JSON. */
 
-import type { BrokerStats, ClusterSample, ClusterSnapshot, TopicStats } from '@naru/monitoring'
-import { healthChecks, healthSummary, isHealthy } from '@naru/monitoring'
-import { jsonItem, table, type View } from '../output/output.ts'
-import { styled } from '../output/style.ts'
+import { jsonItem, styled, table, type View } from '@naru/cli-kit'
+import {
+  type BrokerStats,
+  type ClusterSample,
+  type ClusterSnapshot,
+  healthChecks,
+  healthSummary,
+  isHealthy,
+  type TopicStats,
+} from '@naru/monitoring'
 
 const brokerView: View<BrokerStats> = {
   kind: 'BrokerStats',

@@ -1,6 +1,7 @@
 /** Connect workers that run one connector, with the same converters. */
 import { join } from 'node:path'
-import { entryPoint, Failure } from '@naru/cli/toolkit'
+import { entryPoint } from '@naru/cli/toolkit'
+import { Failure } from '@naru/cli-kit'
 import { serviceFlags } from '@naru/platform/v8-flags'
 import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'

@@ -1,6 +1,6 @@
 /** Compares PostgresSource with Debezium, each in its own Connect worker, on a temporary broker. */
 import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli/toolkit'
+import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
 import pg from 'pg'
 import { measureBacklog } from '../backlog.ts'

@@ -2,14 +2,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import {
-  type ConnectionOptions,
-  interruptSignal,
-  printHint,
-  printRows,
-  type View,
-  withClient,
-} from '@naru/cli/toolkit'
+import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
 import { benchTarget } from '../bench-options.ts'
 import { median } from '../bench-stats.ts'

@@ -1,4 +1,5 @@
-import { requireTopic, usageError } from '@naru/cli/toolkit'
+import { usageError } from '@naru/cli-kit'
+import { requireTopic } from '@naru/cli-kit/client'
 import { type BenchContext, createBenchContext, withNewTopic } from '../bench-context.ts'
 import type { WriteOptions } from '../bench-options.ts'
 import { benchView } from '../bench-report.ts'

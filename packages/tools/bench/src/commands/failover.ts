@@ -1,4 +1,4 @@
-import { type Format, printRows } from '@naru/cli/toolkit'
+import { type Format, printRows } from '@naru/cli-kit'
 import { type KillOptions, measureKillStalls } from '../broker-kills.ts'
 import { stallView } from '../stall-report.ts'
 import { observeStalls, type WatchOptions } from '../watched-cluster.ts'

@@ -1,13 +1,7 @@
 /** Compares mirror workers with MirrorMaker 2, copying a backlog between two temporary brokers. */
 import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import {
-  entryPoint,
-  type Format,
-  interruptSignal,
-  printHint,
-  printRows,
-  type View,
-} from '@naru/cli/toolkit'
+import { entryPoint } from '@naru/cli/toolkit'
+import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
 import { serviceFlags } from '@naru/platform/v8-flags'
 import { type CompressionType, encodeBatch } from '@naru/records'

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { entryPoint, Failure, type Format, printRows, quantile, type View } from '@naru/cli/toolkit'
+import { entryPoint } from '@naru/cli/toolkit'
+import { Failure, type Format, printRows, quantile, type View } from '@naru/cli-kit'
 
 interface PlatformOptions {
   readonly port: number

@@ -4,14 +4,8 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import {
-  type ConnectionOptions,
-  interruptSignal,
-  printHint,
-  printRows,
-  type View,
-  withClient,
-} from '@naru/cli/toolkit'
+import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
 import { benchTarget } from '../bench-options.ts'
 import { median } from '../bench-stats.ts'

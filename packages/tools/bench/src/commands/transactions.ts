@@ -1,13 +1,7 @@
 /** Measures small transactions with kafkajs, which uses the protocol before KIP-890. */
 import { randomBytes } from 'node:crypto'
-import {
-  interruptSignal,
-  printHint,
-  printRows,
-  quantile,
-  type View,
-  withClient,
-} from '@naru/cli/toolkit'
+import { interruptSignal, printHint, printRows, quantile, type View } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
 import kafkajs, { type Producer } from 'kafkajs'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
 import { type BenchOptions, benchTargets, roundsOf } from '../bench-options.ts'

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Failure } from '@naru/cli-kit'
 import type { Client } from '@naru/client'
 import type { BrokerControl } from '../../dev/broker-control.ts'
-import { Failure } from '../../failure.ts'
 import type { Bank } from './bank.ts'
 import { transactionalIdOf } from './ledger.ts'
 import { recoveryTimeoutMs, type SupervisedProcessor } from './supervised-processor.ts'

@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '@naru/base'
 import { NaruError } from '@naru/client'
+import { foregroundClock } from '@naru/platform'
 
 const pollIntervalMs = 500
 const outageTimeoutMs = 120_000
@@ -7,17 +8,18 @@ const outageTimeoutMs = 120_000
 export const metadataDelayMs = 5_000
 
 export function nextPoll(): Promise<void> {
-  return sleep(pollIntervalMs)
+  return sleep(foregroundClock, pollIntervalMs)
 }
 
 /** Repeats an idempotent step while brokers or the controller fail over. */
 export async function withRetries<T>(step: () => Promise<T>): Promise<T> {
-  const deadline = performance.now() + outageTimeoutMs
+  const deadline = foregroundClock.monotonic() + outageTimeoutMs
   for (;;) {
     try {
       return await step()
     } catch (error) {
-      if (!NaruError.is(error) || !error.isRetriable || performance.now() > deadline) throw error
+      if (!NaruError.is(error) || !error.isRetriable || foregroundClock.monotonic() > deadline)
+        throw error
       await nextPoll()
     }
   }
@@ -28,9 +30,9 @@ export async function findPersistent<T>(
   find: () => Promise<T | undefined>,
   timeoutMs: number,
 ): Promise<T | undefined> {
-  const deadline = performance.now() + timeoutMs
+  const deadline = foregroundClock.monotonic() + timeoutMs
   for (;;) {
-    const isLastAttempt = performance.now() > deadline
+    const isLastAttempt = foregroundClock.monotonic() > deadline
     const found = await withRetries(find)
     if (found === undefined || isLastAttempt) return found
     await nextPoll()

@@ -1,7 +1,8 @@
 import { formatAddress, NaruError, type NaruErrorCode } from '@naru/client'
 import type { NaruErrorName } from '@naru/model'
-import { exitCodes } from './exit-codes.ts'
-import { Failure } from './failure.ts'
+import { ScalingError } from '@naru/scaling/error'
+import { exitCodes } from '../exit-codes.ts'
+import { Failure } from '../failure.ts'
 
 const exitCodeByError: Partial<Record<NaruErrorCode, number>> = {
   NARU_INVALID: exitCodes.usage,
@@ -21,11 +22,16 @@ const reasons: Record<Exclude<NaruErrorCode, 'NARU_BROKER'>, NaruErrorName> = {
   NARU_OVERLOADED: 'OVERLOADED',
 }
 
-/** Maps a client error to a "Cannot `operation`" failure. Other errors are returned unchanged. */
+/**
+ * Maps a client error to a "Cannot `operation`" failure, and a `ScalingError` to a failure with its
+ * own message. Other errors are returned unchanged.
+ */
 export function clientFailure(
   error: unknown,
   { operation, bootstrap }: { operation: string; bootstrap: Bootstrap },
 ): unknown {
+  if (error instanceof ScalingError)
+    return new Failure(error.reason, error.message, { hint: error.hint, cause: error })
   if (!NaruError.is(error)) return error
   const isTimeout = error.kafka?.name === 'REQUEST_TIMED_OUT'
   const exitCode = isTimeout

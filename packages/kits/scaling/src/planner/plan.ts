@@ -2,10 +2,10 @@
  * Plans partition moves. Pure and deterministic. The priorities are, in order: the replication
  * factor, racks, replicas per broker, bytes per broker, and leaders per broker.
  */
+
+import { formatBytes, pluralize } from '@naru/base'
 import { byPartition, formatPartition, type TopicPartition } from '@naru/client'
-import { Failure } from '../../failure.ts'
-import { formatBytes } from '../../output/format-bytes.ts'
-import { pluralize } from '../../output/style.ts'
+import { ScalingError } from '../scaling-error.ts'
 import { balanceBytes } from './balance-bytes.ts'
 import { balanceCounts } from './balance-counts.ts'
 import {
@@ -53,7 +53,7 @@ export interface Plan {
   readonly brokers: readonly BrokerChange[]
 }
 
-/** Throws a `Failure` if the goal cannot keep the replication factor or does not fit the disks. */
+/** Throws a `ScalingError` if the goal cannot keep the replication factor or does not fit the disks. */
 export function planMoves(cluster: ClusterLoad, goal: Goal): Plan {
   const leaving = goal.kind === 'decommission' ? goal.nodeIds : []
   const layout = new Layout({
@@ -188,7 +188,7 @@ function largestFirst(partitions: readonly PlannedPartition[]): PlannedPartition
 function checkOnline(partition: PlannedPartition): void {
   if (isOnline(partition)) return
   const name = formatPartition(partition.current)
-  throw new Failure(
+  throw new ScalingError(
     'PLAN_REJECTED',
     `Partition ${name} cannot be reassigned while it has no leader`,
     {
@@ -210,7 +210,7 @@ function checkRacks(layout: Layout): void {
       )
       if (better === undefined) continue
       const message = `Partition ${formatPartition(current)} needs a replica in the rack of broker ${better.nodeId}, which is fenced`
-      throw new Failure('PLAN_REJECTED', message, { hint: downHint(better) })
+      throw new ScalingError('PLAN_REJECTED', message, { hint: downHint(better) })
     }
   }
 }
@@ -222,7 +222,7 @@ function downHint({ nodeId }: PlannedBroker): string {
 function checkDiskSpace({ nodeId, incomingBytes, freeBytes }: PlannedBroker): void {
   if (incomingBytes <= freeBytes) return
   const message = `Broker ${nodeId} would receive ${formatBytes(incomingBytes)}, but has room for ${formatBytes(freeBytes)}`
-  throw new Failure('PLAN_REJECTED', message, {
+  throw new ScalingError('PLAN_REJECTED', message, {
     hint: 'Add disk space or brokers, or lower the retention of large topics',
   })
 }
@@ -231,11 +231,11 @@ function tooFewBrokers(
   { eligible, brokers }: Layout,
   { current }: PlannedPartition,
   { factor, hint }: { factor: number; hint: string },
-): Failure {
+): ScalingError {
   const message = `Partition ${formatPartition(current)} needs ${pluralize(factor, 'replica')}, but only ${pluralize(eligible.length, 'broker')} can receive replicas`
   const down = [...brokers.values()].filter(({ isDown }) => isDown)
   const isTemporary = down[0] !== undefined && eligible.length + down.length >= factor
-  return new Failure('PLAN_REJECTED', message, {
+  return new ScalingError('PLAN_REJECTED', message, {
     hint: isTemporary ? downHint(down[0] as PlannedBroker) : hint,
   })
 }

@@ -1,5 +1,5 @@
 /** Plans how departing brokers hand over their votes in the metadata quorum. */
-import { Failure } from '../../failure.ts'
+import { ScalingError } from '../scaling-error.ts'
 
 export interface QuorumNode {
   readonly nodeId: number
@@ -26,7 +26,7 @@ export interface VoterPlan {
  * the largest odd number, because an even quorum tolerates no more failures than one voter fewer,
  * and so that a new process can resume after any step.
  *
- * Throws a `Failure` if a step would leave no live majority.
+ * Throws a `ScalingError` if a step would leave no live majority.
  */
 export function planVoterChanges(
   quorum: { readonly voters: readonly QuorumNode[]; readonly observers: readonly QuorumNode[] },
@@ -71,7 +71,7 @@ function checkMajority(voters: readonly QuorumNode[], removed: QuorumNode): void
   const alive = voters.filter(({ isAlive }) => isAlive).length
   if (2 * alive > voters.length) return
   const message = `Without voter ${removed.nodeId} the quorum has no majority: ${alive} of ${voters.length} voters would be alive`
-  throw new Failure('PLAN_REJECTED', message, {
+  throw new ScalingError('PLAN_REJECTED', message, {
     hint: 'Start the voters that are down, or add a broker',
   })
 }

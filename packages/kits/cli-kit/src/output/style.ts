@@ -1,8 +1,6 @@
 /** Terminal styling. Node enables color based on NO_COLOR, FORCE_COLOR and TTY detection. */
 import { styleText } from 'node:util'
 
-export { pluralize } from '@naru/base'
-
 export function styled(style: 'bold' | 'dim' | 'green' | 'yellow', text: string): string {
   return styleText(style, text, { stream: process.stdout })
 }

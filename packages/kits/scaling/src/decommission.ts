@@ -1,18 +1,33 @@
 /** The steps of a decommission other than the moves. Each can be repeated. */
+
+import { pluralize } from '@naru/base'
 import { type Admin, formatPartition, NaruError, type QuorumReplica } from '@naru/client'
 import { cordonKey } from '@naru/model'
-import { Failure } from '../failure.ts'
-import { pluralize, warn } from '../output/style.ts'
 import { isCordoned } from './cluster-load.ts'
 import type { Plan } from './planner/plan.ts'
 import { planVoterChanges, type QuorumNode, type VoterPlan } from './planner/voter-changes.ts'
 import { findPersistent, nextPoll, withRetries } from './retry.ts'
-import type { ScalingCommand } from './scaling-command.ts'
+import { ScalingError } from './scaling-error.ts'
 
 const deletionTimeoutMs = 60_000
 
-/** Skips fenced brokers, which cannot be configured and receive no new partitions anyway. */
-export function setCordon(admin: Admin, nodeIds: readonly number[], isOn: boolean): Promise<void> {
+export interface DrainSteps {
+  /** Plans the decommission from the current state of the cluster. */
+  plan(): Promise<Plan>
+  /** Starts the moves. Resolves to true once they have finished, or to false without waiting. */
+  execute(plan: Plan): Promise<boolean>
+  readonly warn: (text: string) => void
+}
+
+/**
+ * Skips fenced brokers, which cannot be configured and receive no new partitions anyway. Calls
+ * `warn` for each cordon of single directories that it replaces.
+ */
+export function setCordon(
+  admin: Admin,
+  nodeIds: readonly number[],
+  { isOn, warn }: { readonly isOn: boolean; readonly warn: (text: string) => void },
+): Promise<void> {
   return withRetries(async () => {
     for (const nodeId of await liveBrokers(admin, nodeIds)) {
       const resource = { kind: 'broker', name: String(nodeId) } as const
@@ -27,23 +42,23 @@ export function setCordon(admin: Admin, nodeIds: readonly number[], isOn: boolea
 }
 
 /**
- * Cordons the brokers and moves their replicas. Returns the first plan, or undefined if the command
+ * Cordons the brokers and moves their replicas. Returns the first plan, or undefined if `execute`
  * does not wait. Repeats, because a concurrent command may overwrite a move, and a broker that was
  * fenced may return without a cordon and receive partitions.
  */
 export async function drain(
   admin: Admin,
-  command: Pick<ScalingCommand, 'plan' | 'execute'>,
+  steps: DrainSteps,
   nodeIds: readonly number[],
 ): Promise<Plan | undefined> {
   let first: Plan | undefined
   do {
-    await setCordon(admin, nodeIds, true)
+    await setCordon(admin, nodeIds, { isOn: true, warn: steps.warn })
     // Partitions may have been created between the previous plan and the cordon.
-    const plan = await command.plan()
+    const plan = await steps.plan()
     first ??= plan
-    if (!(await command.execute(plan))) return undefined
-  } while ((await command.plan()).moves.length > 0)
+    if (!(await steps.execute(plan))) return undefined
+  } while ((await steps.plan()).moves.length > 0)
   return first
 }
 
@@ -67,7 +82,7 @@ export async function checkDrained(
   }, timeoutMs)
   if (remaining === undefined) return
   const message = `Broker ${remaining.nodeId} still has a replica of ${formatPartition(remaining.partition)}`
-  throw new Failure('NOT_DRAINED', message)
+  throw new ScalingError('NOT_DRAINED', message)
 }
 
 export function fetchVoterPlan(
@@ -106,7 +121,7 @@ export function fetchVoterPlan(
 
 /**
  * Plans again before each change, since the outcome of the previous one may be unknown. Throws a
- * `Failure` instead of leaving fewer voters than the `reviewed` plan, which may be hours old.
+ * `ScalingError` instead of leaving fewer voters than the `reviewed` plan, which may be hours old.
  */
 export async function handOverVotes(
   admin: Admin,
@@ -123,7 +138,7 @@ export async function handOverVotes(
       const message = `The quorum would shrink to ${pluralize(finalSize, 'voter')} instead of keeping ${targetSize}: no observer is left to take over`
       const hint =
         'Add a broker and run the command again, or run it again to accept the smaller quorum'
-      throw new Failure('PLAN_REJECTED', message, { hint })
+      throw new ScalingError('PLAN_REJECTED', message, { hint })
     }
     const { cluster } = admin
     // Another command may have made the same change.

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline'
-import type { ChangeOptions } from '../connection.ts'
+import type { ChangeOptions } from '../client/connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
 

@@ -1,20 +1,17 @@
 import type { Admin } from '@naru/client'
 import { expect, it, vi } from 'vitest'
-import { warn } from '../output/style.ts'
 import { setCordon } from './decommission.ts'
-
-vi.mock('../output/style.ts')
 
 it.each([
   { value: '/disks/b', warnings: [[expect.stringContaining('cordon of /disks/b')]] },
   { value: '*', warnings: [] },
   { value: '', warnings: [] },
 ])('warns only if it replaces a directory cordon: "$value"', async ({ value, warnings }) => {
-  vi.mocked(warn).mockClear()
+  const warn = vi.fn()
   const admin = {
     cluster: { describe: async () => ({ brokers: [{ nodeId: 1, isFenced: false }] }) },
     configs: { describe: async () => [{ value }], alter: async () => {} },
   } as unknown as Admin
-  await setCordon(admin, [1], true)
-  expect(vi.mocked(warn).mock.calls).toEqual(warnings)
+  await setCordon(admin, [1], { isOn: true, warn })
+  expect(warn.mock.calls).toEqual(warnings)
 })

@@ -1,9 +1,7 @@
 /** The output that the scaling commands share. */
-import { formatBytes } from '../output/format-bytes.ts'
+import { formatBytes, pluralize } from '@naru/base'
+import type { BrokerChange, BrokerTotals, Move, Plan, Progress } from '@naru/scaling'
 import { type Field, type Format, jsonItem, parts, table, type View } from '../output/output.ts'
-import { pluralize } from '../output/style.ts'
-import type { Progress } from './moves.ts'
-import type { BrokerChange, BrokerTotals, Move, Plan } from './planner/plan.ts'
 
 const progressIntervalMs = 5_000
 

@@ -15,9 +15,9 @@ import {
   kafkaErrors,
   reassignmentThrottleKey,
 } from '@naru/model'
-import { Failure } from '../failure.ts'
 import type { Goal, Move } from './planner/plan.ts'
 import { findPersistent, metadataDelayMs, nextPoll, withRetries } from './retry.ts'
+import { ScalingError } from './scaling-error.ts'
 
 export interface Progress {
   readonly ongoing: readonly ReassignmentView[]
@@ -79,7 +79,7 @@ export async function finishMoves(
     })
   }, metadataDelayMs)
   if (unreached !== undefined) {
-    throw new Failure(
+    throw new ScalingError(
       'MOVES_CANCELLED',
       `The move of ${formatPartition(unreached)} was cancelled or replaced`,
     )
@@ -88,9 +88,13 @@ export async function finishMoves(
   if (goal.kind === 'replicationFactor') {
     const remaining = await withRetries(() => admin.partitions.list([goal.topic]))
     if (remaining.length === 0)
-      throw new Failure('MOVES_CANCELLED', `Topic ${goal.topic} was deleted during the moves`, {
-        hint: '`naru topic list` lists the existing topics',
-      })
+      throw new ScalingError(
+        'MOVES_CANCELLED',
+        `Topic ${goal.topic} was deleted during the moves`,
+        {
+          hint: '`naru topic list` lists the existing topics',
+        },
+      )
   }
   await electPreferred(admin, (name) => goal.kind === 'rebalance' || targets.has(name))
 }

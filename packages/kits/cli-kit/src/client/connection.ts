@@ -1,10 +1,10 @@
 import { brokerError, type Client, connect, type TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
+import type { Format } from '../output/output.ts'
+import { suggestion } from '../suggestion.ts'
+import { type ClientConfigOptions, clientConfig } from './client-config.ts'
 import { type Bootstrap, clientFailure } from './client-failure.ts'
-import type { Format } from './output/output.ts'
-import { type ClientConfigOptions, clientConfig } from './security/client-config.ts'
-import { suggestion } from './suggestion.ts'
 
 export interface ConnectionOptions extends ClientConfigOptions {
   readonly bootstrap?: string

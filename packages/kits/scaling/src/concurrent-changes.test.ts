@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest'
 import { fetchClusterLoad } from './cluster-load.ts'
 import { drain, fetchVoterPlan, handOverVotes, unregisterWhenStopped } from './decommission.ts'
 import { cancelMoves, finishMoves } from './moves.ts'
-import { ScalingCommand } from './scaling-command.ts'
+import { planMoves } from './planner/plan.ts'
 
 vi.mock('./retry.ts', () => ({
   metadataDelayMs: 0,
@@ -59,19 +59,6 @@ it('plans from the target of a move that ends while the cluster is read', async 
   expect((await fetchClusterLoad(admin)).partitions).toMatchObject([{ replicas: move.target }])
 })
 
-it('does not undo a change of the replication factor made during the prompt', async () => {
-  const { admin, state, requested } = setUp([1, 2])
-  const options = { format: 'name', wait: false } as ConstructorParameters<typeof ScalingCommand>[2]
-  const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds: [1] }, options)
-  vi.spyOn(command, 'report').mockResolvedValue()
-  vi.spyOn(command, 'review').mockImplementation(async () => {
-    state.replicas = [1, 2, 3]
-    return true
-  })
-  await command.run('')
-  expect(requested().map((replicas) => replicas?.toSorted())).toEqual([[2, 3, 4]])
-})
-
 it('does not reassign to the union of replicas that a cancelled move still shows', async () => {
   const { admin, requested } = setUp([4, 2, 3, 1])
   await cancelMoves(admin, [move])
@@ -96,17 +83,17 @@ it('fails a change of the replication factor if the topic was deleted', async ()
 it('drains again if a concurrent decommission has overwritten a move', async () => {
   const { admin, state } = setUp([1, 2])
   Object.assign(admin.configs, { alter: async () => {} })
-  const options = { format: 'name' } as ConstructorParameters<typeof ScalingCommand>[2]
-  const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds: [1] }, options)
+  const plan = async () =>
+    planMoves(await fetchClusterLoad(admin), { kind: 'decommission', nodeIds: [1] })
   const outcomes = [
     [1, 3],
     [4, 3],
   ]
-  vi.spyOn(command, 'execute').mockImplementation(async () => {
+  const execute = async () => {
     state.replicas = outcomes.shift() ?? []
     return true
-  })
-  await drain(admin, command, [1])
+  }
+  await drain(admin, { plan, execute, warn: () => {} }, [1])
   expect(state.replicas).toEqual([4, 3])
 })
 

@@ -1,0 +1,16 @@
+export {
+  type ClientConfig,
+  type ClientConfigOptions,
+  clientConfig,
+  serviceFetch,
+} from './client-config.ts'
+export { type Bootstrap, clientFailure } from './client-failure.ts'
+export {
+  bootstrapOf,
+  type ChangeOptions,
+  type ConnectionOptions,
+  checkPartition,
+  requireTopic,
+  unknownTopicHint,
+  withClient,
+} from './connection.ts'
