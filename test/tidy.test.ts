@@ -31,7 +31,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
 /** Imported on demand and not declared, because npm would then always install them. */
 const optionalImports = ['@naru/sql-batch']
 /** The packages of `common` that perform I/O or load libraries. */
-const impureCommon = ['platform', 'proto', 'schemas']
+const impureCommon = ['async', 'platform', 'proto', 'schemas']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],

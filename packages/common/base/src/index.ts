@@ -1,6 +1,7 @@
 export { abortable } from './abortable.ts'
 export { AdaptiveTimeout } from './adaptive-timeout.ts'
 export { AssertionError, assert, crashOnAssertion } from './assert.ts'
+export { type BackoffPolicy, backoffMs } from './backoff.ts'
 export { clamp, max, min } from './bigints.ts'
 export { firstIndexWhere } from './binary-search.ts'
 export { BufferPool } from './buffer-pool.ts'

@@ -1,0 +1,7 @@
+export { default as pLimit } from 'p-limit'
+export { abortable, unlessAborted } from './abortable.ts'
+export { Backoff, type RetryOptions, retry } from './backoff.ts'
+export { KeyedQueue } from './keyed-queue.ts'
+export { mapConcurrently } from './map-concurrently.ts'
+export { Semaphore } from './semaphore.ts'
+export { SerialQueue } from './serial-queue.ts'
