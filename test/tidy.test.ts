@@ -31,7 +31,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
 /** Imported on demand and not declared, because npm would then always install them. */
 const optionalImports = ['@naru/sql-batch']
 /** The packages of `common` that perform I/O or load libraries. */
-const impureCommon = ['async', 'platform', 'proto', 'schemas']
+const impureCommon = ['async', 'platform', 'proto', 'runtime', 'schemas']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
@@ -155,7 +155,11 @@ describe('test components', () => {
 
 describe('purity', () => {
   const isImpure = ({ group, name }: Workspace) =>
-    name === 'platform' || name === 'cli-kit' || group === 'apps' || group === 'tools'
+    name === 'platform' ||
+    name === 'runtime' ||
+    name === 'cli-kit' ||
+    group === 'apps' ||
+    group === 'tools'
 
   it('injects time, randomness and timers', () => {
     const calls =
@@ -163,7 +167,7 @@ describe('purity', () => {
     expect(offenders(calls, isImpure)).toEqual([])
   })
 
-  it('uses process only in platform, cli-kit, apps and tools', () => {
+  it('uses process only in platform, runtime, cli-kit, apps and tools', () => {
     expect(offenders(/\bprocess\./, isImpure)).toEqual([])
   })
 
@@ -190,7 +194,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(ci-summary|generate-docs|pack|test-component)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
+      /\/(index|internal|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(ci-summary|generate-docs|pack|test-component)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
     const imported = new Set(
       files.flatMap((file) =>
         importsOf(file.text)

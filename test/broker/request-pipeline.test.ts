@@ -1,4 +1,5 @@
 // Two brokers in this process, with an interceptor that records and denies requests.
+
 import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +8,8 @@ import { status } from '@grpc/grpc-js'
 import { silentLogger } from '@naru/base'
 import { type Broker, resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
-import { buildBatch, type Client, connect } from '@naru/client'
+import { type Client, connect } from '@naru/client'
+import { batchApi, buildBatch } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import {
   anonymous,
@@ -192,7 +194,7 @@ it('a batch whose sequence derives from the key alone is still deduplicated', as
   const identity = identityOfKey(createHash('sha256').update('old').digest())
   const record = { key: null, value: Buffer.from('a'), headers: [], timestamp: BigInt(Date.now()) }
   const batch = await buildBatch([record], { compression: 'none', ...identity })
-  const offset = await client.writeBatch({ topic: 't', partition: 0 }, { records: batch })
+  const offset = await client[batchApi].writeBatch({ topic: 't', partition: 0 }, { records: batch })
   const retried = await produce(anonymous.replace('User:', ''), {
     idempotencyKey: 'old',
     partition: 0,

@@ -1,7 +1,9 @@
 // Mirrors between two Naru clusters. test/mirror/kafka.test.ts covers Apache Kafka.
+
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Acl, type Client, connect } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { encodeBatch } from '@naru/records'
 import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -207,7 +209,7 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     const filler = source.producer({ lingerMs: 200 })
     await eventually('the abort marker is removed', async () => {
       await filler.send({ topic, key: 'filler', value: '' })
-      const batches = await source.fetchBatches({ topic, partition: 0, offset: 5n })
+      const batches = await source[batchApi].fetchBatches({ topic, partition: 0, offset: 5n })
       return batches.readBigInt64BE(0) === 7n || undefined
     })
     await source.admin.alterTopicConfigs(topic, { 'max.compaction.lag.ms': undefined })
@@ -546,10 +548,12 @@ it('logs in to secured clusters, and serves only administrators', {
   await using writer = await connectAs('writer', bootstrap)
   const batch = encodeBatch([{ key: null, value: null, headers: [], timestamp: 1n }])
   const denied = 'CLUSTER_AUTHORIZATION_FAILED'
-  await expect(writer.writeMirrored({ topic: 'copy', partition: 0 }, batch)).rejects.toThrow(denied)
+  await expect(
+    writer[batchApi].writeMirrored({ topic: 'copy', partition: 0 }, batch),
+  ).rejects.toThrow(denied)
   const promoting = { 'naru.mirror.state': 'promoting' }
   await expect(writer.admin.alterTopicConfigs('copy', promoting)).rejects.toThrow(denied)
-  await root.writeMirrored({ topic: 'copy', partition: 0 }, batch)
+  await root[batchApi].writeMirrored({ topic: 'copy', partition: 0 }, batch)
 })
 
 it('copies ACLs and quotas in both directions, and names the users that it cannot', {

@@ -1,7 +1,7 @@
 /** One incarnation of a broker or service process, from spawn to exit. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { throughputFlags } from '@naru/platform/v8-flags'
+import { throughputFlags } from '@naru/runtime/v8-flags'
 import { eventually } from './eventually.ts'
 import { root } from './sources.ts'
 

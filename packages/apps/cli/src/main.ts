@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { relaunchWithFlags, serviceFlags, throughputFlags } from '@naru/platform/v8-flags'
+import { relaunchWithFlags, serviceFlags, throughputFlags } from '@naru/runtime/v8-flags'
 import { services } from './services/service-table.ts'
 
 const { positionals } = parseArgs({ options: { color: { type: 'string' } }, strict: false })

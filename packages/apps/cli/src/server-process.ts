@@ -1,6 +1,7 @@
 /** Logging and signal handling of a process that runs a broker or a service. */
 import type { Logger } from '@naru/base'
-import { createPinoLogger, keepAlive } from '@naru/platform'
+import { keepAlive } from '@naru/platform'
+import { createPinoLogger } from '@naru/runtime'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
 const orphanTimeoutMs = 35_000

@@ -1,6 +1,8 @@
 /** Reads and compares the logs of either cluster. */
+
 import { crc32c } from '@naru/base'
 import type { Client, Position, TopicPartition } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
 import { type Mirror, partitionsOf } from './mirror.ts'
 import { type Link, partitionKey } from './store.ts'
@@ -39,7 +41,7 @@ export async function batchAt(
   at: TopicPartition,
   offset: bigint,
 ): Promise<Batch | undefined> {
-  const [bytes] = batchesOf(await client.fetchBatches({ ...at, offset }, { maxBytes: 1 }))
+  const [bytes] = batchesOf(await client[batchApi].fetchBatches({ ...at, offset }, { maxBytes: 1 }))
   if (bytes === undefined) return undefined
   const header = readBatchHeader(bytes)
   return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
@@ -53,7 +55,7 @@ export async function* batchesIn(
 ): AsyncGenerator<Batch, undefined> {
   for (let offset = from; offset < to; ) {
     const requested = offset
-    for (const bytes of batchesOf(await client.fetchBatches({ ...at, offset }))) {
+    for (const bytes of batchesOf(await client[batchApi].fetchBatches({ ...at, offset }))) {
       const header = readBatchHeader(bytes)
       if (header.recordCount > 0 && header.baseOffset < to) yield { bytes, header }
       offset = header.lastOffset + 1n

@@ -1,4 +1,5 @@
 import { Sandbox } from '@naru/platform/isolation'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import type { CompatibilityLevel } from '@naru/schemas'
 import {
   addGauge,
@@ -64,7 +65,7 @@ export const schemaRegistry = defineService({
       })
     }
     const election: Election = resources.use(new Election(context, fence))
-    const sandbox = resources.use(new Sandbox<Tasks>({ moduleUrl, clock }))
+    const sandbox = resources.use(new Sandbox<Tasks>({ moduleUrl, clock, nodeFlags: serviceFlags }))
     const registry = new Registry(context, { state, codec, topic, writer, election, sandbox })
     const { clusterId } = await client.admin.cluster.describe()
     await addApi(app, registry, { config, clusterId })

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { type SchemaType, SerializationError, schemaIdOf } from '@naru/serdes'
-import type { Codec } from '@naru/serdes/isolated'
+import type { Codec } from '@naru/serdes/internal/isolated'
 import type { Schemas } from './schemas/schemas.ts'
 
 export const formats = ['binary', 'string', 'json', 'avro', 'jsonschema', 'protobuf'] as const

@@ -1,5 +1,6 @@
 import { type ConfigOf, DataError, defineSink, type SinkRecord } from '@naru/connect-api'
-import { displayText, jsonWriter, type SchemaAndValue } from '@naru/data'
+import { jsonWriter, type SchemaAndValue } from '@naru/data'
+import { displayText } from '@naru/data/internal'
 import rhea, { type EventContext, type Message } from 'rhea'
 import { addressOf, commonKeys, validateUrl } from './config.ts'
 import { AmqpConnection } from './connection.ts'

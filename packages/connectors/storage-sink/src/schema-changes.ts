@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import {
   type DataSchema,
-  memoize,
   type SchemaAndValue,
   schemasEqual,
   stringifyJson,
   type Value,
 } from '@naru/data'
+import { memoize } from '@naru/data/internal'
 
 export type Compatibility = 'none' | 'backward' | 'forward' | 'full'
 

@@ -4,11 +4,11 @@
  */
 import {
   type Admin,
-  brokerError,
   formatPartition,
   type PartitionOutcome,
   type ReassignmentView,
 } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import {
   type KafkaError,
   kafkaErrorByCode,

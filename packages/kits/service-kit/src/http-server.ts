@@ -1,7 +1,7 @@
 import { maxHeaderSize, type ServerOptions } from 'node:http'
 import { fastifySwagger } from '@fastify/swagger'
 import { assert, type Clock, type Logger } from '@naru/base'
-import { addProcessMetrics } from '@naru/platform/metrics'
+import { addProcessMetrics } from '@naru/runtime/metrics'
 import { fastify } from 'fastify'
 import { Histogram, Registry } from 'prom-client'
 import type { ServiceConfig } from './config.ts'

@@ -1,7 +1,7 @@
 import { Admin } from './admin/admin.ts'
+import { BatchApi, batchApi } from './batch-api.ts'
 import type { Cluster } from './cluster.ts'
 import {
-  BatchConsumer,
   type ConsumedBatch,
   type ConsumedRecord,
   type ConsumeOptions,
@@ -10,13 +10,10 @@ import {
   type FetchedRecords,
   type FetchFrom,
   type FetchLimits,
-  type FetchOptions,
-  fetchBatches,
   fetchOnce,
   PartitionConsumer,
   type PartitionConsumerOptions,
 } from './consumer/index.ts'
-import type { Acks } from './encoded-batch.ts'
 import {
   GroupConsumer,
   type GroupConsumerOptions,
@@ -25,16 +22,7 @@ import {
   type GroupProtocol,
 } from './groups/index.ts'
 import { type IsolationLevel, type Position, resolvePosition } from './offsets.ts'
-import type { TopicPartition } from './partition-views.ts'
-import {
-  type Bytes,
-  initProducerId,
-  Producer,
-  type ProducerIdentity,
-  type ProducerOptions,
-  writeBatch,
-  writeMirrored,
-} from './producer/index.ts'
+import { type Bytes, Producer, type ProducerOptions } from './producer/index.ts'
 import type { TopicView } from './topic-view.ts'
 
 /**
@@ -51,6 +39,7 @@ export class Client implements AsyncDisposable {
   )
   #admin: Admin | undefined
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }
@@ -58,6 +47,11 @@ export class Client implements AsyncDisposable {
   get admin(): Admin {
     this.#admin ??= new Admin(this.#cluster)
     return this.#admin
+  }
+
+  /** @internal */
+  get [batchApi](): BatchApi {
+    return new BatchApi(this.#cluster)
   }
 
   /**
@@ -118,14 +112,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Like `fetch`, but returns the undecoded batches, including control batches and those of aborted
-   * transactions. The first batch may start before `from.offset`, and the last may be partial.
-   */
-  async fetchBatches(from: FetchFrom, options: Omit<FetchLimits, 'budget'> = {}): Promise<Buffer> {
-    return (await fetchBatches(this.#cluster, from, options)).batches
-  }
-
-  /**
    * Resolves a position to an offset in each of `partitions` (default: all), keyed by partition. A
    * timestamp after the last record yields the end offset. Relative positions are clamped to the
    * log, but an absolute offset is returned unchecked. Rejects with UNKNOWN_TOPIC_OR_PARTITION if
@@ -157,15 +143,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a consumer of undecoded batches, which the caller must dispose of.
-   *
-   * @throws NaruError with NARU_INVALID for an invalid fetch option.
-   */
-  batchConsumer(options: FetchOptions = {}): BatchConsumer {
-    return new BatchConsumer(this.#cluster, options)
-  }
-
-  /**
    * Creates a group consumer, without any I/O. The options are validated, and the group is joined,
    * when the consumer starts to consume.
    */
@@ -176,31 +153,6 @@ export class Client implements AsyncDisposable {
   /** Creates a member of a group with an application-defined protocol. It joins on `run`. */
   groupMembership(options: GroupMembershipOptions, protocol: GroupProtocol): GroupMembership {
     return new GroupMembership(this.#cluster, options, protocol)
-  }
-
-  /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */
-  initProducerId(): Promise<ProducerIdentity> {
-    return initProducerId(this.#cluster)
-  }
-
-  /**
-   * Writes one encoded batch, and resolves with the offset of its first record. A retry can
-   * duplicate a batch that has no producer id, and concurrent calls are not ordered. On failure,
-   * the error's `outcome` tells whether the batch may have been stored.
-   */
-  writeBatch(
-    target: TopicPartition,
-    batch: { readonly records: Buffer; readonly acks?: Acks },
-  ): Promise<bigint> {
-    return writeBatch(this.#cluster, target, batch)
-  }
-
-  /**
-   * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches,
-   * waits until a partition that is being demoted has committed its last record.
-   */
-  writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
-    return writeMirrored(this.#cluster, target, batches)
   }
 
   /**

@@ -6,11 +6,11 @@ export type {
   ClientQuota,
   QuotaEntity,
 } from '@naru/model'
-export { type AccessDecision, AclAdmin } from './admin/acl-admin.ts'
+export { type AccessDecision, type AclAdmin } from './admin/acl-admin.ts'
 export type { TopicConfigEntry } from './admin/admin.ts'
-export { Admin } from './admin/admin.ts'
+export { type Admin } from './admin/admin.ts'
 export type { FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
-export { ClusterAdmin } from './admin/cluster-admin.ts'
+export { type ClusterAdmin } from './admin/cluster-admin.ts'
 export type {
   BrokerView,
   ClusterView,
@@ -21,17 +21,17 @@ export type {
   QuorumView,
 } from './admin/cluster-views.ts'
 export type { ConfigResource, ConfigView } from './admin/config-admin.ts'
-export { ConfigAdmin } from './admin/config-admin.ts'
+export { type ConfigAdmin } from './admin/config-admin.ts'
 export type { CreateTopicOptions, TopicSize } from './admin/create-topic.ts'
 export type { OffsetReset, PartitionLag, TopicSelection } from './admin/group-admin.ts'
-export { GroupAdmin } from './admin/group-admin.ts'
+export { type GroupAdmin } from './admin/group-admin.ts'
 export type { GroupListing, GroupMemberView, GroupView } from './admin/group-views.ts'
 export {
   type DrainOptions,
-  LogDirectoryAdmin,
+  type LogDirectoryAdmin,
   type ReplicaMove,
 } from './admin/log-directory-admin.ts'
-export { PartitionAdmin } from './admin/partition-admin.ts'
+export { type PartitionAdmin } from './admin/partition-admin.ts'
 export type {
   LastElection,
   LastIsrChange,
@@ -39,7 +39,7 @@ export type {
   ReplicaExplanation,
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
-export { QuotaAdmin } from './admin/quota-admin.ts'
+export { type QuotaAdmin } from './admin/quota-admin.ts'
 export type { ReassignmentView } from './admin/reassignments.ts'
 export type {
   ProducerView,
@@ -49,12 +49,10 @@ export type {
   TransactionView,
 } from './admin/transaction-admin.ts'
 export type { PasswordOptions, UserAdmin, UserView } from './admin/user-admin.ts'
-export { Client } from './client.ts'
+export { type Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
-export { connect, createClient } from './connect.ts'
-export { formatAddress } from './connection/diagnosis.ts'
+export { connect } from './connect.ts'
 export type { PartitionPosition } from './consumer/assignment.ts'
-export type { BatchConsumer, BatchPoll, FetchedBatches } from './consumer/batch-consumer.ts'
 export {
   type BatchRecord,
   type ConsumedBatch,
@@ -64,25 +62,24 @@ export {
 } from './consumer/consumed.ts'
 export type { ConsumeOptions } from './consumer/consumer.ts'
 export {
-  PartitionConsumer,
+  type PartitionConsumer,
   type PartitionConsumerOptions,
   type PartitionStart,
   type PollOptions,
 } from './consumer/partition-consumer.ts'
-export { type Budgeted, type ReadBudget, unlimitedBudget } from './consumer/read-budget.ts'
 export type { Deserializers, FetchOptions, ResetOptions } from './consumer/read-options.ts'
 export type { FetchedRecords, FetchFrom, FetchLimits } from './consumer/single-fetch.ts'
 export type { Acks } from './encoded-batch.ts'
 export type { NaruErrorCode } from './errors.ts'
-export { brokerError, checkErrorCode, NaruError } from './errors.ts'
+export { NaruError } from './errors.ts'
 export type { ClusterEvent } from './events/cluster-events.ts'
 export type { EventsRequest } from './events/event-watch.ts'
 export type { ConsumerGroupMetadata } from './group-metadata.ts'
 export type { AssignorName, Subscriber } from './groups/assignors.ts'
 export type { CommittedOffset, OffsetToCommit } from './groups/committed-offsets.ts'
-export { GroupConsumer } from './groups/group-consumer.ts'
+export { type GroupConsumer } from './groups/group-consumer.ts'
 export type { AssignedPartition, GroupConsumerOptions } from './groups/group-member.ts'
-export { GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
+export { type GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
 export type {
   AssignedGeneration,
   Generation,
@@ -101,21 +98,18 @@ export type { Transformer, TransformOptions } from './groups/transform.ts'
 export type { ClientEvent } from './instrumentation.ts'
 export type { IsolationLevel, Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'
-export { byPartition, formatPartition } from './partition-views.ts'
-export { buildBatch } from './producer/build-batch.ts'
-export { IdempotencyKey, type KeyedBatch } from './producer/idempotency-key.ts'
+export { formatPartition } from './partition-views.ts'
 export { type Partitioner, partitionForKey } from './producer/partitioner.ts'
-export { Producer } from './producer/producer.ts'
+export { type Producer } from './producer/producer.ts'
 export type { ProducerOptions } from './producer/producer-options.ts'
 export type { ProducerRecord, RecordContent, RecordMetadata } from './producer/producer-record.ts'
-export type { ProducerIdentity } from './producer/producer-session.ts'
 export type { RecordSink } from './producer/record-intake.ts'
 export type { Transaction } from './producer/transaction.ts'
 export { TransactionError } from './producer/transaction-error.ts'
 export type { TransactionOffset } from './producer/transaction-requests.ts'
 export { secureFetch } from './security/secure-fetch.ts'
 export type { SaslOptions, SecurityOptions, SslOptions } from './security/security-options.ts'
-export { isSecurityProperty, securityOptions } from './security/security-properties.ts'
+export { securityOptions } from './security/security-properties.ts'
 export type { Deserializer, Serde, SerdeContext, Serializer, SyncSerde } from './serde.ts'
 export { serdes } from './serde.ts'
 export { isUnderReplicated, replicationFactorOf, type TopicView } from './topic-view.ts'

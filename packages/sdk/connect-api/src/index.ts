@@ -1,17 +1,8 @@
 export { abortable, type Clock, type Logger, sleep } from '@naru/base'
 export type { TopicPartition } from '@naru/model'
-export type {
-  ConfigKeys,
-  ConfigOf,
-  ConfigProblem,
-  ConnectorKey,
-  ParsedConfig,
-  RawConfig,
-} from './config.ts'
-export { namesOf, parseConfig, unknownKeys } from './config.ts'
+export type { ConfigKeys, ConfigOf, ConfigProblem, ConnectorKey, RawConfig } from './config.ts'
 export type { ConnectorBase, TaskContext } from './connector.ts'
 export { ConnectError, DataError, RetriableError } from './errors.ts'
-export { parsePositions, stringifyPositions } from './positions.ts'
 export type { ConnectHeader, ConnectRecord, SinkRecord } from './record.ts'
 export type { PartitionOffset, SinkConnector, SinkTask, SinkTaskContext } from './sink.ts'
 export { defineSink } from './sink.ts'

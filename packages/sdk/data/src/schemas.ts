@@ -1,6 +1,6 @@
 /** Operations on schemas. */
 import { Decimal, SchemaError, type Value } from '@naru/serdes'
-import { getOwn, isStruct, maxDigits, memoize } from '@naru/serdes/values'
+import { getOwn, isStruct, maxDigits, memoize } from '@naru/serdes/internal'
 import type { DataSchema, PrimitiveType, SchemaAttributes } from './schema.ts'
 
 const optionalCopy = memoize((schema: DataSchema) => ({ ...schema, optional: true }))

@@ -1,5 +1,5 @@
 /** The endpoints in a broker's registration. */
-import { formatAddress } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import type { BrokerImage } from '@naru/metadata'
 import { grpcListener } from './grpc-listener.ts'
 

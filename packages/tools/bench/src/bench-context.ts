@@ -1,7 +1,8 @@
 /** The topic, partition leaders and broker processes of a benchmark run. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, warn } from '@naru/cli-kit'
-import { type BrokerView, type Client, formatAddress, type TopicView } from '@naru/client'
+import { type BrokerView, type Client, type TopicView } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import type { BenchOptions, BenchTarget } from './bench-options.ts'
 import { type BrokerProcess, findBrokerProcesses } from './broker-processes.ts'
 import { timeoutFailure } from './load.ts'

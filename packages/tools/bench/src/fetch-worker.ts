@@ -1,4 +1,4 @@
-import { checkErrorCode } from '@naru/client'
+import { checkErrorCode } from '@naru/client/internal'
 import { apis, type RequestOf } from '@naru/protocol'
 import { type FetchedPartition, parseFetchResponses } from './fetch-response-parser.ts'
 import { type PreparedConnection, prepare } from './prepared-connection.ts'

@@ -1,4 +1,4 @@
-import { relaunchWithFlags, throughputFlags } from '@naru/platform/v8-flags'
+import { relaunchWithFlags, throughputFlags } from '@naru/runtime/v8-flags'
 
 relaunchWithFlags(throughputFlags)
 

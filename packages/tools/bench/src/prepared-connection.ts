@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { type Address, ByteWriter } from '@naru/base'
 import { Failure } from '@naru/cli-kit'
-import { formatAddress } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import { type Api, writeRequestHeader } from '@naru/protocol'
 import { type Parser, StreamParser } from './stream-parser.ts'
 

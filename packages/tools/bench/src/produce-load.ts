@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { ByteReader } from '@naru/base'
 import { usageError } from '@naru/cli-kit'
-import { checkErrorCode } from '@naru/client'
+import { checkErrorCode } from '@naru/client/internal'
 import { apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
 import type { BenchContext } from './bench-context.ts'

@@ -1,5 +1,5 @@
 import type { View } from '@naru/cli-kit'
-import { formatAddress } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import type { BrokerRow } from '@naru/monitoring'
 
 export const brokerView: View<BrokerRow> = {

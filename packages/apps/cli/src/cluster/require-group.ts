@@ -1,5 +1,6 @@
 import { suggestion } from '@naru/cli-kit'
-import { brokerError, type Client, type GroupView, NaruError } from '@naru/client'
+import { type Client, type GroupView, NaruError } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 
 /** Describes a group. Throws with a spelling suggestion if it does not exist. */

@@ -1,7 +1,8 @@
 import { pluralize } from '@naru/base'
 import { warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { type Admin, brokerError } from '@naru/client'
+import { type Admin } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import {
   checkDrained,

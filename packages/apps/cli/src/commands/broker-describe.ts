@@ -1,13 +1,8 @@
 import { pluralize } from '@naru/base'
 import { type Format, parts, printRows, styled, table, type View } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
-import {
-  brokerError,
-  formatAddress,
-  formatPartition,
-  type TopicPartition,
-  type TopicView,
-} from '@naru/client'
+import { formatPartition, type TopicPartition, type TopicView } from '@naru/client'
+import { brokerError, formatAddress } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { type BrokerRow, brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'

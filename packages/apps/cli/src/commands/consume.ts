@@ -1,13 +1,13 @@
 import { Failure, interruptSignal, printHint, type RowStream, usageError } from '@naru/cli-kit'
 import { checkPartition, requireTopic, withClient } from '@naru/cli-kit/client'
 import {
-  brokerError,
   type Client,
   type ConsumedRecord,
   type GroupRecord,
   type IsolationLevel,
   type TopicView,
 } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import type { OffsetRange } from '../records/offset-range.ts'
 import { recordOutput, recordView } from '../records/record-output.ts'

@@ -1,12 +1,8 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
 import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import {
-  brokerError,
-  type CommittedOffset,
-  formatPartition,
-  type TopicSelection,
-} from '@naru/client'
+import { type CommittedOffset, formatPartition, type TopicSelection } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrorByCode } from '@naru/model'
 import { requireGroup } from '../cluster/require-group.ts'
 

@@ -10,13 +10,13 @@ import {
 } from '@naru/cli-kit'
 import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
 import {
-  brokerError,
   type Client,
   formatPartition,
   type PartitionOutcome,
   type PartitionView,
   type TopicPartition,
 } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { requirePartition } from '../cluster/partition-name.ts'

@@ -1,6 +1,7 @@
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
 import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import { brokerError, type Endpoint, type QuorumView } from '@naru/client'
+import { type Endpoint, type QuorumView } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 
 export interface AddOptions extends ChangeOptions {

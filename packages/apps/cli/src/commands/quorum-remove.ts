@@ -1,7 +1,8 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, usageError, type View } from '@naru/cli-kit'
 import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import { type Admin, brokerError, NaruError, type QuorumView } from '@naru/client'
+import { type Admin, NaruError, type QuorumView } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 
 export interface RemoveOptions extends ChangeOptions {

@@ -1,6 +1,7 @@
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
 import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import { brokerError, NaruError, type QuorumView } from '@naru/client'
+import { NaruError, type QuorumView } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 
 interface Transfer {

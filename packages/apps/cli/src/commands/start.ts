@@ -1,7 +1,7 @@
 import module from 'node:module'
 import { type NodeBrokerOptions, startBroker, toStartupError } from '@naru/broker/node'
 import { exitCodes, Failure, type StartOptions } from '@naru/cli-kit'
-import { startBufferCollector } from '@naru/platform'
+import { startBufferCollector } from '@naru/runtime'
 import { readConfig } from '../broker/read-config.ts'
 import { asStartupFailure } from '../broker/startup-failure.ts'
 import { createLogger, stopRequested } from '../server-process.ts'

@@ -1,5 +1,5 @@
 import { withClient } from '@naru/cli-kit/client'
-import { brokerError } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { passwordView, setPassword, type UserPasswordOptions } from '../security/user-password.ts'
 

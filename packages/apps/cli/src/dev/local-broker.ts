@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { throughputFlags } from '@naru/platform/v8-flags'
+import { throughputFlags } from '@naru/runtime/v8-flags'
 import type { BrokerSpec } from './broker-specs.ts'
 import { ForkedServer, type LaunchOptions } from './forked-server.ts'
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failure, failureText, readProperties } from '@naru/cli-kit'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { installOptionalPackages } from '../optional-packages.ts'
 import { type ServiceEntry, services as serviceTable } from '../services/service-table.ts'
 import { describeExit, errorOutput, type ProcessExit } from './broker-exit.ts'

@@ -1,6 +1,6 @@
 /** The services of a temporary cluster. */
 import { join } from 'node:path'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { services } from '../services/service-table.ts'
 import { ForkedServer, type LaunchOptions } from './forked-server.ts'
 import { installServices, serviceExitFailure } from './local-services.ts'

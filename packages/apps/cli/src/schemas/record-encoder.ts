@@ -2,12 +2,8 @@ import { isUtf8 } from 'node:buffer'
 import { Failure, usageError } from '@naru/cli-kit'
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ProducerRecord } from '@naru/client'
-import {
-  type RecordCodec,
-  SchemaSerializer,
-  SerializationError,
-  type SerializerOptions,
-} from '@naru/serdes'
+import { SchemaSerializer, SerializationError, type SerializerOptions } from '@naru/serdes'
+import { type RecordCodec } from '@naru/serdes/internal'
 import { hasRegistry, type RegistryOptions, withRegistry } from './registry-connection.ts'
 import { readSchema, schemaTypeOf } from './schema-file.ts'
 

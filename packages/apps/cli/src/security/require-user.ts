@@ -1,4 +1,5 @@
-import { brokerError, type Client } from '@naru/client'
+import { type Client } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 
 export async function requireUser({ admin }: Client, user: string, operation: string) {

@@ -1,4 +1,5 @@
-import { type ConfigKeys, type ConfigProblem, parseConfig, type RawConfig } from '@naru/connect-api'
+import { type ConfigKeys, type ConfigProblem, type RawConfig } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
 import type { Converter } from '@naru/data'
 import { converters } from '../plugins/converters.ts'
 import { hasName } from '../plugins/plugins.ts'

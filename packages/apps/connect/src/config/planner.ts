@@ -4,12 +4,11 @@ import {
   type ConfigOf,
   type ConfigProblem,
   ConnectError,
-  parseConfig,
   type RawConfig,
   type SinkConnector,
   type SourceConnector,
-  unknownKeys,
 } from '@naru/connect-api'
+import { parseConfig, unknownKeys } from '@naru/connect-api/internal'
 import type { Connector, Plugins } from '../plugins/plugins.ts'
 import { buildTransforms } from '../transforms/index.ts'
 import {

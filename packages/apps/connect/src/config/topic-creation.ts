@@ -1,5 +1,6 @@
 /** The settings with which a source creates its topics (KIP-158). */
-import { type ConfigKeys, type ConfigProblem, parseConfig, type RawConfig } from '@naru/connect-api'
+import { type ConfigKeys, type ConfigProblem, type RawConfig } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
 import { listOf } from '@naru/model'
 import { entriesUnder, withPrefix } from './connector-keys.ts'
 import { fullMatch, isRegularExpression } from './worker-keys.ts'

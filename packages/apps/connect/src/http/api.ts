@@ -1,5 +1,5 @@
 /** Kafka Connect's REST API. */
-import { parsePositions } from '@naru/connect-api'
+import { parsePositions } from '@naru/connect-api/internal'
 import { abortable, type HttpApp, HttpError } from '@naru/service-kit'
 import { OffsetAdmin } from '../cluster/connector-offsets.ts'
 import { Connectors } from '../cluster/connectors.ts'

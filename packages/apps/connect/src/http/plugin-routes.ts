@@ -2,9 +2,9 @@ import {
   type ConfigKeys,
   type ConnectError,
   type ConnectorKey,
-  namesOf,
   type RawConfig,
 } from '@naru/connect-api'
+import { namesOf } from '@naru/connect-api/internal'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
 import type { Validation } from '../config/planner.ts'
 import { redactConfig } from '../config/secrets.ts'

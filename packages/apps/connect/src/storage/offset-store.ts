@@ -1,11 +1,7 @@
 /** Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. */
 import type { Producer, ProducerRecord } from '@naru/client'
-import {
-  parsePositions,
-  type SourceOffset,
-  type SourcePosition,
-  stringifyPositions,
-} from '@naru/connect-api'
+import { type SourceOffset, type SourcePosition } from '@naru/connect-api'
+import { parsePositions, stringifyPositions } from '@naru/connect-api/internal'
 import { CompactedTopic, type StoreRecord } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
 

@@ -1,11 +1,7 @@
 import type { Clock } from '@naru/base'
 import type { Producer, ProducerRecord, Transaction } from '@naru/client'
-import {
-  ConnectError,
-  type SourceBatch,
-  type SourceOffset,
-  stringifyPositions,
-} from '@naru/connect-api'
+import { ConnectError, type SourceBatch, type SourceOffset } from '@naru/connect-api'
+import { stringifyPositions } from '@naru/connect-api/internal'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { isTransient } from './failures.ts'
 

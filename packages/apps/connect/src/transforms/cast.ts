@@ -5,9 +5,9 @@ import {
   hasType,
   isStruct,
   simpleHeaderConverter,
-  timeCounts,
   type Value,
 } from '@naru/data'
+import { timeCounts } from '@naru/data/internal'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema, retyped } from './structs.ts'

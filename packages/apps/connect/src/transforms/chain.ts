@@ -7,10 +7,9 @@ import {
   ConnectError,
   type ConnectRecord,
   DataError,
-  parseConfig,
   type RawConfig,
-  unknownKeys,
 } from '@naru/connect-api'
+import { parseConfig, unknownKeys } from '@naru/connect-api/internal'
 import { listOf, nearestName } from '@naru/model'
 import { withPrefix } from '../config/connector-keys.ts'
 import {

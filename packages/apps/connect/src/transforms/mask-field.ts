@@ -1,5 +1,6 @@
 import { DataError } from '@naru/connect-api'
-import { type DataSchema, Decimal, hasType, timeCounts, type Value } from '@naru/data'
+import { type DataSchema, Decimal, hasType, type Value } from '@naru/data'
+import { timeCounts } from '@naru/data/internal'
 import { castValue, isCastTarget } from './cast.ts'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants } from './plugin.ts'

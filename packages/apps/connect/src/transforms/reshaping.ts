@@ -1,15 +1,7 @@
 /** The transformations that add, remove, rename and move fields. */
 import { type ConnectRecord, DataError } from '@naru/connect-api'
-import {
-  type DataSchema,
-  type Field,
-  isStruct,
-  memoize,
-  optional,
-  setOwn,
-  Temporal,
-  type Value,
-} from '@naru/data'
+import { type DataSchema, type Field, isStruct, optional, Temporal, type Value } from '@naru/data'
+import { memoize, setOwn } from '@naru/data/internal'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError, transformation } from './plugin.ts'
 import {

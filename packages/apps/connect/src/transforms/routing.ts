@@ -1,6 +1,6 @@
 /** The transformations that decide where a record goes. */
 import { DataError } from '@naru/connect-api'
-import { compileTimePattern } from '@naru/data'
+import { compileTimePattern } from '@naru/data/internal'
 import { parseOption, transformation } from './plugin.ts'
 import { compileRegex, compileRewrite } from './regex.ts'
 

@@ -3,15 +3,13 @@ import { type ConnectRecord, DataError } from '@naru/connect-api'
 import {
   type DataSchema,
   type Field,
-  getOwn,
   isStruct,
-  memoize,
   optional,
   type SchemaAndValue,
   type StructSchema,
-  setOwn,
   type Value,
 } from '@naru/data'
+import { getOwn, memoize, setOwn } from '@naru/data/internal'
 import type { DataTransform } from './plugin.ts'
 
 export type Struct = Record<string, Value>

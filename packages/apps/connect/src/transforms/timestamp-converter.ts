@@ -1,12 +1,6 @@
 import { DataError } from '@naru/connect-api'
-import {
-  compileTimePattern,
-  type DataSchema,
-  hasType,
-  type TimePattern,
-  timeCounts,
-  type Value,
-} from '@naru/data'
+import { type DataSchema, hasType, type Value } from '@naru/data'
+import { compileTimePattern, type TimePattern, timeCounts } from '@naru/data/internal'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError, parseOption } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema, retyped } from './structs.ts'

@@ -1,6 +1,7 @@
 /** Turns samples of the cluster into responses. */
 
-import { formatAddress, isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
+import { isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import type { ClusterSample, ClusterSnapshot } from '@naru/monitoring'
 import type { Cluster, HistoryPoint, Rate, TopicSummary } from '../api-types.ts'
 import { healthOf } from './health.ts'

@@ -1,5 +1,5 @@
 import { serdes } from '@naru/client'
-import type { Codec } from '@naru/serdes/isolated'
+import type { Codec } from '@naru/serdes/internal/isolated'
 import { expect, it, vi } from 'vitest'
 import { PayloadDecoder } from './payloads.ts'
 

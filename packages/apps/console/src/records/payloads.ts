@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import type { Clock } from '@naru/base'
 import { serdes } from '@naru/client'
 import { schemaIdOf } from '@naru/serdes'
-import type { Codec } from '@naru/serdes/isolated'
+import type { Codec } from '@naru/serdes/internal/isolated'
 import type { Payload } from '../api-types.ts'
 
 export const payloadFormats = ['auto', 'text', 'hex', 'int32', 'int64', 'double'] as const

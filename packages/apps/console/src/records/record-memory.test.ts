@@ -1,4 +1,4 @@
-import type { ReadBudget } from '@naru/client'
+import type { ReadBudget } from '@naru/client/internal'
 import { expect, it } from 'vitest'
 import { RecordMemory } from './record-memory.ts'
 

@@ -1,5 +1,5 @@
 import type { Clock } from '@naru/base'
-import { type ReadBudget, unlimitedBudget } from '@naru/client'
+import { type ReadBudget, unlimitedBudget } from '@naru/client/internal'
 import { HttpError } from '@naru/service-kit'
 
 const maxBatchBytes = 32 << 20

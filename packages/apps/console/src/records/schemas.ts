@@ -1,6 +1,8 @@
 import type { Clock } from '@naru/base'
-import { LoadingCache, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
-import { type Codec, CodecCompiler } from '@naru/serdes/isolated'
+import { serviceFlags } from '@naru/runtime/v8-flags'
+import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
+import { LoadingCache } from '@naru/serdes/internal'
+import { type Codec, CodecCompiler } from '@naru/serdes/internal/isolated'
 import { type Caller, fetchWith, HttpError } from '@naru/service-kit'
 import { serviceUnavailable } from '../http/errors.ts'
 
@@ -17,7 +19,7 @@ export class Schemas implements Disposable {
     this.#url = url
     this.#clock = clock
     this.#codecs = new LoadingCache(clock, cacheCapacity)
-    this.#compiler = new CodecCompiler(clock)
+    this.#compiler = new CodecCompiler(clock, serviceFlags)
   }
 
   async codec(caller: Caller, id: number): Promise<Codec> {

@@ -1,6 +1,7 @@
 /** Reads a range of a topic, or follows it, and keeps the records that match a filter. */
 import { type Clock, sleep, TimeSlicer } from '@naru/base'
-import type { BatchRecord, ReadBudget } from '@naru/client'
+import type { BatchRecord } from '@naru/client'
+import type { ReadBudget } from '@naru/client/internal'
 import type { Caller } from '@naru/service-kit'
 import type { RecordsFrame, TopicRecord } from '../api-types.ts'
 import { type PayloadDecoder, truncate } from './payloads.ts'

@@ -1,4 +1,4 @@
-import type { ReadBudget } from '@naru/client'
+import type { ReadBudget } from '@naru/client/internal'
 import { type Caller, HttpError, type Static, Type } from '@naru/service-kit'
 import type { RecordDetails } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'

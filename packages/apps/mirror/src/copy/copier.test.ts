@@ -1,5 +1,6 @@
 import { silentLogger } from '@naru/base'
-import type { BatchPoll } from '@naru/client'
+import type { BatchPoll } from '@naru/client/internal'
+import { batchApi } from '@naru/client/internal'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import type { Mirror } from '../mirror.ts'
@@ -20,7 +21,7 @@ it('does not resume a regained partition while its previous write is in flight',
     async [Symbol.asyncDispose]() {},
   }
   const source = {
-    batchConsumer: () => consumer,
+    [batchApi]: { batchConsumer: () => consumer },
     topic: async () => link,
     offsets: async () => new Map([[0, 0n]]),
     admin: { describeTopic: async () => link },

@@ -1,13 +1,8 @@
 /** Copies one worker's share of a mirror's partitions. A failure affects only its partition. */
+
 import { sleep } from '@naru/base'
-import {
-  type BatchConsumer,
-  type Client,
-  type FetchedBatches,
-  formatPartition,
-  LogTruncationError,
-  type TopicPartition,
-} from '@naru/client'
+import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
+import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
 import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -78,7 +73,7 @@ export class Copier {
       if (signal.aborted) return
     }
     const { isolationLevel } = this.#strategy
-    await using consumer = source.batchConsumer({ isolationLevel, fetchMaxBytes })
+    await using consumer = source[batchApi].batchConsumer({ isolationLevel, fetchMaxBytes })
     this.#consumer = consumer
     await Promise.all([this.#supervise(source), this.#pump(source, consumer)])
   }

@@ -1,6 +1,7 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
 import { max } from '@naru/base'
-import type { Client, FetchedBatches, Producer, TopicConfigEntry, Transaction } from '@naru/client'
+import type { Client, Producer, TopicConfigEntry, Transaction } from '@naru/client'
+import type { FetchedBatches } from '@naru/client/internal'
 import {
   type CompressionType,
   maxDecompressedBytes,

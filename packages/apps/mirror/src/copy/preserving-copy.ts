@@ -1,6 +1,8 @@
 /** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
+
 import { max } from '@naru/base'
 import type { Client, ProducerView, TopicPartition } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { recordsOf } from '@naru/records'
 import { DivergenceError } from '../errors.ts'
 import { batchAt, batchesIn, isSameRecord, offsetOf } from '../logs.ts'
@@ -50,7 +52,9 @@ export class PreservingCopy implements CopyStrategy {
 
   async #append(at: TopicPartition, appends: Iterable<Buffer>): Promise<void> {
     for (const batches of appends)
-      await this.#target.withSignal(AbortSignal.timeout(appendRetryMs)).writeMirrored(at, batches)
+      await this.#target
+        .withSignal(AbortSignal.timeout(appendRetryMs))
+        [batchApi].writeMirrored(at, batches)
   }
 
   /** The open transactions of the target, of which the source has no records below `end`. */

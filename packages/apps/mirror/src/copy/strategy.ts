@@ -1,4 +1,5 @@
-import type { Client, FetchedBatches, IsolationLevel } from '@naru/client'
+import type { Client, IsolationLevel } from '@naru/client'
+import type { FetchedBatches } from '@naru/client/internal'
 import type { Link } from '../store.ts'
 
 export interface MirroredPartition {

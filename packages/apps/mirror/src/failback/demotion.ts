@@ -2,8 +2,10 @@
  * Turns a former primary's topic into a copy of the current primary's. The topic's state and the
  * stored plan record the progress, so every step can be repeated. See docs/internals/MIRRORING.md.
  */
+
 import { sleep } from '@naru/base'
 import type { TopicPartition, TopicView } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { mirrorStateConfig, mirrorTruncationConfig } from '@naru/model'
 import { deletedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
@@ -104,7 +106,7 @@ async function endWrites(mirror: Mirror, { link: { topic }, view }: DemotedTopic
   const { transactions } = target.admin
   for (const { partition } of view.partitions) {
     const at = { topic, partition }
-    const barrier = () => target.writeMirrored(at, Buffer.alloc(0))
+    const barrier = () => target[batchApi].writeMirrored(at, Buffer.alloc(0))
     const openTransactions = async () =>
       (await transactions.describeProducers(at)).filter(
         (p) => p.transactionStartOffset !== undefined,

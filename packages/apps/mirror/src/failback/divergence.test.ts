@@ -1,4 +1,5 @@
 import type { Client, FetchFrom } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import {
   assignOffset,
   encodeBatch,
@@ -26,9 +27,11 @@ function logOf(text: string) {
   const fetched: number[] = []
   const client = {
     offsets: async (_: string, bound: keyof typeof bounds) => new Map([[0, BigInt(bounds[bound])]]),
-    async fetchBatches({ offset }: FetchFrom) {
-      fetched.push(Number(offset))
-      return batches[Number(offset)]
+    [batchApi]: {
+      async fetchBatches({ offset }: FetchFrom) {
+        fetched.push(Number(offset))
+        return batches[Number(offset)]
+      },
     },
   } as unknown as Client
   return { client, fetched }

@@ -1,5 +1,7 @@
 /** Saves the records that only a former primary has in a topic of their own. */
+
 import type { Client, TopicPartition } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { mirrorStateConfig } from '@naru/model'
 import { AppendPlanner } from '../copy/append-planner.ts'
 import { type Batch, offsetOf } from '../logs.ts'
@@ -63,7 +65,8 @@ async function append(client: Client, at: TopicPartition, batches: AsyncIterable
   let parts: Buffer[] = []
   let size = 0
   const flush = async () => {
-    for (const bytes of planner.copy(Buffer.concat(parts))) await client.writeMirrored(at, bytes)
+    for (const bytes of planner.copy(Buffer.concat(parts)))
+      await client[batchApi].writeMirrored(at, bytes)
     parts = []
     size = 0
   }

@@ -1,5 +1,5 @@
 import type { MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
-import type { Budgeted, ReadBudget } from '@naru/client'
+import type { Budgeted, ReadBudget } from '@naru/client/internal'
 import { stages } from '../context.ts'
 import { outOfMemory } from '../errors.ts'
 

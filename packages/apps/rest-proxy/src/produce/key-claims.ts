@@ -4,7 +4,8 @@
  * goes, even if a retry sees more partitions or a newer key schema.
  */
 import { crc32 } from 'node:zlib'
-import { IdempotencyKey, NaruError } from '@naru/client'
+import { NaruError } from '@naru/client'
+import { IdempotencyKey } from '@naru/client/internal'
 import { isError, kafkaErrors } from '@naru/model'
 import {
   compileParser,

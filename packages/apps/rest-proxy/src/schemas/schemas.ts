@@ -1,13 +1,9 @@
 import { hash } from 'node:crypto'
 import { NaruError } from '@naru/client'
-import {
-  LoadingCache,
-  SchemaError,
-  SchemaRegistryClient,
-  type SchemaType,
-  subjectName,
-} from '@naru/serdes'
-import { type Codec, CodecCompiler } from '@naru/serdes/isolated'
+import { serviceFlags } from '@naru/runtime/v8-flags'
+import { SchemaError, SchemaRegistryClient, type SchemaType } from '@naru/serdes'
+import { LoadingCache, subjectName } from '@naru/serdes/internal'
+import { type Codec, CodecCompiler } from '@naru/serdes/internal/isolated'
 import { type Caller, type ServiceContext, topicOfSubject } from '@naru/service-kit'
 
 /** Selects the schema of a key or value: by `id`, by text, by `version`, or else the latest. */
@@ -59,7 +55,7 @@ export class Schemas implements Disposable {
     if (urls !== '') this.#registry = new SchemaRegistryClient({ urls, clock, fetch, retries: 3 })
     this.#selections = new SheddingCache(clock, cacheCapacity, refreshIntervalMs)
     this.#codecs = new SheddingCache(clock, cacheCapacity)
-    this.#compiler = new CodecCompiler(clock)
+    this.#compiler = new CodecCompiler(clock, serviceFlags)
   }
 
   requireRegistry(): SchemaRegistryClient {

@@ -1,12 +1,6 @@
 /** Between SQL types and the data model of `@naru/data`, which maps to the registry formats. */
-import {
-  type DataSchema,
-  fromEpochDays,
-  fromMillisOfDay,
-  setOwn,
-  Temporal,
-  type Value,
-} from '@naru/data'
+import { type DataSchema, fromEpochDays, fromMillisOfDay, Temporal, type Value } from '@naru/data'
+import { setOwn } from '@naru/data/internal'
 import * as types from '../types/sql-type.ts'
 import type { Row, SqlMap, SqlValue } from '../types/value.ts'
 

@@ -1,5 +1,5 @@
 /** The time patterns and zones of `@naru/data`, failing with `EvaluationError`. */
-import * as data from '@naru/data'
+import * as data from '@naru/data/internal'
 import { EvaluationError } from '../errors.ts'
 
 function evaluating<A extends unknown[], R>(action: (...args: A) => R): (...args: A) => R {

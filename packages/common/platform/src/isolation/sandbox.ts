@@ -1,6 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import type { Clock, Timer } from '@naru/base'
-import { serviceFlags } from '../v8-flags.ts'
 import { type TaskRequest, type TaskResponse, workerPath } from './sandbox-worker.ts'
 import { ResourceLimitError } from './watchdog.ts'
 
@@ -9,6 +8,8 @@ export interface SandboxOptions {
   readonly moduleUrl: string
   readonly clock: Clock
   readonly maxHeapMiB?: number
+  /** Node command-line flags of the child process. */
+  readonly nodeFlags?: readonly string[]
 }
 
 /** The task did not complete for a reason other than its input, and can be retried. */
@@ -36,7 +37,7 @@ export class Sandbox<Tasks extends Record<string, (input: never) => unknown>>
   #isClosed = false
 
   constructor(options: SandboxOptions) {
-    this.#options = { maxHeapMiB: 512, ...options }
+    this.#options = { maxHeapMiB: 512, nodeFlags: [], ...options }
   }
 
   /**
@@ -85,9 +86,9 @@ export class Sandbox<Tasks extends Record<string, (input: never) => unknown>>
   }
 
   #start(): ChildProcess {
-    const { moduleUrl, maxHeapMiB } = this.#options
+    const { moduleUrl, maxHeapMiB, nodeFlags } = this.#options
     const child = fork(workerPath, [moduleUrl], {
-      execArgv: [...serviceFlags, `--max-old-space-size=${maxHeapMiB}`],
+      execArgv: [...nodeFlags, `--max-old-space-size=${maxHeapMiB}`],
       serialization: 'advanced',
       stdio: 'ignore',
     })

@@ -1,16 +1,15 @@
 import {
   type DataSchema,
   Decimal,
-  formatDecimal,
   hasType,
   isStruct,
   parseJson,
   type SchemaAndValue,
   stringifyJson,
   Temporal,
-  timeCounts,
   type Value,
 } from '@naru/data'
+import { formatDecimal, timeCounts } from '@naru/data/internal'
 import { BSON } from 'mongodb'
 
 type Struct = Record<string, Value>

@@ -3,13 +3,13 @@ import { isDate } from 'node:util/types'
 import {
   type DataSchema,
   Decimal,
-  formatFloat64,
   isStruct,
   type PrimitiveType,
   schemasEqual,
   Temporal,
   type Value,
 } from '@naru/data'
+import { formatFloat64 } from '@naru/data/internal'
 import { BSON } from 'mongodb'
 
 const extendedJson = (value: unknown) => BSON.EJSON.stringify(value, { relaxed: false })

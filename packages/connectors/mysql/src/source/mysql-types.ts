@@ -1,6 +1,7 @@
 /** Debezium's mapping of MySQL's types. The snapshot's and the binlog's drivers agree on values. */
 import { DataError } from '@naru/connect-api'
-import { Decimal, formatFloat32, type Value } from '@naru/data'
+import { Decimal, type Value } from '@naru/data'
+import { formatFloat32 } from '@naru/data/internal'
 import {
   binaryType,
   bitsType,

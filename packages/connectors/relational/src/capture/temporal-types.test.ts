@@ -1,4 +1,4 @@
-import { parseConfig } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
 import { Temporal } from '@naru/data'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'

@@ -2,13 +2,13 @@
 import {
   type DataSchema,
   Decimal,
-  formatDecimal,
   fromUnscaledBytes,
   type PrimitiveType,
   stringifyJson,
   Temporal,
   type Value,
 } from '@naru/data'
+import { formatDecimal } from '@naru/data/internal'
 import { infinities } from '../capture/temporal-types.ts'
 
 /** Dates, times and decimals are text. An instant is in UTC and has no zone suffix. */

@@ -1,13 +1,7 @@
 /** Maps schemas and values to Parquet's logical types (parquet-format, LogicalTypes.md). */
 import { DataError } from '@naru/connect-api'
-import {
-  type DataSchema,
-  type Decimal,
-  type DecimalSchema,
-  hasType,
-  timeCounts,
-  type Value,
-} from '@naru/data'
+import { type DataSchema, type Decimal, type DecimalSchema, hasType, type Value } from '@naru/data'
+import { timeCounts } from '@naru/data/internal'
 import type { SchemaElement } from 'hyparquet-writer'
 
 /** Counts the memory of converted values. */

@@ -1,4 +1,4 @@
-import { compileTimePattern, type TimePattern, timeZoneOf } from '@naru/data'
+import { compileTimePattern, type TimePattern, timeZoneOf } from '@naru/data/internal'
 
 const dayMs = 86_400_000
 

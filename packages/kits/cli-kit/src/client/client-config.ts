@@ -1,13 +1,8 @@
 /** The client properties that `--command-config` or `--profile` selects. */
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import {
-  isSecurityProperty,
-  NaruError,
-  type SecurityOptions,
-  secureFetch,
-  securityOptions,
-} from '@naru/client'
+import { NaruError, type SecurityOptions, secureFetch, securityOptions } from '@naru/client'
+import { isSecurityProperty } from '@naru/client/internal'
 import type { Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, usageError } from '../failure.ts'

@@ -1,4 +1,5 @@
-import { formatAddress, NaruError, type NaruErrorCode } from '@naru/client'
+import { NaruError, type NaruErrorCode } from '@naru/client'
+import { formatAddress } from '@naru/client/internal'
 import type { NaruErrorName } from '@naru/model'
 import { ScalingError } from '@naru/scaling/error'
 import { exitCodes } from '../exit-codes.ts'

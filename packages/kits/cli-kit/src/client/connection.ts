@@ -1,4 +1,5 @@
-import { brokerError, type Client, connect, type TopicView } from '@naru/client'
+import { type Client, connect, type TopicView } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
 import type { Format } from '../output/output.ts'

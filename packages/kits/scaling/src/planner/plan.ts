@@ -4,7 +4,8 @@
  */
 
 import { formatBytes, pluralize } from '@naru/base'
-import { byPartition, formatPartition, type TopicPartition } from '@naru/client'
+import { formatPartition, type TopicPartition } from '@naru/client'
+import { byPartition } from '@naru/client/internal'
 import { ScalingError } from '../scaling-error.ts'
 import { balanceBytes } from './balance-bytes.ts'
 import { balanceCounts } from './balance-counts.ts'

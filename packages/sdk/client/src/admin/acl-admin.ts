@@ -33,6 +33,7 @@ type WireAcl = Omit<
 export class AclAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

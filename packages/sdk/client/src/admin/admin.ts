@@ -41,6 +41,7 @@ export class Admin {
   readonly quotas: QuotaAdmin
   readonly users: UserAdmin
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
     this.cluster = new ClusterAdmin(cluster)

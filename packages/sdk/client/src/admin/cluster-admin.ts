@@ -37,6 +37,7 @@ export interface FeatureUpdate {
 export class ClusterAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -32,6 +32,7 @@ export interface ConfigView {
 export class ConfigAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -50,6 +50,7 @@ export interface OffsetReset extends TopicPartition {
 export class GroupAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

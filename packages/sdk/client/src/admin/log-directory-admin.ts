@@ -38,6 +38,7 @@ const configOperations = { set: 0, delete: 1, append: 2 }
 export class LogDirectoryAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -30,6 +30,7 @@ type Page = ResponseOf<typeof apis.describeTopicPartitions>
 export class PartitionAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -7,6 +7,7 @@ import { checkErrorCode } from '../errors.ts'
 export class QuotaAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

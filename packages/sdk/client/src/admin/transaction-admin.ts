@@ -44,6 +44,7 @@ export interface ProducerView extends ProducerIdentity {
 export class TransactionAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -30,6 +30,7 @@ export interface PasswordOptions {
 export class UserAdmin {
   readonly #cluster: Cluster
 
+  /** @internal */
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }

@@ -55,6 +55,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   #coordinator: CoordinatorClient | undefined
   #isClosed = false
 
+  /** @internal */
   constructor(cluster: Cluster, options: PartitionConsumerOptions<K, V>) {
     this.#cluster = cluster
     this.#groupId = options.groupId
@@ -102,7 +103,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   /**
    * Waits for records, returns at most one batch per partition, and advances the positions. The
    * result is empty on timeout, abort or close, and also if only a position or an end offset has
-   * changed. With a `budget`, the records come from a single record batch.
+   * changed.
    *
    * Rejects with a `NaruError`, such as a `DeserializationError`, if a partition cannot be read or
    * is unavailable for the client's `retryTimeoutMs`. No record is skipped, and the consumer

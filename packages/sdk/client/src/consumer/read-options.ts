@@ -19,7 +19,10 @@ export interface FetchOptions {
   readonly rack?: string | undefined
   /** Time after which a preferred read replica expires. Default: 5 minutes. */
   readonly replicaMaxAgeMs?: number | undefined
-  /** Bounds memory across readers. Default: unlimited. */
+  /**
+   * Bounds memory across readers. A poll then returns records of one batch. Default: unlimited.
+   * @internal
+   */
   readonly budget?: ReadBudget | undefined
 }
 

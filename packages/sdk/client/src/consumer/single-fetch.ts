@@ -16,7 +16,9 @@ export interface FetchFrom extends TopicPartition {
   readonly offset: bigint
 }
 
-export interface FetchLimits extends Pick<FetchOptions, 'isolationLevel' | 'budget'> {
+export interface FetchLimits extends Pick<FetchOptions, 'isolationLevel'> {
+  /** @internal */
+  readonly budget?: ReadBudget | undefined
   /** Maximum decompressed size. The first record is returned even if it is larger. */
   readonly maxBytes?: number
   /** Maximum time to wait for records (`fetch.max.wait.ms`). Default: 0. */

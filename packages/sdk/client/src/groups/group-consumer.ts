@@ -28,6 +28,7 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   readonly #hook: RejoinHook
   #session: GroupSession<K, V> | undefined
 
+  /** @internal */
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, hook: RejoinHook = {}) {
     this.#hook = hook
     this.#cluster = cluster

@@ -44,6 +44,7 @@ export class GroupMembership implements Membership, AsyncDisposable {
   #memberId = ''
   #generationId = -1
 
+  /** @internal */
   constructor(
     cluster: Cluster,
     options: GroupMembershipOptions,

@@ -1,4 +1,16 @@
-/** For the broker only. Not part of the public API. */
+/** For Naru's own packages. Not part of the public API: any release may change it. */
+
+export { type BatchApi, batchApi } from '../batch-api.ts'
+export { createClient } from '../connect.ts'
+export { formatAddress } from '../connection/diagnosis.ts'
+export type { BatchConsumer, BatchPoll, FetchedBatches } from '../consumer/batch-consumer.ts'
+export { type Budgeted, type ReadBudget, unlimitedBudget } from '../consumer/read-budget.ts'
 export type { LocalAppend } from '../encoded-batch.ts'
+export { brokerError, checkErrorCode } from '../errors.ts'
+export { byPartition } from '../partition-views.ts'
+export { buildBatch } from '../producer/build-batch.ts'
+export { IdempotencyKey, type KeyedBatch } from '../producer/idempotency-key.ts'
+export type { ProducerIdentity } from '../producer/producer-session.ts'
 export { Security } from '../security/security.ts'
+export { isSecurityProperty } from '../security/security-properties.ts'
 export { ForwardingClient } from './forwarding-client.ts'

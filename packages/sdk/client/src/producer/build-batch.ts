@@ -16,7 +16,7 @@ const maxInlineBytes = 4 << 10
 let previous: Promise<unknown> = Promise.resolve()
 
 /**
- * Encodes at least one record as a batch for `Client.writeBatch`. Large gzip batches are compressed
+ * Encodes at least one record as a batch for `writeBatch`. Large gzip batches are compressed
  * off the event loop, because gzip is by far the slowest codec.
  */
 export async function buildBatch(

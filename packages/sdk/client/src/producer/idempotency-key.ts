@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { isError, kafkaErrors } from '@naru/model'
 import { type CompressionType, identityOfKey, type Record } from '@naru/records'
+import { batchApi } from '../batch-api.ts'
 import type { Client } from '../client.ts'
 import type { Acks } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
@@ -43,7 +44,7 @@ export class IdempotencyKey {
     const { fingerprint: baseSequence, compression = 'none', acks = 'all' } = batch
     const records = await buildBatch(batch.records, { compression, ...this.identity, baseSequence })
     try {
-      return await client.writeBatch(target, { records, acks })
+      return await client[batchApi].writeBatch(target, { records, acks })
     } catch (error) {
       if (NaruError.is(error) && isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER))
         return undefined

@@ -21,6 +21,7 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
   #lastTransaction: Transaction<K, V> | undefined
   #isClosed = false
 
+  /** @internal */
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}) {
     const settings = resolveSettings(options)
     if (options.transactionalId !== undefined)

@@ -20,6 +20,7 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
   #ending: Promise<unknown> | undefined
   #result: 'committed' | 'aborted' | undefined
 
+  /** @internal */
   constructor(session: TransactionalSession, intake: RecordIntake<K, V>) {
     session.state.transition('open')
     this.#session = session

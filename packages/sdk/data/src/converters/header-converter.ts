@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { Temporal } from '@naru/serdes'
-import { isStruct } from '@naru/serdes/values'
+import { isStruct } from '@naru/serdes/internal'
 import { jsonWriter } from '../json/writer.ts'
 import type { SchemaAndValue } from '../schema.ts'
 import { displayText } from '../values/display.ts'

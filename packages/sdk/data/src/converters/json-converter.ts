@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { parseJson, SerializationError, stringifyJson, type Value } from '@naru/serdes'
-import { isStruct, memoize } from '@naru/serdes/values'
+import { isStruct, memoize } from '@naru/serdes/internal'
 import { LRUCache } from 'lru-cache'
 import { fromEnvelopeSchema, toEnvelopeSchema } from '../json/envelope-schema.ts'
 import { jsonReader } from '../json/reader.ts'

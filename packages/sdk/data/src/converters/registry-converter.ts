@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto'
 import {
-  LoadingCache,
   type Schema,
   type SchemaRegistryClient,
   SchemaSerializer,
@@ -10,7 +9,7 @@ import {
   schemaIdOf,
   type Value,
 } from '@naru/serdes'
-import { memoize, mismatch } from '@naru/serdes/values'
+import { LoadingCache, memoize, mismatch } from '@naru/serdes/internal'
 import { compileDataCodec, type DataCodec } from '../formats/data-codec.ts'
 import { toFormatSchema } from '../formats/format-schema.ts'
 import type { MappingOptions } from '../formats/options.ts'

@@ -1,6 +1,6 @@
 /** Combinators that compile the conversion between a format's values and the data model's. */
 import { parseJson, stringifyJson, type Value } from '@naru/serdes'
-import { getOwn, mismatch, setOwn, toArray, toStruct, toText } from '@naru/serdes/values'
+import { getOwn, mismatch, setOwn, toArray, toStruct, toText } from '@naru/serdes/internal'
 import type { DataSchema, SchemaAttributes } from '../schema.ts'
 import { defined, optional } from '../schemas.ts'
 import { convertAt } from '../values/paths.ts'

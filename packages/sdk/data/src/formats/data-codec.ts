@@ -1,4 +1,5 @@
-import { compileSchema, parseJson, RecordCodec, type SchemaSource, type Value } from '@naru/serdes'
+import { parseJson, type SchemaSource, type Value } from '@naru/serdes'
+import { compileSchema, RecordCodec } from '@naru/serdes/internal'
 import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { reporting } from '../values/paths.ts'
 import type { Binding } from './binding.ts'

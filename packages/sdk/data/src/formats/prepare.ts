@@ -1,4 +1,4 @@
-import { getOwn, toStruct } from '@naru/serdes/values'
+import { getOwn, toStruct } from '@naru/serdes/internal'
 import type { DataSchema, StructSchema } from '../schema.ts'
 import { defaultOf } from '../schemas.ts'
 import { applyAt, arrayOf, type Binding, bind, objectMapOf, structOf } from './binding.ts'

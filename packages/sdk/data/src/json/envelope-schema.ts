@@ -1,6 +1,6 @@
 /** The `schema` member of the envelope that Kafka's `JsonConverter` writes. */
 import { SchemaError, type Value } from '@naru/serdes'
-import { isStruct } from '@naru/serdes/values'
+import { isStruct } from '@naru/serdes/internal'
 import type { DataSchema, Field } from '../schema.ts'
 import { SchemaWalk } from '../schema-walk.ts'
 import { attributesFrom, physicalOf, scalarSchema } from '../schemas.ts'

@@ -12,7 +12,7 @@ import {
   toFloat,
   toInt64,
   toStruct,
-} from '@naru/serdes/values'
+} from '@naru/serdes/internal'
 import type { DataSchema, MapSchema, StructSchema } from '../schema.ts'
 import { defaultOf } from '../schemas.ts'
 import { convertAt, reporting } from '../values/paths.ts'

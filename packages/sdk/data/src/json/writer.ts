@@ -1,6 +1,6 @@
 /** Writes values in the JSON encoding of Kafka's `JsonConverter`. */
 import { type Decimal, stringifyJson, type Value } from '@naru/serdes'
-import { memoize, toArray, toStruct } from '@naru/serdes/values'
+import { memoize, toArray, toStruct } from '@naru/serdes/internal'
 import type { DataSchema, MapSchema, StructSchema } from '../schema.ts'
 import { formatDecimal, formatFloat32, formatFloat64, toUnscaledBytes } from '../values/numbers.ts'
 import { convertAt, errorAt, reporting } from '../values/paths.ts'

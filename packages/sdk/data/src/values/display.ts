@@ -1,5 +1,5 @@
 import { Decimal, type Value } from '@naru/serdes'
-import { isStruct } from '@naru/serdes/values'
+import { isStruct } from '@naru/serdes/internal'
 import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { formatDecimal, formatFloat32, formatFloat64 } from './numbers.ts'
 

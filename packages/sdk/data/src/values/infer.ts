@@ -1,5 +1,5 @@
 import { Decimal, SerializationError, type Value } from '@naru/serdes'
-import { isStruct, mismatch } from '@naru/serdes/values'
+import { isStruct, mismatch } from '@naru/serdes/internal'
 import { jsonReader } from '../json/reader.ts'
 import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { convertAt, reporting } from './paths.ts'

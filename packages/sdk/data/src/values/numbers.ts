@@ -1,5 +1,5 @@
 import type { Decimal } from '@naru/serdes'
-import { decimalToBytes, maxDigits, mismatch } from '@naru/serdes/values'
+import { decimalToBytes, maxDigits, mismatch } from '@naru/serdes/internal'
 
 /**
  * Encodes `decimal * 10^scale` as big-endian two's complement, in as few bytes as possible.

@@ -1,5 +1,5 @@
 import { SerializationError } from '@naru/serdes'
-import { messageOf } from '@naru/serdes/values'
+import { messageOf } from '@naru/serdes/internal'
 
 /** The error of a child, as seen from its parent. Paths are built only on failure. */
 export function errorAt(step: string | number, error: unknown): SerializationError {

@@ -1,6 +1,6 @@
 /** Dates and times as Kafka Connect stores them. Temporal's own arithmetic is much slower. */
 import { Temporal } from '@naru/serdes'
-import { mismatch } from '@naru/serdes/values'
+import { mismatch } from '@naru/serdes/internal'
 
 const daysPerEra = 146_097
 /** From 0000-03-01, where an era of 400 years starts, to 1970-01-01. */

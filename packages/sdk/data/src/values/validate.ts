@@ -1,5 +1,5 @@
 import { Decimal, Temporal, type Value } from '@naru/serdes'
-import { getOwn, isStruct, memoize, mismatch, toArray, toStruct } from '@naru/serdes/values'
+import { getOwn, isStruct, memoize, mismatch, toArray, toStruct } from '@naru/serdes/internal'
 import type { DataSchema } from '../schema.ts'
 import { formatDecimal } from './numbers.ts'
 import { convertAt, errorAt, reporting } from './paths.ts'

@@ -2,9 +2,6 @@ import { describe, expect, it } from 'vitest'
 import {
   type DataSchema,
   Decimal,
-  displayText,
-  formatFloat32,
-  formatFloat64,
   fromEpochDays,
   optional,
   schemasEqual,
@@ -13,6 +10,7 @@ import {
   validateValue,
   withInferredSchema,
 } from '../index.ts'
+import { displayText, formatFloat32, formatFloat64 } from '../internal.ts'
 import { allTypes, allValues, struct } from '../testing/samples.ts'
 
 describe('values', () => {

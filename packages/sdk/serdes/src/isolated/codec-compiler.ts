@@ -43,12 +43,12 @@ export class CodecCompiler implements Disposable {
   readonly #slicer: TimeSlicer
   readonly #sandbox: Sandbox<Tasks>
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, nodeFlags: readonly string[] = []) {
     this.#clock = clock
     this.#compilations = new Pacer(clock)
     this.#slowConversions = new Pacer(clock)
     this.#slicer = new TimeSlicer(clock)
-    this.#sandbox = new Sandbox({ moduleUrl, clock })
+    this.#sandbox = new Sandbox({ moduleUrl, clock, nodeFlags })
   }
 
   /** Returns the record name. Rejects a schema that cannot be used. */

@@ -1,4 +1,5 @@
-import { brokerError, type Client, type OffsetReset, type Position } from '@naru/client'
+import { type Client, type OffsetReset, type Position } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { ignoring } from './failures.ts'
 import { manifestTopicOf, readManifest } from './manifest.ts'

@@ -13,7 +13,8 @@ import type {
   MemoryPool,
   TimeSlicer,
 } from '@naru/base'
-import { type Budgeted, NaruError, type ReadBudget, unlimitedBudget } from '@naru/client'
+import { NaruError } from '@naru/client'
+import { type Budgeted, type ReadBudget, unlimitedBudget } from '@naru/client/internal'
 import { relayFootprint } from '@naru/replicas'
 import { internalsOf, resetStream } from '@naru/rpc'
 

@@ -1,5 +1,6 @@
 /** `Fetch`: reads the records of one partition, starting at an offset. */
-import type { Client, ReadBudget } from '@naru/client'
+import type { Client } from '@naru/client'
+import type { ReadBudget } from '@naru/client/internal'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { FetchRequest } from '@naru/proto/v1'

@@ -1,7 +1,8 @@
 /** Idempotency keys: the key selects a producer id, and the payload its sequence number. */
 import { crc32 } from 'node:zlib'
 import type { Clock } from '@naru/base'
-import { type Client, IdempotencyKey, NaruError, type TopicPartition } from '@naru/client'
+import { type Client, NaruError, type TopicPartition } from '@naru/client'
+import { IdempotencyKey } from '@naru/client/internal'
 import { keyRetentionMs } from '@naru/partition'
 import { anonymous, type Principal } from '@naru/pipeline'
 import type { Record } from '@naru/records'

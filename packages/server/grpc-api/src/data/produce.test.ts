@@ -1,5 +1,7 @@
 // Partitioning and responses of Produce, against a fake client that records its writes.
+
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import { SimulatedClock } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
@@ -36,9 +38,11 @@ const client = {
       return 100n * BigInt(partition)
     },
   }),
-  writeBatch: async (_: TopicPartition, { records }: { records: Buffer }) => {
-    producerIds.push(readBatchHeader(records).producerId)
-    return 0n
+  [batchApi]: {
+    writeBatch: async (_: TopicPartition, { records }: { records: Buffer }) => {
+      producerIds.push(readBatchHeader(records).producerId)
+      return 0n
+    },
   },
 } as unknown as Client
 

@@ -1,4 +1,5 @@
 import type { Clock, MemoryPool } from '@naru/base'
+import { batchApi } from '@naru/client/internal'
 import type { Caller } from '../calls/callers.ts'
 import type { Service } from '../calls/service.ts'
 import { RecentKeys } from './idempotency.ts'
@@ -40,7 +41,7 @@ export function producerService(
       InitProducer: async (_, { caller, signal }) => {
         const { producerId, producerEpoch } = await caller.writer
           .withSignal(signal)
-          .initProducerId()
+          [batchApi].initProducerId()
         return { producerId: String(producerId), producerEpoch }
       },
     },

@@ -1,7 +1,8 @@
 /** Writes the batches of a `ProduceStream` as its start message specifies. */
 
 import type { Clock } from '@naru/base'
-import { buildBatch, type Client, formatPartition, type ProducerIdentity } from '@naru/client'
+import { type Client, formatPartition } from '@naru/client'
+import { batchApi, buildBatch, type ProducerIdentity } from '@naru/client/internal'
 import { isError, type Result } from '@naru/model'
 import { isKeyed } from '@naru/records'
 import { invalidField } from '../calls/rejection.ts'
@@ -66,7 +67,7 @@ function idempotentWriter(
     const key = formatPartition(batch)
     const records = withTimestamps(batch.records, clock.now())
     const written = (lastWrites.get(key) ?? Promise.resolve()).then(async () =>
-      client.writeBatch(batch, {
+      client[batchApi].writeBatch(batch, {
         records: await buildBatch(records, { compression, ...identity, baseSequence }),
         acks,
       }),

@@ -1,6 +1,7 @@
 /** `Tail`: streams the records of a topic without a consumer group. */
 
-import type { Client, ReadBudget } from '@naru/client'
+import type { Client } from '@naru/client'
+import type { ReadBudget } from '@naru/client/internal'
 import type { MetadataImage } from '@naru/metadata'
 import { isError, type Result } from '@naru/model'
 import type { TailRequest } from '@naru/proto/v1'

@@ -1,6 +1,6 @@
 /** Prometheus's text format. Only this module loads prom-client, on the first scrape. */
 import type { Clock, TimeSlicer } from '@naru/base'
-import { addProcessMetrics } from '@naru/platform/metrics'
+import { addProcessMetrics } from '@naru/runtime/metrics'
 import { AggregatorRegistry, Registry } from 'prom-client'
 import { catalog } from '../catalog.ts'
 import type { Samples } from '../samples.ts'

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { entryPoint } from '@naru/cli/toolkit'
 import { Failure } from '@naru/cli-kit'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'
 

@@ -1,10 +1,12 @@
 /** Compares mirror workers with MirrorMaker 2, copying a backlog between two temporary brokers. */
+
 import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
 import { entryPoint } from '@naru/cli/toolkit'
 import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { batchApi } from '@naru/client/internal'
 import { type CompressionType, encodeBatch } from '@naru/records'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { measureBacklog } from '../backlog.ts'
 import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'
@@ -77,7 +79,7 @@ async function populate(client: Client, options: Options, signal: AbortSignal): 
     signal.throwIfAborted()
     await Promise.all(
       batches.map((records, i) =>
-        client.writeBatch({ topic, partition: i % partitions }, { records }),
+        client[batchApi].writeBatch({ topic, partition: i % partitions }, { records }),
       ),
     )
   }

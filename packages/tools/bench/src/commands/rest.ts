@@ -6,7 +6,7 @@ import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
 import { entryPoint } from '@naru/cli/toolkit'
 import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
 import { connect } from '@naru/client'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { startServer } from '../server-process.ts'
 
 interface RestOptions {

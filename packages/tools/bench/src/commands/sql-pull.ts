@@ -4,7 +4,7 @@ import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
 import { entryPoint } from '@naru/cli/toolkit'
 import { Failure } from '@naru/cli-kit'
 import { connect } from '@naru/client'
-import { serviceFlags } from '@naru/platform/v8-flags'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { compareLookups, type LookupOptions } from '../lookup-comparison.ts'
 import { startServer } from '../server-process.ts'
 

@@ -1,5 +1,6 @@
 /** Between the plain JSON of the cases and the values of a registered schema. */
-import { type DataSchema, Decimal, timeCounts, type Value } from '@naru/data'
+import { type DataSchema, Decimal, type Value } from '@naru/data'
+import { timeCounts } from '@naru/data/internal'
 import { type Json, Numeral } from './cases.ts'
 import { isObject } from './matching.ts'
 

@@ -1,5 +1,6 @@
 /** Scripted tests of `@naru/client` against a simulated cluster. */
-import { type Client, createClient } from '@naru/client'
+import { type Client } from '@naru/client'
+import { createClient } from '@naru/client/internal'
 import { healthyNetwork, SimulatedProcess } from '@naru/fakes'
 import { expect, onTestFinished } from 'vitest'
 import type { ClusterNode } from '../cluster/cluster-node.ts'

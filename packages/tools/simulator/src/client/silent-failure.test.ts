@@ -1,6 +1,7 @@
 // Stops one broker without closing its sockets, under `@naru/client` and brokers with production
 // timeouts. Virtual time makes the stalls safe to assert on a loaded machine.
-import { type Client, createClient } from '@naru/client'
+import { type Client } from '@naru/client'
+import { createClient } from '@naru/client/internal'
 import { SimulatedProcess } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
 import { kafkaPort } from '../replication/broker-config.ts'

@@ -2,14 +2,13 @@
 import { type ConfigOf, ConnectError, DataError } from '@naru/connect-api'
 import {
   type DataSchema,
-  displayText,
-  memoize,
   nullData,
   parseJson,
   type SchemaAndValue,
   Temporal,
   withInferredSchema,
 } from '@naru/data'
+import { displayText, memoize } from '@naru/data/internal'
 import { transformation } from '../plugin.ts'
 import { compileRegex, compileRewrite } from '../regex.ts'
 import { schemaAt, valueAt } from '../structs.ts'

@@ -1,5 +1,6 @@
 import type { ConfigOf } from '@naru/connect-api'
-import { type DataSchema, displayText, nullData, optional, type Value } from '@naru/data'
+import { type DataSchema, nullData, optional, type Value } from '@naru/data'
+import { displayText } from '@naru/data/internal'
 import { OptionError, transformation } from '../plugin.ts'
 import {
   nullDefaultKey,

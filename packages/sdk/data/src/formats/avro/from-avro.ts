@@ -1,7 +1,7 @@
 import { type AvroField, type AvroRecord, type AvroType, typeName } from '@naru/schemas/avro'
 import { SerializationError, type Value } from '@naru/serdes'
-import { type AvroUnion, branchesOf, defaultValueOf } from '@naru/serdes/avro'
-import { memoize, mismatch, tagOf } from '@naru/serdes/values'
+import { memoize, mismatch, tagOf } from '@naru/serdes/internal'
+import { type AvroUnion, branchesOf, defaultValueOf } from '@naru/serdes/internal/avro'
 import { SchemaWalk } from '../../schema-walk.ts'
 import {
   annotated,

@@ -1,6 +1,6 @@
 import type { ResolvedReference } from '@naru/schemas'
 import { parseJson, SerializationError, type Value } from '@naru/serdes'
-import { getOwn, isStruct, mismatch, setOwn, toStruct } from '@naru/serdes/values'
+import { getOwn, isStruct, mismatch, setOwn, toStruct } from '@naru/serdes/internal'
 import type { DataSchema } from '../../schema.ts'
 import { SchemaWalk } from '../../schema-walk.ts'
 import { defaultOf } from '../../schemas.ts'

@@ -1,7 +1,7 @@
 /** Reduces the keywords of a JSON Schema that only combine other schemas. */
 import type { ResolvedReference } from '@naru/schemas'
 import { parseJson, SchemaError } from '@naru/serdes'
-import { flattenReferences, getOwn, isStruct } from '@naru/serdes/values'
+import { flattenReferences, getOwn, isStruct } from '@naru/serdes/internal'
 
 export type Keywords = Readonly<Record<string, unknown>>
 

@@ -1,4 +1,4 @@
-import { memoize } from '@naru/serdes/values'
+import { memoize } from '@naru/serdes/internal'
 import { jsonReader } from '../../json/reader.ts'
 import type { DataSchema, PrimitiveType, SchemaAttributes } from '../../schema.ts'
 import { attributesFrom, logicalTypes, scalarSchema } from '../../schemas.ts'

@@ -1,5 +1,5 @@
 import type { Value } from '@naru/serdes'
-import { getOwn, setOwn, toArray, toStruct } from '@naru/serdes/values'
+import { getOwn, setOwn, toArray, toStruct } from '@naru/serdes/internal'
 import protobuf, { type FieldBase, type Type } from 'protobufjs'
 import { SchemaWalk } from '../../schema-walk.ts'
 import {

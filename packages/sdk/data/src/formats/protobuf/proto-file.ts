@@ -1,12 +1,12 @@
 import type { ResolvedReference } from '@naru/schemas'
+import { flattenReferences, memoize } from '@naru/serdes/internal'
 import {
   allMessages,
   indexesOf,
   loadProtoFile,
   readMessageType,
   writeIndexes,
-} from '@naru/serdes/protobuf'
-import { flattenReferences, memoize } from '@naru/serdes/values'
+} from '@naru/serdes/internal/protobuf'
 import protobuf, { type Type } from 'protobufjs'
 import type { MappingOptions } from '../options.ts'
 import { bindMessage } from './from-protobuf.ts'

@@ -1,6 +1,6 @@
 /** The Protobuf types that are scalars in the data model. */
 import { type Decimal, Temporal, type Value } from '@naru/serdes'
-import { memoize, mismatch, toInt64 } from '@naru/serdes/values'
+import { memoize, mismatch, toInt64 } from '@naru/serdes/internal'
 import type { Enum, FieldBase, Type } from 'protobufjs'
 import type { PrimitiveType } from '../../schema.ts'
 import { logicalTypes, scalarSchema } from '../../schemas.ts'

@@ -1,0 +1,2 @@
+export { startBufferCollector } from './garbage-collection.ts'
+export { createPinoLogger } from './pino-logger.ts'

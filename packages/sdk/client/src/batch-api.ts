@@ -1,0 +1,70 @@
+import type { Cluster } from './cluster.ts'
+import {
+  BatchConsumer,
+  type FetchFrom,
+  type FetchLimits,
+  type FetchOptions,
+  fetchBatches,
+} from './consumer/index.ts'
+import type { Acks } from './encoded-batch.ts'
+import type { TopicPartition } from './partition-views.ts'
+import {
+  initProducerId,
+  type ProducerIdentity,
+  writeBatch,
+  writeMirrored,
+} from './producer/index.ts'
+
+/** The key of a client's {@link BatchApi}: `client[batchApi]`. */
+export const batchApi: unique symbol = Symbol('batchApi')
+
+/** Reads and writes encoded record batches, for the mirror, the REST proxy and the gRPC API. */
+export class BatchApi {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /**
+   * Like `Client.fetch`, but returns undecoded batches, including control batches and those of
+   * aborted transactions. The first may start before `from.offset`, and the last may be partial.
+   */
+  async fetchBatches(from: FetchFrom, options: Omit<FetchLimits, 'budget'> = {}): Promise<Buffer> {
+    return (await fetchBatches(this.#cluster, from, options)).batches
+  }
+
+  /**
+   * Creates a consumer of undecoded batches, which the caller must dispose of.
+   *
+   * @throws NaruError with NARU_INVALID for an invalid fetch option.
+   */
+  batchConsumer(options: FetchOptions = {}): BatchConsumer {
+    return new BatchConsumer(this.#cluster, options)
+  }
+
+  /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */
+  initProducerId(): Promise<ProducerIdentity> {
+    return initProducerId(this.#cluster)
+  }
+
+  /**
+   * Writes one encoded batch, and resolves with the offset of its first record. A retry can
+   * duplicate a batch that has no producer id, and concurrent calls are not ordered. On failure,
+   * the error's `outcome` tells whether the batch may have been stored.
+   */
+  writeBatch(
+    target: TopicPartition,
+    batch: { readonly records: Buffer; readonly acks?: Acks },
+  ): Promise<bigint> {
+    return writeBatch(this.#cluster, target, batch)
+  }
+
+  /**
+   * Appends batches at their own offsets to a mirror topic of a Naru cluster. Without batches,
+   * waits until a partition that is being demoted has committed its last record.
+   */
+  writeMirrored(target: TopicPartition, batches: Buffer): Promise<void> {
+    return writeMirrored(this.#cluster, target, batches)
+  }
+}
