@@ -3,7 +3,7 @@ import { type Client, connect } from '@naru/client'
 import { startCluster } from '@naru/testing'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
-import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 

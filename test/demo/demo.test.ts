@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
-import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -59,7 +59,7 @@ it('pauses the combined leader and controller without data loss', async () => {
 
 it('resumes a paused process even if the demo is killed', async () => {
   const victim = spawn('sleep', ['600'])
-  const module = new URL('../../packages/apps/cli/src/demo/pause.ts', import.meta.url)
+  const module = new URL('../../packages/kits/launcher/src/processes/pause.ts', import.meta.url)
   const script = `await (await import('${module}')).pauseProcess(${victim.pid}); process.stdin.resume()`
   const demo = spawn(process.execPath, ['--input-type=module', '--eval', script])
   onTestFinished(() => {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
-import { isListening, leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { isListening, leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 

@@ -5,7 +5,7 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { servicePort } from '../../packages/apps/cli/src/dev/port-layout.ts'
+import { servicePort } from '../../packages/kits/launcher/src/ports/port-layout.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { freePort, occupyPort } from '../support/ports.ts'
 

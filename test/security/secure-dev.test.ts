@@ -2,7 +2,7 @@ import { appendFileSync, copyFileSync, mkdirSync, mkdtempDisposableSync, statSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { leasePorts } from '../../packages/apps/cli/src/dev/free-port.ts'
+import { leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { isInstalled } from '../support/installed.ts'
 import { hasJavaTools, javaTool } from '../support/java-tools.ts'
 import { naru, startNaru } from '../support/naru.ts'

@@ -1,19 +1,19 @@
 import { exitCodes, resolveUserPath } from '@naru/cli-kit'
-import { brokerExitFailure, checkExits, nameOf, shutdownTimeoutMs } from '../dev/broker-exit.ts'
-import { planBrokers, writeFiles } from '../dev/broker-specs.ts'
+import { brokerExitFailure, checkExits, nameOf, shutdownTimeoutMs } from '../../../../kits/launcher/src/brokers/broker-exit.ts'
+import { planBrokers, writeFiles } from '../../../../kits/launcher/src/brokers/broker-specs.ts'
 import type { DevKeys } from '../dev/dev-keys.ts'
 import { jsonReport, textReport } from '../dev/dev-report.ts'
-import { brokerCount, checkNotRunning, findBrokers } from '../dev/existing-brokers.ts'
+import { brokerCount, checkNotRunning, findBrokers } from '../../../../kits/launcher/src/brokers/existing-brokers.ts'
 import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
-import { LocalCluster } from '../dev/local-cluster.ts'
+import { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 import {
   installServices,
   LocalServices,
   type ServiceSelection,
   selectServices,
-} from '../dev/local-services.ts'
+} from '../../../../kits/launcher/src/services/local-services.ts'
 import { supervisorChannel } from '../dev/supervisor-channel.ts'
-import { prepareSecurity } from '../security/dev-security.ts'
+import { prepareSecurity } from '../../../../kits/launcher/src/security/dev-security.ts'
 
 export interface DevOptions extends ServiceSelection {
   /** Defaults to the existing number of brokers, or 3. */

@@ -3,10 +3,10 @@ import { configFailure, exitCodes, Failure, messageOf } from '@naru/cli-kit'
 import { clientFailure } from '@naru/cli-kit/client'
 import { ConfigError } from '@naru/model'
 import { type ServiceConfig, startService } from '@naru/service-kit'
-import { installOptionalPackages } from '../optional-packages.ts'
+import { installOptionalPackages } from '../../../../kits/launcher/src/optional-packages.ts'
 import { createLogger, stopRequested } from '../server-process.ts'
 import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
-import type { ServiceEntry } from '../services/service-table.ts'
+import type { ServiceEntry } from '../../../../kits/launcher/src/services/service-table.ts'
 
 /** Runs one service until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
 export async function serviceStart(

@@ -5,7 +5,7 @@ import { connect, type SecurityOptions } from '@naru/client'
 import { sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { keysText } from './dev-report.ts'
 import { EventPrinter } from './event-printer.ts'
-import type { LocalCluster } from './local-cluster.ts'
+import type { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 
 export class DevKeys implements Disposable {
   readonly #cluster: LocalCluster

@@ -1,8 +1,8 @@
 import { warn } from '@naru/cli-kit'
 import { connect, NaruError, type SecurityOptions } from '@naru/client'
-import { maxVoters } from './broker-specs.ts'
+import { maxVoters } from '../../../../kits/launcher/src/brokers/broker-specs.ts'
 import { bootstrapOf } from './dev-report.ts'
-import type { ReadyBroker } from './local-broker.ts'
+import type { ReadyBroker } from '../../../../kits/launcher/src/brokers/local-broker.ts'
 
 /**
  * Promotes brokers added to a smaller cluster to voters, so that the quorum tolerates one failure.

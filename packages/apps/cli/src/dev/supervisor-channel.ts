@@ -2,8 +2,8 @@
 
 import { messageOf } from '@naru/cli-kit'
 import type { Supervisor } from '@naru/console'
-import type { ForkedServer } from './forked-server.ts'
-import type { LocalCluster } from './local-cluster.ts'
+import type { ForkedServer } from '../../../../kits/launcher/src/processes/forked-server.ts'
+import type { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 
 interface Request {
   readonly event: 'supervisor'

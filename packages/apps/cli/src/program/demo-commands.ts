@@ -1,6 +1,6 @@
 /** Self-verifying demos that kill or restart brokers under load and check for data loss. */
 import { type Command, Option } from 'commander'
-import { failoverFaults, failoverTargets } from '../demo/failover-target.ts'
+import { failoverFaults, failoverTargets } from '../../../demo/src/failover-target.ts'
 import { addClientConfig, type CommandLoader, defineCommand } from './command-views.ts'
 import { integer } from './options.ts'
 
@@ -11,7 +11,7 @@ export function addDemos(naru: Command): void {
   const demo = naru
     .command('demo')
     .description('inject faults: failover, rolling-restart, exactly-once, pipeline, scale-out')
-  const failover = () => import('../commands/demo-failover.ts')
+  const failover = () => import('../../../demo/src/demos/failover.ts')
   const command = demo
     .command('failover')
     .description('kill or pause brokers under load; fails when an acknowledged record is lost')
@@ -32,7 +32,7 @@ export function addDemos(naru: Command): void {
     'naru demo failover -b localhost:9092 --format json',
   ])
 
-  const restart = () => import('../commands/demo-rolling-restart.ts')
+  const restart = () => import('../../../demo/src/demos/rolling-restart.ts')
   const rolling = demo
     .command('rolling-restart')
     .description('restart the brokers one at a time under load; fails on any client error')
@@ -43,7 +43,7 @@ export function addDemos(naru: Command): void {
     .description('transfer money while killing processors and brokers; fails on a wrong balance')
     .option('--rounds <n>', 'number of rounds of three kills', integer('--rounds', 1, 10_000), 3)
     .option('--no-transactions', 'process at least once instead, to see the audit fail')
-  defineDemo(exactlyOnce, () => import('../commands/demo-exactly-once.ts'), [
+  defineDemo(exactlyOnce, () => import('../../../demo/src/demos/exactly-once.ts'), [
     'naru demo exactly-once',
     'naru demo exactly-once --rounds 1 --no-transactions',
   ])
@@ -53,7 +53,7 @@ export function addDemos(naru: Command): void {
     .description(
       'run flights through HTTP, SQL and Connect, and kill a broker; fails on a wrong row',
     )
-  defineCommand(pipeline, formats, () => import('../commands/demo-pipeline.ts'), [
+  defineCommand(pipeline, formats, () => import('../../../demo/src/demos/pipeline.ts'), [
     'naru demo pipeline',
   ])
   addScaleOut(demo)
@@ -65,7 +65,7 @@ function addScaleOut(demo: Command): void {
     .description('go from 3 to 5 to 3 temporary brokers under load; fails on a lost record')
     .option('--kill', 'also kill a broker (SIGKILL) during each round of moves')
     .option('--secure', secureDescription)
-  defineCommand(command, formats, () => import('../commands/demo-scale-out.ts'), [
+  defineCommand(command, formats, () => import('../../../demo/src/demos/scale-out.ts'), [
     'naru demo scale-out',
     'naru demo scale-out --kill',
   ])

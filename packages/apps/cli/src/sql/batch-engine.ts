@@ -4,7 +4,7 @@ import { resolveUserPath, usageError, warn } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { SqlError } from '@naru/sql/errors'
 import type { LoadProgress } from '@naru/sql-batch'
-import { installOptionalPackages } from '../optional-packages.ts'
+import { installOptionalPackages } from '../../../../kits/launcher/src/optional-packages.ts'
 import {
   connectRegistry,
   hasRegistry,

@@ -1,0 +1,85 @@
+import { pluralize } from '@naru/base'
+import { Failure, parts, successLine, type View } from '@naru/cli-kit'
+import { Bank, type BankAudit } from '../bank/bank.ts'
+import { type Fault, injectFaults } from '../bank/fault-round.ts'
+import { accountCount } from '../bank/ledger.ts'
+import { connectToDemoCluster } from '../demo-context.ts'
+import { printReport } from '../demo-report.ts'
+import { type DemoOptions, withDemoCluster } from '../run-demo.ts'
+
+export interface ExactlyOnceOptions extends DemoOptions {
+  readonly rounds: number
+  readonly transactions: boolean
+}
+
+const faultView: View<Fault> = {
+  kind: 'Faults',
+  name: ({ killed }) => killed,
+  fields: [
+    { name: 'round', type: 'int32', value: ({ round }) => round },
+    { name: 'killed', type: 'string', value: ({ killed }) => killed },
+    { name: 'resumedMs', type: 'int32', value: ({ resumedMs }) => resumedMs },
+  ],
+}
+
+export const view: View<BankAudit & { readonly faults: readonly Fault[] }> = {
+  kind: 'ExactlyOnceReport',
+  name: ({ transfers }) => String(transfers),
+  parts: parts('faults', faultView, ({ faults }) => faults),
+  fields: [
+    { name: 'transfers', type: 'int32', value: ({ transfers }) => transfers },
+    { name: 'commits', type: 'int32', value: ({ commits }) => commits },
+    { name: 'wrongBalances', type: 'object[]', value: ({ wrongBalances }) => wrongBalances },
+  ],
+}
+
+/** Transfers money while processors and brokers are killed. Fails if any balance is wrong. */
+export function run(options: ExactlyOnceOptions): Promise<void> {
+  const { rounds, transactions: isTransactional, format } = options
+  return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
+    await using client = await connectToDemoCluster(cluster)
+    const name = `naru-demo-${Date.now().toString(36)}`
+    await using bank = await Bank.open(client, {
+      bootstrap: cluster.bootstrap,
+      name,
+      isTransactional,
+    })
+    const mode = isTransactional ? 'with transactions' : 'without transactions'
+    printProgress(
+      `${cluster.description} · ${accountCount} accounts · ${bank.processors.length} processors ${mode}\n\n`,
+    )
+    const faults: Fault[] = []
+    const scenario = async () => {
+      for (let round = 1; round <= rounds; round++) {
+        for await (const fault of injectFaults(bank, cluster.control, round)) {
+          printProgress(`killed ${fault.killed} · commits resumed in ${fault.resumedMs} ms\n`)
+          faults.push(fault)
+        }
+      }
+      return bank.audit()
+    }
+    const audit = await untilInterrupted(scenario())
+    const counts = [
+      pluralize(audit.transfers, 'transfer'),
+      pluralize(audit.commits, 'commit'),
+      pluralize(audit.wrongBalances.length, 'wrong balance'),
+    ]
+    printProgress(`\n${counts.join(' · ')}\n`)
+    await printReport(format, { ...audit, faults }, view, findViolation(audit, isTransactional))
+    printProgress(successLine('every transfer was applied exactly once'))
+    await bank.deleteData()
+  })
+}
+
+function findViolation(
+  { wrongBalances }: BankAudit,
+  isTransactional: boolean,
+): Failure | undefined {
+  const [first] = wrongBalances
+  if (first === undefined) return undefined
+  const message = `Balance audit failed: account ${first.account} has ${first.actual}, expected ${first.expected}`
+  const hint = isTransactional
+    ? undefined
+    : 'Without transactions, a restarted processor applies some transfers twice'
+  return new Failure('GUARANTEE_VIOLATED', message, { hint })
+}

@@ -1,0 +1,37 @@
+import { dirname, join } from 'node:path'
+import { throughputFlags } from '@naru/runtime/v8-flags'
+import type { BrokerSpec } from './broker-specs.ts'
+import { ForkedServer, type LaunchOptions } from '../processes/forked-server.ts'
+
+/** IPC message that a forked broker sends to its launcher when ready. */
+interface ReadyMessage {
+  readonly event: 'ready'
+  readonly nodeId: number
+  readonly clusterId: string
+  readonly listeners: readonly { listener: string; host: string; port: number }[]
+  readonly grpc?: { readonly host: string; readonly port: number }
+  readonly quorum?: {
+    readonly leaderId: number
+    readonly leaderEpoch: number
+    /** Node ids. */
+    readonly voters: readonly number[]
+  }
+}
+
+export interface ReadyBroker extends ReadyMessage {
+  readonly pid: number
+}
+
+/** Created next to each broker's config file. */
+export const logFileName = 'broker.log'
+
+export class LocalBroker extends ForkedServer<ReadyMessage, { nodeId: number }> {
+  readonly nodeId: number
+
+  constructor({ nodeId, file, settings }: BrokerSpec, options: LaunchOptions) {
+    const args = ['start', '-c', file, ...settings.flatMap((setting) => ['--set', setting])]
+    const logFile = join(dirname(file), logFileName)
+    super({ args, execArgv: throughputFlags, logFile }, { nodeId }, options)
+    this.nodeId = nodeId
+  }
+}

@@ -1,0 +1,189 @@
+/** Runs the services of `naru dev --with` as child processes. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { Failure, failureText, readProperties } from '@naru/cli-kit'
+import { serviceFlags } from '@naru/runtime/v8-flags'
+import { installOptionalPackages } from '../optional-packages.ts'
+import { type ServiceEntry, services as serviceTable } from './service-table.ts'
+import { describeExit, errorOutput, type ProcessExit } from '../brokers/broker-exit.ts'
+import { ForkedServer } from '../processes/forked-server.ts'
+import { isListening } from '../ports/port-lease.ts'
+import type { ReadyBroker } from '../brokers/local-broker.ts'
+import { servicePort } from '../ports/port-layout.ts'
+
+export interface ReadyService {
+  readonly name: string
+  readonly url: string
+  readonly pid: number
+  readonly logFile: string
+}
+
+type StartupOutcome =
+  | { readonly state: 'serving'; readonly services: readonly ReadyService[] }
+  | { readonly state: 'failed'; readonly failure: unknown }
+
+interface ClusterAddress {
+  readonly bootstrap: string
+  /** Kafka port of broker 1. */
+  readonly basePort: number
+}
+
+interface LocalServicesOptions {
+  /** Holds NAME.log and the optional NAME.properties. */
+  readonly directory: string
+  /** Gives a built-in service control of the brokers. */
+  readonly supervisor: {
+    readonly env: NodeJS.ProcessEnv
+    serve(server: ForkedServer<unknown>): void
+  }
+  /** The properties with which services log in to a secured cluster. */
+  readonly commandConfig?: string | undefined
+  /** Called when a service that was ready exits unexpectedly. */
+  readonly onExit: (name: string, exit: ProcessExit) => void
+}
+
+export interface ServiceSelection {
+  readonly with?: readonly ServiceEntry[]
+  /** Defaults to true. */
+  readonly console?: boolean
+}
+
+export function selectServices(selection: ServiceSelection): ServiceEntry[] {
+  return serviceTable.filter((entry) =>
+    entry.isBuiltIn ? selection.console !== false : selection.with?.includes(entry),
+  )
+}
+
+/** Call it before any child process loads modules, so that none of them installs concurrently. */
+export function installServices(entries: readonly ServiceEntry[]): void {
+  if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
+}
+
+export function serviceExitFailure({ description }: ServiceEntry, exit: ProcessExit): Failure {
+  return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
+    hint: `Last output:\n${errorOutput(exit)}`,
+  })
+}
+
+export class LocalServices {
+  readonly #entries: readonly ServiceEntry[]
+  readonly #options: LocalServicesOptions
+  readonly #servers = new Map<string, ForkedServer<unknown>>()
+  /** Replace the port layout. */
+  readonly #listeners = new Map<ServiceEntry, string>()
+  #isStopping = false
+
+  constructor(entries: readonly ServiceEntry[], options: LocalServicesOptions) {
+    this.#entries = entries
+    this.#options = options
+  }
+
+  /** Resolves when all services are ready, or as soon as one exits. */
+  start(brokers: readonly ReadyBroker[]): Promise<StartupOutcome> {
+    const ports = brokers.map(({ listeners }) => listeners[0]?.port ?? 0)
+    const cluster = {
+      bootstrap: ports.map((port) => `localhost:${port}`).join(),
+      basePort: ports[0] ?? 0,
+    }
+    const starting = this.#entries.map((entry) =>
+      entry.isBuiltIn ? this.#launchBuiltIn(entry, cluster) : this.#launch(entry, cluster),
+    )
+    return Promise.all(starting).then(
+      (services) => ({ state: 'serving', services: services.flat() }),
+      (failure) => ({ state: 'failed', failure }),
+    )
+  }
+
+  /** Kills any service that is still running after `timeoutMs`. */
+  async stopAll(timeoutMs: number): Promise<void> {
+    this.#isStopping = true
+    await Promise.all(
+      this.#servers.values().map(async (server) => {
+        const timer = setTimeout(() => server.kill(), timeoutMs)
+        server.stop()
+        await server.exited
+        clearTimeout(timer)
+      }),
+    )
+  }
+
+  async #launchBuiltIn(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService[]> {
+    try {
+      const port = servicePort(entry.defaultPort, cluster.basePort)
+      if (port < 1024 || (await isListening(port))) this.#listeners.set(entry, 'http://127.0.0.1:0')
+      if (this.#isStopping) return []
+      const service = await this.#launch(entry, cluster)
+      this.#listeners.set(entry, service.url)
+      return [service]
+    } catch (failure) {
+      if (!this.#isStopping) process.stderr.write(failureText(failure as Failure))
+      return []
+    }
+  }
+
+  async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
+    const { name } = entry
+    const logFile = join(this.#options.directory, `${name}.log`)
+    const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
+    const { commandConfig } = this.#options
+    const supervisor = entry.isBuiltIn ? this.#options.supervisor : undefined
+    const env = { ...process.env, NARU_PROFILE: '', NARU_COMMAND_CONFIG: commandConfig }
+    const server = new ForkedServer<{ url: string }>(
+      command,
+      {},
+      { env: { ...env, ...supervisor?.env } },
+    )
+    this.#servers.set(name, server)
+    supervisor?.serve(server)
+    const exited = server.exited.then((exit) => {
+      if (server.isReady) this.#restart(entry, cluster, exit)
+      throw serviceExitFailure(entry, exit)
+    })
+    const { url, pid } = await Promise.race([server.ready, exited])
+    return { name, url, pid, logFile }
+  }
+
+  /** A restart that fails is reported and not repeated. */
+  #restart(entry: ServiceEntry, cluster: ClusterAddress, exit: ProcessExit): void {
+    if (this.#isStopping) return
+    this.#options.onExit(entry.name, exit)
+    if (exit.code === 0) return
+    this.#launch(entry, cluster).catch((failure: Failure) => {
+      if (!this.#isStopping) process.stderr.write(failureText(failure))
+    })
+  }
+
+  #argumentsOf(entry: ServiceEntry, { bootstrap, basePort }: ClusterAddress): string[] {
+    const args = [
+      entry.name,
+      'start',
+      `--bootstrap=${bootstrap}`,
+      `--set=listeners=${this.#listenerOf(entry, basePort)}`,
+    ]
+    const file = this.#configFileOf(entry)
+    if (file !== undefined) args.push(`--config=${file}`)
+    const stateDirectory = join(this.#options.directory, `${entry.name}-state`)
+    if (entry.stateKey !== undefined) args.push(`--set=${entry.stateKey}=${stateDirectory}`)
+    for (const other of this.#entries) {
+      const key = entry.links?.[other.name]
+      if (key !== undefined) args.push(`--set=${key}=${this.#listenerOf(other, basePort)}`)
+    }
+    return args
+  }
+
+  #listenerOf(entry: ServiceEntry, basePort: number): string {
+    const file = this.#configFileOf(entry)
+    const settings = file === undefined ? [] : readProperties(file)
+    const configured = settings.findLast(({ name }) => name === 'listeners')
+    return (
+      configured?.value ??
+      this.#listeners.get(entry) ??
+      `http://127.0.0.1:${servicePort(entry.defaultPort, basePort)}`
+    )
+  }
+
+  #configFileOf({ name }: ServiceEntry): string | undefined {
+    const file = join(this.#options.directory, `${name}.properties`)
+    return existsSync(file) ? file : undefined
+  }
+}

@@ -1,0 +1,75 @@
+/** The services that run beside a cluster. Only the process of a service loads its code. */
+import type { ServiceDefinition } from '@naru/service-kit'
+
+export interface ServiceEntry {
+  readonly name: string
+  /** Completes "run the ...". */
+  readonly description: string
+  readonly defaultPort: number
+  /** By service name, the config key that `naru dev` sets to the URL of that service. */
+  readonly links?: Readonly<Record<string, string>>
+  /** Whether it imports packages that `npm start` does not install. */
+  readonly usesOptionalPackages?: boolean
+  /** The config key that `naru dev` sets to a directory for local state. */
+  readonly stateKey?: string
+  /**
+   * Whether `naru dev` starts it unasked. It then takes any free port if its own is in use, its
+   * failure does not stop the cluster, and it may kill and restart brokers.
+   */
+  readonly isBuiltIn?: boolean
+  load(): Promise<ServiceDefinition>
+}
+
+export const services: readonly ServiceEntry[] = [
+  {
+    name: 'registry',
+    description: 'schema registry',
+    defaultPort: 8081,
+    load: async () => (await import('@naru/registry')).schemaRegistry,
+  },
+  {
+    name: 'rest',
+    description: 'REST proxy',
+    defaultPort: 8082,
+    links: { registry: 'schema.registry.url' },
+    load: async () => (await import('@naru/rest-proxy')).restProxy,
+  },
+  {
+    name: 'connect',
+    description: 'Connect worker',
+    defaultPort: 8083,
+    links: { registry: 'schema.registry.url' },
+    usesOptionalPackages: true,
+    load: async () => (await import('@naru/connect')).connectWorker,
+  },
+  {
+    name: 'sql',
+    description: 'SQL server',
+    defaultPort: 8088,
+    links: { registry: 'ksql.schema.registry.url', connect: 'ksql.connect.url' },
+    stateKey: 'ksql.streams.state.dir',
+    load: async () => (await import('@naru/sql')).sqlServer,
+  },
+  {
+    name: 'mirror',
+    description: 'mirror worker',
+    defaultPort: 8084,
+    load: async () => (await import('@naru/mirror')).mirrorWorker,
+  },
+  {
+    name: 'console',
+    description: 'web console',
+    defaultPort: 8080,
+    links: {
+      registry: 'schema.registry.url',
+      connect: 'connect.url',
+      mirror: 'mirror.url',
+      sql: 'sql.url',
+    },
+    isBuiltIn: true,
+    async load() {
+      const { connectSupervisor } = await import('../../../../apps/cli/src/dev/supervisor-channel.ts')
+      return (await import('@naru/console')).webConsole(connectSupervisor())
+    },
+  },
+]
