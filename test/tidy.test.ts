@@ -22,11 +22,20 @@ const groupImports: Readonly<Record<string, readonly string[]>> = {
 }
 /** Packages that cross the group rules. */
 const extraImports: Readonly<Record<string, readonly string[]>> = {
-  cli: ['broker', 'connect', 'console', 'mirror', 'registry', 'rest-proxy', 'sql', 'sql-batch'],
+  cli: [
+    'broker',
+    'connect',
+    'console',
+    'demo',
+    'mirror',
+    'registry',
+    'rest-proxy',
+    'sql',
+    'sql-batch',
+  ],
   broker: ['client'],
   'grpc-api': ['client'],
-  // Its brokers are `naru start` processes.
-  testing: ['cli'],
+  testing: ['launcher'],
 }
 /** Imported on demand and not declared, because npm would then always install them. */
 const optionalImports = ['@naru/sql-batch']
@@ -58,6 +67,11 @@ function mayImport(source: Workspace, target: Workspace): boolean {
   if (isPure(source) && !isPure(target)) return false
   if (source.group === 'server' && layerOf(target) >= layerOf(source)) return false
   return groupImports[source.group]?.includes(target.group) ?? false
+}
+
+/** The packages whose executable a source text spawns. */
+function executablesOf(text: string): string[] {
+  return [...text.matchAll(/executableOf\('([^']+)'/g)].map((match) => match[1] as string)
 }
 
 /** Strips comments and string literals from a line. */
@@ -126,7 +140,7 @@ describe('layers', () => {
       const used = new Set(
         files
           .filter((file) => file.packageName === name)
-          .flatMap((file) => importsOf(file.text))
+          .flatMap(({ text }) => [...importsOf(text), ...executablesOf(text)])
           .map((target) => target.replace(/^(@[^/]+\/[^/]+|[^@/]+)\/.*/, '$1')),
       )
       return dependencies
@@ -155,9 +169,7 @@ describe('test components', () => {
 
 describe('purity', () => {
   const isImpure = ({ group, name }: Workspace) =>
-    name === 'platform' ||
-    name === 'runtime' ||
-    name === 'cli-kit' ||
+    ['platform', 'runtime', 'cli-kit', 'launcher'].includes(name) ||
     group === 'apps' ||
     group === 'tools'
 
@@ -167,7 +179,7 @@ describe('purity', () => {
     expect(offenders(calls, isImpure)).toEqual([])
   })
 
-  it('uses process only in platform, runtime, cli-kit, apps and tools', () => {
+  it('uses process only in platform, runtime, cli-kit, launcher, apps and tools', () => {
     expect(offenders(/\bprocess\./, isImpure)).toEqual([])
   })
 

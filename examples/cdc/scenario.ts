@@ -1,6 +1,6 @@
 /** Changes a table while a broker is killed, and compares both copies with it. */
 import { isDeepStrictEqual } from 'node:util'
-import { type Flight, loadFlights } from '@naru/cli/flights'
+import { type Flight, loadFlights } from '@naru/demo/flights'
 import pg from 'pg'
 import { createConnector } from '../support/connect.ts'
 import { step, verify, waitFor } from '../support/example.ts'

@@ -1,5 +1,5 @@
 /** The topics of the example, and the types of their values. */
-import type { Flight } from '@naru/cli/flights'
+import type { Flight } from '@naru/demo/flights'
 
 export const topics = {
   /** `FlightEvent`, by origin. */

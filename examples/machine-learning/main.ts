@@ -1,5 +1,5 @@
-import { loadFlights } from '@naru/cli/flights'
 import { connect, serdes } from '@naru/client'
+import { loadFlights } from '@naru/demo/flights'
 import { KafkaStreams, type Topology } from '@naru/streams'
 import { startCluster } from '@naru/testing'
 import { runExample, step, untilExit, waitFor } from '../support/example.ts'

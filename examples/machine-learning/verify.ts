@@ -1,5 +1,5 @@
 /** Checks the predictions against a batch computation, and measures their quality. */
-import type { Flight } from '@naru/cli/flights'
+import type { Flight } from '@naru/demo/flights'
 import { ExampleError, verify } from '../support/example.ts'
 import { hourMs, landingTime, type Model, type Prediction } from './events.ts'
 

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
-import { loadFlights } from '@naru/cli/flights'
 import { connect } from '@naru/client'
+import { loadFlights } from '@naru/demo/flights'
 import { startCluster } from '@naru/testing'
 import pg from 'pg'
 import { createConnector } from '../support/connect.ts'

@@ -1,5 +1,5 @@
 /** The service that sells tickets. It writes only to its database, and never to a topic. */
-import type { Flight } from '@naru/cli/flights'
+import type { Flight } from '@naru/demo/flights'
 import type { Pool } from 'pg'
 
 export type Status = 'placed' | 'paid' | 'ticketed' | 'refunded'

@@ -1,6 +1,7 @@
 /** The aggregate cluster: a mirror of each region, and one consumer of all of them. */
-import type { Flight } from '@naru/cli/flights'
+
 import { type Client, serdes } from '@naru/client'
+import type { Flight } from '@naru/demo/flights'
 import { postJson } from '../support/http.ts'
 
 /** Copies the region's `departures` to `NAME.departures`. */

@@ -1,5 +1,5 @@
-import { loadFlights } from '@naru/cli/flights'
 import { connect } from '@naru/client'
+import { loadFlights } from '@naru/demo/flights'
 import { startCluster } from '@naru/testing'
 import { runExample, step, untilExit, waitFor } from '../support/example.ts'
 import { mirrorRegion, NationalView } from './headquarters.ts'

@@ -1,6 +1,7 @@
 /** A region records its own departures in its own cluster, and knows nothing of the others. */
-import type { Flight } from '@naru/cli/flights'
+
 import { connect, serdes } from '@naru/client'
+import type { Flight } from '@naru/demo/flights'
 
 export async function openRegion(bootstrap: string) {
   const client = await connect(bootstrap)

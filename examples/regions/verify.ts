@@ -1,5 +1,5 @@
 /** Compares the national view with a batch computation over all flights. */
-import type { Flight } from '@naru/cli/flights'
+import type { Flight } from '@naru/demo/flights'
 import { verify } from '../support/example.ts'
 import type { NationalView } from './headquarters.ts'
 

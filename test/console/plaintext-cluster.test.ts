@@ -1,9 +1,9 @@
 // The console on a plaintext cluster: empty pages, mirrors and outages.
 import { type Client, connect } from '@naru/client'
+import { leasePorts } from '@naru/launcher'
 import { startCluster } from '@naru/testing'
 import type { Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
-import { leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { audit, openBrowser } from '../support/console/browser.ts'
 import { ServiceProcess } from '../support/service-process.ts'
 

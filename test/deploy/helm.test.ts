@@ -1,9 +1,9 @@
 // The Helm chart, installed into a real API server. Its containers run as local processes.
 import { join } from 'node:path'
 import { type Client, connect } from '@naru/client'
+import { services } from '@naru/launcher/services'
 import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { services } from '../../packages/kits/launcher/src/services/service-table.ts'
 import { commandsOf } from '../support/guide-examples.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { leasePorts } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { leasePorts } from '../../packages/kits/launcher/src/ports/port-lease.ts'
 import { startNaruOnTerminal } from '../support/naru.ts'
 
 let directory: string

@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { servicePort } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { servicePort } from '../../packages/kits/launcher/src/ports/port-layout.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { freePort, occupyPort } from '../support/ports.ts'
 

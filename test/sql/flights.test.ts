@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { type Flight, loadFlights } from '@naru/cli/flights'
 import { connect, serdes } from '@naru/client'
+import { type Flight, loadFlights } from '@naru/demo/flights'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { weekMs } from '../streams/flights/week.ts'

@@ -1,6 +1,7 @@
 /** One instance of the flights application. Takes its options as JSON, and reports over IPC. */
-import type { Airport, Flight } from '@naru/cli/flights'
+
 import { serdes } from '@naru/client'
+import type { Airport, Flight } from '@naru/demo/flights'
 import { KafkaStreams, StreamsBuilder, type StreamsOptions } from '@naru/streams'
 import { weekMs } from './week.ts'
 

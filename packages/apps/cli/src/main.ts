@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
+import { services } from '@naru/launcher/services'
 import { relaunchWithFlags, serviceFlags, throughputFlags } from '@naru/runtime/v8-flags'
-import { services } from '../../../kits/launcher/src/services/service-table.ts'
 
 const { positionals } = parseArgs({ options: { color: { type: 'string' } }, strict: false })
 if (positionals[0] === 'start') relaunchWithFlags(throughputFlags)

@@ -16,7 +16,7 @@ export interface Supervisor {
     readonly running: readonly number[]
     readonly exits: readonly BrokerExit[]
   }>
-  kill(nodeId: number): Promise<void>
+  kill(nodeId: number): Promise<unknown>
   restart(nodeId: number): Promise<void>
 }
 

@@ -4,9 +4,9 @@ import { promisify } from 'node:util'
 import { pluralize } from '@naru/base'
 import { Failure, resolveUserPath } from '@naru/cli-kit'
 import { connect, type SecurityOptions } from '@naru/client'
-import type { BrokerControl } from '../../../kits/launcher/src/brokers/broker-control.ts'
+import type { BrokerControl } from '@naru/launcher'
+import { type Pause, pauseWith } from '@naru/launcher'
 import type { DemoCluster } from './demo-cluster.ts'
-import { type Pause, pauseWith } from '../../../kits/launcher/src/processes/pause.ts'
 import { RestoringBrokerControl } from './restoring-broker-control.ts'
 
 const execute = promisify(execFile)
@@ -32,13 +32,11 @@ export async function findComposeCluster(
   const result = brokers.map(
     ({ nodeId, port }) => [nodeId, containerForPort(containers, port)] as const,
   )
-  const compose = new ComposeControl(new Map(result))
-  const control = new RestoringBrokerControl(compose)
+  const control = new RestoringBrokerControl(new ComposeControl(new Map(result)))
   return {
     bootstrap: brokers.map(({ host, port }) => `${host}:${port}`).join(','),
     security,
     control,
-    pause: (nodeId) => compose.pause(nodeId),
     description: `${pluralize(brokers.length, 'broker')} in containers`,
     [Symbol.asyncDispose]: () => control[Symbol.asyncDispose](),
   }

@@ -2,12 +2,12 @@
 
 import { Failure } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
+import type { Pause } from '@naru/launcher'
 import { findEvent } from '@naru/monitoring'
 import { findPersistent, metadataDelayMs } from '@naru/scaling'
 import type { DemoCluster } from './demo-cluster.ts'
 import { EventFeed } from './event-feed.ts'
 import { type LoadOptions, NumberedLoad } from './numbered-load.ts'
-import type { Pause } from '../../../kits/launcher/src/processes/pause.ts'
 import { auditRecords, mergeAudits, type RecordAudit } from './record-audit.ts'
 import { RecordReader, storedNumbers } from './record-reader.ts'
 
@@ -107,7 +107,7 @@ export class DemoContext implements AsyncDisposable {
 
   /** Freezes a broker until the result or this context is disposed. */
   async pause(nodeId: number): Promise<Pause> {
-    return this.#pauses.use(await this.cluster.pause(nodeId))
+    return this.#pauses.use(await this.cluster.control.pause(nodeId))
   }
 
   /** Called only after a successful run. After a failure the topic is kept for inspection. */

@@ -6,7 +6,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { Failure, messageOf } from '@naru/cli-kit'
-import { createTemporaryDirectory } from '../../../kits/launcher/src/temporary/temporary-directory.ts'
+import { createTemporaryDirectory } from '@naru/launcher'
 
 export interface Flight {
   /** The position in the order of departures, from 0. */

@@ -1,30 +1,53 @@
-import type { BrokerControl } from '../../../kits/launcher/src/brokers/broker-control.ts'
+import type { BrokerControl, Pause } from '@naru/launcher'
 
 /** Controls the brokers of an existing cluster. On disposal, restarts any that the demo stopped. */
 export class RestoringBrokerControl implements BrokerControl, AsyncDisposable {
   readonly #control: BrokerControl
   readonly #stopped = new Set<number>()
+  readonly #operations = new Set<Promise<unknown>>()
+  #isDisposed = false
 
   constructor(control: BrokerControl) {
     this.#control = control
   }
 
   kill(nodeId: number): Promise<number> {
-    this.#stopped.add(nodeId)
-    return this.#control.kill(nodeId)
+    return this.#run(async () => {
+      const atMs = await this.#control.kill(nodeId)
+      this.#stopped.add(nodeId)
+      return atMs
+    })
   }
 
   stop(nodeId: number): Promise<void> {
-    this.#stopped.add(nodeId)
-    return this.#control.stop(nodeId)
+    return this.#run(async () => {
+      await this.#control.stop(nodeId)
+      this.#stopped.add(nodeId)
+    })
   }
 
-  async restart(nodeId: number): Promise<void> {
-    await this.#control.restart(nodeId)
-    this.#stopped.delete(nodeId)
+  restart(nodeId: number): Promise<void> {
+    return this.#run(async () => {
+      this.#stopped.delete(nodeId)
+      await this.#control.restart(nodeId)
+    })
   }
 
+  pause(nodeId: number): Promise<Pause> {
+    return this.#run(() => this.#control.pause(nodeId))
+  }
+
+  /** An interrupted scenario keeps running, so its operations are awaited and then refused. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#stopped].map((nodeId) => this.restart(nodeId)))
+    this.#isDisposed = true
+    await Promise.allSettled(this.#operations)
+    await Promise.all([...this.#stopped].map((nodeId) => this.#control.restart(nodeId)))
+  }
+
+  #run<T>(operation: () => Promise<T>): Promise<T> {
+    if (this.#isDisposed) return Promise.reject(new Error('The demo has ended'))
+    const running = operation().finally(() => this.#operations.delete(running))
+    this.#operations.add(running)
+    return running
   }
 }

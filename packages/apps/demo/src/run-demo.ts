@@ -1,4 +1,4 @@
-/** Runs a demo against a temporary cluster, a running local cluster or containers. */
+/** Runs a demo against a temporary cluster, that of `naru dev` or containers. */
 
 import { exitCodes, Failure, type Format, interruptSignal } from '@naru/cli-kit'
 import { type ClientConfigOptions, clientConfig, clientFailure } from '@naru/cli-kit/client'
@@ -10,7 +10,9 @@ import { findRunningCluster } from './running-cluster.ts'
 import { startTemporaryCluster } from './temporary-cluster.ts'
 
 export interface DemoOptions extends ClientConfigOptions {
-  /** A cluster running on this machine. If undefined, a temporary cluster is started. */
+  /** Path of the `naru` script, which runs the temporary brokers. */
+  readonly executable: string
+  /** A cluster of `naru dev`. If undefined, a temporary cluster is started. */
   readonly bootstrap?: string
   /** Use the containers of a Docker Compose project. */
   readonly compose?: boolean
@@ -87,10 +89,10 @@ export async function withCluster<Cluster extends AsyncDisposable>(
 }
 
 function openCluster(options: DemoOptions): Promise<DemoCluster> {
-  const { bootstrap, compose, secure = false } = options
+  const { executable, bootstrap, compose, secure = false } = options
   const security = () => clientConfig(options).security()
   if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap, security())
-  if (bootstrap === undefined) return startTemporaryCluster(secure, options.spareIds)
+  if (bootstrap === undefined) return startTemporaryCluster(executable, secure, options.spareIds)
   return findRunningCluster(bootstrap, security())
 }
 

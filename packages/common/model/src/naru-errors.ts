@@ -101,8 +101,8 @@ const table = {
   ],
   BROKERS_NOT_LOCAL: [
     'NARU-DEM-003',
-    'The demo cannot kill brokers that are not local processes',
-    'Run the demo on the broker host, with --compose for containers, or without an address to start a temporary cluster',
+    'The demo controls only the brokers of `naru dev` or of Docker Compose',
+    'Brokers started by hand are not restarted: omit -b for a temporary cluster, start the cluster with `naru dev`, or use --compose for containers',
   ],
   DEMO_SETUP_FAILED: [
     'NARU-DEM-004',

@@ -16,7 +16,8 @@ export function terminateWithWrapper(): void {
   } = process.env
   const isNpx = npm_lifecycle_event === 'npx' && /^\W?naru\b/.test(npm_lifecycle_script)
   if (wrapperPid === undefined && !isNpx) return
-  clearWrapperEnv(process.env)
+  // Child processes have another parent.
+  for (const name of ['_NARU_WRAPPER_PID', 'npm_lifecycle_event']) delete process.env[name]
   const parent = Number(wrapperPid ?? process.ppid)
   let wrapper = parent
   if (isNpx) {
@@ -30,11 +31,6 @@ export function terminateWithWrapper(): void {
     clearInterval(timer)
     process.kill(process.pid, 'SIGTERM')
   }, pollMs).unref()
-}
-
-/** Prepares an environment for processes that have another parent. */
-export function clearWrapperEnv(environment: NodeJS.ProcessEnv): void {
-  for (const name of ['_NARU_WRAPPER_PID', 'npm_lifecycle_event']) delete environment[name]
 }
 
 function exists(pid: number): boolean {

@@ -1,10 +1,11 @@
 import {
+  executableOf,
   Failure,
   launchTemporaryCluster,
   maxBrokers,
   type TemporaryBroker,
   type TemporaryService,
-} from '@naru/cli/temporary-cluster'
+} from '@naru/launcher'
 
 /** Broker configs by name, as in `server.properties`. */
 export type BrokerConfig = Readonly<Record<string, string | number | boolean>>
@@ -79,6 +80,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   checkRange('brokers', count, maxBrokers)
   checkRange('startupTimeoutMs', startupTimeoutMs, maxTimerMs)
   const cluster = await launchTemporaryCluster({
+    executable: executableOf('@naru/cli', import.meta.url),
     brokers: count,
     settingsOf: (nodeId) => toSettings(typeof config === 'function' ? config(nodeId) : config),
     startupTimeoutMs,

@@ -1,12 +1,7 @@
-import {
-  type FailoverTarget,
-  NumberedLoad,
-  perSecond,
-  runDemo,
-  runFailoverRound,
-  stallAfter,
-} from '@naru/cli/toolkit'
 import { type Format, printHint } from '@naru/cli-kit'
+import { NumberedLoad, perSecond, runDemo, runFailoverRound, stallAfter } from '@naru/demo'
+import type { FailoverTarget } from '@naru/demo/failover-target'
+import { executable } from './executable.ts'
 import type { StallStats } from './stall-report.ts'
 
 export interface KillOptions {
@@ -22,7 +17,7 @@ export async function measureKillStalls(options: KillOptions): Promise<StallStat
   const { rounds, target, format } = options
   const durationsMs = { steady: [] as number[], awaited: [] as number[] }
   const failed = { steady: 0, awaited: 0 }
-  await runDemo({ format }, async (context) => {
+  await runDemo({ executable, format }, async (context) => {
     const { client, topic, load } = context
     const awaited = new NumberedLoad(client.producer(), { topic, perSecond, isAwaited: true })
     try {

@@ -3,10 +3,10 @@ import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { basename } from 'node:path'
 import { pluralize } from '@naru/base'
-import { findListener, readProcessInfo } from '@naru/cli/toolkit'
 import { usageError } from '@naru/cli-kit'
 import type { BrokerView } from '@naru/client'
 import { cpuSeconds } from './process-usage.ts'
+import { findListener, readProcessInfo } from './processes/process-table.ts'
 
 export interface BrokerProcess {
   readonly nodeId: number

@@ -1,4 +1,5 @@
 /** Compares the lookups of a service with a bare Fastify route that returns a constant. */
+import { fileURLToPath } from 'node:url'
 import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
 import { type Lookups, repeatLookup } from './lookup-load.ts'
 import { cpuSeconds } from './process-usage.ts'
@@ -46,7 +47,7 @@ export async function compareLookups(
 ): Promise<void> {
   await using bare = await startServer(
     'fastify',
-    new URL('./bare-route/main.ts', import.meta.url),
+    fileURLToPath(new URL('./bare-route/main.ts', import.meta.url)),
     [body],
   )
   const load = (url: string) => repeatLookup(new URL(url), lookups, options)

@@ -6,11 +6,11 @@ import {
   defineClientCommand,
   defineCommand,
   duration,
-  failoverTargets,
   integer,
   integerList,
   keyValue,
 } from '@naru/cli/toolkit'
+import { failoverTargets } from '@naru/demo/failover-target'
 import { type Command, Option } from 'commander'
 
 const formats = ['table', 'wide', 'json', 'ndjson', 'tsv'] as const

@@ -1,31 +1,24 @@
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
-import { Failure } from '@naru/cli-kit'
+import { ForkedServer, serviceExitFailure } from '@naru/launcher'
 import { residentMb } from './process-usage.ts'
 
 /** Starts an HTTP server that reports its URL over IPC. */
 export async function startServer(
   server: string,
-  script: string | URL,
+  executable: string,
   args: readonly string[],
   flags: readonly string[] = [],
 ) {
-  const child = fork(script, args, {
-    execArgv: [...flags],
-    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-  })
-  const exited = once(child, 'exit')
-  const [ready] = await Promise.race([once(child, 'message'), exited])
-  if (!ready?.url) throw new Failure('SERVICE_EXITED', `The ${server} server exited during startup`)
-  const pid = child.pid as number
+  const child = new ForkedServer<{ url: string }>({ args, execArgv: flags }, {}, { executable })
+  const description = `${server} server`
+  const { url, pid } = await child.started((exit) => serviceExitFailure({ description }, exit))
   return {
     server,
     pid,
-    url: ready.url as string,
+    url,
     idleMb: await residentMb(pid),
     async [Symbol.asyncDispose]() {
-      child.kill()
-      await exited
+      child.stop()
+      await child.exited
     },
   }
 }

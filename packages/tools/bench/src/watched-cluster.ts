@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { NumberedLoad, perSecond, stallsUntil } from '@naru/cli/toolkit'
 import { type Format, interruptSignal, printHint } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { NumberedLoad, perSecond, stallsUntil } from '@naru/demo'
 import { withNewTopic } from './bench-context.ts'
 import { benchTarget } from './bench-options.ts'
 import type { StallStats } from './stall-report.ts'

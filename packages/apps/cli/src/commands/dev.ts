@@ -1,19 +1,27 @@
 import { exitCodes, resolveUserPath } from '@naru/cli-kit'
-import { brokerExitFailure, checkExits, nameOf, shutdownTimeoutMs } from '../../../../kits/launcher/src/brokers/broker-exit.ts'
-import { planBrokers, writeFiles } from '../../../../kits/launcher/src/brokers/broker-specs.ts'
-import type { DevKeys } from '../dev/dev-keys.ts'
-import { jsonReport, textReport } from '../dev/dev-report.ts'
-import { brokerCount, checkNotRunning, findBrokers } from '../../../../kits/launcher/src/brokers/existing-brokers.ts'
-import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
-import { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 import {
+  brokerCount,
+  brokerExitFailure,
+  type ControlServer,
+  checkExits,
+  checkNotRunning,
+  findBrokers,
   installServices,
+  LocalCluster,
   LocalServices,
+  nameOf,
+  planBrokers,
+  prepareSecurity,
   type ServiceSelection,
   selectServices,
-} from '../../../../kits/launcher/src/services/local-services.ts'
-import { supervisorChannel } from '../dev/supervisor-channel.ts'
-import { prepareSecurity } from '../../../../kits/launcher/src/security/dev-security.ts'
+  shutdownTimeoutMs,
+  writeFiles,
+} from '@naru/launcher'
+import { openControlSocket } from '../dev/control-socket.ts'
+import type { DevKeys } from '../dev/dev-keys.ts'
+import { jsonReport, textReport } from '../dev/dev-report.ts'
+import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
+import { executable } from '../executable.ts'
 
 export interface DevOptions extends ServiceSelection {
   /** Defaults to the existing number of brokers, or 3. */
@@ -51,9 +59,11 @@ export async function dev(options: DevOptions): Promise<void> {
   const report = (isJson ? jsonReport : textReport)(directory, security?.directory)
   let isStopping = false
   let keys: DevKeys | undefined
+  let control: ControlServer | undefined
   const shouldReport = () => !isStopping && keys?.isDashboardShown !== true
   const stopSignal = stopRequested()
   const cluster = new LocalCluster(specs, {
+    executable,
     onReady: (ready) => {
       if (shouldReport()) report.onBrokerReady(ready, elapsedMs())
     },
@@ -62,13 +72,11 @@ export async function dev(options: DevOptions): Promise<void> {
     },
   })
   const services = new LocalServices(selectServices(options), {
-    supervisor: supervisorChannel(cluster),
+    executable,
     directory,
     commandConfig: security?.commandConfig,
     onExit: report.onServiceExit,
   })
-  // `naru demo` sends SIGUSR2 to restart the brokers that it killed.
-  process.on('SIGUSR2', () => cluster.restartExited())
   report.onStarting()
   const overdue = setTimeout(() => report.onSlowStartup(cluster.notReady), slowStartupMs)
   let outcome: Outcome = await Promise.race([cluster.started(), stopSignal])
@@ -76,7 +84,8 @@ export async function dev(options: DevOptions): Promise<void> {
   if (outcome.state === 'ready') {
     const hasGrown = existing.length > 0 && count > existing.length
     const brokers = await (hasGrown ? expandQuorum(outcome.brokers, security) : outcome.brokers)
-    outcome = await Promise.race([services.start(brokers), stopSignal])
+    control = await openControlSocket(cluster, brokers)
+    outcome = await Promise.race([services.start(brokers, control?.path), stopSignal])
     if (outcome.state === 'serving') {
       const readyMs = elapsedMs()
       if (report.isInteractive) keys = await bindKeys(cluster, brokers, security)
@@ -87,6 +96,7 @@ export async function dev(options: DevOptions): Promise<void> {
   isStopping = true
   keys?.[Symbol.dispose]()
   await services.stopAll(shutdownTimeoutMs)
+  await control?.[Symbol.asyncDispose]()
   const { exits, killed } = await cluster.stopAll(shutdownTimeoutMs)
   if (outcome.state === 'exited') throw brokerExitFailure(outcome.exit, nameOf(outcome.exit, count))
   if (outcome.state === 'failed') throw outcome.failure

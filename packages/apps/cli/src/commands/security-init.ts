@@ -1,5 +1,5 @@
 import { resolveUserPath } from '@naru/cli-kit'
-import { clientCommands, ensureSecurityFiles, securityFiles } from '../../../../kits/launcher/src/security/security-files.ts'
+import { clientCommands, ensureSecurityFiles, securityFiles } from '@naru/launcher'
 
 export async function init(
   path: string,

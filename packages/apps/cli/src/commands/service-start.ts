@@ -1,12 +1,13 @@
 import module from 'node:module'
 import { configFailure, exitCodes, Failure, messageOf } from '@naru/cli-kit'
 import { clientFailure } from '@naru/cli-kit/client'
+import { installOptionalPackages } from '@naru/launcher/optional-packages'
+import type { ServiceEntry } from '@naru/launcher/services'
 import { ConfigError } from '@naru/model'
 import { type ServiceConfig, startService } from '@naru/service-kit'
-import { installOptionalPackages } from '../../../../kits/launcher/src/optional-packages.ts'
 import { createLogger, stopRequested } from '../server-process.ts'
 import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
-import type { ServiceEntry } from '../../../../kits/launcher/src/services/service-table.ts'
+import { serviceLoaders } from '../services/service-loaders.ts'
 
 /** Runs one service until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
 export async function serviceStart(
@@ -24,7 +25,7 @@ export async function serviceStart(
 async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<void> {
   using stop = stopRequested()
   if (entry.usesOptionalPackages) installOptionalPackages()
-  const definition = await entry.load()
+  const definition = await serviceLoaders[entry.name]()
   const config = readServiceConfig(definition, entry.defaultPort, options)
   const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
   const starting = startService(definition, { config, logger }).catch((error) => {

@@ -2,10 +2,10 @@
 
 import { messageOf, onKeys, successLine, warn } from '@naru/cli-kit'
 import { connect, type SecurityOptions } from '@naru/client'
+import type { LocalCluster } from '@naru/launcher'
 import { sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { keysText } from './dev-report.ts'
 import { EventPrinter } from './event-printer.ts'
-import type { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 
 export class DevKeys implements Disposable {
   readonly #cluster: LocalCluster

@@ -1,8 +1,8 @@
 import { stripVTControlCharacters } from 'node:util'
+import type { ReadyBroker } from '@naru/launcher'
+import { describeExit, errorOutput } from '@naru/launcher'
 import { describe, expect, it } from 'vitest'
-import { describeExit, errorOutput } from '../../../../kits/launcher/src/brokers/broker-exit.ts'
 import { readyText } from './dev-report.ts'
-import type { ReadyBroker } from '../../../../kits/launcher/src/brokers/local-broker.ts'
 
 function broker(nodeId: number, overrides: Partial<ReadyBroker> = {}): ReadyBroker {
   const listeners = [{ listener: 'PLAINTEXT', host: 'localhost', port: 9091 + nodeId }]

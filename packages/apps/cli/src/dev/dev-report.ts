@@ -2,12 +2,19 @@
 
 import { join } from 'node:path'
 import { isInteractiveTerminal, styled, successLine, warn } from '@naru/cli-kit'
-import { clientCommands, securityFiles } from '../../../../kits/launcher/src/security/security-files.ts'
+import type { ReadyService } from '@naru/launcher'
+import {
+  type BrokerExit,
+  clientCommands,
+  defaultPort,
+  describeExit,
+  errorOutput,
+  logFileName,
+  type ProcessExit,
+  type ReadyBroker,
+  securityFiles,
+} from '@naru/launcher'
 import { version } from '../version.ts'
-import { type BrokerExit, describeExit, errorOutput, type ProcessExit } from '../../../../kits/launcher/src/brokers/broker-exit.ts'
-import { logFileName, type ReadyBroker } from '../../../../kits/launcher/src/brokers/local-broker.ts'
-import type { ReadyService } from '../../../../kits/launcher/src/services/local-services.ts'
-import { defaultPort } from '../../../../kits/launcher/src/ports/port-layout.ts'
 
 export interface DevReport {
   /** Whether key bindings are available. */

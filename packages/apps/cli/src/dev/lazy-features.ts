@@ -1,9 +1,9 @@
 /** The parts of `naru dev` that most runs do not need. */
-import { adminOptions, type DevSecurity } from '../../../../kits/launcher/src/security/dev-security.ts'
+
+import type { LocalCluster, ReadyBroker } from '@naru/launcher'
+import { adminOptions, type DevSecurity } from '@naru/launcher'
 import type { DevKeys } from './dev-keys.ts'
 import { bootstrapOf } from './dev-report.ts'
-import type { ReadyBroker } from '../../../../kits/launcher/src/brokers/local-broker.ts'
-import type { LocalCluster } from '../../../../kits/launcher/src/brokers/local-cluster.ts'
 
 /** Imported lazily because it loads the client. */
 export async function expandQuorum(

@@ -1,8 +1,8 @@
 import { warn } from '@naru/cli-kit'
 import { connect, NaruError, type SecurityOptions } from '@naru/client'
-import { maxVoters } from '../../../../kits/launcher/src/brokers/broker-specs.ts'
+import type { ReadyBroker } from '@naru/launcher'
+import { maxVoters } from '@naru/launcher'
 import { bootstrapOf } from './dev-report.ts'
-import type { ReadyBroker } from '../../../../kits/launcher/src/brokers/local-broker.ts'
 
 /**
  * Promotes brokers added to a smaller cluster to voters, so that the quorum tolerates one failure.

@@ -1,5 +1,5 @@
+import { maxBrokers, maxPort } from '@naru/launcher/ports'
 import type { Command } from 'commander'
-import { maxBrokers, maxPort } from '../../../../kits/launcher/src/ports/port-layout.ts'
 import { examples } from './command-views.ts'
 import { collect, integer } from './options.ts'
 import { serviceChoices, serviceList } from './service-commands.ts'

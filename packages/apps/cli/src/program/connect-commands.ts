@@ -1,6 +1,6 @@
 import { formats } from '@naru/cli-kit'
+import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import { type Command, Option } from 'commander'
-import { installOptionalPackages } from '../../../../kits/launcher/src/optional-packages.ts'
 import {
   addClientConfig,
   type CommandLoader,

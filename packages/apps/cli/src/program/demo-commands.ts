@@ -1,6 +1,8 @@
 /** Self-verifying demos that kill or restart brokers under load and check for data loss. */
+import type { View } from '@naru/cli-kit'
+import { failoverFaults, failoverTargets } from '@naru/demo/failover-target'
 import { type Command, Option } from 'commander'
-import { failoverFaults, failoverTargets } from '../../../demo/src/failover-target.ts'
+import { executable } from '../executable.ts'
 import { addClientConfig, type CommandLoader, defineCommand } from './command-views.ts'
 import { integer } from './options.ts'
 
@@ -11,7 +13,7 @@ export function addDemos(naru: Command): void {
   const demo = naru
     .command('demo')
     .description('inject faults: failover, rolling-restart, exactly-once, pipeline, scale-out')
-  const failover = () => import('../../../demo/src/demos/failover.ts')
+  const failover = demoLoader(() => import('@naru/demo/failover'))
   const command = demo
     .command('failover')
     .description('kill or pause brokers under load; fails when an acknowledged record is lost')
@@ -32,7 +34,7 @@ export function addDemos(naru: Command): void {
     'naru demo failover -b localhost:9092 --format json',
   ])
 
-  const restart = () => import('../../../demo/src/demos/rolling-restart.ts')
+  const restart = demoLoader(() => import('@naru/demo/rolling-restart'))
   const rolling = demo
     .command('rolling-restart')
     .description('restart the brokers one at a time under load; fails on any client error')
@@ -43,19 +45,23 @@ export function addDemos(naru: Command): void {
     .description('transfer money while killing processors and brokers; fails on a wrong balance')
     .option('--rounds <n>', 'number of rounds of three kills', integer('--rounds', 1, 10_000), 3)
     .option('--no-transactions', 'process at least once instead, to see the audit fail')
-  defineDemo(exactlyOnce, () => import('../../../demo/src/demos/exactly-once.ts'), [
-    'naru demo exactly-once',
-    'naru demo exactly-once --rounds 1 --no-transactions',
-  ])
+  defineDemo(
+    exactlyOnce,
+    demoLoader(() => import('@naru/demo/exactly-once')),
+    ['naru demo exactly-once', 'naru demo exactly-once --rounds 1 --no-transactions'],
+  )
 
   const pipeline = demo
     .command('pipeline')
     .description(
       'run flights through HTTP, SQL and Connect, and kill a broker; fails on a wrong row',
     )
-  defineCommand(pipeline, formats, () => import('../../../demo/src/demos/pipeline.ts'), [
-    'naru demo pipeline',
-  ])
+  defineCommand(
+    pipeline,
+    formats,
+    demoLoader(() => import('@naru/demo/pipeline')),
+    ['naru demo pipeline'],
+  )
   addScaleOut(demo)
 }
 
@@ -65,10 +71,12 @@ function addScaleOut(demo: Command): void {
     .description('go from 3 to 5 to 3 temporary brokers under load; fails on a lost record')
     .option('--kill', 'also kill a broker (SIGKILL) during each round of moves')
     .option('--secure', secureDescription)
-  defineCommand(command, formats, () => import('../../../demo/src/demos/scale-out.ts'), [
-    'naru demo scale-out',
-    'naru demo scale-out --kill',
-  ])
+  defineCommand(
+    command,
+    formats,
+    demoLoader(() => import('@naru/demo/scale-out')),
+    ['naru demo scale-out', 'naru demo scale-out --kill'],
+  )
 }
 
 function addSecurity(command: Command): Command {
@@ -81,8 +89,18 @@ function defineDemo(
   load: CommandLoader,
   exampleLines: readonly string[],
 ): Command {
-  const address = 'existing cluster on this machine (default: 3 temporary brokers)'
+  const address = 'a running `naru dev` (default: 3 temporary brokers)'
   return defineCommand(command, formats, load, exampleLines)
     .option('-b, --bootstrap <address>', address)
     .option('--compose', 'use the containers of docker-compose.yml (at localhost:9092)')
+}
+
+/** Gives the demo the script that runs its temporary brokers. */
+function demoLoader<Options>(
+  load: () => Promise<{ view: View<never>; run(options: Options): Promise<void> }>,
+): CommandLoader {
+  return async () => {
+    const { view, run } = await load()
+    return { view, run: (options: Options) => run({ ...options, executable }) }
+  }
 }

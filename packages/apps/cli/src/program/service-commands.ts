@@ -1,6 +1,6 @@
 import { usageError } from '@naru/cli-kit'
+import { type ServiceEntry, services } from '@naru/launcher/services'
 import type { Command } from 'commander'
-import { type ServiceEntry, services } from '../../../../kits/launcher/src/services/service-table.ts'
 import { examples } from './command-views.ts'
 import { collect, integer } from './options.ts'
 import { addSqlShell } from './sql-commands.ts'

@@ -3,7 +3,7 @@ import { text } from 'node:stream/consumers'
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { Client, PasswordOptions } from '@naru/client'
-import { newPassword } from '../../../../kits/launcher/src/security/security-files.ts'
+import { newPassword } from '@naru/launcher'
 
 export interface UserPasswordOptions extends ConnectionOptions {
   readonly passwordStdin?: boolean

@@ -2,9 +2,9 @@ import { extname } from 'node:path'
 import { pluralize } from '@naru/base'
 import { resolveUserPath, usageError, warn } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import { SqlError } from '@naru/sql/errors'
 import type { LoadProgress } from '@naru/sql-batch'
-import { installOptionalPackages } from '../../../../kits/launcher/src/optional-packages.ts'
 import {
   connectRegistry,
   hasRegistry,

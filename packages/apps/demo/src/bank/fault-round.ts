@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Failure } from '@naru/cli-kit'
 import type { Client } from '@naru/client'
-import type { BrokerControl } from '../../../../kits/launcher/src/brokers/broker-control.ts'
+import type { BrokerControl } from '@naru/launcher'
 import type { Bank } from './bank.ts'
 import { transactionalIdOf } from './ledger.ts'
 import { recoveryTimeoutMs, type SupervisedProcessor } from './supervised-processor.ts'

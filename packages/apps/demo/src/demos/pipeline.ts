@@ -1,10 +1,10 @@
 import { pluralize } from '@naru/base'
 import { Failure, successLine, table, type View } from '@naru/cli-kit'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { printReport } from '../demo-report.ts'
 import { countFlights, type StateRow } from '../pipeline/audit.ts'
 import { type PipelineReport, runPipeline } from '../pipeline/scenario.ts'
 import { type DemoOptions, withCluster } from '../run-demo.ts'
-import { launchTemporaryCluster } from '../../../../kits/launcher/src/temporary/temporary-cluster.ts'
 
 export const view: View<PipelineReport> = {
   kind: 'PipelineReport',
@@ -30,9 +30,9 @@ const stateView: View<StateRow> = {
 }
 
 /** Runs flights through HTTP, SQL and Connect while a broker is killed. Fails on a wrong row. */
-export function run(options: Pick<DemoOptions, 'format'>): Promise<void> {
+export function run(options: Pick<DemoOptions, 'executable' | 'format'>): Promise<void> {
   const startedAt = performance.now()
-  const open = () => launchTemporaryCluster({ brokers: 3 })
+  const open = () => launchTemporaryCluster({ executable: options.executable, brokers: 3 })
   return withCluster(open, options, async ({ cluster, printProgress, untilInterrupted }) => {
     const printStep = (text: string) => {
       const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)

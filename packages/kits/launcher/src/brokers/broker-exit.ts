@@ -1,18 +1,10 @@
 /** The exit status of a broker process and the corresponding user-facing failure. */
+
 import { Failure } from '@naru/cli-kit'
+import type { ProcessExit } from '../processes/forked-server.ts'
 
 export interface BrokerExit extends ProcessExit {
   readonly nodeId: number
-}
-
-export interface ProcessExit {
-  /** Null if the process was terminated by a signal. */
-  readonly code: number | null
-  readonly signal: NodeJS.Signals | null
-  /** The last lines of stdout and stderr. */
-  readonly lastLines: readonly string[]
-  /** Set if the launcher killed the process because it did not become ready in time. */
-  readonly timedOutAfterMs?: number | undefined
 }
 
 /** Returns `with code 1` or `on SIGKILL`, for example. */

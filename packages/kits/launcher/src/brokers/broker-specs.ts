@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { usageError } from '@naru/cli-kit'
+import { hasPorts, portsOf } from '../ports/port-layout.ts'
 import {
   configPath,
   type ExistingBroker,
@@ -10,7 +11,6 @@ import {
   votersOf,
   withFileErrors,
 } from './existing-brokers.ts'
-import { hasPorts, portsOf } from '../ports/port-layout.ts'
 
 export interface BrokerSpec {
   readonly nodeId: number

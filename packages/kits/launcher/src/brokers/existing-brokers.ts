@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { configFailure, exitCodes, Failure, usageError } from '@naru/cli-kit'
 import { ConfigError, listOf, parseProperties } from '@naru/model'
-import { isListening } from '../ports/port-lease.ts'
 import { defaultPort, maxBrokers } from '../ports/port-layout.ts'
+import { isListening } from '../ports/port-lease.ts'
 
 export interface ExistingBroker {
   readonly nodeId: number

@@ -1,7 +1,8 @@
 import { dirname, join } from 'node:path'
 import { throughputFlags } from '@naru/runtime/v8-flags'
-import type { BrokerSpec } from './broker-specs.ts'
 import { ForkedServer, type LaunchOptions } from '../processes/forked-server.ts'
+import { RotatingLog } from '../processes/rotating-log.ts'
+import type { BrokerSpec } from './broker-specs.ts'
 
 /** IPC message that a forked broker sends to its launcher when ready. */
 interface ReadyMessage {
@@ -30,8 +31,8 @@ export class LocalBroker extends ForkedServer<ReadyMessage, { nodeId: number }> 
 
   constructor({ nodeId, file, settings }: BrokerSpec, options: LaunchOptions) {
     const args = ['start', '-c', file, ...settings.flatMap((setting) => ['--set', setting])]
-    const logFile = join(dirname(file), logFileName)
-    super({ args, execArgv: throughputFlags, logFile }, { nodeId }, options)
+    const output = new RotatingLog(join(dirname(file), logFileName))
+    super({ args, execArgv: throughputFlags, output }, { nodeId }, options)
     this.nodeId = nodeId
   }
 }

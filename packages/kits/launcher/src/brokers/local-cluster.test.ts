@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { BrokerExit } from './broker-exit.ts'
 import { LocalCluster } from './local-cluster.ts'
-import { supervisorOf } from '../../../../apps/cli/src/dev/supervisor-channel.ts'
 
 /**
  * Behaviors:
@@ -62,7 +61,7 @@ function start(...kinds: string[]) {
     return { nodeId, file, lines: undefined, settings: [`node.id=${nodeId}`] }
   })
   const cluster = new LocalCluster(specs, {
-    entryPoint: join(directory, 'program.mjs'),
+    executable: join(directory, 'program.mjs'),
     onReady: ({ nodeId }) => ready.push(nodeId),
     onExit: (exit, running) => exits.push({ ...exit, running }),
   })
@@ -143,17 +142,4 @@ it('reports why a restart failed', async () => {
     message: 'Broker 1 exited with code 3',
     hint: expect.stringContaining('Startup failed'),
   })
-})
-
-it('the supervisor keeps one broker running despite concurrent kills', async () => {
-  const { cluster } = start('ready', 'ready')
-  await cluster.started()
-  const supervisor = supervisorOf(cluster)
-  expect(await Promise.allSettled([1, 2].map(supervisor.kill))).toMatchObject([
-    { status: 'fulfilled' },
-    { reason: { message: 'Broker 2 is the last one running' } },
-  ])
-  await expect(supervisor.restart(2)).rejects.toThrow('Broker 2 has not exited')
-  await supervisor.restart(1)
-  expect(cluster.running).toEqual([2, 1])
 })

@@ -1,8 +1,10 @@
 /** Runs brokers as local child processes. */
+
+import type { LaunchOptions } from '../processes/forked-server.ts'
+import { type Pause, pauseProcess } from '../processes/pause.ts'
 import type { BrokerControl } from './broker-control.ts'
 import { type BrokerExit, brokerExitFailure } from './broker-exit.ts'
 import type { BrokerSpec } from './broker-specs.ts'
-import type { LaunchOptions } from '../processes/forked-server.ts'
 import { LocalBroker, type ReadyBroker } from './local-broker.ts'
 
 interface AllReady {
@@ -37,7 +39,7 @@ export class LocalCluster implements BrokerControl {
   #isStopping = false
   readonly #allExited = Promise.withResolvers<Exited>()
 
-  constructor(specs: readonly BrokerSpec[], options: LocalClusterOptions = {}) {
+  constructor(specs: readonly BrokerSpec[], options: LocalClusterOptions) {
     this.#specs = specs
     this.#options = options
     for (const spec of specs) if (!options.spareIds?.includes(spec.nodeId)) this.#launch(spec)
@@ -63,11 +65,9 @@ export class LocalCluster implements BrokerControl {
     return this.#specs.map(({ nodeId }) => nodeId)
   }
 
-  /** Ids of the running brokers, in start order. A broker that is being killed does not count. */
+  /** Ids of the running brokers, in start order. A broker that is being ended does not count. */
   get running(): number[] {
-    return this.#running
-      .filter((broker) => !this.#killTimes.has(broker))
-      .map(({ nodeId }) => nodeId)
+    return this.#running.filter(({ isEnding }) => !isEnding).map(({ nodeId }) => nodeId)
   }
 
   /** Ids of the brokers that have exited. */
@@ -82,11 +82,11 @@ export class LocalCluster implements BrokerControl {
     return [...this.#brokers.values()].filter(({ isReady }) => !isReady).map(({ nodeId }) => nodeId)
   }
 
-  /** Resolves once the broker is ready. */
-  async pidOf(nodeId: number): Promise<number> {
+  /** Sends SIGSTOP. */
+  async pause(nodeId: number): Promise<Pause> {
     const broker = this.#brokers.get(nodeId)
-    if (broker === undefined) throw new Error(`Broker ${nodeId} has not been started`)
-    return (await broker.ready).pid
+    if (!broker?.isRunning) throw new Error(`Broker ${nodeId} is not running`)
+    return pauseProcess(broker.pid as number)
   }
 
   async kill(nodeId: number): Promise<number> {
@@ -109,9 +109,7 @@ export class LocalCluster implements BrokerControl {
     const spec = this.#specs.find((candidate) => candidate.nodeId === nodeId)
     const isRunning = this.#brokers.get(nodeId)?.isRunning
     if (spec === undefined || isRunning === true || this.#isStopping) return
-    const { ready, exited } = this.#launch(spec)
-    const exit = await Promise.race([ready.then(() => undefined), exited])
-    if (exit !== undefined) throw brokerExitFailure(exit)
+    await this.#launch(spec).started(brokerExitFailure)
   }
 
   /** Outcomes are reported through `onReady` and `onExit`. */

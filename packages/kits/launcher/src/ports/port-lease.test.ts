@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { leasePorts } from './port-lease.ts'
 import { portsOf } from './port-layout.ts'
+import { leasePorts } from './port-lease.ts'
 
 it('leases disjoint ports although no broker listens on them', async () => {
   using stack = new DisposableStack()

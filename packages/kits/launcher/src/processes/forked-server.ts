@@ -1,19 +1,19 @@
-import { type ChildProcess, fork } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import type { Writable } from 'node:stream'
-import { entryPoint as defaultEntryPoint } from '../../../../apps/cli/src/entry-point.ts'
-import type { ProcessExit } from '../brokers/broker-exit.ts'
-import { RotatingLog } from './rotating-log.ts'
 
-interface ServerCommand {
+export interface ServerCommand {
   readonly args: readonly string[]
   /** Flags for Node. */
   readonly execArgv: readonly string[]
-  readonly logFile: string
+  /** Receives stdout and stderr. */
+  readonly output?: { write(text: string): void }
 }
 
 export interface LaunchOptions {
-  /** Script to fork. Defaults to this CLI. */
-  readonly entryPoint?: string
+  /** Path of the script that Node runs, normally that of `naru`. */
+  readonly executable: string
+  /** A command that replaces itself with Node, such as a shell that sets a limit first. */
+  readonly wrapper?: readonly string[]
   /** Defaults to the environment of this process. */
   readonly env?: NodeJS.ProcessEnv
   /** Held open by the server until it exits. See `createTemporaryDirectory`. */
@@ -22,29 +22,43 @@ export interface LaunchOptions {
   readonly startupTimeoutMs?: number
 }
 
+export interface ProcessExit {
+  /** Null if the process was terminated by a signal. */
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+  /** The last lines of stdout and stderr. */
+  readonly lastLines: readonly string[]
+  /** Set if the launcher killed the process because it did not become ready in time. */
+  readonly timedOutAfterMs?: number | undefined
+}
+
 const maxTailLines = 20
 const maxTailCharacters = 65_536
 
 /** A broker or service in a child process, which sends a `Ready` message over IPC. */
 export class ForkedServer<Ready, Identity = object> {
+  /** Stays pending if the server exits first. */
   readonly ready: Promise<Ready & { readonly pid: number }>
+  /** Resolves after all output has been delivered. */
   readonly exited: Promise<Identity & ProcessExit>
   isReady = false
   isRunning = true
+  /** Whether `stop` or `kill` has been called. */
+  isEnding = false
   readonly #process: ChildProcess
-  readonly #log: RotatingLog
+  readonly #output: ServerCommand['output']
   #tail = ''
   #timedOutAfterMs: number | undefined
 
   constructor(
-    { args, execArgv, logFile }: ServerCommand,
+    { args, execArgv, output }: ServerCommand,
     identity: Identity,
     options: LaunchOptions,
   ) {
-    const { entryPoint = defaultEntryPoint, env, reaperPipe, startupTimeoutMs } = options
-    this.#log = new RotatingLog(logFile)
-    const child = fork(entryPoint, args, {
-      execArgv: [...execArgv],
+    const { executable, wrapper = [], env, reaperPipe, startupTimeoutMs } = options
+    this.#output = output
+    const [program, ...words] = [...wrapper, process.execPath, ...execArgv, executable, ...args]
+    const child = spawn(program as string, words, {
       env,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', reaperPipe ?? 'ignore'],
     })
@@ -63,22 +77,30 @@ export class ForkedServer<Ready, Identity = object> {
     if (startupTimeoutMs !== undefined) this.#killUnlessReady(startupTimeoutMs)
   }
 
+  /** Undefined if the process could not be spawned. */
+  get pid(): number | undefined {
+    return this.#process.pid
+  }
+
+  /** Like `ready`, but rejects with the result of `toError` if the server exits first. */
+  started(toError: (exit: Identity & ProcessExit) => Error): typeof this.ready {
+    return Promise.race([this.ready, this.exited.then((exit) => Promise.reject(toError(exit)))])
+  }
+
   /** A server shuts down when the IPC channel to its launcher closes. */
   stop(): void {
+    this.isEnding = true
     if (this.#process.connected) this.#process.disconnect()
   }
 
-  onMessage(listener: (message: unknown) => void): void {
-    this.#process.on('message', listener)
-  }
-
-  /** Drops the message if the server has exited. */
-  send(message: object): void {
-    this.#process.send(message, () => {})
-  }
-
   kill(): void {
-    this.#process.kill('SIGKILL')
+    this.isEnding = true
+    this.signal('SIGKILL')
+  }
+
+  /** Does nothing if the server has exited. */
+  signal(signal: NodeJS.Signals): void {
+    this.#process.kill(signal)
   }
 
   #killUnlessReady(timeoutMs: number): void {
@@ -109,7 +131,14 @@ export class ForkedServer<Ready, Identity = object> {
   }
 
   #captureOutput(text: string): void {
-    this.#log.write(text)
+    this.#output?.write(text)
     this.#tail = `${this.#tail}${text}`.slice(-maxTailCharacters)
   }
+}
+
+/** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure a new one. */
+export function isolatedEnv(): NodeJS.ProcessEnv {
+  const entries = Object.entries(process.env)
+  const prefixes = /^(KAFKA|_?NARU|SCHEMA_REGISTRY|CONNECT|CONSOLE|KSQL)_/
+  return Object.fromEntries(entries.filter(([name]) => !prefixes.test(name)))
 }

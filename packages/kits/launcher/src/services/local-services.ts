@@ -1,15 +1,18 @@
 /** Runs the services of `naru dev --with` as child processes. */
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failure, failureText, readProperties } from '@naru/cli-kit'
 import { serviceFlags } from '@naru/runtime/v8-flags'
-import { installOptionalPackages } from '../optional-packages.ts'
-import { type ServiceEntry, services as serviceTable } from './service-table.ts'
-import { describeExit, errorOutput, type ProcessExit } from '../brokers/broker-exit.ts'
-import { ForkedServer } from '../processes/forked-server.ts'
-import { isListening } from '../ports/port-lease.ts'
+import { describeExit, errorOutput } from '../brokers/broker-exit.ts'
 import type { ReadyBroker } from '../brokers/local-broker.ts'
+import { controlSocketVariable } from '../control/control-client.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
 import { servicePort } from '../ports/port-layout.ts'
+import { isListening } from '../ports/port-lease.ts'
+import { ForkedServer, type ProcessExit } from '../processes/forked-server.ts'
+import { RotatingLog } from '../processes/rotating-log.ts'
+import { type ServiceEntry, services as serviceTable } from './service-table.ts'
 
 export interface ReadyService {
   readonly name: string
@@ -26,16 +29,15 @@ interface ClusterAddress {
   readonly bootstrap: string
   /** Kafka port of broker 1. */
   readonly basePort: number
+  /** Gives the built-in services control of the brokers. */
+  readonly controlSocket: string | undefined
 }
 
 interface LocalServicesOptions {
   /** Holds NAME.log and the optional NAME.properties. */
   readonly directory: string
-  /** Gives a built-in service control of the brokers. */
-  readonly supervisor: {
-    readonly env: NodeJS.ProcessEnv
-    serve(server: ForkedServer<unknown>): void
-  }
+  /** Path of the `naru` script. */
+  readonly executable: string
   /** The properties with which services log in to a secured cluster. */
   readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
@@ -59,7 +61,10 @@ export function installServices(entries: readonly ServiceEntry[]): void {
   if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
 }
 
-export function serviceExitFailure({ description }: ServiceEntry, exit: ProcessExit): Failure {
+export function serviceExitFailure(
+  { description }: Pick<ServiceEntry, 'description'>,
+  exit: ProcessExit,
+): Failure {
   return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
     hint: `Last output:\n${errorOutput(exit)}`,
   })
@@ -79,11 +84,12 @@ export class LocalServices {
   }
 
   /** Resolves when all services are ready, or as soon as one exits. */
-  start(brokers: readonly ReadyBroker[]): Promise<StartupOutcome> {
+  start(brokers: readonly ReadyBroker[], controlSocket?: string): Promise<StartupOutcome> {
     const ports = brokers.map(({ listeners }) => listeners[0]?.port ?? 0)
     const cluster = {
       bootstrap: ports.map((port) => `localhost:${port}`).join(),
       basePort: ports[0] ?? 0,
+      controlSocket,
     }
     const starting = this.#entries.map((entry) =>
       entry.isBuiltIn ? this.#launchBuiltIn(entry, cluster) : this.#launch(entry, cluster),
@@ -124,22 +130,21 @@ export class LocalServices {
   async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
     const { name } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
-    const command = { args: this.#argumentsOf(entry, cluster), execArgv: serviceFlags, logFile }
-    const { commandConfig } = this.#options
-    const supervisor = entry.isBuiltIn ? this.#options.supervisor : undefined
-    const env = { ...process.env, NARU_PROFILE: '', NARU_COMMAND_CONFIG: commandConfig }
-    const server = new ForkedServer<{ url: string }>(
-      command,
-      {},
-      { env: { ...env, ...supervisor?.env } },
-    )
+    const args = this.#argumentsOf(entry, cluster)
+    const command = { args, execArgv: serviceFlags, output: new RotatingLog(logFile) }
+    const { executable, commandConfig } = this.#options
+    const env = {
+      ...process.env,
+      NARU_PROFILE: '',
+      NARU_COMMAND_CONFIG: commandConfig,
+      [controlSocketVariable]: entry.isBuiltIn ? cluster.controlSocket : undefined,
+    }
+    const server = new ForkedServer<{ url: string }>(command, {}, { executable, env })
     this.#servers.set(name, server)
-    supervisor?.serve(server)
-    const exited = server.exited.then((exit) => {
+    void server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)
-      throw serviceExitFailure(entry, exit)
     })
-    const { url, pid } = await Promise.race([server.ready, exited])
+    const { url, pid } = await server.started((exit) => serviceExitFailure(entry, exit))
     return { name, url, pid, logFile }
   }
 

@@ -1,8 +1,9 @@
-/** The services that run beside a cluster. Only the process of a service loads its code. */
-import type { ServiceDefinition } from '@naru/service-kit'
+/** The services that run beside a cluster. */
+
+export type ServiceName = 'registry' | 'rest' | 'connect' | 'sql' | 'mirror' | 'console'
 
 export interface ServiceEntry {
-  readonly name: string
+  readonly name: ServiceName
   /** Completes "run the ...". */
   readonly description: string
   readonly defaultPort: number
@@ -17,7 +18,6 @@ export interface ServiceEntry {
    * failure does not stop the cluster, and it may kill and restart brokers.
    */
   readonly isBuiltIn?: boolean
-  load(): Promise<ServiceDefinition>
 }
 
 export const services: readonly ServiceEntry[] = [
@@ -25,14 +25,12 @@ export const services: readonly ServiceEntry[] = [
     name: 'registry',
     description: 'schema registry',
     defaultPort: 8081,
-    load: async () => (await import('@naru/registry')).schemaRegistry,
   },
   {
     name: 'rest',
     description: 'REST proxy',
     defaultPort: 8082,
     links: { registry: 'schema.registry.url' },
-    load: async () => (await import('@naru/rest-proxy')).restProxy,
   },
   {
     name: 'connect',
@@ -40,7 +38,6 @@ export const services: readonly ServiceEntry[] = [
     defaultPort: 8083,
     links: { registry: 'schema.registry.url' },
     usesOptionalPackages: true,
-    load: async () => (await import('@naru/connect')).connectWorker,
   },
   {
     name: 'sql',
@@ -48,13 +45,11 @@ export const services: readonly ServiceEntry[] = [
     defaultPort: 8088,
     links: { registry: 'ksql.schema.registry.url', connect: 'ksql.connect.url' },
     stateKey: 'ksql.streams.state.dir',
-    load: async () => (await import('@naru/sql')).sqlServer,
   },
   {
     name: 'mirror',
     description: 'mirror worker',
     defaultPort: 8084,
-    load: async () => (await import('@naru/mirror')).mirrorWorker,
   },
   {
     name: 'console',
@@ -67,9 +62,5 @@ export const services: readonly ServiceEntry[] = [
       sql: 'sql.url',
     },
     isBuiltIn: true,
-    async load() {
-      const { connectSupervisor } = await import('../../../../apps/cli/src/dev/supervisor-channel.ts')
-      return (await import('@naru/console')).webConsole(connectSupervisor())
-    },
   },
 ]

@@ -1,19 +1,20 @@
 /** The throwaway cluster behind `naru demo` and `@naru/testing`. */
+
 import { dirname, join } from 'node:path'
-import { type DevSecurity, prepareSecurity } from '../security/dev-security.ts'
 import { brokerExitFailure } from '../brokers/broker-exit.ts'
 import { planBrokers, writeFiles } from '../brokers/broker-specs.ts'
-import { leasePorts } from '../ports/port-lease.ts'
 import { logFileName } from '../brokers/local-broker.ts'
 import { LocalCluster } from '../brokers/local-cluster.ts'
-import { maxBrokers, portsOf } from '../ports/port-layout.ts'
+import { portsOf } from '../ports/port-layout.ts'
+import { leasePorts } from '../ports/port-lease.ts'
+import { isolatedEnv } from '../processes/forked-server.ts'
+import { type DevSecurity, prepareSecurity } from '../security/dev-security.ts'
 import { createTemporaryDirectory } from './temporary-directory.ts'
-import { type TemporaryService, TemporaryServices } from './temporary-services.ts'
-
-export { Failure } from '@naru/cli-kit'
-export { maxBrokers, type TemporaryService }
+import { TemporaryServices } from './temporary-services.ts'
 
 export interface TemporaryClusterOptions {
+  /** Path of the `naru` script. */
+  readonly executable: string
   readonly brokers: number
   /** Ids of the brokers that are configured, but not started. They must not be voters. */
   readonly spareIds?: readonly number[]
@@ -46,6 +47,7 @@ export interface TemporaryCluster extends AsyncDisposable {
 
 /** Starts brokers on free ports, in a temporary directory. Disposal kills them and deletes it. */
 export async function launchTemporaryCluster({
+  executable,
   brokers: count,
   spareIds = [],
   settingsOf = () => [],
@@ -65,6 +67,7 @@ export async function launchTemporaryCluster({
   )
   writeFiles(specs)
   const control = new LocalCluster(specs, {
+    executable,
     env: isolatedEnv(),
     reaperPipe,
     startupTimeoutMs,
@@ -87,14 +90,7 @@ export async function launchTemporaryCluster({
   })
   const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
   const env = { ...isolatedEnv(), NARU_PROFILE: '', NARU_COMMAND_CONFIG: security?.commandConfig }
-  const launch = { env, reaperPipe, startupTimeoutMs }
+  const launch = { executable, env, reaperPipe, startupTimeoutMs }
   const services = stack.use(new TemporaryServices(bootstrap, directory, launch))
   return Object.assign(stack.move(), { bootstrap, brokers, directory, control, services, security })
-}
-
-/** Variables meant for another cluster, such as `KAFKA_LOG_DIRS`, must not configure this one. */
-function isolatedEnv(): NodeJS.ProcessEnv {
-  const entries = Object.entries(process.env)
-  const prefixes = /^(KAFKA|_?NARU|SCHEMA_REGISTRY|CONNECT|CONSOLE|KSQL)_/
-  return Object.fromEntries(entries.filter(([name]) => !prefixes.test(name)))
 }

@@ -1,9 +1,11 @@
 /** The services of a temporary cluster. */
+
 import { join } from 'node:path'
 import { serviceFlags } from '@naru/runtime/v8-flags'
-import { services } from '../services/service-table.ts'
 import { ForkedServer, type LaunchOptions } from '../processes/forked-server.ts'
+import { RotatingLog } from '../processes/rotating-log.ts'
 import { installServices, serviceExitFailure } from '../services/local-services.ts'
+import { services } from '../services/service-table.ts'
 
 export interface TemporaryService {
   /** `http://127.0.0.1:PORT`. */
@@ -44,11 +46,10 @@ export class TemporaryServices implements AsyncDisposable {
     const args = [name, 'start', `--bootstrap=${this.#bootstrap}`, '--port=0']
     args.push(...[...defaults, ...settings].map((setting) => `--set=${setting}`))
     const logFile = `${path}.log`
-    const command = { args, execArgv: serviceFlags, logFile }
+    const command = { args, execArgv: serviceFlags, output: new RotatingLog(logFile) }
     const server = new ForkedServer<{ url: string }>(command, {}, this.#launch)
     this.#servers.push(server)
-    const exited = server.exited.then((exit) => Promise.reject(serviceExitFailure(entry, exit)))
-    const { url } = await Promise.race([server.ready, exited])
+    const { url } = await server.started((exit) => serviceExitFailure(entry, exit))
     this.#urls.set(name, url)
     return { url, logFile }
   }

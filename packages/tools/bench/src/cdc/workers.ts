@@ -1,8 +1,9 @@
 /** Connect workers that run one connector, with the same converters. */
+
 import { join } from 'node:path'
-import { entryPoint } from '@naru/cli/toolkit'
 import { Failure } from '@naru/cli-kit'
 import { serviceFlags } from '@naru/runtime/v8-flags'
+import { executable } from '../executable.ts'
 import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'
 
@@ -20,7 +21,7 @@ export interface Cluster {
 export async function startNaruWorker({ bootstrap }: Cluster, config: Config): Promise<Worker> {
   await using onFailure = new AsyncDisposableStack()
   const args = ['connect', 'start', '--port=0', `--bootstrap=${bootstrap}`]
-  const worker = onFailure.use(await startServer('connect', entryPoint, args, serviceFlags))
+  const worker = onFailure.use(await startServer('connect', executable, args, serviceFlags))
   const response = await fetch(`${worker.url}/connectors/${config['name']}/config`, {
     method: 'PUT',
     headers: { 'content-type': 'application/json' },

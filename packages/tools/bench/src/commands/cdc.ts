@@ -1,7 +1,8 @@
 /** Compares PostgresSource with Debezium, each in its own Connect worker, on a temporary broker. */
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
+
 import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
+import { launchTemporaryCluster } from '@naru/launcher'
 import pg from 'pg'
 import { measureBacklog } from '../backlog.ts'
 import {
@@ -11,6 +12,7 @@ import {
   startNaruWorker,
   type Worker,
 } from '../cdc/workers.ts'
+import { executable } from '../executable.ts'
 import type { Measurement } from '../streams/measure.ts'
 
 interface Options {
@@ -64,7 +66,7 @@ export async function run(options: Options): Promise<void> {
   for (const workload of options.workload) {
     for (const [connector, start] of workers) {
       printHint(`${workload} with ${connector}`)
-      await using cluster = await launchTemporaryCluster({ brokers: 1 })
+      await using cluster = await launchTemporaryCluster({ executable, brokers: 1 })
       await using client = await connect(cluster.bootstrap)
       await client.admin.createTopic('bench.public.orders', { partitions: 1, replicas: 1 })
       await using worker = await start(cluster, {

@@ -1,13 +1,13 @@
 /** Compares mirror workers with MirrorMaker 2, copying a backlog between two temporary brokers. */
 
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { entryPoint } from '@naru/cli/toolkit'
 import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { type CompressionType, encodeBatch } from '@naru/records'
 import { serviceFlags } from '@naru/runtime/v8-flags'
 import { measureBacklog } from '../backlog.ts'
+import { executable } from '../executable.ts'
 import { startJava } from '../java-process.ts'
 import { startServer } from '../server-process.ts'
 import type { Measurement } from '../streams/measure.ts'
@@ -49,13 +49,13 @@ export const view: View<Row> = {
 
 export async function run(options: Options): Promise<void> {
   const signal = interruptSignal()
-  await using source = await launchTemporaryCluster({ brokers: 1 })
+  await using source = await launchTemporaryCluster({ executable, brokers: 1 })
   await using sourceClient = await connect(source.bootstrap)
   const records = await populate(sourceClient, options, signal)
   const rows: Row[] = []
   for (const worker of [...options.mode, ...(options.mm2Libs === undefined ? [] : ['mm2'])]) {
     printHint(`copying with ${worker}`)
-    await using target = await launchTemporaryCluster({ brokers: 1 })
+    await using target = await launchTemporaryCluster({ executable, brokers: 1 })
     await using client = await connect(target.bootstrap)
     const route = { ...target, source: source.bootstrap, target: target.bootstrap }
     await using server = await (worker === 'mm2'
@@ -119,7 +119,7 @@ function startWorker({ source, target }: Route, mode: string, { compression }: O
   ]
   const args = ['mirror', 'start', '--port=0', `--bootstrap=${target}`]
   const overrides = settings.map((setting) => `--set=${setting}`)
-  return startServer('mirror', entryPoint, [...args, ...overrides], serviceFlags)
+  return startServer('mirror', executable, [...args, ...overrides], serviceFlags)
 }
 
 /** At least once, which is faster than its exactly-once mode. */

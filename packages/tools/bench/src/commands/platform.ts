@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { entryPoint } from '@naru/cli/toolkit'
 import { Failure, type Format, printRows, quantile, type View } from '@naru/cli-kit'
+import { executable } from '../executable.ts'
 
 interface PlatformOptions {
   readonly port: number
@@ -70,7 +70,7 @@ async function measure(
   const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'naru-bench-')))
   const args = ['dev', '--json', `--directory=${path}`, `--port=${port}`, ...setups[setup]]
   const startedAt = performance.now()
-  const launcher = spawn(process.execPath, [entryPoint, ...args], {
+  const launcher = spawn(process.execPath, [executable, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const exited = once(launcher, 'exit')

@@ -1,6 +1,6 @@
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { entryPoint } from '@naru/cli/toolkit'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { serviceFlags } from '@naru/runtime/v8-flags'
+import { executable } from '../executable.ts'
 import { compareLookups, type LookupOptions } from '../lookup-comparison.ts'
 import { startServer } from '../server-process.ts'
 
@@ -11,10 +11,10 @@ const schema = JSON.stringify({ type: 'record', name: 'Order', fields })
 const body = JSON.stringify({ schema })
 
 export async function run(options: LookupOptions): Promise<void> {
-  await using cluster = await launchTemporaryCluster({ brokers: 1 })
+  await using cluster = await launchTemporaryCluster({ executable, brokers: 1 })
   await using registry = await startServer(
     'registry',
-    entryPoint,
+    executable,
     ['registry', 'start', '--port=0', `--bootstrap=${cluster.bootstrap}`],
     serviceFlags,
   )

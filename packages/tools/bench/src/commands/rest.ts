@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { scheduler } from 'node:timers/promises'
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { entryPoint } from '@naru/cli/toolkit'
 import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
 import { connect } from '@naru/client'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { serviceFlags } from '@naru/runtime/v8-flags'
+import { executable } from '../executable.ts'
 import { startServer } from '../server-process.ts'
 
 interface RestOptions {
@@ -43,13 +43,13 @@ const agent = new Agent({ keepAlive: true, maxSockets: 256 })
 const data = Buffer.alloc(100).toString('base64')
 
 export async function run(options: RestOptions): Promise<void> {
-  await using cluster = await launchTemporaryCluster({ brokers: 3 })
+  await using cluster = await launchTemporaryCluster({ executable, brokers: 3 })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('bench', { partitions: 1, replicas: 3 })
   const { clusterId } = await client.admin.cluster.describe()
   await using proxy = await startServer(
     'rest',
-    entryPoint,
+    executable,
     ['rest', 'start', '--port=0', `--bootstrap=${cluster.bootstrap}`],
     serviceFlags,
   )

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
-import { entryPoint } from '@naru/cli/toolkit'
 import { Failure } from '@naru/cli-kit'
 import { connect } from '@naru/client'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { serviceFlags } from '@naru/runtime/v8-flags'
+import { executable } from '../executable.ts'
 import { compareLookups, type LookupOptions } from '../lookup-comparison.ts'
 import { startServer } from '../server-process.ts'
 
@@ -17,7 +17,7 @@ const table = `CREATE SOURCE TABLE users (id STRING PRIMARY KEY, item STRING, to
 
 /** Each request has another key in the text of its statement. */
 export async function run(options: LookupOptions): Promise<void> {
-  await using cluster = await launchTemporaryCluster({ brokers: 1 })
+  await using cluster = await launchTemporaryCluster({ executable, brokers: 1 })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('users', { partitions: 4 })
   await client
@@ -30,7 +30,7 @@ export async function run(options: LookupOptions): Promise<void> {
   ]
   await using server = await startServer(
     'sql',
-    entryPoint,
+    executable,
     ['sql', 'start', '--port=0', ...settings],
     serviceFlags,
   )

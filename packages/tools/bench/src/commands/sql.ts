@@ -1,11 +1,13 @@
 /** Compares SQL queries with hand-written topologies. Each runs in a process of its own. */
+
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { launchTemporaryCluster } from '@naru/cli/temporary-cluster'
 import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
 import { type Client, connect } from '@naru/client'
+import { launchTemporaryCluster } from '@naru/launcher'
 import { median } from '../bench-stats.ts'
+import { executable } from '../executable.ts'
 import type { Auction, Bid, Person } from '../nexmark/queries.ts'
 import { measureProcess } from '../streams/measure.ts'
 
@@ -51,7 +53,7 @@ export async function run(options: Options): Promise<void> {
   const signal = interruptSignal()
   const warmUp = Math.ceil(events / 4)
   using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-bench-'))
-  await using cluster = await launchTemporaryCluster({ brokers: 1 })
+  await using cluster = await launchTemporaryCluster({ executable, brokers: 1 })
   await using client = await connect(cluster.bootstrap)
   await populate(client, warmUp + events)
   const main = join(import.meta.dirname, '../nexmark/main.ts')

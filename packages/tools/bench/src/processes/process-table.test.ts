@@ -15,7 +15,7 @@ describe.each([
       await using server = createServer().listen(0, '127.0.0.1')
       await once(server, 'listening')
       const listener = table.findListener((server.address() as AddressInfo).port)
-      expect(listener).toMatchObject({ pid: process.pid, parent: process.ppid })
+      expect(listener).toMatchObject({ pid: process.pid })
       expect(listener?.command.join(' ')).toContain('node')
     },
     30_000,

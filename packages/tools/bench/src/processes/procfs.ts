@@ -20,19 +20,7 @@ export function findListener(port: number): ProcessInfo | undefined {
 export function readProcessInfo(pid: number): ProcessInfo | undefined {
   const status = readText(`/proc/${pid}/status`)
   if (status === '' || /^State:\s+Z/m.test(status)) return undefined
-  const environment = readNulSeparated(`/proc/${pid}/environ`).map((entry): [string, string] => {
-    const separator = entry.indexOf('=')
-    return [entry.slice(0, separator), entry.slice(separator + 1)]
-  })
-  return {
-    pid,
-    parent: Number(/^PPid:\s+(\d+)/m.exec(status)?.[1]),
-    command: readNulSeparated(`/proc/${pid}/cmdline`),
-    context: {
-      directory: readLink(`/proc/${pid}/cwd`),
-      environment: Object.fromEntries(environment),
-    },
-  }
+  return { pid, command: readText(`/proc/${pid}/cmdline`).split('\0').filter(Boolean) }
 }
 
 /** Inodes of the sockets that listen on a port, on any address. */
@@ -43,10 +31,6 @@ function listeningSockets(port: number): string[] {
     .map((line) => line.trim().split(/\s+/))
     .filter(([, local, , state]) => local?.endsWith(suffix) === true && state === listening)
     .map((columns) => columns[9] as string)
-}
-
-function readNulSeparated(path: string): string[] {
-  return readText(path).split('\0').filter(Boolean)
 }
 
 /** Reads of /proc fail if the process has exited or belongs to another user. */

@@ -8,10 +8,10 @@ export function findListener(port: number): ProcessInfo | undefined {
 }
 
 export function readProcessInfo(pid: number): ProcessInfo | undefined {
-  const columns = ['-o', 'state=', '-o', 'ppid=', '-o', 'args=']
-  const [state, parent, ...command] = outputOf('ps', ['-ww', ...columns, '-p', String(pid)])
+  const columns = ['-o', 'state=', '-o', 'args=']
+  const [state, ...command] = outputOf('ps', ['-ww', ...columns, '-p', String(pid)])
   if (state === undefined || state.startsWith('Z')) return undefined
-  return { pid, parent: Number(parent), command }
+  return { pid, command }
 }
 
 /** The words that a program prints; none if it is not installed. */

@@ -1,4 +1,4 @@
-import type { TemporaryCluster as Cluster } from '@naru/cli/temporary-cluster'
+import type { TemporaryCluster as Cluster } from '@naru/launcher'
 import { CaseEngine } from './case-engine.ts'
 import { decodeRecord, encodeRecord, recordMatches } from './case-serde.ts'
 import { type Case, type Json, type Numeral, parseExact } from './cases.ts'

@@ -1,4 +1,4 @@
-import { launchTemporaryCluster, type TemporaryCluster } from '@naru/cli/temporary-cluster'
+import { executableOf, launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
 import type { Check, Suite } from '../runner.ts'
 import { runsOf } from './cases.ts'
 import { acceptedReasons } from './reasons.ts'
@@ -15,7 +15,11 @@ const settingsOf = () => [
 export const restSuite: Suite = function* (directory): Iterable<Check> {
   let cluster: Promise<TemporaryCluster> | undefined
   const run = async (test: RestCase) => {
-    cluster ??= launchTemporaryCluster({ brokers: 1, settingsOf })
+    cluster ??= launchTemporaryCluster({
+      executable: executableOf('@naru/cli', import.meta.url),
+      brokers: 1,
+      settingsOf,
+    })
     return runRestCase(await cluster, test)
   }
   try {

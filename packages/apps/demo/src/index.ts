@@ -1,0 +1,7 @@
+/** The parts of the demos that the benchmarks build on. Each demo has its own entry point. */
+
+export { perSecond } from './demo-context.ts'
+export { runFailoverRound } from './failover-round.ts'
+export { stallAfter, stallsUntil } from './failover-times.ts'
+export { NumberedLoad } from './numbered-load.ts'
+export { runDemo } from './run-demo.ts'

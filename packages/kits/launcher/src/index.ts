@@ -1,0 +1,49 @@
+export { Failure } from '@naru/cli-kit'
+export type { BrokerControl } from './brokers/broker-control.ts'
+export {
+  type BrokerExit,
+  brokerExitFailure,
+  checkExits,
+  describeExit,
+  errorOutput,
+  nameOf,
+  shutdownTimeoutMs,
+} from './brokers/broker-exit.ts'
+export { maxVoters, planBrokers, writeFiles } from './brokers/broker-specs.ts'
+export { brokerCount, checkNotRunning, findBrokers } from './brokers/existing-brokers.ts'
+export { logFileName, type ReadyBroker } from './brokers/local-broker.ts'
+export { LocalCluster } from './brokers/local-cluster.ts'
+export { ControlClient } from './control/control-client.ts'
+export { ControlServer } from './control/control-server.ts'
+export { defaultPort, maxBrokers, type Ports, portsOf, servicePort } from './ports/port-layout.ts'
+export { isListening, leasePorts, type PortLease } from './ports/port-lease.ts'
+export { executableOf } from './processes/executable.ts'
+export {
+  ForkedServer,
+  isolatedEnv,
+  type LaunchOptions,
+  type ProcessExit,
+} from './processes/forked-server.ts'
+export { type Pause, pauseProcess, pauseWith } from './processes/pause.ts'
+export { adminOptions, type DevSecurity, prepareSecurity } from './security/dev-security.ts'
+export {
+  clientCommands,
+  ensureSecurityFiles,
+  newPassword,
+  securityFiles,
+} from './security/security-files.ts'
+export {
+  installServices,
+  LocalServices,
+  type ReadyService,
+  type ServiceSelection,
+  selectServices,
+  serviceExitFailure,
+} from './services/local-services.ts'
+export {
+  launchTemporaryCluster,
+  type TemporaryBroker,
+  type TemporaryCluster,
+} from './temporary/temporary-cluster.ts'
+export { createTemporaryDirectory } from './temporary/temporary-directory.ts'
+export type { TemporaryService } from './temporary/temporary-services.ts'

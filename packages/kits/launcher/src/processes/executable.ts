@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs'
+import { findPackageJSON } from 'node:module'
+import { dirname, join } from 'node:path'
+
+/**
+ * Returns the path of the `naru` script of a package, without loading any of its code. `importer`
+ * is the URL of a module whose package depends on it. Throws if the package is not installed.
+ */
+export function executableOf(packageName: string, importer: string): string {
+  const manifest = findPackageJSON(packageName, importer) as string
+  const { bin } = JSON.parse(readFileSync(manifest, 'utf8'))
+  return join(dirname(manifest), bin.naru)
+}
