@@ -1,12 +1,13 @@
 /** Wires up replication: streams to leaders, streams from followers and controller requests. */
-import type {
-  Address,
-  Clock,
-  Logger,
-  MemoryPool,
-  MessageNetwork,
-  MessageStream,
-  Timer,
+import {
+  type Address,
+  type Clock,
+  type Logger,
+  type MemoryPool,
+  type MessageNetwork,
+  type MessageStream,
+  type Timer,
+  TimeSlicer,
 } from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
@@ -76,13 +77,15 @@ export function createReplication(
   })
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
   const diverged = new DivergedReplicas({ nodeId, metadata, clock })
+  const slicer = new TimeSlicer(clock)
   const deps: ReplicaDependencies = {
     nodeId,
     clock,
     logger,
     maxLagMs,
     recentBytes: new BatchCacheBudget(),
-    streamer: new BatchStreamer(clock, options.memory),
+    slicer,
+    streamer: new BatchStreamer(slicer, options.memory),
     isTrusted: () => metadata.membership.hasValidLease,
     brokers: brokersOf(image),
     follow: (replica) => streams.follow(replica),

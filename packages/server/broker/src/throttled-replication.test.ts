@@ -8,7 +8,7 @@ import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { Partitions, produce, TopicConfigs } from '@naru/replicas'
+import { clientOrigin, Partitions, produce, TopicConfigs } from '@naru/replicas'
 import { describe, expect, it } from 'vitest'
 import { createReplication } from './replication.ts'
 
@@ -76,17 +76,21 @@ class TestEnvironment {
   }
 
   async write(partitionIndex: number, count = batchCount): Promise<void> {
-    const replica = this.#brokers.get(leaderId)?.get(topic, partitionIndex)
-    await this.clock.drive(Promise.resolve(replica?.open()))
+    const leader = this.#brokers.get(leaderId)
+    await this.clock.drive(Promise.resolve(leader?.get(topic, partitionIndex)?.open()))
     for (let i = 0; i < count; i++) {
       const value = Buffer.alloc(batchBytes - 80, i)
       const record = { key: null, value, headers: [], timestamp: BigInt(this.clock.now()) }
-      if (replica !== undefined)
-        produce(
-          replica,
-          { bytes: encodeBatch([record]), produceVersion: 9, acks: 1, timeoutMs: 30_000 },
-          () => {},
-        )
+      const request = {
+        topic,
+        partition: partitionIndex,
+        origin: clientOrigin,
+        bytes: encodeBatch([record]),
+        produceVersion: 9,
+        acks: 1,
+        timeoutMs: 30_000,
+      }
+      if (leader !== undefined) produce(leader, request, () => {})
     }
     await this.run(20)
   }

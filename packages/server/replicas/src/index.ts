@@ -23,6 +23,8 @@ export type { PartitionsOptions } from './partitions/replica-set.ts'
 export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
 export type { TimestampAndOffset } from './partitions/timestamp-lookup.ts'
 export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
+export type { AppendOrigin, ProduceResult } from './records/append.ts'
+export { clientOrigin, mirrorOrigin, produceError } from './records/append.ts'
 export type {
   FetchedPartition,
   FetchPartition,
@@ -33,8 +35,7 @@ export { fetch, fetchError } from './records/fetch.ts'
 export { FetchMemory, relayFootprint } from './records/fetch-memory.ts'
 export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'
-export type { ProduceResult } from './records/produce.ts'
-export { produce, produceError } from './records/produce.ts'
+export { canProduce, produce } from './records/produce.ts'
 export { readRecords } from './records/readable-records.ts'
 export type { ReplicaSelector } from './records/replica-selectors.ts'
 export { leaderSelector, rackAwareSelector } from './records/replica-selectors.ts'

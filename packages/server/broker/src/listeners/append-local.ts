@@ -1,8 +1,13 @@
 import type { LocalAppend } from '@naru/client/internal'
-import { isError } from '@naru/model'
 import { onTopic, type RequestContext } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
-import { type Partitions, type ProduceResult, produce } from '@naru/replicas'
+import {
+  canProduce,
+  clientOrigin,
+  type Partitions,
+  type ProduceResult,
+  produce,
+} from '@naru/replicas'
 import type { BrokerContext } from '../context.ts'
 
 /**
@@ -15,14 +20,12 @@ export function appendLocal(
   partitions: Partitions,
   context: RequestContext,
 ): LocalAppend {
-  return ({ topic, partition }, { records, acks, timeoutMs }) => {
+  return (target, { records, acks: level, timeoutMs }) => {
     // Throttling pauses a connection, and this path has none.
     if (policy.meter.hasProduceQuota(context)) return undefined
-    const isAcksAll = acks === 'all'
-    const replica = isAcksAll
-      ? partitions.getLeader(topic, partition)
-      : partitions.getTrustedLeader(topic, partition)
-    if (isError(replica) || replica.leader === undefined) return undefined
+    const acks = level === 'all' ? -1 : 1
+    if (!canProduce(partitions, target, acks)) return undefined
+    const { topic, partition } = target
     const exchange = pipeline.begin({
       protocol: 'kafka',
       api: apis.produce.name,
@@ -42,10 +45,19 @@ export function appendLocal(
       const lease = memory.charge('grpc-write', bytes.length)
       return () => lease.release()
     }
-    const request = { bytes, produceVersion, acks: isAcksAll ? -1 : 1, timeoutMs, retain } as const
+    const request = {
+      topic,
+      partition,
+      origin: clientOrigin,
+      bytes,
+      produceVersion,
+      acks,
+      timeoutMs,
+      retain,
+    }
     // The copy stays in the log's queue even if the call is cancelled.
     const release = retain()
-    return new Promise<ProduceResult>((resolve) => produce(replica, request, resolve))
+    return new Promise<ProduceResult>((resolve) => produce(partitions, request, resolve))
       .then(({ error, message, baseOffset }) => {
         const response = { errorCode: error.code, errorMessage: message, baseOffset }
         exchange.complete('completed', undefined, response)

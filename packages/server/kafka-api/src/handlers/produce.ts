@@ -8,7 +8,14 @@ import {
   type ResponseBody,
 } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { type Acks, produce as append, type ProduceResult, produceError } from '@naru/replicas'
+import {
+  type AppendOrigin,
+  produce as append,
+  clientOrigin,
+  mirrorOrigin,
+  type ProduceResult,
+  produceError,
+} from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 type ProducePorts = Pick<Ports, 'partitions' | 'transactionVerifier'>
@@ -32,29 +39,20 @@ export function produce(ports: ProducePorts) {
 
 /** Starts all appends in request order and responds once all are acknowledged. */
 function appendAll(
-  { partitions, transactionVerifier: verifier }: ProducePorts,
+  { partitions, transactionVerifier }: ProducePorts,
   request: Request,
   { apiVersion, retainRequest: retain }: HandlerContext,
   resolve: (response: HandlerResult<Response>) => void,
 ): void {
-  const { transactionalId } = request
-  const isMirror = transactionalId === mirrorTransactionalId
-  const transaction =
-    transactionalId === null
-      ? undefined
-      : {
-          verifier,
-          transactionalId,
-          verifyOnly: apiVersion < 12,
-          supportsAbortable: apiVersion >= 11,
-        }
+  const { acks, timeoutMs } = request
+  const origin = decodeOrigin(request, apiVersion, transactionVerifier)
   let pendingCount = 1
   let hasError = false
   let recordErrorCount = 0
   const responses: Topic[] = []
   const finish = () => {
     if (--pendingCount > 0) return
-    if (request.acks !== 0) resolve({ responses, nodeEndpoints: [] })
+    if (acks !== 0) resolve({ responses, nodeEndpoints: [] })
     else resolve(hasError ? closeConnection : noResponse)
   }
   for (const topic of request.topicData) {
@@ -71,33 +69,45 @@ function appendAll(
         if (result.error !== kafkaErrors.NONE) hasError = true
         finish()
       }
-      const replica =
-        name === undefined
-          ? kafkaErrors.UNKNOWN_TOPIC_ID
-          : request.acks === -1
-            ? partitions.getLeader(name, partition.index)
-            : partitions.getTrustedLeader(name, partition.index)
-      if (isError(replica)) done(produceError(replica, replica.message))
-      else if (request.acks < -1 || request.acks > 1) {
-        done(
-          produceError(
-            kafkaErrors.INVALID_REQUIRED_ACKS,
-            `acks must be -1, 0 or 1, got ${request.acks}`,
-          ),
-        )
-      } else {
-        const bytes = partition.records ?? Buffer.alloc(0)
-        const { timeoutMs } = request
-        const acks = isMirror ? -1 : (request.acks as Acks)
-        append(
-          replica,
-          { bytes, produceVersion: apiVersion, acks, timeoutMs, retain, transaction, isMirror },
-          done,
-        )
+      if (name === undefined) {
+        done(produceError(kafkaErrors.UNKNOWN_TOPIC_ID))
+        continue
       }
+      const bytes = partition.records ?? Buffer.alloc(0)
+      append(
+        partitions,
+        {
+          topic: name,
+          partition: partition.index,
+          origin,
+          bytes,
+          produceVersion: apiVersion,
+          acks,
+          timeoutMs,
+          retain,
+        },
+        done,
+      )
     }
   }
   finish()
+}
+
+/** Produce has no field for the origin, so a mirror sends a reserved transactional id. */
+function decodeOrigin(
+  { transactionalId }: Request,
+  apiVersion: number,
+  verifier: ProducePorts['transactionVerifier'],
+): AppendOrigin {
+  if (transactionalId === null) return clientOrigin
+  if (transactionalId === mirrorTransactionalId) return mirrorOrigin
+  return {
+    type: 'transaction',
+    verifier,
+    transactionalId,
+    verifyOnly: apiVersion < 12,
+    supportsAbortable: apiVersion >= 11,
+  }
 }
 
 function partitionResponse(

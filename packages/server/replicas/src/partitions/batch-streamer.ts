@@ -1,5 +1,5 @@
 import { pipeline } from 'node:stream'
-import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
+import type { MemoryPool, TimeSlicer } from '@naru/base'
 import {
   batchHeaderBytes,
   type CompressionType,
@@ -26,14 +26,13 @@ const chunkBytes = 256 << 10
  * a time, which bounds decompression memory and leaves threads of the pool to disk I/O.
  */
 export class BatchStreamer {
-  /** Also limits the time that small batches take per event-loop tick. */
-  readonly slicer: TimeSlicer
+  readonly #slicer: TimeSlicer
   readonly #memory: MemoryPool
   #tail: Promise<unknown> = Promise.resolve()
 
-  constructor(clock: Pick<Clock, 'monotonic' | 'setImmediate'>, memory: MemoryPool) {
+  constructor(slicer: TimeSlicer, memory: MemoryPool) {
     this.#memory = memory
-    this.slicer = new TimeSlicer(clock)
+    this.#slicer = slicer
   }
 
   /** Writes the records to `scanner` and ends it. Rejects with DecodeError. */
@@ -76,7 +75,7 @@ export class BatchStreamer {
       size += output.length
       if (size > maxDecompressedBytes) throw new DecompressionLimitError(maxDecompressedBytes)
       for (const chunk of slicesOf(output, chunkBytes)) {
-        if (this.slicer.shouldYield()) await this.slicer.yield()
+        if (this.#slicer.shouldYield()) await this.#slicer.yield()
         yield chunk
       }
     }
@@ -87,7 +86,7 @@ export class BatchStreamer {
     const payload = batch.subarray(batchHeaderBytes)
     try {
       for (const part of compressedParts(type, payload, maxDecompressedBytes)) {
-        if (this.slicer.shouldYield()) await this.slicer.yield()
+        if (this.#slicer.shouldYield()) await this.#slicer.yield()
         yield* part.stream?.() ?? [part.decompress(maxDecompressedBytes)]
       }
     } catch (error) {

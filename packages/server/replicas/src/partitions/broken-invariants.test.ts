@@ -2,7 +2,7 @@ import { AssertionError } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { encodeBatch, fillerBatch, readBatchHeader } from '@naru/records'
 import { afterEach, expect, it, vi } from 'vitest'
-import { produce } from '../records/produce.ts'
+import { appendInOrder, clientOrigin } from '../records/append.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 
 const batch = () => encodeBatch([{ key: null, value: null, headers: [], timestamp: 0n }])
@@ -24,8 +24,14 @@ it('a failed assertion in an append is fatal even if the request handler catches
   const { replica, runMicrotasks } = await start(1)
   // Bypasses the leader, whose end offset no longer matches the log's.
   replica.log.append(batch(), readBatchHeader(batch()))
-  const request = { bytes: batch(), produceVersion: 9, acks: 1, timeoutMs: 1_000 } as const
-  expect(() => produce(replica, request, () => {})).toThrow(AssertionError)
+  const request = {
+    bytes: batch(),
+    origin: clientOrigin,
+    produceVersion: 9,
+    acks: 1,
+    timeoutMs: 1_000,
+  } as const
+  expect(() => appendInOrder(replica, request, () => {})).toThrow(AssertionError)
   expect(runMicrotasks).toThrow('Non-contiguous append')
 })
 

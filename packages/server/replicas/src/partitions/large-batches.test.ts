@@ -10,7 +10,7 @@ import {
   withCompression,
 } from '@naru/records'
 import { expect, it, vi } from 'vitest'
-import { type ProduceResult, produce } from '../records/produce.ts'
+import { appendInOrder, clientOrigin, type ProduceResult } from '../records/append.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 import { offsetForTimestamp } from './timestamp-lookup.ts'
 
@@ -32,7 +32,11 @@ async function startLeader(compressionType = 'producer', maxMessageBytes = 8 << 
   const drive = <T>(promise: Promise<T>) => clock.drive(promise, Number.POSITIVE_INFINITY)
   const send = (bytes: Buffer) =>
     new Promise<ProduceResult>((resolve) =>
-      produce(replica, { bytes, produceVersion: 9, acks: 0, timeoutMs: 0 }, resolve),
+      appendInOrder(
+        replica,
+        { bytes, origin: clientOrigin, produceVersion: 9, acks: 0, timeoutMs: 0 },
+        resolve,
+      ),
     )
   return { clock, drive, replica, send }
 }

@@ -3,7 +3,7 @@
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
-import { assert, crashOnAssertion, min } from '@naru/base'
+import { assert, crashOnAssertion, min, type TimeSlicer } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   isError,
@@ -43,6 +43,8 @@ export interface CommittedPrefix {
 
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends RoleDependencies {
+  /** Limits the time that batches take per event-loop tick. Shared with `streamer`. */
+  readonly slicer: TimeSlicer
   readonly streamer: BatchStreamer
   readonly traffic?: TrafficObserver
   /** What the replica knew to be committed before the broker restarted. */

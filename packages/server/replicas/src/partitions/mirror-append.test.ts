@@ -14,7 +14,7 @@ import {
   withCompression,
 } from '@naru/records'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { type ProduceResult, produce } from '../records/produce.ts'
+import { appendInOrder, clientOrigin, mirrorOrigin, type ProduceResult } from '../records/append.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 import { TestLog } from '../testing/test-log.ts'
 import { appendMarker } from './leader-append.ts'
@@ -62,8 +62,9 @@ const from = (producerId: bigint) => ({ producerId, producerEpoch: 0, baseSequen
 const inTransaction = (producerId: bigint) => ({ ...from(producerId), isTransactional: true })
 
 function send(bytes: Buffer, isMirror: boolean): Promise<ProduceResult> {
-  const request = { bytes, isMirror, produceVersion: 12, acks: -1, timeoutMs: 1000 } as const
-  return clock.drive(new Promise((resolve) => produce(replica, request, resolve)))
+  const origin = isMirror ? mirrorOrigin : clientOrigin
+  const request = { bytes, origin, produceVersion: 12, acks: -1, timeoutMs: 1000 } as const
+  return clock.drive(new Promise((resolve) => appendInOrder(replica, request, resolve)))
 }
 
 const mirror = async (...batches: Buffer[]) => (await send(Buffer.concat(batches), true)).error.name

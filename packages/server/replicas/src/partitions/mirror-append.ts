@@ -19,13 +19,13 @@ import type { LocalReplica } from './local-replica.ts'
 
 /** Splits a mirror append into batches, and validates their records without blocking. */
 export async function prepareMirroredBatches(
-  { deps: { streamer } }: LocalReplica,
+  { deps: { slicer, streamer } }: LocalReplica,
   bytes: Buffer,
 ): Promise<Result<Buffer[]>> {
   const batches = bytes.length === 0 ? [] : validateMirroredBatches(bytes)
   if (isError(batches)) return batches
   for (const batch of batches) {
-    if (streamer.slicer.shouldYield()) await streamer.slicer.yield()
+    if (slicer.shouldYield()) await slicer.yield()
     const header = readBatchHeader(batch)
     const scanner = mirroredRecordScanner(header)
     try {

@@ -1,5 +1,5 @@
 // Tests how a broker manages its local replicas, on a simulated disk.
-import { MemoryPool, silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import {
@@ -14,7 +14,7 @@ import { kafkaErrors, resourceTypes } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { BatchCacheBudget } from '@naru/replication'
 import { describe, expect, it, vi } from 'vitest'
-import { produce } from '../records/produce.ts'
+import { appendInOrder, clientOrigin } from '../records/append.ts'
 import { TopicConfigs } from '../topic-configs.ts'
 import { BatchStreamer } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
@@ -83,6 +83,7 @@ class TestEnvironment {
     const { clock, image } = this
     this.directory = await this.open('/data', configs)
     this.directories.set(directoryId, this.directory)
+    const slicer = new TimeSlicer(clock)
     const partitions = new Partitions({
       nodeId: 1,
       image,
@@ -95,7 +96,8 @@ class TestEnvironment {
         brokers: { epochOf: () => 1n, isActive: () => this.isActive },
         maxLagMs: 5_000,
         recentBytes: new BatchCacheBudget(),
-        streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
+        slicer,
+        streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
         isTrusted: () => this.isTrusted,
         follow: () => {
           this.followerCount++
@@ -338,7 +340,11 @@ it('DeleteRecords reports only a durable log start offset, even across leader ep
   if (state === undefined) throw new Error('Expected orders-0 to exist')
   await env.clock.drive(replica.open())
   const bytes = encodeBatch([{ key: null, value: Buffer.alloc(9), headers: [], timestamp: 0n }])
-  produce(replica, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
+  appendInOrder(
+    replica,
+    { bytes, origin: clientOrigin, produceVersion: 9, acks: 1, timeoutMs: 30_000 },
+    () => {},
+  )
   while (replica.leaderReplica?.core.highWatermark !== 1n) await env.clock.step()
   env.disk.delay = (operation, path) =>
     operation === 'rename' && path.endsWith('naru-checkpoint.tmp') ? 500 : 0
@@ -358,9 +364,15 @@ it('recovery ignores a producer snapshot below the first segment', async () => {
   for (let sequence = 0; sequence < 6; sequence++) {
     const records = [{ key: null, value: Buffer.alloc(90), headers: [], timestamp: 0n }]
     const producer = { producerId: 7n, producerEpoch: 0, baseSequence: sequence }
-    produce(
+    appendInOrder(
       replica,
-      { bytes: encodeBatch(records, producer), produceVersion: 9, acks: -1, timeoutMs: 30_000 },
+      {
+        bytes: encodeBatch(records, producer),
+        origin: clientOrigin,
+        produceVersion: 9,
+        acks: -1,
+        timeoutMs: 30_000,
+      },
       () => {},
     )
     while (replica.leaderReplica?.core.highWatermark !== BigInt(sequence + 1))
@@ -489,7 +501,11 @@ describe('a corrupt replica', () => {
     const replica = partitions.get('orders', 0) as LocalReplica
     await env.clock.drive(replica.open())
     const bytes = encodeBatch([{ key: null, value: Buffer.alloc(9), headers: [], timestamp: 0n }])
-    produce(replica, { bytes, produceVersion: 9, acks: 1, timeoutMs: 30_000 }, () => {})
+    appendInOrder(
+      replica,
+      { bytes, origin: clientOrigin, produceVersion: 9, acks: 1, timeoutMs: 30_000 },
+      () => {},
+    )
     while (replica.log.confirmedOffset === 0n) await env.clock.step()
     env.disk.file('/data/orders-0/00000000000000000000.log')?.flipBit(70)
     const read = () => replica.log.read({ offset: 0n, maxBytes: 1, upTo: 9n, minOneBatch: true })

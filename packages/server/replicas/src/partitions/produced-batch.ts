@@ -31,12 +31,12 @@ export type PreparedBatch = Result<{ readonly batch: Buffer; readonly header: Ba
 /** Compressing is far slower than decompressing. */
 const maxInlineRecompressedBytes = 256 << 10
 
-/** Returns a promise only for a batch that is too large to process in one step. */
+/** Returns undefined if the batch is too large for one step: see {@link prepareLargeBatch}. */
 export function prepareBatch(
   replica: LocalReplica,
   bytes: Buffer,
   produceVersion: number,
-): PreparedBatch | Promise<PreparedBatch> {
+): PreparedBatch | undefined {
   const { topic, config } = replica
   if (isInternalTopic(topic)) {
     return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(
@@ -49,7 +49,7 @@ export function prepareBatch(
   const rules = rulesOf(replica, produceVersion)
   const maxBytes = codec === undefined ? maxInlineBytes : maxInlineRecompressedBytes
   const validation = validateBatch(bytes, rules, maxBytes)
-  if (validation === undefined) return prepareLargeBatch(replica, bytes, rules)
+  if (validation === undefined) return undefined
   const header = accept(bytes, validation)
   if (isError(header)) return header
   return checkSize(codec === undefined ? bytes : recompressBatch(bytes, codec), header, config)
@@ -68,12 +68,15 @@ export function rejectIfMirrored({ topic, config }: LocalReplica): KafkaError | 
   )
 }
 
-async function prepareLargeBatch(
-  { config, deps: { streamer } }: LocalReplica,
+/** Finishes a batch for which {@link prepareBatch} returned undefined, without blocking. */
+export async function prepareLargeBatch(
+  replica: LocalReplica,
   bytes: Buffer,
-  rules: ValidationRules,
+  produceVersion: number,
 ): Promise<PreparedBatch> {
-  const validator = new RecordValidator(readBatchHeader(bytes), rules)
+  const { config } = replica
+  const { streamer } = replica.deps
+  const validator = new RecordValidator(readBatchHeader(bytes), rulesOf(replica, produceVersion))
   try {
     await streamer.scan(bytes, validator.scanner)
   } catch (error) {

@@ -53,11 +53,11 @@ export async function offsetForMaxTimestamp(
 }
 
 async function search(
-  { deps: { streamer } }: LocalReplica,
+  { deps: { slicer, streamer } }: LocalReplica,
   batch: Buffer,
   target: TimestampTarget,
 ): Promise<TimestampAndOffset> {
-  if (streamer.slicer.shouldYield()) await streamer.slicer.yield()
+  if (slicer.shouldYield()) await slicer.yield()
   const header = readBatchHeader(batch)
   const lookup = new TimestampSearch(header, target)
   const content = contentWithin(batch, header, maxInlineBytes)

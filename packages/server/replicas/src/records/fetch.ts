@@ -91,7 +91,7 @@ export async function fetch(
     let bytes = 0
     let mustComplete = false
     for (const partition of request.partitions) {
-      const slicer = partition.replica?.deps.streamer.slicer
+      const slicer = partition.replica?.deps.slicer
       if (slicer?.shouldYield()) await slicer.yield()
       const maxBytes = Math.min(partition.maxBytes, request.maxBytes - bytes)
       const limits = { maxBytes, minOneBatch: bytes === 0 }

@@ -6,7 +6,7 @@ import { encodeBatch } from '@naru/records'
 import { expect, it } from 'vitest'
 import type { Acks } from '../partitions/leader-append.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
-import { produce } from './produce.ts'
+import { appendInOrder, clientOrigin } from './append.ts'
 
 const value = Buffer.alloc(256 << 10)
 const offsets = (offset: bigint) => ({ logEndOffset: offset, flushedOffset: offset })
@@ -33,9 +33,13 @@ async function startLeader(minIsr = 1) {
       for (let i = 0; i < count; i++) {
         const index = results.push('pending') - 1
         const bytes = encodeBatch([{ key: null, value, headers: [], timestamp: 0n }])
-        produce(replica, { bytes, produceVersion: 9, acks, timeoutMs }, ({ error, baseOffset }) => {
-          results[index] = error.code === 0 ? baseOffset : error.name
-        })
+        appendInOrder(
+          replica,
+          { bytes, origin: clientOrigin, produceVersion: 9, acks, timeoutMs },
+          ({ error, baseOffset }) => {
+            results[index] = error.code === 0 ? baseOffset : error.name
+          },
+        )
       }
     },
     /** Advances the clock and returns whether an ISR change is due. */

@@ -2,7 +2,7 @@
  * Fixture: a real replica of one partition on broker 1, on a simulated disk. The test acts as its
  * leader.
  */
-import { MemoryPool, silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, type SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
@@ -60,6 +60,7 @@ export async function startReplica(
   const request = { name: 'orders-0', topicId, firstOffset: 0n, flushMode: 'ack', config } as const
   const log = await directory.createLog(request)
   let follower: FollowerReplica | undefined
+  const slicer = new TimeSlicer(clock)
   const deps = {
     nodeId: 1,
     clock,
@@ -67,7 +68,8 @@ export async function startReplica(
     maxLagMs: 5_000,
     brokers: { epochOf: () => 1n, isActive: () => true },
     recentBytes: new BatchCacheBudget(),
-    streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
+    slicer,
+    streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
     follow: (replica: FollowerReplica) => {
       follower = replica
     },

@@ -1,5 +1,5 @@
 /** Fixture: a controller, and broker 1 with the simulated log directories `/a` and `/b`. */
-import { MemoryPool, silentLogger, sleep } from '@naru/base'
+import { MemoryPool, silentLogger, sleep, TimeSlicer } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { DiskReserve, LogDirectory, OpenFiles } from '@naru/log'
 import { type Command, cloneImage, type MetadataImage, replay } from '@naru/metadata'
@@ -12,7 +12,7 @@ import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { isAssignedLog } from '../partitions/replica-logs.ts'
-import { produce } from '../records/produce.ts'
+import { appendInOrder, clientOrigin } from '../records/append.ts'
 import { TopicConfigs } from '../topic-configs.ts'
 
 const journal = { fileCount: 3, fileBytes: 16 << 10, maxFileBytes: 16 << 10, maxFileCount: 3 }
@@ -90,9 +90,15 @@ export class TwoDisks {
     const bytes = encodeBatch([
       { key: null, value: Buffer.from(value), headers: [], timestamp: 1n },
     ])
-    const request = { bytes, acks: -1, timeoutMs: 30_000, produceVersion: 12 } as const
+    const request = {
+      bytes,
+      acks: -1,
+      timeoutMs: 30_000,
+      origin: clientOrigin,
+      produceVersion: 12,
+    } as const
     const { error } = await new Promise<{ error: unknown }>((done) =>
-      produce(replica, request, done),
+      appendInOrder(replica, request, done),
     )
     if (error === kafkaErrors.NONE) this.acknowledged.push(value.trim())
     return error === kafkaErrors.NONE
@@ -246,6 +252,7 @@ export class TwoDisks {
   #replicaDependencies() {
     const { clock } = this
     const ignore = () => {}
+    const slicer = new TimeSlicer(clock)
     return {
       nodeId: 1,
       clock,
@@ -253,7 +260,8 @@ export class TwoDisks {
       maxLagMs: 5_000,
       brokers: { epochOf: () => 1n, isActive: () => true },
       recentBytes: new BatchCacheBudget(),
-      streamer: new BatchStreamer(clock, new MemoryPool(1 << 20, clock)),
+      slicer,
+      streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
       isTrusted: () => true,
       isReassignmentThrottled: () => false,
       follow: ignore,

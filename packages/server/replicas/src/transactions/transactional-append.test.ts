@@ -4,9 +4,9 @@ import { errorOf, type KafkaError, kafkaErrors } from '@naru/model'
 import { type BatchOptions, encodeBatch, endOffsetOf, type TransactionMarker } from '@naru/records'
 import { expect, it } from 'vitest'
 import { appendMarker } from '../partitions/leader-append.ts'
+import { appendInOrder } from '../records/append.ts'
 import { fetch } from '../records/fetch.ts'
 import { FetchMemory } from '../records/fetch-memory.ts'
-import { produce } from '../records/produce.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 
 const producer = { producerId: 7n, producerEpoch: 0 }
@@ -36,9 +36,15 @@ async function startLeader({ verifyOnly = true } = {}) {
         ...options,
       })
       const index = results.push('pending') - 1
-      produce(
+      appendInOrder(
         replica,
-        { bytes, produceVersion: 9, acks: 1, timeoutMs: 5_000, transaction },
+        {
+          bytes,
+          produceVersion: 9,
+          acks: 1,
+          timeoutMs: 5_000,
+          origin: { type: 'transaction', ...transaction },
+        },
         ({ error, baseOffset }) => {
           results[index] = error === kafkaErrors.NONE ? baseOffset : error.name
         },

@@ -17,14 +17,9 @@ const lastPending = new WeakMap<LocalReplica, Map<bigint, Promise<unknown>>>()
 export async function appendTransactional(
   replica: LocalReplica,
   batch: Batch,
-  context: TransactionContext | undefined,
+  context: TransactionContext,
   onAppend: (outcome: Result<AppendInfo>) => void,
 ): Promise<KafkaError | undefined> {
-  if (context === undefined) {
-    return kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.withMessage(
-      'A transactional batch requires a transactional id',
-    )
-  }
   const { header } = batch
   const append = async () =>
     checkFirstBatch(replica, header, context) ??

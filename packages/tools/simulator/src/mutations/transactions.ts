@@ -32,7 +32,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'a transactional write is acknowledged once replicated',
-    file: replicas('records/produce'),
+    file: replicas('records/append'),
     from: '{ ...request, acks: -1 }',
     to: 'request',
   },

@@ -1,0 +1,199 @@
+/** Validates and appends the batches of a partition in order, and waits for their acks. */
+import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } from '@naru/model'
+import { isTransactional } from '@naru/records'
+import { type Acks, type AppendInfo, appendFromClient } from '../partitions/leader-append.ts'
+import type { LocalReplica } from '../partitions/local-replica.ts'
+import { appendFromMirror, prepareMirroredBatches } from '../partitions/mirror-append.ts'
+import {
+  type PreparedBatch,
+  prepareBatch,
+  prepareLargeBatch,
+} from '../partitions/produced-batch.ts'
+import { storageError } from '../storage-error.ts'
+import { appendTransactional } from '../transactions/transactional-append.ts'
+import type { TransactionContext } from '../transactions/verification.ts'
+
+/** Who writes a batch, which determines how it is validated. Like Kafka's `AppendOrigin`. */
+export type AppendOrigin =
+  /** A producer without a transactional id. Its batches must not be transactional. */
+  | { readonly type: 'client' }
+  /** A producer with a transactional id. Its transactional batches are verified (KIP-890). */
+  | ({ readonly type: 'transaction' } & TransactionContext)
+  /** A mirror, whose batches keep their offsets. See {@link appendFromMirror}. */
+  | { readonly type: 'mirror' }
+
+export const clientOrigin: AppendOrigin = { type: 'client' }
+export const mirrorOrigin: AppendOrigin = { type: 'mirror' }
+
+export interface AppendRequest {
+  readonly origin: AppendOrigin
+  /** One batch, or any number from a mirror. */
+  readonly bytes: Buffer
+  readonly produceVersion: number
+  /** Transactional and mirrored batches always wait for all in-sync replicas. */
+  readonly acks: Acks
+  /** How long to wait for replication. */
+  readonly timeoutMs: number
+  /** Called on a timeout: keeps `bytes` charged to the memory pool until the result is called. */
+  readonly retain?: () => () => void
+}
+
+export interface ProduceResult {
+  readonly error: KafkaError
+  readonly message: string | null
+  /** Per-record errors (KIP-467). */
+  readonly records?: readonly RecordError[]
+  readonly baseOffset: bigint
+  readonly logAppendTimeMs: bigint
+  readonly logStartOffset: bigint
+}
+
+export type OnProduced = (result: ProduceResult) => void
+
+/**
+ * An acks=0 producer does not wait, so only its connection's limits throttle it to disk speed. The
+ * request must count against those limits while its batch is in memory.
+ */
+const untilWritten = { acks: 1, timeoutMs: 2 ** 31 - 1 } as const
+
+/** The last deferred append of each partition that has any. */
+const lastDeferred = new WeakMap<LocalReplica, Promise<void>>()
+
+/**
+ * Appends a batch synchronously if it can. Otherwise defers it, and all later batches of the
+ * partition, until the log has loaded, followers have caught up, the event loop has turned or
+ * validation has finished. A deferred request backpressures its connection.
+ */
+export function appendInOrder(
+  replica: LocalReplica,
+  request: AppendRequest,
+  done: OnProduced,
+): void {
+  const previous = lastDeferred.get(replica)
+  if (request.origin.type === 'mirror') {
+    defer(replica, appendAfter(previous, replica, { ...request, acks: -1 }, done))
+  } else if (previous !== undefined || mustWait(replica, request)) {
+    defer(replica, appendAfter(previous, replica, request, done))
+  } else {
+    const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
+    if (prepared === undefined) defer(replica, appendLargeBatch(replica, request, done))
+    else appendPrepared(replica, prepared, request, done)
+  }
+}
+
+/** The result for a partition whose produce request failed. */
+export function produceError(error: KafkaError): ProduceResult {
+  const { message } = error
+  return { error, message, baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
+}
+
+function mustWait(replica: LocalReplica, request: AppendRequest): boolean {
+  const { slicer } = replica.deps
+  return replica.leader === undefined || isPaced(replica, request) || slicer.shouldYield()
+}
+
+/** Rule D18. As in Kafka, only acks=all waits for followers. */
+function isPaced(replica: LocalReplica, { acks }: AppendRequest): boolean {
+  return acks === -1 && replica.leaderReplica?.isBacklogged === true
+}
+
+/** Makes later batches of the partition wait for `append`. */
+function defer(replica: LocalReplica, append: Promise<void>): void {
+  lastDeferred.set(replica, append)
+  void append.finally(() => {
+    if (lastDeferred.get(replica) === append) lastDeferred.delete(replica)
+  })
+}
+
+/** Resolves once the batch is appended or rejected, which is before it is acknowledged. */
+async function appendAfter(
+  previous: Promise<void> | undefined,
+  replica: LocalReplica,
+  original: AppendRequest,
+  done: OnProduced,
+): Promise<void> {
+  const { clock, slicer } = replica.deps
+  const deadlineMs = clock.monotonic() + original.timeoutMs
+  const remainingMs = () => Math.max(0, deadlineMs - clock.monotonic())
+  await previous
+  try {
+    if (replica.leader === undefined) await replica.open()
+  } catch (error) {
+    const message = `Cannot open the log of ${replica.log.name}`
+    return done(produceError(storageError(error).withMessage(message)))
+  }
+  // A batch that times out here is still appended, so that later batches leave no gap.
+  if (isPaced(replica, original)) await replica.leaderReplica?.window.wait(remainingMs())
+  if (slicer.shouldYield()) await slicer.yield()
+  const request = { ...original, timeoutMs: remainingMs() }
+  if (request.origin.type === 'mirror') return appendMirrored(replica, request, done)
+  const prepared = prepareBatch(replica, request.bytes, request.produceVersion)
+  if (prepared === undefined) return appendLargeBatch(replica, request, done)
+  appendPrepared(replica, prepared, request, done)
+}
+
+async function appendMirrored(replica: LocalReplica, request: AppendRequest, done: OnProduced) {
+  const batches = await prepareMirroredBatches(replica, request.bytes)
+  acknowledge(replica, appendFromMirror(replica, batches), request, done)
+}
+
+async function appendLargeBatch(replica: LocalReplica, request: AppendRequest, done: OnProduced) {
+  const prepared = await prepareLargeBatch(replica, request.bytes, request.produceVersion)
+  appendPrepared(replica, prepared, request, done)
+}
+
+function appendPrepared(
+  replica: LocalReplica,
+  prepared: PreparedBatch,
+  request: AppendRequest,
+  done: OnProduced,
+): void {
+  if (isError(prepared) || !isTransactional(prepared.header.attributes))
+    acknowledge(replica, appendFromClient(replica, prepared, request.acks), request, done)
+  // With weaker acks, a failover could lose part of a committed transaction.
+  else void appendVerified(replica, prepared, { ...request, acks: -1 }, done)
+}
+
+async function appendVerified(
+  replica: LocalReplica,
+  batch: Exclude<PreparedBatch, KafkaError>,
+  request: AppendRequest,
+  done: OnProduced,
+): Promise<void> {
+  const { origin } = request
+  const finish = (outcome: Result<AppendInfo>) => acknowledge(replica, outcome, request, done)
+  const error =
+    origin.type === 'transaction'
+      ? await appendTransactional(replica, batch, origin, finish)
+      : kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.withMessage(
+          'A transactional batch requires a transactional id',
+        )
+  if (error !== undefined) finish(error)
+}
+
+function acknowledge(
+  replica: LocalReplica,
+  outcome: Result<AppendInfo>,
+  request: AppendRequest,
+  done: OnProduced,
+): void {
+  if (isError(outcome)) {
+    done({ ...produceError(outcome), records: outcome.details.records ?? [] })
+    return
+  }
+  const { baseOffset, endOffset, logAppendTimeMs } = outcome
+  const finish = (error: KafkaError | undefined) => {
+    // The batch stays in memory until it is written, however short the timeout.
+    if (isError(error, kafkaErrors.REQUEST_TIMED_OUT) && request.retain !== undefined) {
+      replica.whenAcknowledged(endOffset, untilWritten, request.retain())
+    }
+    if (error !== undefined) {
+      done(produceError(error))
+      return
+    }
+    const logStartOffset = replica.leader?.logStartOffset ?? -1n
+    done({ error: kafkaErrors.NONE, message: null, baseOffset, logAppendTimeMs, logStartOffset })
+  }
+  const { acks, timeoutMs } = request
+  replica.whenAcknowledged(endOffset, acks === 0 ? untilWritten : { acks, timeoutMs }, finish)
+}
