@@ -89,28 +89,6 @@ export function validateConfigValue(key: ConfigKey, raw: string): ValidatedValue
   }
 }
 
-/** The type of the values of a key, as `typedValue` returns them. */
-export type ConfigValueOf<Key> = Key extends { type: 'boolean' }
-  ? boolean
-  : Key extends { type: 'list' }
-    ? readonly string[]
-    : Key extends { type: 'string' | 'password' }
-      ? Key extends { oneOf: readonly (infer Choice)[] }
-        ? Choice
-        : string
-      : Key extends { type: 'short' | 'int' | 'long' | 'double' }
-        ? number
-        : unknown
-
-export type ConfigValuesOf<Keys> = { readonly [Name in keyof Keys]: ConfigValueOf<Keys[Name]> }
-
-/** Converts a valid canonical value. */
-export function typedValue({ type }: Pick<ConfigKey, 'type'>, value: string): unknown {
-  if (type === 'boolean') return value === 'true'
-  if (type === 'list') return listOf(value)
-  return type === 'string' ? value : Number(value)
-}
-
 export function listOf(value: string): string[] {
   return elementsOf(value).filter((element) => element !== '')
 }

@@ -10,7 +10,7 @@ export const cordonKey = 'cordoned.log.dirs'
 export const moveThrottleKey = 'replica.alter.log.dirs.io.max.bytes.per.second'
 export const reassignmentThrottleKey = 'naru.reassignment.throttled.rate'
 
-const dynamicOnlyKeys: readonly ConfigKey[] = [
+const dynamicOnlyKeys = [
   {
     name: moveThrottleKey,
     type: 'long',
@@ -47,7 +47,10 @@ const dynamicOnlyKeys: readonly ConfigKey[] = [
     documentation:
       'Maximum bytes per second that each broker receives for the replicas that reassignments add to it. Cluster-wide only. The controller deletes it within 10 seconds of the end of the last reassignment.',
   },
-]
+] as const satisfies readonly ConfigKey[]
+
+/** The keys that only the metadata can set. */
+export type DynamicOnlyKeyName = (typeof dynamicOnlyKeys)[number]['name']
 
 /** A stored limit of 0 would lock out the client that could raise it again. */
 const connectionLimitKeys = brokerConfigKeys

@@ -1,19 +1,27 @@
 /** Group-level configs (KIP-848), stored in the metadata and bounded by broker configs. */
 import { type ConfigKey, type ValidatedValue, validateConfigValue } from './config-key.ts'
 
+type Suffix = 'assignment.interval.ms' | 'heartbeat.interval.ms' | 'session.timeout.ms'
+
+export type GroupConfigName = `consumer.${Suffix}`
+/** The broker keys that supply the default and the bounds of a group config. */
+export type GroupBrokerKeyName = `group.consumer.${'' | 'min.' | 'max.'}${Suffix}`
+
 export interface GroupConfigKey extends ConfigKey {
-  /** The broker keys that supply the default and the bounds. */
-  readonly brokerKeys: { readonly default: string; readonly min: string; readonly max: string }
+  readonly name: GroupConfigName
+  readonly brokerKeys: Readonly<Record<'default' | 'min' | 'max', GroupBrokerKeyName>>
 }
 
-const key = (suffix: string, [defaultValue, min]: [string, number], documentation: string) => ({
-  ...({
-    name: `consumer.${suffix}`,
-    type: 'int',
-    effect: 'supported',
-    default: defaultValue,
-    min,
-  } as const),
+const key = (
+  suffix: Suffix,
+  [defaultValue, min]: [string, number],
+  documentation: string,
+): GroupConfigKey => ({
+  name: `consumer.${suffix}`,
+  type: 'int',
+  effect: 'supported',
+  default: defaultValue,
+  min,
   documentation,
   brokerKeys: {
     default: `group.consumer.${suffix}`,

@@ -24,16 +24,25 @@ export {
 export { acceptedKeyGroups, acceptedKeys } from './broker-keys/accepted-keys.ts'
 export { listenerSecurityKeys } from './broker-keys/authentication-keys.ts'
 export { standardAuthorizer } from './broker-keys/authorization-keys.ts'
+export type { BrokerKeyName, BrokerValues } from './broker-keys/config-keys.ts'
 export { brokerConfigKeys, replicaSelectors } from './broker-keys/config-keys.ts'
 export { parseConnectionOverrides } from './broker-keys/connection-overrides.ts'
 export type { ClientQuota, ClientQuotaKey, QuotaEntity } from './client-quota.ts'
 export { clientQuotaKeys, quotaEntityKey } from './client-quota.ts'
 export { ConfigError } from './config-error.ts'
-export type { ConfigKey, ConfigValuesOf } from './config-key.ts'
-export { listOf, nearestName, typedValue, validateConfigValue } from './config-key.ts'
+export type { ConfigKey } from './config-key.ts'
+export { listOf, nearestName, validateConfigValue } from './config-key.ts'
+export type {
+  ConfigValuesOf,
+  KeyDefinition,
+  KeyDefinitions,
+  SettingProblem,
+} from './config-resolver.ts'
+export { namesOf, resolveSettings, typedValue } from './config-resolver.ts'
 export {
   brokerKeyFallbacks,
   cordonKey,
+  type DynamicOnlyKeyName,
   dynamicBrokerConfigKey,
   dynamicBrokerConfigKeys,
   moveThrottleKey,
@@ -44,7 +53,7 @@ export { isServiceLink, keyOfVariable } from './environment.ts'
 export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'
 export { errorsPage } from './errors-page.ts'
-export type { GroupConfigKey } from './group-config.ts'
+export type { GroupBrokerKeyName, GroupConfigKey, GroupConfigName } from './group-config.ts'
 export { groupConfigKeys, validateGroupConfig } from './group-config.ts'
 export type { NodeId, TopicId, TopicPartition } from './ids.ts'
 export { topicIdFromBytes, topicIdToBytes, topicPartitionKey, zeroTopicId } from './ids.ts'
@@ -65,7 +74,12 @@ export { parseProperties } from './properties.ts'
 export { configSources, maxStringBytes, resourceTypes, upgradeTypes } from './protocol-constants.ts'
 export type { Result } from './result.ts'
 export { errorOf, isError } from './result.ts'
-export type { CompactionConfig, TopicConfig, TopicConfigKey } from './topic-config.ts'
+export type {
+  CompactionConfig,
+  TopicConfig,
+  TopicConfigKey,
+  TopicConfigName,
+} from './topic-config.ts'
 export {
   parseTopicConfig,
   topicConfigKey,

@@ -15,7 +15,7 @@ import {
 } from './mirror.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
 
-export interface TopicConfigKey extends ConfigKey {
+interface Definition extends ConfigKey {
   /** The broker key that supplies the default; empty if there is none. */
   readonly synonym: string
   /** The synonym has no default and falls back to another key, such as `log.retention.hours`. */
@@ -29,7 +29,7 @@ const replicaListFormat = {
   description: 'partition:broker pairs like 0:1,1:2, or *',
 }
 
-export const topicConfigKeys: readonly TopicConfigKey[] = [
+const keys = [
   {
     name: 'cleanup.policy',
     type: 'list',
@@ -364,9 +364,17 @@ export const topicConfigKeys: readonly TopicConfigKey[] = [
     documentation:
       'Whether an out-of-sync replica may be elected leader as a last resort, at the risk of data loss. The reachable replica with the longest log is elected.',
   },
-]
+] as const satisfies readonly Definition[]
 
-const byName = new Map(topicConfigKeys.map((key) => [key.name, key]))
+export type TopicConfigName = (typeof keys)[number]['name']
+
+export interface TopicConfigKey extends Definition {
+  readonly name: TopicConfigName
+}
+
+export const topicConfigKeys: readonly TopicConfigKey[] = keys
+
+const byName = new Map<string, TopicConfigKey>(topicConfigKeys.map((key) => [key.name, key]))
 
 export function topicConfigKey(name: string): TopicConfigKey | undefined {
   return byName.get(name)
@@ -424,8 +432,11 @@ export interface TopicConfig {
   readonly mirrorTruncations: string
 }
 
+/** Returns the canonical value of a key. */
+type TopicSetting = (name: TopicConfigName) => string
+
 /** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
-export function parseTopicConfig(setting: (name: string) => string): TopicConfig {
+export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   const mirrorState = setting(mirrorStateConfig) as MirrorState
   // A topic that is being demoted holds the only copy of the records that are yet to be saved.
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
@@ -460,14 +471,14 @@ export function parseTopicConfig(setting: (name: string) => string): TopicConfig
 /** The shortest `flush.ms` that background flushing meets with a margin. */
 const minAsyncFlushMs = 1_000
 
-function parseFlushMode(setting: (name: string) => string): TopicConfig['flush'] {
+function parseFlushMode(setting: TopicSetting): TopicConfig['flush'] {
   const flushMs = setting('flush.ms')
   if (setting('flush.messages') !== maxLong || Number(flushMs) < minAsyncFlushMs) return 'ack'
   const mode = setting('naru.flush') as TopicConfig['flush']
   return mode === 'never' && flushMs !== maxLong ? 'async' : mode
 }
 
-function parseCompaction(setting: (name: string) => string): CompactionConfig {
+function parseCompaction(setting: TopicSetting): CompactionConfig {
   return {
     minLagMs: Number(setting('min.compaction.lag.ms')),
     maxLagMs: Number(setting('max.compaction.lag.ms')),

@@ -5,9 +5,8 @@ import {
   isServiceLink,
   keyOfVariable,
   nearestName,
+  resolveSettings,
   type Setting,
-  typedValue,
-  validateConfigValue,
 } from '@naru/model'
 import { clientSecurityKeys, securityKeys } from './security/keys.ts'
 
@@ -108,16 +107,21 @@ export function resolveConfig<Keys extends ServiceKeys>(
   definition: ConfigDefinition<Keys>,
   settings: readonly Setting[],
 ): ServiceConfig<Keys> {
-  const keys = new Map(Object.entries<ServiceKeys[string]>({ ...commonKeys, ...definition.keys }))
+  const keys: ServiceKeys = { ...commonKeys, ...definition.keys }
   const aliases = new Map(Object.entries(definition.aliases ?? {}))
-  const defaults = [...keys].map(([name, key]) => ({ name, value: key.default, where: 'default' }))
-  const entries = [...defaults, ...settings].map((setting) => {
-    const name = aliases.get(setting.name) ?? setting.name
-    const key = keys.get(name)
-    if (key === undefined) throw unknownKey(setting, [...keys.keys(), ...aliases.keys()])
-    return [name, parseValue({ ...key, name, effect: 'supported' }, setting)]
-  })
-  return Object.fromEntries(entries)
+  const { values, problems } = resolveSettings(
+    keys,
+    settings.map((setting) => ({ ...setting, name: aliases.get(setting.name) ?? setting.name })),
+  )
+  if (problems[0] === undefined) return values as ServiceConfig<Keys>
+  const { key, setting, message } = problems[0]
+  const { name, where } = setting
+  if (key !== undefined) {
+    const { documentation: hint } = keys[key] as ServiceKeys[string]
+    throw new ConfigError('NARU-CFG-003', { message, where, hint })
+  }
+  const hint = suggestKey(name, [...Object.keys(keys), ...aliases.keys()])
+  throw new ConfigError('NARU-CFG-001', { message, where, hint })
 }
 
 export function environmentSettings(
@@ -132,16 +136,7 @@ export function environmentSettings(
   })
 }
 
-function parseValue(key: ConfigKey, { value: text, where }: Setting): unknown {
-  const { value, problem } = validateConfigValue(key, text)
-  if (value === undefined) {
-    throw new ConfigError('NARU-CFG-003', { message: problem, where, hint: key.documentation })
-  }
-  return typedValue(key, value)
-}
-
-function unknownKey({ name, where }: Setting, names: readonly string[]): ConfigError {
-  const nearest = nearestName(name, names)
-  const hint = nearest ? `Did you mean ${nearest}?` : `Valid keys: ${names.toSorted().join(', ')}`
-  return new ConfigError('NARU-CFG-001', { message: `Unknown key ${name}`, where, hint })
+function suggestKey(mistyped: string, names: readonly string[]): string {
+  const nearest = nearestName(mistyped, names)
+  return nearest ? `Did you mean ${nearest}?` : `Valid keys: ${names.toSorted().join(', ')}`
 }

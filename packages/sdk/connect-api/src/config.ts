@@ -1,9 +1,10 @@
 import {
   type ConfigKey,
   type ConfigValuesOf,
+  namesOf,
   nearestName,
-  typedValue,
-  validateConfigValue,
+  resolveSettings,
+  type Setting,
 } from '@naru/model'
 
 export interface ConnectorKey extends Omit<ConfigKey, 'name' | 'effect' | 'type' | 'default'> {
@@ -43,18 +44,25 @@ export function parseConfig<Keys extends ConfigKeys>(
   keys: Keys,
   raw: RawConfig,
 ): ParsedConfig<Keys> {
-  const config: Record<string, unknown> = {}
-  const problems: ConfigProblem[] = []
+  const settings: Setting[] = []
+  const messages = new Map<string | undefined, string>()
   for (const [name, key] of Object.entries(keys)) {
-    const [given = name, ...others] = namesOf(name, key).filter((each) => Object.hasOwn(raw, each))
+    const [given, ...others] = namesOf(name, key).filter((each) => Object.hasOwn(raw, each))
+    if (given === undefined) continue
+    const value = raw[given] ?? key.default ?? ''
     const conflict = others.find((other) => raw[other] !== raw[given])
-    const { value, problem } = parseValue(given, key, raw[given] ?? key.default)
-    if (conflict !== undefined) {
-      problems.push({ key: name, message: `${given} and ${conflict} must not differ` })
-    } else if (problem !== undefined) problems.push({ key: name, message: problem })
-    else config[name] = value
+    if (conflict !== undefined) messages.set(name, `${given} and ${conflict} must not differ`)
+    settings.push({ name: given, value, where: 'connector config' })
   }
-  return { config: config as ConfigOf<Keys>, problems }
+  const { values, problems } = resolveSettings(keys, settings, { keepsPasswords: true })
+  for (const { key, message } of problems) if (!messages.has(key)) messages.set(key, message)
+  return {
+    config: values,
+    problems: Object.keys(keys).flatMap((key) => {
+      const message = messages.get(key)
+      return message === undefined ? [] : { key, message }
+    }),
+  }
 }
 
 /** Returns a problem for each of `names` that is neither a key nor an alias, in input order. */
@@ -67,25 +75,4 @@ export function unknownKeys(keys: ConfigKeys, names: readonly string[]): ConfigP
       const suggestion = nearest === undefined ? '' : `; did you mean ${nearest}?`
       return { key: name, message: `Unsupported option ${name}${suggestion}` }
     })
-}
-
-/** The name of a key, followed by its aliases. */
-export function namesOf(name: string, { aliases = [] }: ConnectorKey): string[] {
-  return [name, ...aliases]
-}
-
-function parseValue(
-  name: string,
-  key: ConnectorKey,
-  text: string | undefined,
-): { value?: unknown; problem?: string } {
-  if (text === undefined || (text === '' && key.default === undefined)) {
-    return { problem: `Missing required configuration "${name}"` }
-  }
-  const { type } = key
-  // Validation would trim the secret, and quote it in its message.
-  if (type === 'password') return { value: text }
-  const definition: ConfigKey = { ...key, name, type, default: '', effect: 'supported' }
-  const { value, problem } = validateConfigValue(definition, text)
-  return value === undefined ? { problem } : { value: typedValue(definition, value) }
 }

@@ -64,7 +64,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const metrics = new BrokerMetrics({
     nodeId,
     clock: options.clock,
-    maxSeries: options.config.number('naru.metrics.max.series'),
+    maxSeries: options.config.get('naru.metrics.max.series'),
     health,
     memory,
     connections: () => resources.connectionQuotas.countConnections(),

@@ -12,8 +12,8 @@ export function createCleanupTasks(
   const retention = new RetentionTask({
     ...options,
     partitions,
-    intervalMs: config.number('log.retention.check.interval.ms'),
-    producerExpirationMs: () => dynamicConfig.number('producer.id.expiration.ms'),
+    intervalMs: config.get('log.retention.check.interval.ms'),
+    producerExpirationMs: () => dynamicConfig.get('producer.id.expiration.ms'),
   })
   const compaction = new CompactionTask({
     ...options,
@@ -22,29 +22,29 @@ export function createCleanupTasks(
   })
   dynamicConfig.watch(['log.cleaner.backoff.ms'], () => compaction.reschedule())
   for (const reserve of options.diskReserves.values()) reserve.watch(() => retention.expedite())
-  const maxProducers = config.number('naru.producer.state.max.entries')
+  const maxProducers = config.get('naru.producer.state.max.entries')
   disposables.use(limitProducerState(options, partitions, maxProducers))
   disposables.defer(() => retention.stop())
   disposables.defer(() => compaction.stop())
   return {
     start: () => {
       retention.start()
-      if (config.flag('log.cleaner.enable')) compaction.start()
+      if (config.get('log.cleaner.enable')) compaction.start()
     },
   }
 }
 
 function cleanerConfig(config: DynamicConfig) {
-  const threads = config.number('log.cleaner.threads')
-  const perThread = (name: string) => config.number(name) / Math.max(1, threads)
+  const threads = config.get('log.cleaner.threads')
+  const perThread = (total: number) => total / Math.max(1, threads)
   return {
     threads,
-    intervalMs: Math.max(1, config.number('log.cleaner.backoff.ms')),
+    intervalMs: Math.max(1, config.get('log.cleaner.backoff.ms')),
     limits: {
-      maxKeyBytes: Math.floor(perThread('log.cleaner.dedupe.buffer.size')),
-      loadFactor: config.number('log.cleaner.io.buffer.load.factor'),
-      bufferBytes: Math.floor(perThread('log.cleaner.io.buffer.size')),
-      maxBytesPerSecond: perThread('log.cleaner.io.max.bytes.per.second'),
+      maxKeyBytes: Math.floor(perThread(config.get('log.cleaner.dedupe.buffer.size'))),
+      loadFactor: config.get('log.cleaner.io.buffer.load.factor'),
+      bufferBytes: Math.floor(perThread(config.get('log.cleaner.io.buffer.size'))),
+      maxBytesPerSecond: perThread(config.get('log.cleaner.io.max.bytes.per.second')),
     },
   }
 }

@@ -17,9 +17,9 @@ export function createDispatcher(
 ): Dispatcher {
   const { config, clock, random, fileSystem, logger } = options
   const { metadata, markers } = services
-  const slots = config.number('max.incremental.fetch.session.cache.slots')
+  const slots = config.get('max.incremental.fetch.session.cache.slots')
   const topics = new Topics({ metadata, markers, clock, random })
-  const isRackAware = config.text('replica.selector.class') === replicaSelectors.rackAware
+  const isRackAware = config.get('replica.selector.class') === replicaSelectors.rackAware
   const routes = createRoutes({
     nodeId: config.nodeId,
     clock,
@@ -45,11 +45,11 @@ export function createDispatcher(
     }),
     scramUsers: new ScramUserAdmin(metadata, systemCryptography),
     executor: new BatchExecutor(clock),
-    defaultPartitions: config.number('num.partitions'),
-    autoCreateTopics: config.flag('auto.create.topics.enable'),
+    defaultPartitions: config.get('num.partitions'),
+    autoCreateTopics: config.get('auto.create.topics.enable'),
     limits: {
-      maxFetchBytes: config.number('fetch.max.bytes'),
-      maxDescribedPartitions: config.number('max.request.partition.size.limit'),
+      maxFetchBytes: config.get('fetch.max.bytes'),
+      maxDescribedPartitions: config.get('max.request.partition.size.limit'),
     },
   }).map((route) => gate.guard(route))
   return new Dispatcher({

@@ -2,7 +2,7 @@ import { GroupConfigs } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
 import { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
 import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
-import { listOf, offsetsTopic } from '@naru/model'
+import { offsetsTopic } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerOptions } from './context.ts'
@@ -18,15 +18,15 @@ export function createGroups(
 ): GroupComponents {
   const groupConfigs = new GroupConfigs({
     metadata,
-    brokerConfig: (name) => ({ value: config.number(name), isSet: config.isSet(name) }),
+    brokerConfig: (name) => ({ value: config.get(name), isSet: config.isSet(name) }),
   })
   const factor = 'offsets.topic.replication.factor'
   const topic = new CoordinatorTopic({
     name: offsetsTopic,
     metadata,
     random,
-    partitions: config.number('offsets.topic.num.partitions'),
-    replicationFactor: config.isSet(factor) ? config.number(factor) : undefined,
+    partitions: config.get('offsets.topic.num.partitions'),
+    replicationFactor: config.isSet(factor) ? config.get(factor) : undefined,
     configs: [
       { name: 'cleanup.policy', value: 'compact' },
       { name: 'compression.type', value: 'producer' },
@@ -39,7 +39,7 @@ export function createGroups(
     topic,
     codec: groupRecordCodec,
     settings: groupSettings(config, groupConfigs),
-    commitTimeoutMs: config.number('offsets.commit.timeout.ms'),
+    commitTimeoutMs: config.get('offsets.commit.timeout.ms'),
     clock,
     random,
     logger: logger.child('groups'),
@@ -49,23 +49,23 @@ export function createGroups(
 
 function groupSettings(config: BrokerConfig, configs: GroupConfigs): GroupSettings {
   return {
-    initialRebalanceDelayMs: config.number('group.initial.rebalance.delay.ms'),
-    minSessionTimeoutMs: config.number('group.min.session.timeout.ms'),
-    maxSessionTimeoutMs: config.number('group.max.session.timeout.ms'),
-    maxMembers: config.number('group.max.size'),
-    maxStateBytes: config.number('naru.group.state.max.bytes'),
-    maxOffsetMetadataBytes: config.number('offset.metadata.max.bytes'),
-    offsetsRetentionMs: config.number('offsets.retention.minutes') * 60_000,
-    retentionCheckMs: config.number('offsets.retention.check.interval.ms'),
+    initialRebalanceDelayMs: config.get('group.initial.rebalance.delay.ms'),
+    minSessionTimeoutMs: config.get('group.min.session.timeout.ms'),
+    maxSessionTimeoutMs: config.get('group.max.session.timeout.ms'),
+    maxMembers: config.get('group.max.size'),
+    maxStateBytes: config.get('naru.group.state.max.bytes'),
+    maxOffsetMetadataBytes: config.get('offset.metadata.max.bytes'),
+    offsetsRetentionMs: config.get('offsets.retention.minutes') * 60_000,
+    retentionCheckMs: config.get('offsets.retention.check.interval.ms'),
     consumer: {
-      sessionTimeoutMs: config.number('group.consumer.session.timeout.ms'),
-      heartbeatIntervalMs: config.number('group.consumer.heartbeat.interval.ms'),
+      sessionTimeoutMs: config.get('group.consumer.session.timeout.ms'),
+      heartbeatIntervalMs: config.get('group.consumer.heartbeat.interval.ms'),
       groupOverrides: (groupId) => configs.groupTimeouts(groupId),
-      waitingIntervalMs: config.number('naru.group.consumer.waiting.heartbeat.interval.ms'),
-      maxMembers: config.number('group.consumer.max.size'),
-      assignors: listOf(config.text('group.consumer.assignors')),
-      assignmentIntervalMs: config.number('group.consumer.assignment.interval.ms'),
-      migrationPolicy: config.text('group.consumer.migration.policy'),
+      waitingIntervalMs: config.get('naru.group.consumer.waiting.heartbeat.interval.ms'),
+      maxMembers: config.get('group.consumer.max.size'),
+      assignors: config.get('group.consumer.assignors'),
+      assignmentIntervalMs: config.get('group.consumer.assignment.interval.ms'),
+      migrationPolicy: config.get('group.consumer.migration.policy'),
     },
   }
 }

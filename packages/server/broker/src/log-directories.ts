@@ -81,8 +81,8 @@ export async function openLogDirectories(
 function journalSize({ config, descriptors }: BrokerContext) {
   return {
     fileCount: 3,
-    fileBytes: config.number('naru.journal.file.bytes'),
-    maxFileBytes: config.number('naru.journal.file.max.bytes'),
+    fileBytes: config.get('naru.journal.file.bytes'),
+    maxFileBytes: config.get('naru.journal.file.max.bytes'),
     maxFileCount: descriptors.journalFiles,
   }
 }

@@ -66,11 +66,11 @@ export async function openMetadata(
     controller: {
       nodeId,
       defaults: {
-        partitions: config.number('num.partitions'),
-        replicationFactor: config.number('default.replication.factor'),
+        partitions: config.get('num.partitions'),
+        replicationFactor: config.get('default.replication.factor'),
         isReplicationFactorSet: config.isSet('default.replication.factor'),
       },
-      isDeletionEnabled: config.flag('delete.topic.enable'),
+      isDeletionEnabled: config.get('delete.topic.enable'),
       changesPerBatch: defaultChangesPerBatch,
       configDefault,
     },
@@ -82,11 +82,11 @@ export async function openMetadata(
     ],
     liveness: {
       ...defaultTiming,
-      sessionTimeoutMs: config.number('broker.session.timeout.ms'),
-      heartbeatIntervalMs: config.number('broker.heartbeat.interval.ms'),
+      sessionTimeoutMs: config.get('broker.session.timeout.ms'),
+      heartbeatIntervalMs: config.get('broker.heartbeat.interval.ms'),
     },
-    rebalanceIntervalMs: config.flag('auto.leader.rebalance.enable')
-      ? config.number('leader.imbalance.check.interval.seconds') * 1_000
+    rebalanceIntervalMs: config.get('auto.leader.rebalance.enable')
+      ? config.get('leader.imbalance.check.interval.seconds') * 1_000
       : undefined,
     ...callbacks,
     features,

@@ -122,7 +122,7 @@ async function openHighWatermarks(
   { restoredIds }: StorageGenerations,
 ): Promise<HighWatermarkCheckpoint> {
   const { config } = options
-  const intervalMs = config.number('replica.high.watermark.checkpoint.interval.ms')
+  const intervalMs = config.get('replica.high.watermark.checkpoint.interval.ms')
   const checkpoint = new HighWatermarkCheckpoint({
     ...options,
     directory: config.metadataDir,
@@ -171,7 +171,7 @@ function replicationOptions({
     clock,
     logger: logger.child('replication'),
     memory,
-    maxLagMs: config.number('replica.lag.time.max.ms'),
+    maxLagMs: config.get('replica.lag.time.max.ms'),
     peerAddresses: config.peerAddresses,
   }
 }

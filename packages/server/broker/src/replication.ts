@@ -11,7 +11,12 @@ import {
 } from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
 import { brokerSetting, isActive, type MetadataImage } from '@naru/metadata'
-import { type NodeId, parseThrottleRate, reassignmentThrottleKey } from '@naru/model'
+import {
+  type DynamicOnlyKeyName,
+  type NodeId,
+  parseThrottleRate,
+  reassignmentThrottleKey,
+} from '@naru/model'
 import {
   BatchStreamer,
   DivergedReplicas,
@@ -133,7 +138,7 @@ export function createReplication(
 }
 
 function createThrottles({ nodeId, clock }: ReplicationOptions, image: MetadataImage) {
-  const rateOf = (name: string) => parseThrottleRate(brokerSetting(image, nodeId, name))
+  const rateOf = (name: DynamicOnlyKeyName) => parseThrottleRate(brokerSetting(image, nodeId, name))
   const throttles = {
     leader: new Throttle(clock),
     follower: new Throttle(clock),

@@ -37,8 +37,8 @@ export function createTransactions(
     name: transactionStateTopic,
     metadata,
     random,
-    partitions: config.number('transaction.state.log.num.partitions'),
-    replicationFactor: config.isSet(factor) ? config.number(factor) : undefined,
+    partitions: config.get('transaction.state.log.num.partitions'),
+    replicationFactor: config.isSet(factor) ? config.get(factor) : undefined,
     configs: [
       { name: 'cleanup.policy', value: 'compact' },
       { name: 'compression.type', value: 'uncompressed' },
@@ -74,19 +74,17 @@ export function createTransactions(
     topic,
     coordinators: transactions,
     clock,
-    isVerificationEnabled: () => dynamicConfig.flag('transaction.partition.verification.enable'),
+    isVerificationEnabled: () => dynamicConfig.get('transaction.partition.verification.enable'),
   })
   return { producerIds, markers, transactions, transactionVerifier }
 }
 
 function transactionSettings(config: BrokerConfig): TransactionSettings {
   return {
-    maxTimeoutMs: config.number('transaction.max.timeout.ms'),
-    idExpirationMs: config.number('transactional.id.expiration.ms'),
-    idExpirationCheckMs: config.number(
-      'transaction.remove.expired.transaction.cleanup.interval.ms',
-    ),
-    maxImplicitAddWaitMs: config.number('add.partitions.to.txn.retry.backoff.max.ms'),
-    maxStateBytes: config.number('naru.transaction.state.max.bytes'),
+    maxTimeoutMs: config.get('transaction.max.timeout.ms'),
+    idExpirationMs: config.get('transactional.id.expiration.ms'),
+    idExpirationCheckMs: config.get('transaction.remove.expired.transaction.cleanup.interval.ms'),
+    maxImplicitAddWaitMs: config.get('add.partitions.to.txn.retry.backoff.max.ms'),
+    maxStateBytes: config.get('naru.transaction.state.max.bytes'),
   }
 }

@@ -6,6 +6,7 @@ import {
   resourceTypes,
   type TopicConfig,
   type TopicConfigKey,
+  type TopicConfigName,
   topicConfigKey,
   topicConfigKeys,
 } from '@naru/model'
@@ -55,7 +56,7 @@ export class TopicConfigs {
     return parseTopicConfig((name) => this.setting(topic, name))
   }
 
-  setting(topic: string, name: string): string {
+  setting(topic: string, name: TopicConfigName): string {
     const { nodeId, topicDefaults } = this.#broker
     const override = this.#image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
     const dynamic = override ?? dynamicTopicDefault(this.#image, nodeId, name)

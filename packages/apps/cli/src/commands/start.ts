@@ -12,7 +12,7 @@ export async function start(
   features?: NodeBrokerOptions['features'],
 ): Promise<void> {
   const { config, ignoredVariables } = await readConfig(options)
-  const logger = await createLogger(config.text('naru.log.level'), config.text('naru.log.format'))
+  const logger = await createLogger(config.get('naru.log.level'), config.get('naru.log.format'))
   if (ignoredVariables.length > 0) {
     logger.warn('variables-ignored', Object.fromEntries(ignoredVariables))
   }

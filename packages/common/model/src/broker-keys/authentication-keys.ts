@@ -8,7 +8,7 @@ const string = { type: 'string', effect: 'supported', default: '' } as const
 const password = { type: 'password', effect: 'supported', default: '' } as const
 
 /** These may be prefixed with `listener.name.NAME.` or `listener.name.NAME.MECHANISM.`. */
-export const listenerSecurityKeys: readonly ConfigKey[] = [
+export const listenerSecurityKeys = [
   {
     name: 'ssl.keystore.location',
     ...string,
@@ -136,9 +136,9 @@ export const listenerSecurityKeys: readonly ConfigKey[] = [
     ...string,
     documentation: 'Where this broker gets its token, if brokers log in with OAUTHBEARER.',
   },
-]
+] as const satisfies readonly ConfigKey[]
 
-export const authenticationKeys: readonly ConfigKey[] = [
+export const authenticationKeys = [
   ...listenerSecurityKeys,
   {
     name: 'security.inter.broker.protocol',
@@ -185,4 +185,4 @@ export const authenticationKeys: readonly ConfigKey[] = [
     documentation:
       'SCRAM users of a new cluster, as `name:password` entries separated by commas. Has no effect on an existing cluster.',
   },
-]
+] as const satisfies readonly ConfigKey[]

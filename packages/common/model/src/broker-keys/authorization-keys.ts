@@ -4,7 +4,7 @@ import type { ConfigKey } from '../config-key.ts'
 
 export const standardAuthorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 
-export const authorizationKeys: readonly ConfigKey[] = [
+export const authorizationKeys = [
   {
     name: 'authorizer.class.name',
     type: 'string',
@@ -34,4 +34,4 @@ export const authorizationKeys: readonly ConfigKey[] = [
     default: 'false',
     documentation: 'Allows every operation on a resource that no ACL covers.',
   },
-]
+] as const satisfies readonly ConfigKey[]

@@ -5,7 +5,7 @@ const long = { type: 'long', effect: 'supported' } as const
 const double = { type: 'double', effect: 'supported' } as const
 const maxLong = '9223372036854775807'
 
-export const cleanerKeys: readonly ConfigKey[] = [
+export const cleanerKeys = [
   {
     name: 'log.cleaner.enable',
     type: 'boolean',
@@ -90,4 +90,4 @@ export const cleanerKeys: readonly ConfigKey[] = [
     min: 0,
     documentation: 'Retention time of tombstones in compacted topics.',
   },
-]
+] as const satisfies readonly ConfigKey[]

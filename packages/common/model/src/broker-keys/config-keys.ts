@@ -1,6 +1,7 @@
 /** The broker keys that take effect. The others are in accepted-keys.ts. */
 
 import { type ConfigKey, listOf } from '../config-key.ts'
+import type { ConfigValuesOf, KeysByName } from '../config-resolver.ts'
 import { authenticationKeys } from './authentication-keys.ts'
 import { authorizationKeys } from './authorization-keys.ts'
 import { cleanerKeys } from './cleaner-keys.ts'
@@ -21,7 +22,7 @@ export const replicaSelectors = {
 } as const
 const maxLong = '9223372036854775807'
 
-export const brokerConfigKeys: readonly ConfigKey[] = [
+const keys = [
   {
     name: 'node.id',
     ...int,
@@ -416,4 +417,10 @@ export const brokerConfigKeys: readonly ConfigKey[] = [
     oneOf: ['auto', 'json', 'pretty'],
     documentation: 'Log output format; `auto` selects `pretty` on a terminal.',
   },
-]
+] as const satisfies readonly ConfigKey[]
+
+export const brokerConfigKeys: readonly ConfigKey[] = keys
+
+/** The type of each broker key's value. A key that is accepted without effect has none. */
+export type BrokerValues = ConfigValuesOf<KeysByName<typeof keys>>
+export type BrokerKeyName = keyof BrokerValues

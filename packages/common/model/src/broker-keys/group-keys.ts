@@ -4,7 +4,7 @@ import type { ConfigKey } from '../config-key.ts'
 const int = { type: 'int', effect: 'supported' } as const
 const long = { type: 'long', effect: 'supported' } as const
 
-export const groupKeys: readonly ConfigKey[] = [
+export const groupKeys = [
   {
     name: 'group.initial.rebalance.delay.ms',
     ...int,
@@ -194,4 +194,4 @@ export const groupKeys: readonly ConfigKey[] = [
     min: 1_048_576,
     documentation: 'Segment size of `__consumer_offsets`.',
   },
-]
+] as const satisfies readonly ConfigKey[]

@@ -6,7 +6,7 @@ const int = { type: 'int', effect: 'supported' } as const
 const long = { type: 'long', effect: 'supported' } as const
 const string = { type: 'string', effect: 'supported' } as const
 
-export const networkKeys: readonly ConfigKey[] = [
+export const networkKeys = [
   {
     name: 'socket.request.max.bytes',
     ...int,
@@ -91,4 +91,4 @@ export const networkKeys: readonly ConfigKey[] = [
     min: 1,
     documentation: 'Maximum partitions per DescribeTopicPartitions response.',
   },
-]
+] as const satisfies readonly ConfigKey[]

@@ -4,7 +4,7 @@ import type { ConfigKey } from '../config-key.ts'
 const int = { type: 'int', effect: 'supported' } as const
 const list = { type: 'list', effect: 'supported' } as const
 
-export const quorumKeys: readonly ConfigKey[] = [
+export const quorumKeys = [
   {
     name: 'process.roles',
     ...list,
@@ -124,4 +124,4 @@ export const quorumKeys: readonly ConfigKey[] = [
     documentation:
       'The most series that a broker exports for each metric with a `topic` or `consumergroup` label. `naru_metrics_dropped_series` counts the rest.',
   },
-]
+] as const satisfies readonly ConfigKey[]

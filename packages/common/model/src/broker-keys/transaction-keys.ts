@@ -1,7 +1,7 @@
 /** Transaction coordinator and `__transaction_state` configs. */
 import type { ConfigKey } from '../config-key.ts'
 
-export const transactionKeys: readonly ConfigKey[] = [
+export const transactionKeys = [
   {
     name: 'add.partitions.to.txn.retry.backoff.max.ms',
     type: 'int',
@@ -88,4 +88,4 @@ export const transactionKeys: readonly ConfigKey[] = [
     min: 1,
     documentation: 'How long a transactional id is retained after its last transaction.',
   },
-]
+] as const satisfies readonly ConfigKey[]

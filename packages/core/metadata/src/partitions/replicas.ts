@@ -1,5 +1,5 @@
 /** Inputs to partition changes: broker states and topic configs. */
-import { type NodeId, resourceTypes } from '@naru/model'
+import { type NodeId, resourceTypes, type TopicConfigName } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { type BrokerImage, configKey, type MetadataImage } from '../image.ts'
 import type { PartitionImage } from '../partition-image.ts'
@@ -60,7 +60,7 @@ export function directoryOf(partition: PartitionImage, nodeId: NodeId): string |
 export function topicSetting(
   image: MetadataImage,
   topic: string,
-  { name, settings }: { name: string; settings: ControllerSettings },
+  { name, settings }: { name: TopicConfigName; settings: ControllerSettings },
 ): string {
   const override = image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
   return override ?? topicDefault(image, name, settings)

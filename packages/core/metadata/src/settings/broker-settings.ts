@@ -1,10 +1,21 @@
 /** Looks up dynamic broker configs. */
-import { dynamicBrokerConfigKey, type NodeId, resourceTypes, topicConfigKey } from '@naru/model'
+import {
+  type BrokerKeyName,
+  type DynamicOnlyKeyName,
+  dynamicBrokerConfigKey,
+  type NodeId,
+  resourceTypes,
+  topicConfigKey,
+} from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 
 /** The effective value: per-broker, else cluster-wide, else the default. */
-export function brokerSetting(image: MetadataImage, nodeId: NodeId, name: string): string {
+export function brokerSetting(
+  image: MetadataImage,
+  nodeId: NodeId,
+  name: BrokerKeyName | DynamicOnlyKeyName,
+): string {
   return dynamicBrokerSetting(image, nodeId, name) ?? dynamicBrokerConfigKey(name)?.default ?? ''
 }
 

@@ -6,6 +6,7 @@ import {
   mirrorTruncationConfig,
   type Result,
   resourceTypes,
+  type TopicConfigName,
   topicConfigKey,
   validateTopicConfig,
   validateTopicName,
@@ -82,12 +83,12 @@ function changedPartitions(
   { topic, records }: { topic: string; records: readonly RecordOf<'config'>[] },
   settings: ControllerSettings,
 ): MetadataRecord[] {
-  const settingOf = (name: string) => {
+  const settingOf = (name: TopicConfigName) => {
     const changed = records.find((record) => record.name === name)
     if (changed === undefined) return topicSetting(image, topic, { name, settings })
     return changed.value ?? topicDefault(image, name, settings)
   }
-  const isAltered = (name: string) => records.some((record) => record.name === name)
+  const isAltered = (name: TopicConfigName) => records.some((record) => record.name === name)
   const isMinIsrChange = isAltered('min.insync.replicas')
   // Only clears `isFlushed`. Setting it requires the leader to confirm that all data is flushed.
   const isNoLongerFlushed = isAltered('naru.flush') && settingOf('naru.flush') !== 'ack'
@@ -131,10 +132,10 @@ function resolveValue(
 ): Result<string | null> {
   const { name, operation } = change
   if (operation === 'delete') return null
-  const isList = topicConfigKey(name)?.type === 'list'
+  const key = topicConfigKey(name)
   const value = applyOperation(
     change,
-    isList ? topicSetting(image, topic, { name, settings }) : undefined,
+    key?.type === 'list' ? topicSetting(image, topic, { name: key.name, settings }) : undefined,
   )
   if (isError(value)) return value
   const validated = validateTopicConfig(name, value)

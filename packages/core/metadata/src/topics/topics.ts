@@ -7,6 +7,7 @@ import {
   type NodeId,
   type Result,
   resourceTypes,
+  type TopicConfigName,
   type TopicId,
   topicNamesCollide,
   validateTopicConfig,
@@ -61,7 +62,7 @@ export function decideCreateTopic(
   if (image.topicsById.has(topicId)) {
     return kafkaErrors.INVALID_REQUEST.withMessage(`The topic id ${topicId} is in use`)
   }
-  const settingOf = (key: string) =>
+  const settingOf = (key: TopicConfigName) =>
     configs.find((config) => config.name === key)?.value ?? topicDefault(image, key, settings)
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]
   for (const [partition, replicas] of assignment.entries()) {
@@ -196,7 +197,7 @@ function newPartition(
     partition: number
     replicas: readonly NodeId[]
     /** Returns the effective value of a topic config. */
-    settingOf: (key: string) => string
+    settingOf: (key: TopicConfigName) => string
   },
 ): MetadataRecord {
   const { topicId, partition, replicas, settingOf } = entry
@@ -280,7 +281,7 @@ export function decideCreatePartitions(
     assignReplicas(image, { ...options, defaults: settings.defaults, voterIds })
   if (isError(assignments)) return assignments
   const { topicId, name } = topic
-  const settingOf = (key: string) => topicSetting(image, name, { name: key, settings })
+  const settingOf = (key: TopicConfigName) => topicSetting(image, name, { name: key, settings })
   return assignments.map((replicas, index) =>
     newPartition(image, { topicId, partition: currentCount + index, replicas, settingOf }),
   )

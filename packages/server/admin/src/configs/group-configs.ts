@@ -5,7 +5,9 @@ import { type ConfigChange, configKey } from '@naru/metadata'
 import {
   configSources,
   errorOf,
+  type GroupBrokerKeyName,
   type GroupConfigKey,
+  type GroupConfigName,
   groupConfigKeys,
   type KafkaError,
   kafkaErrors,
@@ -19,7 +21,10 @@ type Synonym = DescribedConfig['synonyms'][number]
 export interface GroupConfigsOptions {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'submit'>
   /** Looks up a static broker config. `isSet` is false if the default applies. */
-  readonly brokerConfig: (name: string) => { readonly value: number; readonly isSet: boolean }
+  readonly brokerConfig: (name: GroupBrokerKeyName) => {
+    readonly value: number
+    readonly isSet: boolean
+  }
 }
 
 export class GroupConfigs {
@@ -98,7 +103,7 @@ export class GroupConfigs {
   }
 
   /** Clamps the override, as Kafka does, because the bounds may have changed since it was set. */
-  #effective(overrides: ReadonlyMap<string, string>, name: string): number {
+  #effective(overrides: ReadonlyMap<string, string>, name: GroupConfigName): number {
     const key = groupConfigKeys.find((candidate) => candidate.name === name) as GroupConfigKey
     const override = overrides.get(name)
     if (override === undefined) return this.#options.brokerConfig(key.brokerKeys.default).value
@@ -107,7 +112,7 @@ export class GroupConfigs {
   }
 
   #boundsOf({ brokerKeys }: GroupConfigKey): { min: number; max: number } {
-    const numberOf = (name: string) => this.#options.brokerConfig(name).value
+    const numberOf = (name: GroupBrokerKeyName) => this.#options.brokerConfig(name).value
     return { min: numberOf(brokerKeys.min), max: numberOf(brokerKeys.max) }
   }
 

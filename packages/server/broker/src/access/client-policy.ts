@@ -18,10 +18,10 @@ export class ClientPolicy {
 
   constructor({ config, clock }: { config: BrokerConfig; clock: Clock }, audit: AuditLog) {
     this.meter = new QuotaMeter(this.#quotas, clock)
-    if (config.text('authorizer.class.name') === '') return
+    if (config.get('authorizer.class.name') === '') return
     this.#authorizer = new AclAuthorizer({
-      superUsers: parseSuperUsers(config.text('super.users')),
-      allowsByDefault: config.flag('allow.everyone.if.no.acl.found'),
+      superUsers: parseSuperUsers(config.get('super.users')),
+      allowsByDefault: config.get('allow.everyone.if.no.acl.found'),
     })
     this.access = new AccessControl(this.#authorizer, audit)
   }

@@ -1,5 +1,5 @@
 import { parseProperties } from '@naru/model'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, expectTypeOf, it } from 'vitest'
 import { resolveConfig } from './config.ts'
 
 const set = (name: string, value: string) => ({ name, value, where: 'here' })
@@ -10,7 +10,7 @@ describe('resolveConfig()', () => {
     const config = resolveConfig([])
     expect(config.nodeId).toBe(1)
     expect(config.listeners).toEqual([{ listener: 'PLAINTEXT', host: 'localhost', port: 9092 }])
-    expect(config.number('log.segment.bytes')).toBe(2 ** 30)
+    expect(config.get('log.segment.bytes')).toBe(2 ** 30)
   })
 
   it('parses properties like Kafka, with later settings taking precedence', () => {
@@ -19,7 +19,7 @@ describe('resolveConfig()', () => {
     )
     expect(config.nodeId).toBe(7)
     expect(config.logDirs).toEqual(['/a', '/b'])
-    expect(config.number('num.partitions')).toBe(4)
+    expect(config.get('num.partitions')).toBe(4)
   })
 
   it('reports the error, its location and a suggestion', () => {
@@ -65,8 +65,8 @@ describe('resolveConfig()', () => {
     const internal = { listener: 'INTERNAL', host: 'h', port: 9094 }
     expect(config.listeners).toEqual([{ ...plaintext, host: '' }, internal])
     expect(config.advertised).toEqual([{ ...plaintext, host: 'public' }, internal])
-    expect(config.flag('auto.create.topics.enable')).toBe(false)
-    expect(config.number('num.partitions')).toBe(3)
+    expect(config.get('auto.create.topics.enable')).toBe(false)
+    expect(config.get('num.partitions')).toBe(3)
   })
 
   it('describes all keys, including ignored Kafka keys', () => {
@@ -186,3 +186,17 @@ it.each(['offsets.topic.segment.bytes', 'transaction.state.log.segment.bytes'])(
     expect(() => resolveConfig([set(name, '1048575')])).toThrow('1048576')
   },
 )
+
+it('a lookup accepts only keys that have an effect, and returns the type of the key', () => {
+  const config = parse('')
+  expectTypeOf(config.get('num.partitions')).toEqualTypeOf<number>()
+  expectTypeOf(config.get('auto.create.topics.enable')).toEqualTypeOf<boolean>()
+  expectTypeOf(config.get('log.dirs')).toEqualTypeOf<readonly string[]>()
+  expectTypeOf(config.get('naru.flush')).toEqualTypeOf<'ack' | 'async' | 'never'>()
+  expectTypeOf(config.get('log.retention.ms')).toEqualTypeOf<number | undefined>()
+  type Name = Parameters<(typeof config)['get' | 'text' | 'isSet']>[0]
+  expectTypeOf<'num.partitions'>().toExtend<Name>()
+  expectTypeOf<'num.partition'>().not.toExtend<Name>()
+  expectTypeOf<'num.io.threads'>().not.toExtend<Name>()
+  expect(config.get('log.retention.ms')).toBeUndefined()
+})

@@ -3,6 +3,8 @@
 import type { Address } from '@naru/base'
 import {
   acceptedKeys,
+  type BrokerKeyName,
+  type BrokerValues,
   brokerConfigKeys,
   brokerKeyFallbacks,
   ConfigError,
@@ -11,9 +13,9 @@ import {
   cordonKey,
   listOf,
   nearestName,
+  resolveSettings,
   type Setting,
   topicConfigKeys,
-  validateConfigValue,
 } from '@naru/model'
 import type { DescribedConfig } from '@naru/replicas'
 import {
@@ -43,7 +45,14 @@ import {
   validateSessionTimeout,
 } from './quorum-settings.ts'
 
-export interface BrokerConfig {
+/** Looks up broker keys. A name that is not a key does not compile. */
+export interface BrokerLookup {
+  get<Name extends BrokerKeyName>(name: Name): BrokerValues[Name]
+  /** The canonical text of the value, as a topic config or the metadata would store it. */
+  text(name: BrokerKeyName): string
+}
+
+export interface BrokerConfig extends BrokerLookup {
   readonly nodeId: number
   readonly rack: string | null
   readonly listeners: readonly Endpoint[]
@@ -67,17 +76,15 @@ export interface BrokerConfig {
   readonly ignoredKeys: readonly string[]
   /** Statically configured topic defaults, by topic config name. */
   readonly topicDefaults: ReadonlyMap<string, string>
-  text(name: string): string
-  number(name: string): number
-  flag(name: string): boolean
   /** Whether the key is set, even if to its default. */
-  isSet(name: string): boolean
+  isSet(name: BrokerKeyName): boolean
   /** `bound` supplies the actual ports of listeners configured with port 0. */
   describe(bound?: BoundAddresses): readonly (DescribedConfig & { readonly isSensitive: boolean })[]
 }
 
 const allKeys = [...brokerConfigKeys, ...acceptedKeys].sort((a, b) => (a.name < b.name ? -1 : 1))
 const byName = new Map(allKeys.map((key) => [key.name, key]))
+const keyTable = Object.fromEntries(byName)
 /** Legacy name of node.id, which tools still use. */
 const brokerId: ConfigKey = {
   name: 'broker.id',
@@ -110,27 +117,21 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     const name = aliases.get(setting.name) ?? setting.name
     explicit.set(name, { ...setting, name })
   }
-  const values = new Map<string, Setting>()
-  for (const [name, setting] of explicit) {
-    const key = byName.get(name)
-    if (key === undefined) validateIgnorable(setting)
-    else values.set(name, validateSetting(key, setting))
-  }
-  const text = (name: string) => values.get(name)?.value ?? byName.get(name)?.default ?? ''
+  const { values, known } = resolveValues([...explicit.values()])
+  const text = (name: BrokerKeyName) => known.get(name)?.value ?? byName.get(name)?.default ?? ''
   validateZooKeeperUnused(explicit.get('zookeeper.connect'), text)
-  deriveSessionTimeout(values, text)
-  const logDirs = listOf(text('log.dirs'))
+  const logDirs = [...values['log.dirs']]
   if (logDirs.length === 0) logDirs.push(text('log.dir'))
-  const getSetting = (name: string) => ({
+  const getSetting = (name: BrokerKeyName) => ({
     name,
     text: text(name),
-    where: values.get(name)?.where ?? 'default',
+    where: known.get(name)?.where ?? 'default',
   })
-  const network = resolveNetwork(Number(text('node.id')), getSetting, hostname)
+  const network = resolveNetwork(values['node.id'], getSetting, hostname)
   const security = resolveSecurity({ ...network, explicit, getSetting })
-  const idleMs = Number(text('connections.max.idle.ms'))
+  const idleMs = values['connections.max.idle.ms']
   return {
-    nodeId: Number(text('node.id')),
+    nodeId: values['node.id'],
     rack: text('broker.rack') || null,
     ...network,
     security,
@@ -141,24 +142,40 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     ignoredKeys: [...explicit.keys()].filter(
       (name) => byName.get(name)?.effect !== 'supported' && !isListenerKey(security, name),
     ),
-    topicDefaults: topicDefaultsOf(values),
+    topicDefaults: topicDefaultsOf(known),
+    get: (name) => values[name],
     text,
-    number: (name) => Number(text(name)),
-    flag: (name) => text(name) === 'true',
-    isSet: (name) => values.has(name),
+    isSet: (name) => known.has(name),
     describe: (bound = network) => [
       ...allKeys.map((key) =>
-        describe(key, boundValue(key.name, values.get(key.name)?.value, bound)),
+        describe(key, boundValue(key.name, known.get(key.name)?.value, bound)),
       ),
       describe(brokerId, text('node.id')),
     ],
   }
 }
 
+/** `known` has the canonical settings of the keys that Naru defines. */
+function resolveValues(settings: readonly Setting[]) {
+  const resolved = resolveSettings(keyTable, settings)
+  for (const { key, setting, message } of resolved.problems) {
+    if (key !== undefined) throw new ConfigError('NARU-CFG-003', { message, where: setting.where })
+    validateIgnorable(setting)
+  }
+  const values = resolved.values as BrokerValues
+  // Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval.
+  const name = 'broker.session.timeout.ms'
+  const timeoutMs = Math.ceil(heartbeatsPerSession * values['broker.heartbeat.interval.ms'])
+  const known = new Map(resolved.explicit)
+  if (known.has(name) || timeoutMs <= values[name]) return { values, known }
+  known.set(name, { name, value: String(timeoutMs), where: 'default' })
+  return { values: { ...values, [name]: timeoutMs }, known }
+}
+
 /** Resolves all listeners and addresses. */
 function resolveNetwork(
   nodeId: number,
-  getSetting: (name: string) => SourcedSetting,
+  getSetting: (name: BrokerKeyName) => SourcedSetting,
   hostname: string,
 ) {
   requireBrokerRole(getSetting('process.roles'))
@@ -256,10 +273,7 @@ function resolveCordons({ name, text, where }: SourcedSetting, logDirs: readonly
 }
 
 /** Without a quorum, each broker of a ZooKeeper cluster would bootstrap its own cluster. */
-function validateZooKeeperUnused(
-  connect: Setting | undefined,
-  text: (name: string) => string,
-): void {
+function validateZooKeeperUnused(connect: Setting | undefined, text: BrokerLookup['text']): void {
   if (!connect?.value) return
   if (text('controller.quorum.voters') || text('controller.quorum.bootstrap.servers')) return
   throw new ConfigError('NARU-CFG-002', {
@@ -267,23 +281,6 @@ function validateZooKeeperUnused(
     where: connect.where,
     hint: 'Set controller.quorum.voters, or remove the key for a single broker',
   })
-}
-
-/**
- * Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval.
- */
-function deriveSessionTimeout(values: Map<string, Setting>, text: (name: string) => string): void {
-  const name = 'broker.session.timeout.ms'
-  const timeoutMs = Math.ceil(heartbeatsPerSession * Number(text('broker.heartbeat.interval.ms')))
-  if (values.has(name) || timeoutMs <= Number(text(name))) return
-  values.set(name, { name, value: String(timeoutMs), where: 'default' })
-}
-
-function validateSetting(key: ConfigKey, setting: Setting): Setting {
-  const { where } = setting
-  const { value, problem } = validateConfigValue(key, setting.value)
-  if (problem === undefined) return { ...setting, value }
-  throw new ConfigError('NARU-CFG-003', { message: problem, where })
 }
 
 /** Derives topic defaults from broker configs, including their hour and minute synonyms. */

@@ -2,11 +2,17 @@
 import type { Logger } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { dynamicBrokerSetting, type MetadataImage, minIsrOf } from '@naru/metadata'
-import { isError } from '@naru/model'
+import {
+  type BrokerKeyName,
+  type BrokerValues,
+  dynamicBrokerConfigKey,
+  isError,
+  typedValue,
+} from '@naru/model'
 import type { TopicConfigs } from '@naru/replicas'
-import type { BrokerConfig } from './config.ts'
+import type { BrokerConfig, BrokerLookup } from './config.ts'
 
-export class DynamicConfig {
+export class DynamicConfig implements BrokerLookup {
   readonly #static: BrokerConfig
   readonly #image: MetadataImage
   readonly #watchers: (() => void)[] = []
@@ -16,20 +22,19 @@ export class DynamicConfig {
     this.#image = image
   }
 
-  text(name: string): string {
+  text(name: BrokerKeyName): string {
     return dynamicBrokerSetting(this.#image, this.#static.nodeId, name) ?? this.#static.text(name)
   }
 
-  number(name: string): number {
-    return Number(this.text(name))
-  }
-
-  flag(name: string): boolean {
-    return this.text(name).trim().toLowerCase() === 'true'
+  get<Name extends BrokerKeyName>(name: Name): BrokerValues[Name] {
+    const key = dynamicBrokerConfigKey(name)
+    const text = dynamicBrokerSetting(this.#image, this.#static.nodeId, name)
+    if (key === undefined || text === undefined) return this.#static.get(name)
+    return typedValue(key, text) as BrokerValues[Name]
   }
 
   /** Calls `onChange` whenever the value of one of the keys changes. */
-  watch(names: readonly string[], onChange: () => void): void {
+  watch(names: readonly BrokerKeyName[], onChange: () => void): void {
     let values = names.map((name) => this.text(name))
     this.#watchers.push(() => {
       if (names.every((name, index) => this.text(name) === values[index])) return

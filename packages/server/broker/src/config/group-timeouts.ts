@@ -1,9 +1,9 @@
 /** Validates the heartbeat interval and session timeout of the consumer protocol. */
-import { groupConfigKeys } from '@naru/model'
+import { type BrokerKeyName, groupConfigKeys } from '@naru/model'
 import { invalidSetting, type SourcedSetting } from './addresses.ts'
 
 /** Like Kafka, requires each default to lie within the bounds for per-group overrides. */
-export function validateGroupTimeouts(getSetting: (name: string) => SourcedSetting): void {
+export function validateGroupTimeouts(getSetting: (name: BrokerKeyName) => SourcedSetting): void {
   for (const { brokerKeys } of groupConfigKeys) {
     const value = getSetting(brokerKeys.default)
     requireAtLeast(value, getSetting(brokerKeys.min))

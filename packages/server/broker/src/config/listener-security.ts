@@ -1,6 +1,8 @@
 /** Resolves the security protocol and the `ssl.*` and `sasl.*` settings of each listener. */
 import {
+  type BrokerKeyName,
   ConfigError,
+  type ConfigKey,
   listenerSecurityKeys,
   listOf,
   type Setting,
@@ -20,7 +22,7 @@ export interface SecuredListener {
   /** Empty without SASL. */
   readonly mechanisms: readonly SaslMechanism[]
   /** The most specific value of a key. It may be a secret. */
-  setting(key: string, mechanism?: string): SourcedSetting
+  setting(key: BrokerKeyName, mechanism?: string): SourcedSetting
 }
 
 export interface SecurityConfig {
@@ -33,7 +35,7 @@ export interface SecurityConfig {
 export interface SecuritySettings {
   /** All keys that are set. */
   readonly explicit: ReadonlyMap<string, Setting>
-  readonly getSetting: (name: string) => SourcedSetting
+  readonly getSetting: (name: BrokerKeyName) => SourcedSetting
   readonly listeners: readonly { readonly listener: string }[]
   readonly internal: ListenAddress | undefined
   readonly grpc: ListenAddress | undefined
@@ -41,7 +43,7 @@ export interface SecuritySettings {
 }
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
-const keysByName = new Map(listenerSecurityKeys.map((key) => [key.name, key]))
+const keysByName = new Map<string, ConfigKey>(listenerSecurityKeys.map((key) => [key.name, key]))
 
 /** Once one listener is secured, no other becomes PLAINTEXT by omission. */
 export function resolveSecurity(settings: SecuritySettings): SecurityConfig {
@@ -103,7 +105,7 @@ function resolveListener(
 ): SecuredListener {
   const { explicit, getSetting } = settings
   const [name] = names
-  const setting = (key: string, mechanism?: string): SourcedSetting => {
+  const setting = (key: BrokerKeyName, mechanism?: string): SourcedSetting => {
     const prefixes = names.flatMap((listener) => [
       prefixOf(listener, mechanism),
       prefixOf(listener),
@@ -121,7 +123,7 @@ function resolveListener(
   const ignoresAuth = !usesTls || (usesSasl && auth.name === 'ssl.client.auth')
   const configured = ignoresAuth ? 'none' : (auth.text as SecuredListener['clientAuth'])
   const clientAuth = name === controllerOf(settings) ? 'required' : configured
-  const requireOne = (purpose: string, ...keys: string[]) => {
+  const requireOne = (purpose: string, ...keys: BrokerKeyName[]) => {
     if (keys.some((key) => setting(key).text !== '')) return
     const message = `Listener ${name} ${purpose}, which requires ${keys.join(' or ')}`
     throw invalid(getSetting('listeners'), message)

@@ -258,10 +258,10 @@ it('parses peer address overrides', () => {
 })
 
 it('rejects a session timeout that one lost heartbeat would exceed', () => {
-  expect(parse().number('broker.session.timeout.ms')).toBe(2000)
-  expect(parse().number('broker.heartbeat.interval.ms')).toBe(200)
+  expect(parse().get('broker.session.timeout.ms')).toBe(2000)
+  expect(parse().get('broker.heartbeat.interval.ms')).toBe(200)
   expect(() => parse('broker.session.timeout.ms=300')).toThrow('must be at least twice')
-  expect(parse('broker.heartbeat.interval.ms=2000').number('broker.session.timeout.ms')).toBe(9000)
+  expect(parse('broker.heartbeat.interval.ms=2000').get('broker.session.timeout.ms')).toBe(9000)
   expect(() =>
     parse('broker.session.timeout.ms=2000', 'broker.heartbeat.interval.ms=1001'),
   ).toThrow('(server.properties, line 1)')

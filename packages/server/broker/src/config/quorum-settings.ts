@@ -1,6 +1,6 @@
 /** Resolves the quorum and internal listener configs. */
 import type { Address } from '@naru/base'
-import { ConfigError, listOf } from '@naru/model'
+import { type BrokerKeyName, ConfigError, listOf } from '@naru/model'
 import {
   formatAddress,
   invalidSetting,
@@ -26,7 +26,7 @@ export interface QuorumConfig {
 
 interface QuorumSettings {
   readonly nodeId: number
-  readonly getSetting: (name: string) => SourcedSetting
+  readonly getSetting: (name: BrokerKeyName) => SourcedSetting
   /** Advertised in place of a wildcard. */
   readonly hostname: string
   /** Used by a node without a controller listener, such as one with `process.roles=broker`. */

@@ -52,8 +52,8 @@ export function createListener(
     logger: logger.child('network'),
     limits: {
       idleMs: config.connectionsMaxIdleMs,
-      maxRequestBytes: config.number('socket.request.max.bytes'),
-      maxInFlightBytes: config.number('naru.connection.max.inflight.bytes'),
+      maxRequestBytes: config.get('socket.request.max.bytes'),
+      maxInFlightBytes: config.get('naru.connection.max.inflight.bytes'),
     },
   })
 }

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
-import { listOf, type Setting } from '@naru/model'
+import type { Setting } from '@naru/model'
 import { type BrokerConfig, resolveConfig } from '../config/config.ts'
 import { canonicalHostname, selectLogDir } from './host-defaults.ts'
 
@@ -19,7 +19,7 @@ export async function resolveHostConfig(
   // The first pass finds out which host defaults are needed: a DNS lookup can take seconds.
   const draft = resolveConfig(settings, host)
   const where = 'naru.log.dir.candidates'
-  const candidates = draft.text('log.dirs') === '' ? listOf(draft.text(where)).map(absolute) : []
+  const candidates = draft.text('log.dirs') === '' ? draft.get(where).map(absolute) : []
   const logDirs =
     candidates.length === 0 ? [] : [{ name: 'log.dirs', value: selectLogDir(candidates), where }]
   const isAdvertised = [...draft.advertised, draft.internal?.advertised].some(

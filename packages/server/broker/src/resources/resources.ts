@@ -3,7 +3,7 @@ import type { Clock, FileSystem, Logger, MessageNetwork, Random } from '@naru/ba
 import { DiskReserve, retryingFileSystem, topicPartitionOfDirectory } from '@naru/log'
 import { isInternalTopic, parseConnectionOverrides } from '@naru/model'
 import { ConnectionQuotas } from '@naru/network'
-import type { BrokerConfig } from '../config/config.ts'
+import type { BrokerConfig, BrokerLookup } from '../config/config.ts'
 import { type DescriptorPlan, planDescriptors } from './descriptor-plan.ts'
 
 interface ResourceOptions {
@@ -28,14 +28,14 @@ export interface Resources {
 }
 
 /** Includes dynamic values once the metadata is loaded. */
-type CurrentConfig = () => Pick<BrokerConfig, 'number' | 'text'>
+type CurrentConfig = () => BrokerLookup
 
 export function createResources(options: ResourceOptions, current: CurrentConfig): Resources {
   const { config, clock, logger, network, maxDescriptors: limit } = options
   const descriptors = planDescriptors(limit, {
     logDirs: config.logDirs.length,
-    maxSegments: config.number('naru.log.max.open.files'),
-    maxJournalFiles: config.number('naru.journal.files.max'),
+    maxSegments: config.get('naru.log.max.open.files'),
+    maxJournalFiles: config.get('naru.journal.files.max'),
   })
   if (descriptors.total > limit) {
     logger.warn('descriptor-limit-too-low', { limit, required: descriptors.total })
@@ -67,7 +67,7 @@ function createConnectionQuotas(
 ): ConnectionQuotas {
   let parsed = { text: '', overrides: parseConnectionOverrides('') }
   const overrideOf = (ip: string) => {
-    const text = current().text('max.connections.per.ip.overrides')
+    const text = current().get('max.connections.per.ip.overrides')
     if (text !== parsed.text) parsed = { text, overrides: parseConnectionOverrides(text) }
     return parsed.overrides?.get(ip)
   }
@@ -76,16 +76,16 @@ function createConnectionQuotas(
     logger: logger.child('network'),
     capacity: descriptors.connections,
     limits: (ip) => ({
-      maxConnections: current().number('max.connections'),
-      maxConnectionsPerIp: overrideOf(ip) ?? current().number('max.connections.per.ip'),
-      maxCreationRate: current().number('max.connection.creation.rate'),
+      maxConnections: current().get('max.connections'),
+      maxConnectionsPerIp: overrideOf(ip) ?? current().get('max.connections.per.ip'),
+      maxCreationRate: current().get('max.connection.creation.rate'),
     }),
   })
 }
 
 function createDiskReserves(options: ResourceOptions): DiskReserve[] {
   const { config } = options
-  const reservedBytes = config.number('naru.log.dir.reserved.bytes')
+  const reservedBytes = config.get('naru.log.dir.reserved.bytes')
   const isPrivileged = (name: string) =>
     isInternalTopic(topicPartitionOfDirectory(name)?.topic ?? '')
   const paths = new Set([config.metadataDir, ...config.logDirs])

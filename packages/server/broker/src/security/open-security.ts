@@ -1,7 +1,9 @@
 /** Builds the TLS contexts and authenticators. Imported only if a listener is secured. */
+
 import { FairQueue, ListenerAuthenticator, ListenerTls, ScramUsers } from '@naru/authenticator'
 import type { SaslOptions } from '@naru/client'
 import { type MetadataImage, scramCredentialKey } from '@naru/metadata'
+import type { BrokerKeyName } from '@naru/model'
 import { systemCryptography as cryptography } from '@naru/platform'
 import { KeyMaterialError } from '@naru/platform/tls'
 import { scramMechanisms } from '@naru/sasl'
@@ -66,7 +68,7 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
   try {
     return new ListenerTls({
       listener: name,
-      settings: (key) => setting(key).text || undefined,
+      settings: (key) => setting(key as BrokerKeyName).text || undefined,
       // Health probes have no certificate, so the HTTP listener enforces it per request.
       clientAuth: name === httpListenerName && clientAuth !== 'none' ? 'requested' : clientAuth,
       alpn: isInternal || name === grpcListenerName ? 'h2' : undefined,
@@ -75,8 +77,8 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
       isOtherBroker: isInternal
         ? (subject) => brokers.includes(`User:${mapSubject(subject) ?? ''}`)
         : undefined,
-      timeoutMs: config.number('naru.authentication.timeout.ms'),
-      reloadIntervalMs: config.number('naru.ssl.reload.interval.ms'),
+      timeoutMs: config.get('naru.authentication.timeout.ms'),
+      reloadIntervalMs: config.get('naru.ssl.reload.interval.ms'),
       onRejected: (clientAddress, reason) =>
         audit.record(
           'login-failed',
@@ -88,7 +90,10 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
     })
   } catch (error) {
     const key = error instanceof KeyMaterialError ? error.setting : 'ssl.keystore.location'
-    throw invalidSetting(setting(key), `Listener ${name}: ${(error as Error).message}`)
+    throw invalidSetting(
+      setting(key as BrokerKeyName),
+      `Listener ${name}: ${(error as Error).message}`,
+    )
   }
 }
 
@@ -118,14 +123,14 @@ async function createAuthenticator(
     brokerPrincipals: () => (ownName() ? [...brokers, `User:${ownName()}`] : brokers),
     limits: {
       maxMessageBytes: Math.min(maxMessageBytes, maxLoginBytes),
-      timeoutMs: config.number('naru.authentication.timeout.ms'),
+      timeoutMs: config.get('naru.authentication.timeout.ms'),
     },
     maxSessionMs: (mechanism) => Number(setting('connections.max.reauth.ms', mechanism).text),
-    failureDelayMs: config.number('connection.failed.authentication.delay.ms'),
+    failureDelayMs: config.get('connection.failed.authentication.delay.ms'),
   })
 }
 
 function configuredBrokers(config: Options['config']): string[] {
-  const entries = config.text('naru.broker.principals').split(';')
+  const entries = config.get('naru.broker.principals').split(';')
   return entries.map((entry) => entry.trim()).filter((entry) => entry !== '')
 }

@@ -5,7 +5,7 @@ import {
   type ScramUsers,
 } from '@naru/authenticator'
 import type { Clock, Cryptography, Logger } from '@naru/base'
-import { listOf } from '@naru/model'
+import { type BrokerKeyName, listOf } from '@naru/model'
 import { invalidSetting } from '../config/addresses.ts'
 import type { SecuredListener } from '../config/listener-security.ts'
 import { jaasOf } from './listener-settings.ts'
@@ -36,9 +36,12 @@ export async function createVerifiers(ports: VerifierPorts, listener: SecuredLis
   }
 }
 
+type Suffix<Name> = Name extends `sasl.oauthbearer.${infer Key}` ? Key : never
+type OAuthKey = Suffix<BrokerKeyName>
+
 function tokens(ports: VerifierPorts, { name, setting }: SecuredListener) {
-  const get = (key: string) => setting(`sasl.oauthbearer.${key}`, 'OAUTHBEARER')
-  const required = (key: string) => {
+  const get = (key: OAuthKey) => setting(`sasl.oauthbearer.${key}`, 'OAUTHBEARER')
+  const required = (key: OAuthKey) => {
     const found = get(key)
     if (found.text !== '') return found.text
     throw invalidSetting(found, `Listener ${name} uses OAUTHBEARER, which requires ${found.name}`)

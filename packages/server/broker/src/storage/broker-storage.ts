@@ -2,7 +2,6 @@ import { type FileSystem, FileSystemError, type Logger, type Random, randomId } 
 import { assertHardStateIntact, assertUnlocked, lockDirectory } from '@naru/consensus'
 import { findMovedLogs, makeDurableDirectory, readFileIfPresent, replaceFile } from '@naru/log'
 import { directoryGuardLevel, type MetadataImage, naruVersion } from '@naru/metadata'
-import { listOf } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
 import type { TestHooks } from '../test-hooks.ts'
 import {
@@ -221,6 +220,6 @@ function expectationsOf(config: BrokerConfig): Expectations {
     nodeId,
     hasPeers:
       quorum.bootstrapServers.length > 0 || quorum.voters.some((voter) => voter.nodeId !== nodeId),
-    lostIds: listOf(config.text('naru.lost.directory.ids')),
+    lostIds: config.get('naru.lost.directory.ids'),
   }
 }

@@ -154,7 +154,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   }
 
   #copyReason({ isCopy }: StoredGeneration): string | undefined {
-    if (this.#options.config.flag('naru.storage.restored')) return 'naru.storage.restored is set'
+    if (this.#options.config.get('naru.storage.restored')) return 'naru.storage.restored is set'
     return isCopy ? 'its files are copies' : undefined
   }
 
