@@ -8,6 +8,7 @@ export {
 export type { Api, RequestOf, ResponseOf } from './api.ts'
 export { apis } from './apis/index.ts'
 export { BoundedReader } from './bounded-reader.ts'
+export { type BufferCodec, bufferCodec } from './buffer-codec.ts'
 export { consumerAssignment, consumerSubscription } from './consumer-protocol.ts'
 export { errorResponse, type Skeleton } from './error-response.ts'
 export type { KeyAndValue, StoredGroupRecord } from './group-records/index.ts'

@@ -6,7 +6,8 @@ import type { MetadataRuntime } from '@naru/consensus'
 import { BrokerMetrics } from '@naru/metrics'
 import { RequestGate } from '@naru/network'
 import { RateLimitedAuditLog, RequestPipeline } from '@naru/pipeline'
-import { defaultTopicConfig, logEndsOperation } from '@naru/replicas'
+import { defaultTopicConfig } from '@naru/replicas'
+import { BrokerOperations } from '@naru/rpc/operations'
 import { ClientPolicy } from './access/client-policy.ts'
 import { createCleanupTasks } from './cleanup.ts'
 import type { BrokerComponents } from './components.ts'
@@ -75,12 +76,17 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
     ...(options.interceptors ?? []),
   ]
   const pipeline = new RequestPipeline({ ...options, interceptors })
-  const shared = { memory, pipeline, audit, policy, health, metrics }
+  const operations = new BrokerOperations({
+    nodeId,
+    clock: options.clock,
+    peers: { callPeer: async (peer, request) => components.metadata?.callPeer(peer, request) },
+  })
+  const shared = { memory, pipeline, audit, policy, health, metrics, operations }
   return startBroker({ ...options, ...resources, ...shared }, components)
 }
 
 async function startBroker(options: BrokerContext, components: BrokerComponents): Promise<Broker> {
-  const { config, logger, health, metrics } = options
+  const { config, fileSystem, logger, health, metrics, operations } = options
   await using disposables = new AsyncDisposableStack()
   disposables.use(options.security)
   disposables.use(metrics)
@@ -93,6 +99,7 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   const generations = await StorageGenerations.open(options, identity.directoryId)
   const hooks = metadataHooks(options, components, { history, generations })
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
+  components.metadata = metadata
   disposables.use(generations)
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
@@ -117,12 +124,9 @@ async function startBroker(options: BrokerContext, components: BrokerComponents)
   })
   components.logEnds = services.logEnds
   components.watches = services.watches
-  metrics.attach({
-    ...services,
-    fileSystem: options.fileSystem,
-    directories: [...services.directories.values()],
-    failedPaths: storage.failedPaths,
-  })
+  const directories = [...services.directories.values()]
+  const { failedPaths } = storage
+  metrics.attach({ ...services, operations, fileSystem, directories, failedPaths })
   const cleanup = createCleanupTasks(options, services, disposables)
   const gate = new RequestGate()
   const addresses = await startClientListeners(options, services, { gate, http, disposables })
@@ -192,7 +196,7 @@ async function startClientListeners(
 
 /** Routes metadata changes and inter-broker requests to the components that exist so far. */
 function metadataHooks(
-  { config, policy, metrics }: BrokerContext,
+  { config, policy, metrics, operations }: BrokerContext,
   components: BrokerComponents,
   { history, generations }: { history: PartitionHistory; generations: StorageGenerations },
 ): Parameters<typeof openMetadata>[2] {
@@ -217,12 +221,7 @@ function metadataHooks(
     // Followers that connect too early will retry.
     acceptReplication: (stream) =>
       components.replication === undefined ? stream.reset() : components.replication.accept(stream),
-    handleBrokerRequest: (operation, payload) =>
-      operation === logEndsOperation
-        ? components.logEnds?.handleRequest(payload)
-        : (components.markers?.handleBrokerRequest(operation, payload) ??
-          components.transactionVerifier?.handleBrokerRequest(operation, payload) ??
-          metrics.handleBrokerRequest(operation, payload)),
+    handlePeerCall: (operation, payload) => operations.dispatch(operation, payload),
     logEnds: async (replicas) => (await components.logEnds?.fetchCandidates(replicas)) ?? [],
   }
 }

@@ -1,4 +1,5 @@
 import type { MetadataWatches } from '@naru/admin'
+import type { MetadataRuntime } from '@naru/consensus'
 import type {
   GroupCoordinators,
   MarkerChannel,
@@ -20,6 +21,7 @@ export interface TransactionComponents {
 
 /** Late-bound components: requests from other brokers can arrive before they are created. */
 export interface BrokerComponents extends Partial<TransactionComponents> {
+  metadata?: MetadataRuntime
   partitions?: Partitions
   replication?: Replication
   logEnds?: ReplicaLogEnds

@@ -12,6 +12,7 @@ import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
 import type { AuditLog, PipelineOptions, RequestPipeline } from '@naru/pipeline'
+import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Resources } from './resources/resources.ts'
@@ -51,4 +52,5 @@ export interface BrokerContext extends BrokerOptions, Resources {
   readonly policy: ClientPolicy
   readonly health: BrokerHealth
   readonly metrics: BrokerMetrics
+  readonly operations: BrokerOperations
 }

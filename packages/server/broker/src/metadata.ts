@@ -27,7 +27,7 @@ interface MetadataDependencies
   extends Pick<
     MetadataNodeOptions,
     | 'acceptReplication'
-    | 'handleBrokerRequest'
+    | 'handlePeerCall'
     | 'logEnds'
     | 'onEvents'
     | 'onApplied'

@@ -31,11 +31,11 @@ export interface Services extends Dependencies {
 }
 
 export function createServices(
-  { config, clock }: BrokerContext,
+  { config, clock, operations }: BrokerContext,
   dependencies: Dependencies,
 ): Services {
   const { metadata, partitions, history, topicConfigs } = dependencies
-  const logEnds = new ReplicaLogEnds({ metadata, partitions })
+  const logEnds = new ReplicaLogEnds({ metadata, operations, partitions })
   return {
     ...dependencies,
     cluster: new Cluster(metadata),

@@ -15,12 +15,12 @@ import { type TransactionSettings, transactionRecordCodec } from '@naru/transact
 import type { TransactionComponents } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
-import type { BrokerOptions } from './context.ts'
+import type { BrokerContext } from './context.ts'
 
 const commitTimeoutMs = 5_000
 
 export function createTransactions(
-  options: BrokerOptions,
+  options: BrokerContext,
   components: {
     readonly metadata: MetadataRuntime
     readonly partitions: Partitions
@@ -28,7 +28,7 @@ export function createTransactions(
     readonly dynamicConfig: DynamicConfig
   },
 ): TransactionComponents {
-  const { config, clock, random } = options
+  const { config, clock, random, operations } = options
   const { nodeId } = config
   const { metadata, partitions, dynamicConfig } = components
   const logger = options.logger.child('transactions')
@@ -51,6 +51,7 @@ export function createTransactions(
   const markers = new MarkerChannel({
     nodeId,
     metadata,
+    operations,
     clock,
     logger,
     writeLocal: (partition, marker) => writeMarker(components, partition, marker),
@@ -71,6 +72,7 @@ export function createTransactions(
   const transactionVerifier = new PartitionVerifier({
     nodeId,
     metadata,
+    operations,
     topic,
     coordinators: transactions,
     clock,

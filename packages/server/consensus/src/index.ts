@@ -1,5 +1,4 @@
 export { SessionError } from './broker-session.ts'
-export { type BufferCodec, bufferCodec } from './buffer-codec.ts'
 export { ConsensusError, MetadataStoreError } from './errors.ts'
 export { internalAddressOf } from './internal-addresses.ts'
 export type { MetadataNodeOptions } from './metadata-node-options.ts'

@@ -44,8 +44,8 @@ export interface MetadataNodeOptions {
   readonly network: MessageNetwork
   /** Accepts replication streams from partition followers. If omitted, they are reset. */
   readonly acceptReplication?: (stream: MessageStream) => void
-  /** Handles inter-broker requests. Returns undefined for an unknown operation. */
-  readonly handleBrokerRequest?: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
+  /** Serves `callPeer` of other nodes. Returns undefined for an operation that it does not know. */
+  readonly handlePeerCall?: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
   /** Queries the log end offsets of replicas. Required for automatic unclean elections. */
   readonly logEnds?: LogEnds
   readonly clock: Clock

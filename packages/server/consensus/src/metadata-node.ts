@@ -139,7 +139,7 @@ export class MetadataNode implements AsyncDisposable {
 
   /** Dispatches a peer's request to the broker or the controller. */
   async #handlePeerRequest(operation: string, payload: Buffer): Promise<CallOutcome> {
-    const response = this.#options.handleBrokerRequest?.(operation, payload)
+    const response = this.#options.handlePeerCall?.(operation, payload)
     if (response === undefined) return this.handleLeaderRequest(operation, payload)
     return { index: 0n, payload: await response }
   }

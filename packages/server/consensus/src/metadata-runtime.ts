@@ -54,7 +54,6 @@ export class MetadataRuntime implements AsyncDisposable {
   readonly features: readonly SupportedFeature[]
   readonly membership: BrokerMembership
   readonly #node: MetadataNode
-  readonly #handleBrokerRequest: (operation: string, payload: Buffer) => Promise<Buffer> | undefined
   readonly #clock: Clock
   readonly #nodeId: number
   readonly #channel: ControllerChannel
@@ -67,8 +66,6 @@ export class MetadataRuntime implements AsyncDisposable {
     this.features = features
     this.#settings = settings
     this.#node = node
-    this.#handleBrokerRequest = (operation, payload) =>
-      options.handleBrokerRequest?.(operation, payload)
     this.#clock = clock
     this.#nodeId = nodeId
     this.#channel = new ControllerChannel({
@@ -229,26 +226,16 @@ export class MetadataRuntime implements AsyncDisposable {
     return decide<T>(this.image, command, { ...context, settings: this.#settings }).response
   }
 
-  /** Sends a request to a broker. Resolves with undefined on failure or timeout. */
-  async callBroker(
+  /**
+   * Sends opaque bytes to the `handlePeerCall` of another node, over the link that carries Raft.
+   * Resolves with the response, or with undefined on failure or timeout.
+   */
+  async callPeer(
     nodeId: number,
     request: { operation: string; payload: Buffer; timeoutMs: number },
   ): Promise<Buffer | undefined> {
-    if (nodeId === this.#nodeId) return this.#callLocalBroker(request)
     const outcome = await this.#node.call(nodeId, request)
     return 'payload' in outcome ? outcome.payload : undefined
-  }
-
-  /** The timeout also applies to local requests. */
-  async #callLocalBroker(request: { operation: string; payload: Buffer; timeoutMs: number }) {
-    const { operation, payload, timeoutMs } = request
-    const { promise: timeout, resolve } = Promise.withResolvers<undefined>()
-    const timer = this.#clock.setTimer(timeoutMs, () => resolve(undefined))
-    try {
-      return await Promise.race([this.#handleBrokerRequest(operation, payload), timeout])
-    } finally {
-      timer.cancel()
-    }
   }
 
   /** The leader's view of the quorum. Rejects like `changeQuorum`. */

@@ -5,7 +5,6 @@ import { ClusterMetrics, type ClusterSources } from './cluster-metrics.ts'
 import { DurationHistogram } from './counters/duration-histogram.ts'
 import { RequestCounters } from './counters/request-counters.ts'
 import { TopicCounters } from './counters/topic-counters.ts'
-import { backlogOperation } from './lag/backlog-protocol.ts'
 import { memoize } from './memoize.ts'
 import { MetadataMetrics } from './metadata-metrics.ts'
 import { Samples } from './samples.ts'
@@ -61,12 +60,6 @@ export class BrokerMetrics implements AsyncDisposable {
       if (event.type === 'topicDeleted') this.traffic.onTopicDeleted(event.topic)
       else this.#metadata?.events.record(event)
     }
-  }
-
-  /** Undefined if the operation belongs to another component. */
-  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
-    if (operation !== backlogOperation) return undefined
-    return this.#cluster?.backlogs.handleRequest(payload)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

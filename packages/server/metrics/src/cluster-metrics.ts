@@ -2,6 +2,8 @@ import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators } from '@naru/coordinators'
 import type { Partitions } from '@naru/replicas'
+import type { BrokerOperations } from '@naru/rpc/operations'
+import { backlogOperation } from './lag/backlog-protocol.ts'
 import { BacklogService } from './lag/backlog-service.ts'
 import { ConsumerLag, collectLag, type LagReport } from './lag/consumer-lag.ts'
 import { memoize } from './memoize.ts'
@@ -17,6 +19,7 @@ export interface ClusterSources extends Omit<DiskOptions, 'clock'> {
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly groups: GroupCoordinators
+  readonly operations: BrokerOperations
 }
 
 export interface ClusterMetricsOptions extends ClusterSources {
@@ -26,7 +29,6 @@ export interface ClusterMetricsOptions extends ClusterSources {
 
 /** The metrics of the replicas, the disks and the groups. */
 export class ClusterMetrics {
-  readonly backlogs: BacklogService
   readonly #options: ClusterMetricsOptions
   readonly #slicer: TimeSlicer
   readonly #measureLag: () => Promise<LagReport>
@@ -36,7 +38,10 @@ export class ClusterMetrics {
     const { clock } = options
     const slicer = new TimeSlicer(clock)
     const lag = new ConsumerLag({ ...options, slicer })
-    this.backlogs = new BacklogService({ ...options, slicer })
+    const backlogs = new BacklogService({ ...options, slicer })
+    options.operations.register(backlogOperation, async ({ queries }) => ({
+      backlogs: await backlogs.describe(queries),
+    }))
     this.#options = options
     this.#slicer = slicer
     this.#measureLag = memoize(clock, lagMaxAgeMs, () => lag.measure())

@@ -1,7 +1,16 @@
 /** Codecs for quorum administration requests and responses. */
-import { array, boolean, int32, int64, string, struct, tagged, type ValueOf } from '@naru/protocol'
+import {
+  array,
+  boolean,
+  bufferCodec,
+  int32,
+  int64,
+  string,
+  struct,
+  tagged,
+  type ValueOf,
+} from '@naru/protocol'
 import type { RejectionReason } from '@naru/raft'
-import { bufferCodec } from '../buffer-codec.ts'
 
 const status = struct({
   leaderId: int32,

@@ -1,5 +1,5 @@
 /** An inter-broker operation on a list of partitions, batched per destination broker. */
-import { type BufferCodec, bufferCodec, type MetadataRuntime } from '@naru/consensus'
+import type { MetadataRuntime } from '@naru/consensus'
 import {
   type KafkaError,
   kafkaErrorByCode,
@@ -8,6 +8,7 @@ import {
   type TopicPartition,
 } from '@naru/model'
 import { array, int16, int32, string, struct, type Type } from '@naru/protocol'
+import { type BrokerOperation, type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 
 export const partitionList = array(struct({ topic: string, partition: int32 }))
 
@@ -21,7 +22,8 @@ interface PartitionsRequest {
 
 export interface BrokerTransport {
   readonly nodeId: NodeId
-  readonly metadata: Pick<MetadataRuntime, 'callBroker' | 'image'>
+  readonly metadata: Pick<MetadataRuntime, 'image'>
+  readonly operations: BrokerOperations
 }
 
 interface OperationDefinition<Q> {
@@ -44,18 +46,24 @@ const timeoutMs = 10_000
 /** The link also carries Raft and controller requests, which must not be starved. */
 const maxInFlightBatches = 64
 const batchBytes = 64 << 10
-const responseCodec = bufferCodec(array(array(int16)))
 
 export class BatchedOperation<Q extends PartitionsRequest> {
   readonly #transport: BrokerTransport
   readonly #definition: OperationDefinition<Q>
-  readonly #requestCodec: BufferCodec<Q[]>
+  /** Responds with an error code for each partition of each request. */
+  readonly #operation: BrokerOperation<Q[], number[][]>
   readonly #destinations = new Map<NodeId, Destination<Q>>()
 
   constructor(transport: BrokerTransport, definition: OperationDefinition<Q>) {
     this.#transport = transport
     this.#definition = definition
-    this.#requestCodec = bufferCodec(array(definition.request))
+    this.#operation = defineOperation({
+      name: definition.name,
+      request: array(definition.request),
+      response: array(array(int16)),
+      timeoutMs,
+    })
+    transport.operations.register(this.#operation, (requests) => this.#serve(requests))
   }
 
   /** NETWORK_EXCEPTION means that the outcome is unknown. */
@@ -67,11 +75,6 @@ export class BatchedOperation<Q extends PartitionsRequest> {
     return new Promise((resolve) => destination.queue.push({ request, resolve }))
   }
 
-  /** Serves a batch from another broker. Returns undefined if it is for another operation. */
-  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
-    return operation === this.#definition.name ? this.#serve(payload) : undefined
-  }
-
   /** A fenced broker leads nothing, so callers should not wait for it to time out. */
   failCallsToFencedBrokers(): void {
     for (const [nodeId, { queue, inFlight }] of this.#destinations) {
@@ -80,10 +83,9 @@ export class BatchedOperation<Q extends PartitionsRequest> {
     }
   }
 
-  async #serve(payload: Buffer): Promise<Buffer> {
-    const requests = this.#requestCodec.decode(payload)
+  async #serve(requests: readonly Q[]): Promise<number[][]> {
     const results = await Promise.all(requests.map((request) => this.#definition.handle(request)))
-    return responseCodec.encode(results.map((errors) => errors.map((error) => error?.code ?? 0)))
+    return results.map((errors) => errors.map((error) => error?.code ?? 0))
   }
 
   #flush(nodeId: NodeId, destination: Destination<Q>): void {
@@ -95,15 +97,10 @@ export class BatchedOperation<Q extends PartitionsRequest> {
   async #sendBatch(nodeId: NodeId, destination: Destination<Q>): Promise<void> {
     const batch = takeBatch(destination.queue)
     destination.inFlight.add(batch)
-    const operation = this.#definition.name
-    const payload = this.#requestCodec.encode(batch.map(({ request }) => request))
-    const bytes = await this.#transport.metadata.callBroker(nodeId, {
-      operation,
-      payload,
-      timeoutMs,
-    })
+    const requests = batch.map(({ request }) => request)
+    const codes = await this.#transport.operations.call(nodeId, this.#operation, requests)
     destination.inFlight.delete(batch)
-    settle(batch, (bytes && responseCodec.tryDecode(bytes)) ?? [])
+    settle(batch, codes ?? [])
     this.#flush(nodeId, destination)
   }
 }

@@ -1,6 +1,7 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { type KafkaError, kafkaErrors } from '@naru/model'
+import { BrokerOperations, type PeerCalls } from '@naru/rpc/operations'
 import { describe, expect, it, vi } from 'vitest'
 import { MarkerChannel, type MarkerChannelOptions } from './marker-channel.ts'
 import { PartitionVerifier, type PartitionVerifierOptions } from './partition-verifier.ts'
@@ -18,13 +19,14 @@ function setUp(leaders: number[]) {
     brokers: new Map([2, 3].map((id) => [id, { isFenced: false }])),
     features: new Map([['naru.version', 3]]),
   }
-  const callBroker = vi.fn(
-    async (nodeId: number, { operation, payload }): Promise<Buffer | undefined> =>
-      nodeId === 3
-        ? new Promise(() => {})
-        : (markers.handleBrokerRequest(operation, payload) ??
-          verifier.handleBrokerRequest(operation, payload)),
+  const callPeer = vi.fn<PeerCalls['callPeer']>(async (nodeId, { operation, payload }) =>
+    nodeId === 3 ? new Promise(() => {}) : operations.dispatch(operation, payload),
   )
+  const operations: BrokerOperations = new BrokerOperations({
+    nodeId: 1,
+    clock,
+    peers: { callPeer },
+  })
   const isCurrent = vi.fn(async () => true)
   const writeLocal = vi.fn<MarkerChannelOptions['writeLocal']>(async () => undefined)
   const addPartitions = vi.fn<PartitionVerifierOptions['coordinators']['addPartitions']>(
@@ -34,7 +36,7 @@ function setUp(leaders: number[]) {
       ),
   )
   const isVerificationEnabled = vi.fn(() => true)
-  const shared = { nodeId: 1, clock, metadata: { image: image as never, callBroker, isCurrent } }
+  const shared = { nodeId: 1, clock, operations, metadata: { image: image as never, isCurrent } }
   const warn = vi.fn()
   const markers = new MarkerChannel({ ...shared, logger: { ...silentLogger, warn }, writeLocal })
   const topic = { image: {} as never, leaderOf: () => partitions[0]!.leader }
@@ -49,7 +51,7 @@ function setUp(leaders: number[]) {
     clock,
     lifetime,
     warn,
-    callBroker,
+    callPeer,
     isCurrent,
     writeLocal,
     addPartitions,
@@ -74,9 +76,9 @@ function setUp(leaders: number[]) {
 
 describe('markers', () => {
   it('of concurrent transactions share one request per remote broker', async () => {
-    const { write, callBroker, writeLocal } = setUp([1, 2, 2])
+    const { write, callPeer, writeLocal } = setUp([1, 2, 2])
     await Promise.all([write(0, 1, 2), write(1)])
-    expect(callBroker).toHaveBeenCalledTimes(1)
+    expect(callPeer).toHaveBeenCalledTimes(1)
     expect(writeLocal.mock.calls).toEqual([0, 1, 2, 1].map((index) => [orders(index), marker]))
   })
 
@@ -132,14 +134,14 @@ describe('markers', () => {
 
 describe('verification', () => {
   it('merges the partitions of one producer epoch, and batches the rest', async () => {
-    const { verify, clock, callBroker, addPartitions } = setUp([2])
+    const { verify, clock, callPeer, addPartitions } = setUp([2])
     const results = Promise.all([verify(0), verify(9), verify(1, { producerEpoch: 0 })])
     expect(await clock.drive(results)).toEqual([
       undefined,
       kafkaErrors.TRANSACTION_ABORTABLE,
       undefined,
     ])
-    expect(callBroker).toHaveBeenCalledTimes(1)
+    expect(callPeer).toHaveBeenCalledTimes(1)
     expect(addPartitions).toHaveBeenCalledTimes(2)
   })
 
@@ -150,8 +152,8 @@ describe('verification', () => {
   })
 
   it('gives up on a coordinator that stays unavailable', async () => {
-    const { verify, clock, callBroker } = setUp([2])
-    callBroker.mockResolvedValue(undefined)
+    const { verify, clock, callPeer } = setUp([2])
+    callPeer.mockResolvedValue(undefined)
     expect(await clock.drive(verify(0))).toBe(kafkaErrors.NETWORK_EXCEPTION)
   })
 

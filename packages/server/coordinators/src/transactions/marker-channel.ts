@@ -8,7 +8,7 @@ import { BatchedOperation, type BrokerTransport, partitionList } from './batched
 import { RetryBackoff } from './retry-backoff.ts'
 
 export interface MarkerChannelOptions extends BrokerTransport {
-  readonly metadata: Pick<MetadataRuntime, 'callBroker' | 'image' | 'isCurrent'>
+  readonly metadata: Pick<MetadataRuntime, 'image' | 'isCurrent'>
   readonly clock: Clock
   readonly logger: Logger
   /** Writes to a partition that this broker leads, and resolves once the marker is committed. */
@@ -74,10 +74,6 @@ export class MarkerChannel {
       }
       failures = await this.#backoff.wait(failures)
     }
-  }
-
-  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
-    return this.#operation.handleBrokerRequest(operation, payload)
   }
 
   onMetadataChanged(): void {

@@ -72,10 +72,6 @@ export class PartitionVerifier implements TransactionVerifier {
     return isSkipped ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : error
   }
 
-  handleBrokerRequest(operation: string, payload: Buffer): Promise<Buffer> | undefined {
-    return this.#operation.handleBrokerRequest(operation, payload)
-  }
-
   onMetadataChanged(): void {
     this.#operation.failCallsToFencedBrokers()
     this.#backoff.wakeAll()

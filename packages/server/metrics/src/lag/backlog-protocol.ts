@@ -2,11 +2,9 @@
  * The inter-broker operation by which a coordinator asks a leader what follows committed offsets.
  * A broker that predates it rejects it, and the lag of its partitions is then omitted.
  */
-import { bufferCodec } from '@naru/consensus'
 import type { TopicId } from '@naru/model'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'
-
-export const backlogOperation = 'backlog'
+import { defineOperation } from '@naru/rpc/operations'
 
 export interface BacklogQuery {
   readonly topicId: TopicId
@@ -28,10 +26,10 @@ export const noRecords = -2n
 /** The batch has no timestamp. */
 export const noTimestamp = -3n
 
-export const requestCodec = bufferCodec(
-  struct({ queries: array(struct({ topicId: uuid, partition: int32, offset: int64 })) }),
-)
-/** In request order. */
-export const responseCodec = bufferCodec(
-  struct({ backlogs: array(struct({ highWatermark: int64, timestamp: int64 })) }),
-)
+export const backlogOperation = defineOperation({
+  name: 'backlog',
+  request: struct({ queries: array(struct({ topicId: uuid, partition: int32, offset: int64 })) }),
+  /** In request order. */
+  response: struct({ backlogs: array(struct({ highWatermark: int64, timestamp: int64 })) }),
+  timeoutMs: 2_000,
+})

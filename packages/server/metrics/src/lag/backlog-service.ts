@@ -5,10 +5,9 @@ import { batchesOf, isControl, readBatchHeader } from '@naru/records'
 import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
 import {
   type Backlog,
+  type BacklogQuery,
   noRecords,
   noTimestamp,
-  requestCodec,
-  responseCodec,
   unknown,
 } from './backlog-protocol.ts'
 
@@ -40,11 +39,12 @@ export class BacklogService {
     this.#options = options
   }
 
-  async handleRequest(payload: Buffer): Promise<Buffer> {
+  /** Returns the backlog of each query, in order. */
+  async describe(queries: readonly BacklogQuery[]): Promise<Backlog[]> {
     const { partitions, clock, slicer } = this.#options
     const budget = { deadlineMs: clock.monotonic() + readLimits.timeMs, bytes: readLimits.bytes }
     const backlogs: Backlog[] = []
-    for (const { topicId, partition, offset } of requestCodec.decode(payload).queries) {
+    for (const { topicId, partition, offset } of queries) {
       if (slicer.shouldYield()) await slicer.yield()
       const replica = partitions.getTrustedLeader(partitions.topicName(topicId) ?? '', partition)
       if (isError(replica)) {
@@ -56,7 +56,7 @@ export class BacklogService {
         offset < 0n ? unknown : await this.#firstTimestamp(replica, offset, highWatermark, budget)
       backlogs.push({ highWatermark, timestamp })
     }
-    return responseCodec.encode({ backlogs })
+    return backlogs
   }
 
   /** Skips markers: consumers commit the offset before a final one, and have nothing to read. */

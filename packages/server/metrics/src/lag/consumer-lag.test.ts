@@ -2,10 +2,11 @@ import { TimeSlicer } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage, type PartitionImage } from '@naru/metadata'
 import { zeroTopicId as topicId } from '@naru/model'
+import { BrokerOperations } from '@naru/rpc/operations'
 import { expect, it } from 'vitest'
 import type { MetricName } from '../catalog.ts'
 import { Samples } from '../samples.ts'
-import { noRecords, requestCodec, responseCodec, unknown } from './backlog-protocol.ts'
+import { backlogOperation, noRecords, unknown } from './backlog-protocol.ts'
 import { ConsumerLag, collectLag } from './consumer-lag.ts'
 
 /** The leader has 100 records, one per second until now, and reads one timestamp per request. */
@@ -14,17 +15,17 @@ function setUp(groups: Record<string, bigint>, maxSeries = 10) {
   const partitions = [{ topicId, partition: 0, leader: 2 } as PartitionImage]
   image.topics.set('orders', { topicId, name: 'orders', partitions })
   const leader = { isUp: true, reads: [] as bigint[], firstMarker: 100n, budget: 1 }
-  const callBroker = async (_: number, { payload }: { payload: Buffer }) => {
+  const callPeer = async (_: number, { payload }: { payload: Buffer }) => {
     let { budget } = leader
     const timestampOf = (offset: bigint) => {
       if (offset === unknown || budget-- <= 0) return unknown
       leader.reads.push(offset)
       return offset >= leader.firstMarker ? noRecords : offset * 1_000n
     }
-    const backlogs = requestCodec
+    const backlogs = backlogOperation.request
       .decode(payload)
       .queries.map(({ offset }) => ({ highWatermark: 100n, timestamp: timestampOf(offset) }))
-    return leader.isUp ? responseCodec.encode({ backlogs }) : undefined
+    return leader.isUp ? backlogOperation.response.encode({ backlogs }) : undefined
   }
   function* progress() {
     for (const [groupId, offset] of Object.entries(groups)) {
@@ -33,11 +34,13 @@ function setUp(groups: Record<string, bigint>, maxSeries = 10) {
       yield { groupId, memberCount: 1, offsets: new Map([['orders', new Map([[0, committed]])]]) }
     }
   }
+  const clock = new SimulatedClock()
   const lag = new ConsumerLag({
-    metadata: { image, callBroker },
+    metadata: { image },
+    operations: new BrokerOperations({ nodeId: 1, clock, peers: { callPeer } }),
     groups: { progress },
     clock: { now: () => 100_000 },
-    slicer: new TimeSlicer(new SimulatedClock()),
+    slicer: new TimeSlicer(clock),
     maxSeries,
   })
   const measure = async (name: MetricName = 'kafka_consumergroup_lag_seconds') => {

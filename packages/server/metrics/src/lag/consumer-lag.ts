@@ -3,17 +3,11 @@ import { type Clock, max, type TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators } from '@naru/coordinators'
 import type { NodeId, TopicId } from '@naru/model'
+import type { BrokerOperations } from '@naru/rpc/operations'
 import type { LabelsOf } from '../catalog.ts'
 import type { Samples } from '../samples.ts'
-import {
-  backlogOperation,
-  noRecords,
-  requestCodec,
-  responseCodec,
-  unknown,
-} from './backlog-protocol.ts'
+import { backlogOperation, noRecords, unknown } from './backlog-protocol.ts'
 
-const requestTimeoutMs = 2_000
 /** A group id may have 32 KiB, and every series of the group would repeat it. */
 const maxGroupIdLength = 255
 const offsetMetrics = [
@@ -23,7 +17,8 @@ const offsetMetrics = [
 ] as const
 
 export interface ConsumerLagOptions {
-  readonly metadata: Pick<MetadataRuntime, 'image' | 'callBroker'>
+  readonly metadata: Pick<MetadataRuntime, 'image'>
+  readonly operations: Pick<BrokerOperations, 'call'>
   readonly groups: Pick<GroupCoordinators, 'progress'>
   readonly clock: Pick<Clock, 'now'>
   readonly slicer: TimeSlicer
@@ -122,12 +117,9 @@ export class ConsumerLag {
       const isKnown = lookup?.offset === offset && lookup.timestamp !== noRecords
       return { topicId, partition, offset: isKnown ? unknown : offset }
     })
-    const payload = requestCodec.encode({ queries })
-    const request = { operation: backlogOperation, payload, timeoutMs: requestTimeoutMs }
-    const bytes = await this.#options.metadata.callBroker(leader, request)
-    const backlogs = (bytes && responseCodec.tryDecode(bytes)?.backlogs) ?? []
+    const response = await this.#options.operations.call(leader, backlogOperation, { queries })
     for (const [index, position] of positions.entries()) {
-      const { highWatermark = unknown, timestamp = unknown } = backlogs[index] ?? {}
+      const { highWatermark = unknown, timestamp = unknown } = response?.backlogs[index] ?? {}
       if (highWatermark === unknown) continue
       const { offset } = position
       position.lag = max(0n, highWatermark - offset)

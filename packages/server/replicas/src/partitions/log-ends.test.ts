@@ -1,4 +1,6 @@
+import { SimulatedClock } from '@naru/fakes'
 import { idOf } from '@naru/metadata/testing'
+import { BrokerOperations, type PeerCalls } from '@naru/rpc/operations'
 import { beforeEach, expect, it } from 'vitest'
 import { ReplicaLogEnds } from './log-ends.ts'
 
@@ -9,6 +11,7 @@ let ends: Map<number, ReadonlyMap<number, bigint>>
 let unresponsive: Set<number>
 /** Brokers that send a malformed response. */
 let malformed: Set<number>
+/** The brokers that have served a request. */
 let requests: number[]
 
 beforeEach(() => {
@@ -22,20 +25,26 @@ beforeEach(() => {
 const topicId = idOf(1)
 const replicaSet = (partition: number, ...replicas: number[]) => ({ topicId, partition, replicas })
 
-function brokerOf(nodeId: number): ReplicaLogEnds {
+function brokerOf(nodeId: number): { operations: BrokerOperations; logEnds: ReplicaLogEnds } {
   const replica = (partition: number) => {
     const logEndOffset = ends.get(nodeId)?.get(partition)
     return logEndOffset === undefined
       ? undefined
       : { logEnd: async () => ({ lastEpoch: 4, logEndOffset }) }
   }
-  return new ReplicaLogEnds({
+  const callPeer: PeerCalls['callPeer'] = async (id, { operation, payload }) => {
+    if (unresponsive.has(id)) return undefined
+    if (malformed.has(id)) return Buffer.from('?')
+    return brokerOf(id).operations.dispatch(operation, payload)
+  }
+  const clock = new SimulatedClock()
+  const operations = new BrokerOperations({ nodeId, clock, peers: { callPeer } })
+  const logEnds = new ReplicaLogEnds({
+    operations,
     metadata: {
-      membership: { brokerEpoch: epochs.get(nodeId) } as never,
-      callBroker: async (id, { payload }) => {
-        requests.push(id)
-        if (unresponsive.has(id)) return undefined
-        return malformed.has(id) ? Buffer.from('?') : brokerOf(id).handleRequest(payload)
+      get membership() {
+        requests.push(nodeId)
+        return { brokerEpoch: epochs.get(nodeId) } as never
       },
     },
     partitions: {
@@ -43,10 +52,11 @@ function brokerOf(nodeId: number): ReplicaLogEnds {
       get: (_, partition) => replica(partition) as never,
     },
   })
+  return { operations, logEnds }
 }
 
 const findCandidates = async (...partitions: ReturnType<typeof replicaSet>[]) =>
-  (await brokerOf(1).fetchCandidates(partitions)).map((candidates) =>
+  (await brokerOf(1).logEnds.fetchCandidates(partitions)).map((candidates) =>
     candidates
       .map(({ nodeId, brokerEpoch, logEndOffset }) => `${nodeId}@${brokerEpoch}: ${logEndOffset}`)
       .sort(),

@@ -1,36 +1,39 @@
 /** Queries the log end offsets of replicas, to select the best candidate in an unclean election. */
-import { bufferCodec, type MetadataRuntime } from '@naru/consensus'
+import type { MetadataRuntime } from '@naru/consensus'
 import type { Candidate, LogEndQuery } from '@naru/metadata'
 import { type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'
+import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
 import type { Partitions } from './partitions.ts'
 
-/** Name of the inter-broker operation. */
-export const logEndsOperation = 'logEnds'
-const requestTimeoutMs = 1_000
-
-const requestCodec = bufferCodec(
-  struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) }),
-)
-/** `ends` is in request order. */
-const responseCodec = bufferCodec(
-  struct({ brokerEpoch: int64, ends: array(struct({ lastEpoch: int32, logEndOffset: int64 })) }),
-)
+const logEnds = defineOperation({
+  name: 'logEnds',
+  request: struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) }),
+  response: struct({
+    brokerEpoch: int64,
+    /** In request order. */
+    ends: array(struct({ lastEpoch: int32, logEndOffset: int64 })),
+  }),
+  timeoutMs: 1_000,
+})
 
 /** Reported for a missing or unreadable replica. */
 const unknownEnd = { lastEpoch: -1, logEndOffset: -1n }
 
 export interface ReplicaLogEndsOptions {
-  readonly metadata: Pick<MetadataRuntime, 'callBroker' | 'membership'>
+  readonly metadata: Pick<MetadataRuntime, 'membership'>
+  readonly operations: BrokerOperations
   readonly partitions: Pick<Partitions, 'get' | 'topicName'>
 }
 
+/** Both sides of the `logEnds` operation. */
 export class ReplicaLogEnds {
   readonly #options: ReplicaLogEndsOptions
 
   constructor(options: ReplicaLogEndsOptions) {
     this.#options = options
+    options.operations.register(logEnds, ({ partitions }) => this.#serve(partitions))
   }
 
   /** Sends one request per broker. Brokers that time out are omitted. */
@@ -55,23 +58,18 @@ export class ReplicaLogEnds {
     return partitions.map((requested) => candidates.get(keyOf(requested)) ?? [])
   }
 
-  async #query(nodeId: NodeId, partitions: readonly LogEndQuery[]) {
-    const payload = requestCodec.encode({ partitions: [...partitions] })
-    const request = { operation: logEndsOperation, payload, timeoutMs: requestTimeoutMs }
-    const bytes = await this.#options.metadata.callBroker(nodeId, request)
-    const response = bytes === undefined ? undefined : responseCodec.tryDecode(bytes)
+  async #query(nodeId: NodeId, partitions: LogEndQuery[]) {
+    const response = await this.#options.operations.call(nodeId, logEnds, { partitions })
     if (response === undefined) return []
     const { brokerEpoch, ends } = response
     return ends.slice(0, partitions.length).map((end) => ({ brokerEpoch, ...end }))
   }
 
-  /** Handles a request from any broker, including this one. */
-  async handleRequest(payload: Buffer): Promise<Buffer> {
-    const { partitions } = requestCodec.decode(payload)
+  async #serve(partitions: readonly { topicId: TopicId; partition: number }[]) {
     // An unregistered broker is not a candidate.
     const brokerEpoch = this.#options.metadata.membership.brokerEpoch ?? -1n
     const ends = await Promise.all(partitions.map((partition) => this.#endOf(partition)))
-    return responseCodec.encode({ brokerEpoch, ends })
+    return { brokerEpoch, ends }
   }
 
   async #endOf({ topicId, partition }: { topicId: TopicId; partition: number }) {

@@ -1,6 +1,7 @@
 /** Encodes inter-broker requests and responses using Kafka protocol types. */
 import { ByteWriter, DecodeError } from '@naru/base'
-import { BoundedReader, type Codec, type Type } from '@naru/protocol'
+import { BoundedReader } from './bounded-reader.ts'
+import type { Codec, Type } from './schema.ts'
 
 export interface BufferCodec<T> {
   encode(value: T): Buffer

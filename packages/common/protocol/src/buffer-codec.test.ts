@@ -1,6 +1,6 @@
-import { array, int16 } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { bufferCodec } from './buffer-codec.ts'
+import { array, int16 } from './schema.ts'
 
 it('limits the elements of an inter-broker message', () => {
   const list = bufferCodec(array(int16))

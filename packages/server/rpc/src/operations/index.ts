@@ -1,0 +1,2 @@
+export { type BrokerOperation, defineOperation } from './broker-operation.ts'
+export { BrokerOperations, type PeerCalls } from './broker-operations.ts'
