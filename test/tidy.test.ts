@@ -204,6 +204,18 @@ describe('hygiene', () => {
     expect(offenders(names, () => false)).toEqual([])
   })
 
+  it('leaves promise-chain queues to @naru/async', () => {
+    const chains = /(?<![\w.#])([\w.#]+) = \1\.then\(|= result\.catch\(/
+    const tails = /\?\? Promise\.resolve\(\)/
+    const isAsync = ({ name }: Workspace) => name === 'async'
+    expect([...offenders(chains, isAsync), ...offenders(tails, isAsync)]).toEqual([])
+  })
+
+  it('leaves the formula of exponential backoff to backoffMs', () => {
+    const doubling = /(Ms|\]) \* 2 \*\* \D|(backoff|delay)\w* (\* 2|\*= 2)\b|\b2 \* [\w.#]*backoff/i
+    expect(offenders(doubling, ({ name }) => name === 'base')).toEqual([])
+  })
+
   it('has no unimported files', () => {
     const entryPoints =
       /\/(index|internal|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(ci-summary|generate-docs|pack|test-component)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
@@ -222,9 +234,9 @@ describe('hygiene', () => {
 describe('size', () => {
   it('has at most 12 imports per file, except in indexes and composition roots', () => {
     const exempt = /\/index\.ts$|\/broker\.ts$|\/program\.ts$|\/log-directory\.ts$|\/admin\.ts$/
-    const violations = production.filter(
-      (file) => !exempt.test(file.path) && importsOf(file.text).length > 12,
-    )
+    // A queue or a backoff is control flow, not another collaborator of the file.
+    const count = (text: string) => importsOf(text).filter((name) => name !== '@naru/async').length
+    const violations = production.filter(({ path, text }) => !exempt.test(path) && count(text) > 12)
     expect(violations.map((file) => file.path)).toEqual([])
   })
 })

@@ -1,5 +1,6 @@
 /** Runs a demo against a temporary cluster, that of `naru dev` or containers. */
 
+import { abortable } from '@naru/async'
 import { exitCodes, Failure, type Format, interruptSignal } from '@naru/cli-kit'
 import { type ClientConfigOptions, clientConfig, clientFailure } from '@naru/cli-kit/client'
 import { keepAlive } from '@naru/platform'
@@ -73,7 +74,7 @@ export async function withCluster<Cluster extends AsyncDisposable>(
     await demo({
       cluster,
       printProgress,
-      untilInterrupted: (task) => Promise.race([task, rejectOnAbort(signal)]),
+      untilInterrupted: (task) => abortable(task, signal),
     })
   } catch (error) {
     // Ctrl-C also terminates brokers that are still starting, which is not a failure.
@@ -94,14 +95,6 @@ function openCluster(options: DemoOptions): Promise<DemoCluster> {
   if (compose === true) return findComposeCluster(bootstrap ?? composeBootstrap, security())
   if (bootstrap === undefined) return startTemporaryCluster(executable, secure, options.spareIds)
   return findRunningCluster(bootstrap, security())
-}
-
-function rejectOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    const stop = () => reject(interrupted())
-    if (signal.aborted) stop()
-    signal.addEventListener('abort', stop)
-  })
 }
 
 function interrupted(): Failure {

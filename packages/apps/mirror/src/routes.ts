@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream'
+import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
 import { isRequested, matches, mirrorRequest, selectsTopic, topicPatterns } from './definition.ts'
@@ -79,15 +80,15 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
     },
   )
   // A repeated request waits for one whose client has timed out.
-  let lastReversal: Promise<unknown> = Promise.resolve()
+  const reversals = new SerialQueue()
   app.post(
     '/mirrors/:name/reverse',
     { config: managing, schema: { params: newMirrorParams, body: reversalRequest } },
-    ({ params, body }) => {
-      const reversal = lastReversal.then(catchUp).then(() => reverse(context, params.name, body))
-      lastReversal = reversal.catch(() => {})
-      return reversal
-    },
+    ({ params, body }) =>
+      reversals.run(async () => {
+        await catchUp()
+        return reverse(context, params.name, body)
+      }),
   )
   app.post('/mirrors/:name/verify', changingTopics, async ({ params, body }, reply) => {
     const mirror = await find(params.name)

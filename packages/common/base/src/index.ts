@@ -1,4 +1,3 @@
-export { abortable } from './abortable.ts'
 export { AdaptiveTimeout } from './adaptive-timeout.ts'
 export { AssertionError, assert, crashOnAssertion } from './assert.ts'
 export { type BackoffPolicy, backoffMs } from './backoff.ts'

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { RetriableError, sleep, type TaskContext } from '@naru/connect-api'
+import { RetriableError, retry, type TaskContext } from '@naru/connect-api'
 import { failureOf, type ItemResult, type ServerError } from './cluster.ts'
 import type { keys } from './keys.ts'
 import type { Operation } from './operations.ts'
@@ -55,17 +55,15 @@ export class BulkWriter {
   }
 
   /** Repeats `attempt` with exponential backoff while it throws `RetriableError`. */
-  async retrying(attempt: () => Promise<void>): Promise<void> {
+  retrying(attempt: () => Promise<void>): Promise<void> {
     const { config, clock, signal } = this.#context
-    for (let retries = 0; ; retries++) {
-      try {
-        return await attempt()
-      } catch (error) {
-        const isRetriable = error instanceof RetriableError && !signal.aborted
-        if (!isRetriable || retries >= config['max.retries']) throw error
-      }
-      await sleep(clock, Math.min(config['retry.backoff.ms'] * 2 ** retries, maxBackoffMs), signal)
-    }
+    return retry(attempt, {
+      clock,
+      signal,
+      backoff: { initialMs: config['retry.backoff.ms'], maxMs: maxBackoffMs },
+      maxRetries: config['max.retries'],
+      isRetriable: (error) => error instanceof RetriableError,
+    })
   }
 
   #writeBatch(batch: readonly Operation[], rejected: Map<Operation, ServerError>): Promise<void> {

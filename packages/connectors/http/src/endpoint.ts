@@ -5,7 +5,7 @@ import {
   ConnectError,
   DataError,
   RetriableError,
-  sleep,
+  retry,
   type TaskContext,
 } from '@naru/connect-api'
 
@@ -75,6 +75,16 @@ const minTokenLength = 8
 /** The statuses that reject the content of a request, and not the client or the endpoint. */
 const invalidContent = [400, 409, 413, 422]
 
+class UnavailableError extends RetriableError {
+  /** The delay that the server asked for. Zero or NaN if it named none. */
+  readonly retryAfterMs: number
+
+  constructor(reason: string, retryAfterMs = 0) {
+    super(reason, { hint: 'Check that the server is up and reachable from the worker' })
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
 export function validateEndpoint(config: EndpointConfig): ConfigProblem[] {
   const credential = (
     { none: undefined, basic: 'connection.user', bearer: 'bearer.token' } as const
@@ -120,25 +130,27 @@ export class Endpoint {
    * Resolves with the body of a successful response.
    * @throws DataError if the server rejects the content, RetriableError if it stays unavailable.
    */
-  async send(request: Request): Promise<Buffer> {
+  send(request: Request): Promise<Buffer> {
     const { config, clock, logger, signal } = this.#context
-    for (let attempt = 0; ; attempt++) {
+    const attempt = async () => {
       const outcome = await this.#attempt(request)
       if (Buffer.isBuffer(outcome)) return outcome
       signal.throwIfAborted()
-      if (attempt === config['max.retries']) {
-        throw new RetriableError(outcome.reason, {
-          hint: 'Check that the server is up and reachable from the worker',
-        })
-      }
-      const delayMs =
-        outcome.retryAfterMs || Math.min(config['retry.backoff.ms'] * 2 ** attempt, maxBackoffMs)
-      logger.warn('request-retrying', { reason: outcome.reason, delayMs })
-      await sleep(clock, delayMs, signal)
+      throw outcome
     }
+    return retry(attempt, {
+      clock,
+      signal,
+      backoff: { initialMs: config['retry.backoff.ms'], maxMs: maxBackoffMs },
+      maxRetries: config['max.retries'],
+      isRetriable: (error) => error instanceof UnavailableError,
+      retryAfterMs: (error) => (error as UnavailableError).retryAfterMs || undefined,
+      onRetry: (error, delayMs) =>
+        logger.warn('request-retrying', { reason: (error as Error).message, delayMs }),
+    })
   }
 
-  async #attempt(request: Request): Promise<Buffer | { reason: string; retryAfterMs?: number }> {
+  async #attempt(request: Request): Promise<Buffer | UnavailableError> {
     const { method, url, maxResponseBytes } = request
     // The path and the query may hold a secret or a record's key.
     const subject = `${method} ${new URL(url).origin}`
@@ -149,7 +161,9 @@ export class Endpoint {
       content = await readUpTo(response, ((response.ok && maxResponseBytes) || maxErrorBytes) + 1)
     } catch (error) {
       const { cause = error } = error as Error
-      return { reason: `${subject} failed: ${(cause as NodeJS.ErrnoException).code ?? cause}` }
+      return new UnavailableError(
+        `${subject} failed: ${(cause as NodeJS.ErrnoException).code ?? cause}`,
+      )
     }
     const { status } = response
     const ok = response.ok || request.acceptedStatuses?.includes(status)
@@ -161,13 +175,8 @@ export class Endpoint {
     }
     const reason = `${subject} returned status ${status}: ${this.#excerptOf(content)}`
     if (status === 408 || status === 429 || status >= 500) {
-      return {
-        reason,
-        retryAfterMs: Math.min(
-          Math.max(0, Number(response.headers.get('retry-after')) * 1000),
-          maxRetryAfterMs,
-        ),
-      }
+      const retryAfterMs = Number(response.headers.get('retry-after')) * 1000
+      return new UnavailableError(reason, Math.min(Math.max(0, retryAfterMs), maxRetryAfterMs))
     }
     if (invalidContent.includes(status)) throw new DataError(reason)
     const isDenied = status === 401 || status === 403

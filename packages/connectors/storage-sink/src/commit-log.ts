@@ -11,8 +11,8 @@
  * - A writer creates entry n + 1 only after the files of entry n are published.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
-import { mapConcurrently } from './concurrency.ts'
 import type { FileStore, StagedFile } from './file-store.ts'
+import { callForEach } from './store-calls.ts'
 
 interface Entry {
   /** Absent until the first records are committed. */
@@ -92,7 +92,7 @@ export class CommitLog {
   }
 
   async #publish(files: readonly StagedFile[]): Promise<void> {
-    await mapConcurrently(files, async (file) => {
+    await callForEach(files, async (file) => {
       if (await this.#store.publish(file)) return
       const message = `${file.path} was committed, but its upload was deleted before it completed`
       throw new ConnectError(message, { hint: this.#resetHint })
@@ -100,7 +100,7 @@ export class CommitLog {
   }
 
   async #delete(names: readonly string[]): Promise<void> {
-    await mapConcurrently(names, (name) => this.#store.delete(`${this.directory}/${name}`))
+    await callForEach(names, (name) => this.#store.delete(`${this.directory}/${name}`))
   }
 
   #pathOf(sequence: number): string {

@@ -2,13 +2,13 @@ import type { Clock } from '@naru/base'
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import type { SchemaAndValue } from '@naru/data'
 import type { CommitLog } from './commit-log.ts'
-import { mapConcurrently } from './concurrency.ts'
 import type { FileStore } from './file-store.ts'
 import type { FileFormat } from './formats/format.ts'
 import type { Layout } from './layout/layout.ts'
 import { nextScheduledTime } from './layout/time.ts'
 import { OpenFile } from './open-file.ts'
 import { type Compatibility, fingerprintOf, SchemaProjector } from './schema-changes.ts'
+import { callForEach } from './store-calls.ts'
 
 /** When the files of a topic partition are committed. A limit below 1 is disabled. */
 export interface Rotation {
@@ -92,7 +92,7 @@ export class PartitionWriter {
 
   async commit(): Promise<void> {
     if (this.#batch === undefined) return
-    const staged = await mapConcurrently(this.#files.values(), (file) => file.finish())
+    const staged = await callForEach(this.#files.values(), (file) => file.finish())
     // From here on the files may be committed, so `discard` must not abort them.
     this.#files.clear()
     await this.#log.commit(staged, this.#batch.nextOffset)
@@ -101,7 +101,7 @@ export class PartitionWriter {
   }
 
   async discard(): Promise<void> {
-    await mapConcurrently(this.#files.values(), (file) => file.abort())
+    await callForEach(this.#files.values(), (file) => file.abort())
   }
 
   #checkOffset({ originalTopic, partition, offset }: SinkRecord): void {

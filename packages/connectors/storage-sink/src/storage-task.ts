@@ -8,9 +8,9 @@ import {
 } from '@naru/connect-api'
 import { SchemaError, SerializationError } from '@naru/data'
 import { CommitLog } from './commit-log.ts'
-import { mapConcurrently } from './concurrency.ts'
 import { escapeSegment, joinPath } from './layout/layout.ts'
 import { PartitionWriter, type WriterOptions } from './partition-writer.ts'
+import { callForEach } from './store-calls.ts'
 
 export interface StorageTaskOptions extends WriterOptions {
   /** The directory that contains the commit logs. */
@@ -42,7 +42,7 @@ export class StorageTask implements SinkTask {
   async open(partitions: readonly TopicPartition[]): Promise<PartitionOffset[]> {
     const { store, root } = this.#options
     const { connectorName, clock } = this.#context
-    const offsets = await mapConcurrently(partitions, async ({ topic, partition }) => {
+    const offsets = await callForEach(partitions, async ({ topic, partition }) => {
       const key = keyOf(topic, partition)
       // Query engines skip directories that start with an underscore.
       const directory = joinPath(root, '_commits', escapeSegment(connectorName), key)
@@ -55,7 +55,7 @@ export class StorageTask implements SinkTask {
 
   async put(records: readonly SinkRecord[]): Promise<void> {
     const due = this.#writers.values().filter((writer) => writer.isScheduledCommitDue)
-    await mapConcurrently(due, (writer) => writer.commit())
+    await callForEach(due, (writer) => writer.commit())
 
     let bufferedBytes = this.#bufferedBytes()
     for (const record of records) {
@@ -107,7 +107,7 @@ export class StorageTask implements SinkTask {
   }
 
   async #discard(keys: readonly string[]): Promise<void> {
-    await mapConcurrently(keys, async (key) => {
+    await callForEach(keys, async (key) => {
       const writer = this.#writers.get(key)
       this.#writers.delete(key)
       // An abandoned upload is invisible, so this only frees space.

@@ -2,7 +2,7 @@
  * State shared by all roles: hard state, log, voters and outgoing messages. Messages that depend on
  * the hard state are withheld until it is durable.
  */
-import { assert } from '@naru/base'
+import { assert, backoffMs } from '@naru/base'
 import { electionTimeoutMs } from './election-timeout.ts'
 import type { Entry, HardState, ReplicaKey, Snapshot } from './entry.ts'
 import { Membership } from './membership.ts'
@@ -117,7 +117,10 @@ export class Replica {
   nextElectionTimeoutMs(): number {
     const { random, electionBaseMs } = this.options
     const failedElections = Math.max(0, this.#termsWithoutLeader - 1)
-    const baseMs = electionBaseMs * 2 ** Math.min(failedElections, 2)
+    const baseMs = backoffMs(
+      { initialMs: electionBaseMs, maxMs: 4 * electionBaseMs },
+      failedElections,
+    )
     return electionTimeoutMs(random, baseMs) + this.timeoutExtensionMs
   }
 

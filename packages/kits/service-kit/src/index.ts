@@ -1,4 +1,3 @@
-export { abortable } from '@naru/base'
 export { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox'
 export type { ServiceConfig, ServiceKeys } from './config.ts'
 export { commonKeys, environmentSettings, resolveConfig, securityAliases } from './config.ts'

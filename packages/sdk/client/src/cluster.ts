@@ -1,5 +1,14 @@
 /** The client's metadata cache, broker connections and retry loop. */
-import { type Address, type Clock, type Logger, type Random, silentLogger, sleep } from '@naru/base'
+import {
+  type Address,
+  type BackoffPolicy,
+  backoffMs,
+  type Clock,
+  type Logger,
+  type Random,
+  silentLogger,
+  sleep,
+} from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
 import { type Api, apis } from '@naru/protocol'
 import { ClusterState, type MetadataResponse, type Send } from './cluster-state.ts'
@@ -26,8 +35,7 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly logger?: Logger | undefined
 }
 
-const initialBackoffMs = 20
-const maxBackoffMs = 1_000
+const retryBackoff = { initialMs: 20, maxMs: 1_000 }
 const initialEagerBackoffMs = 2
 
 /** Whether sending a request to several brokers is as good as sending it to one. */
@@ -255,7 +263,7 @@ export class Cluster {
         )
         if (!error.isRetriable || isExpired) throw isUnknown ? error.withUnknownOutcome() : error
         this.observe?.({ type: 'retry', retries, error })
-        await (isEager ? this.#wait(eagerBackoffMs(retries, elapsedMs)) : this.backOff(retries))
+        await this.#wait(isEager ? eagerBackoff(elapsedMs) : retryBackoff, retries)
       }
     }
   }
@@ -285,11 +293,11 @@ export class Cluster {
 
   /** Waits with exponential backoff and jitter. */
   backOff(retries: number): Promise<void> {
-    return this.#wait(initialBackoffMs * 2 ** retries)
+    return this.#wait(retryBackoff, retries)
   }
 
-  #wait(backoffMs: number): Promise<void> {
-    const delayMs = Math.min(maxBackoffMs, backoffMs) * (0.5 + this.random.uint32() / 2 ** 33)
+  #wait(policy: BackoffPolicy, retries: number): Promise<void> {
+    const delayMs = backoffMs({ ...policy, random: this.random }, retries)
     const closing = this.#state.closing.signal
     const signal = this.#signal === undefined ? closing : AbortSignal.any([closing, this.#signal])
     return sleep(this.#options.backoffClock ?? this.clock, delayMs, signal)
@@ -309,8 +317,10 @@ export class Cluster {
   }
 }
 
-function eagerBackoffMs(retries: number, elapsedMs: number): number {
-  return Math.min(initialEagerBackoffMs * 2 ** retries, Math.max(initialBackoffMs, elapsedMs / 5))
+/** The delay of an eager retry exceeds 20 ms only up to a fifth of the call's duration so far. */
+function eagerBackoff(elapsedMs: number): BackoffPolicy {
+  const maxMs = Math.min(Math.max(retryBackoff.initialMs, elapsedMs / 5), retryBackoff.maxMs)
+  return { initialMs: initialEagerBackoffMs, maxMs }
 }
 
 function leaderOf(topic: TopicView, partition: number): number {

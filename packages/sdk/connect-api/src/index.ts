@@ -1,4 +1,5 @@
-export { abortable, type Clock, type Logger, sleep } from '@naru/base'
+export { abortable, type RetryOptions, retry } from '@naru/async'
+export { type BackoffPolicy, type Clock, type Logger, sleep } from '@naru/base'
 export type { TopicPartition } from '@naru/model'
 export type { ConfigKeys, ConfigOf, ConfigProblem, ConnectorKey, RawConfig } from './config.ts'
 export type { ConnectorBase, TaskContext } from './connector.ts'

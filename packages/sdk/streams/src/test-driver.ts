@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { type Serde, serdes } from '@naru/client'
 import { systemClock } from '@naru/platform'
 import { checkInteger, TopologyError } from './errors.ts'
@@ -57,7 +58,7 @@ export class TopologyTestDriver implements Disposable {
   readonly #offsets = new Map<string, bigint>()
   #now: number
   #ready = Promise.withResolvers<void>()
-  #lastRun = Promise.resolve()
+  readonly #actions = new SerialQueue({ stopsOnFailure: true })
 
   constructor(topology: Topology, options: TestDriverOptions = {}) {
     this.#plan = topology.plan(options.applicationId ?? 'test')
@@ -187,12 +188,11 @@ export class TopologyTestDriver implements Disposable {
 
   /** Runs actions in call order. After a failure the tasks have stopped, so all later ones fail. */
   #run(action: () => Promise<void>): Promise<void> {
-    this.#lastRun = this.#lastRun.then(async () => {
+    return this.#actions.run(async () => {
       await action()
       for (const record of this.#undelivered) await this.#deliver(record)
       this.#undelivered.length = 0
     })
-    return this.#lastRun
   }
 
   #collect(record: OutputRecord): void {

@@ -2,6 +2,8 @@
  * The metadata state machine: applies the log to the local image and publishes changes to a
  * follower.
  */
+
+import { SerialQueue } from '@naru/async'
 import type { Clock, Logger } from '@naru/base'
 import {
   decodeMetadataRecords,
@@ -61,7 +63,7 @@ export class MetadataStateMachine implements StateMachine {
   readonly #options: MetadataStateMachineOptions
   #follower: MetadataFollower | undefined
   #logger: Logger | undefined
-  #publishQueue: Promise<void> = Promise.resolve()
+  readonly #publishQueue = new SerialQueue({ stopsOnFailure: true })
   #pending: PendingRecords | undefined
   #appliedIndex = 0n
   #followedIndex = 0n
@@ -92,7 +94,7 @@ export class MetadataStateMachine implements StateMachine {
 
   /** Resolves once the follower has processed all applied entries. */
   awaitFollower(): Promise<void> {
-    return this.#publishQueue
+    return this.#publishQueue.drain()
   }
 
   apply(payload: Buffer, index: bigint): void {
@@ -154,10 +156,10 @@ export class MetadataStateMachine implements StateMachine {
 
   /** `work` resolves with the index of the last entry that it processed. */
   #enqueue(work: () => Promise<bigint>): Promise<void> {
-    this.#publishQueue = this.#publishQueue.then(async () => {
+    const published = this.#publishQueue.run(async () => {
       this.#followedIndex = await work()
     })
-    this.#publishQueue.catch(this.#options.onFatal)
-    return this.#publishQueue
+    published.catch(this.#options.onFatal)
+    return published
   }
 }

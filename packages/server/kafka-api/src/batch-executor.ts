@@ -1,3 +1,4 @@
+import { Semaphore } from '@naru/async'
 import { type Clock, TimeSlicer } from '@naru/base'
 import { RequestLimitError } from '@naru/network'
 
@@ -15,8 +16,8 @@ export type MapItems = <T, R>(items: Iterable<T>, task: (item: T) => R | Promise
 /** Processes the topics, partitions or groups of a request concurrently, in time slices. */
 export class BatchExecutor {
   readonly #slicer: TimeSlicer
-  /** Resolves when no large response is being built. */
-  #largeResponses: Promise<void> = Promise.resolve()
+  /** Held while a large response is being built. */
+  readonly #largeResponses = new Semaphore(1)
 
   constructor(clock: Pick<Clock, 'monotonic' | 'setImmediate'>) {
     this.#slicer = new TimeSlicer(clock)
@@ -45,8 +46,8 @@ export class BatchExecutor {
             )
           }
           if (permit === undefined && bytes > largeResponseBytes) {
-            permit = this.#largeResponses
-            this.#largeResponses = permit.then(() => finished.promise)
+            permit = this.#largeResponses.acquire()
+            void Promise.all([permit, finished.promise]).then(() => this.#largeResponses.release())
           }
           await permit
           return result

@@ -1,7 +1,7 @@
+import { mapConcurrently } from '@naru/async'
 import { type Clock, type FileSystem, sleep, type Timer } from '@naru/base'
 import { listLogFiles } from './directories/log-files.ts'
 import { deletedSuffix, identityName } from './file-names.ts'
-import { forEachParallel } from './parallel.ts'
 import { join } from './paths.ts'
 
 /**
@@ -66,7 +66,7 @@ export class DelayedRemovals {
       const due = [...new Set(this.#due)]
       this.#due = []
       if (!due.every(isFile)) await checkpoint()
-      await forEachParallel(due, parallelRemovals, (path) =>
+      await mapConcurrently(due, parallelRemovals, (path) =>
         (isFile(path) ? this.#removeFile(path) : this.#removeLog(path)).catch(onError),
       )
     }

@@ -3,12 +3,13 @@
  * when its oldest unflushed round pins a journal file. Gigabytes of dirty pages would stall the
  * journal and prolong crash recovery.
  */
+
+import { mapConcurrently } from '@naru/async'
 import { assert, TransientSet } from '@naru/base'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
 import type { RoundRun } from './journal/round-run.ts'
 import type { Log } from './log.ts'
 import type { LogStorage } from './log-storage.ts'
-import { forEachParallel } from './parallel.ts'
 import { dirname } from './paths.ts'
 import type { Segment } from './segment.ts'
 
@@ -217,7 +218,7 @@ export class Flusher {
   /** Flushes logs, oldest dirty data first, until no round up to `lsn` is needed. */
   async flushThrough(lsn: bigint): Promise<void> {
     const candidates = this.#logsPinningJournal().filter(({ firstLsn }) => firstLsn <= lsn)
-    await forEachParallel(candidates, parallelFlushes, ({ log }) => this.flush(log))
+    await mapConcurrently(candidates, parallelFlushes, ({ log }) => this.flush(log))
     for (const { done } of [...this.#flushing.values()]) await done
   }
 
@@ -234,7 +235,7 @@ export class Flusher {
     // the journal.
     cycle.dueCount += Math.max(1, journalBytes / cycle.bytesPerLog)
     const due = cycle.logs.slice(Math.floor(before), Math.floor(cycle.dueCount))
-    await forEachParallel(due, parallelFlushes, (log) => this.flush(log))
+    await mapConcurrently(due, parallelFlushes, (log) => this.flush(log))
   }
 
   /** The cycle grows with the number of logs, to amortize the cost of each fsync. */
@@ -249,7 +250,7 @@ export class Flusher {
   /** Flushes all dirty logs that use `mode`. */
   async flushByMode(mode: FlushMode): Promise<void> {
     const dirty = this.#dirtyLogs().filter((log) => log.flushMode === mode)
-    await forEachParallel(dirty, parallelFlushes, (log) => this.flush(log))
+    await mapConcurrently(dirty, parallelFlushes, (log) => this.flush(log))
   }
 
   /** Makes all completed writes of the log durable. */
@@ -271,7 +272,7 @@ export class Flusher {
 
   /** Makes all completed writes of all logs durable. */
   async flushAll(): Promise<void> {
-    await forEachParallel(this.#dirtyLogs(), parallelFlushes, (log) => this.flush(log))
+    await mapConcurrently(this.#dirtyLogs(), parallelFlushes, (log) => this.flush(log))
     for (const { done } of [...this.#flushing.values()]) await done
   }
 

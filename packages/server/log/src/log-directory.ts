@@ -3,6 +3,7 @@
  * takes the whole directory offline, because the kernel may have discarded the dirty pages.
  */
 
+import { KeyedQueue } from '@naru/async'
 import { assert, crashOnAssertion, FileSystemError } from '@naru/base'
 import { Compaction, type CompactionJob, type CompactionOutcome } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
@@ -36,8 +37,6 @@ import { WritePipeline } from './write-pipeline.ts'
 interface LogState {
   readonly topicId: string
   loading?: Promise<void>
-  /** Tail of the queue that serializes mutations of the log. */
-  mutationQueue: Promise<void>
 }
 
 export class LogDirectory implements AsyncDisposable {
@@ -57,6 +56,7 @@ export class LogDirectory implements AsyncDisposable {
   readonly #compaction: Compaction
   readonly #logs = new Map<string, Log>()
   readonly #states = new Map<Log, LogState>()
+  readonly #mutations = new KeyedQueue<Log>()
   readonly #health: DirectoryHealth
   readonly #deletion: LogDeletion
   readonly #removals: DelayedRemovals
@@ -327,7 +327,7 @@ export class LogDirectory implements AsyncDisposable {
     this.#pipeline.checkpointer.stop()
     this.#removals.cancel()
     if (this.#health.offline === undefined) {
-      for (const { mutationQueue } of this.#states.values()) await mutationQueue
+      for (const log of this.#states.keys()) await this.#mutations.drain(log)
       await this.#pipeline.drain({ storeDerived: this.reserve?.isFull !== true })
     }
     this.#pipeline.groupCommit.stop()
@@ -346,15 +346,14 @@ export class LogDirectory implements AsyncDisposable {
    */
   async #runExclusive(log: Log, mutation: () => Promise<void>): Promise<void> {
     this.#health.assertOnline()
-    const state = this.#states.get(log)
-    if (state === undefined) return
-    const result = state.mutationQueue.then(async () => {
+    if (!this.#states.has(log)) return
+    const result = this.#mutations.run(log, async () => {
       this.#health.assertOnline()
       if (this.#states.has(log)) await mutation()
       // A flush that the mutation depended on may have failed.
       this.#health.assertOnline()
     })
-    state.mutationQueue = result.catch(crashOnAssertion)
+    result.catch(crashOnAssertion)
     await result
   }
 
@@ -396,7 +395,7 @@ export class LogDirectory implements AsyncDisposable {
     const { storage } = this.#pipeline
     const log = new Log({ ...options, storage }, (pending) => this.#onPending(pending))
     this.#logs.set(log.name, log)
-    this.#states.set(log, { topicId, mutationQueue: Promise.resolve() })
+    this.#states.set(log, { topicId })
     this.#pipeline.flusher.add(log, unflushed)
     return log
   }

@@ -3,6 +3,8 @@
  * after the indexes up to its offset. Everything after the last valid snapshot is rebuilt from the
  * segments.
  */
+
+import { KeyedQueue } from '@naru/async'
 import type { Clock, FileSystem, FileSystemError, Logger } from '@naru/base'
 import { readFileIfPresent, replaceFile } from './atomic-file.ts'
 import { LogDirectoryError } from './errors.ts'
@@ -30,8 +32,8 @@ export class LogStorage {
   readonly openFiles: OpenFiles
   readonly #logger: Logger
   readonly #onError: (error: unknown) => void
-  /** Tail of each log's write queue, which serializes its writes. */
-  readonly #writeQueues = new Map<LogView, Promise<void>>()
+  /** Serializes the writes of each log. */
+  readonly #writeQueues = new KeyedQueue<LogView>()
   readonly #detached = new WeakSet<LogView>()
   /** How often each derived file was replaced, by path. Only for logs that are being copied. */
   readonly #versions = new WeakMap<LogView, Map<string, number>>()
@@ -185,13 +187,13 @@ export class LogStorage {
 
   /** Resolves when all pending writes for the log are done. */
   async waitForIdle(log: LogView): Promise<void> {
-    await this.#writeQueues.get(log)
+    await this.#writeQueues.drain(log)
   }
 
   /** Prepares a log for deletion: waits for its pending writes and ignores later ones. */
   async detach(log: LogView): Promise<void> {
     this.#detached.add(log)
-    await this.#writeQueues.get(log)
+    await this.#writeQueues.drain(log)
   }
 
   /** Ignores later writes: after an error they may rely on data that is missing. */
@@ -227,15 +229,13 @@ export class LogStorage {
 
   /** Appends `task` to the log's write queue. Errors go to `onError`. */
   #enqueue(log: LogView, task: () => Promise<void>): Promise<void> {
-    const previous = this.#writeQueues.get(log) ?? Promise.resolve()
-    const write = previous
-      .then(() => (this.#isStopped ? undefined : task()))
-      .catch((error: unknown) => this.#onError(error))
-      .finally(() => {
-        if (this.#writeQueues.get(log) === write) this.#writeQueues.delete(log)
-      })
-    this.#writeQueues.set(log, write)
-    return write
+    return this.#writeQueues.run(log, async () => {
+      try {
+        if (!this.#isStopped) await task()
+      } catch (error) {
+        this.#onError(error)
+      }
+    })
   }
 
   async #store(

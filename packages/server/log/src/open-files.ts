@@ -1,6 +1,6 @@
+import { Semaphore } from '@naru/async'
 import type { File, FileSystem } from '@naru/base'
 import { dirname } from './paths.ts'
-import { Semaphore } from './resources/semaphore.ts'
 
 /** A pinned open file: the pool does not close it before `release`. */
 export interface Lease {

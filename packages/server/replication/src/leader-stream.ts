@@ -1,4 +1,6 @@
 /** The follower's end of the replication stream to one leader broker. Reconnects on failure. */
+
+import { Backoff } from '@naru/async'
 import {
   type Address,
   type Clock,
@@ -21,8 +23,7 @@ import { ReplicaCredits } from './replica-credits.ts'
 import type { BrokerIdentity } from './serving-stream.ts'
 import type { FollowerThrottles } from './throttle.ts'
 
-const minBackoffMs = 20
-const maxBackoffMs = 500
+const reconnectBackoff = { initialMs: 20, maxMs: 500 }
 /** Backoff before resubscribing after the leader rejected a subscription. */
 const resubscribeBackoffMs = 500
 /** Pings detect network failures that leave the stream open. */
@@ -51,7 +52,7 @@ export class LeaderStream implements LeaderLink {
   readonly #replicas = new Set<FollowerReplica>()
   readonly #byId = new Map<number, FollowerReplica>()
   #stream: MessageStream | undefined
-  #backoffMs = minBackoffMs
+  readonly #backoff: Backoff
   #reconnectTimer: Timer | undefined
   #pingTimer: Timer | undefined
   /** Missed pings remaining before the stream is closed. */
@@ -66,6 +67,7 @@ export class LeaderStream implements LeaderLink {
 
   constructor(options: LeaderStreamOptions) {
     this.#options = options
+    this.#backoff = new Backoff(options.clock, reconnectBackoff)
     this.#credits = new ReplicaCredits(options.throttles, () => this.#schedule())
   }
 
@@ -190,11 +192,10 @@ export class LeaderStream implements LeaderLink {
   }
 
   #reconnect(): void {
-    this.#reconnectTimer = this.#options.clock.setTimer(this.#backoffMs, () => {
+    this.#reconnectTimer = this.#backoff.schedule(() => {
       this.#reconnectTimer = undefined
       this.connect()
     })
-    this.#backoffMs = Math.min(this.#backoffMs * 2, maxBackoffMs)
   }
 
   #receive(stream: MessageStream, frame: LeaderFrame): void {
@@ -243,7 +244,7 @@ export class LeaderStream implements LeaderLink {
   #verifyHandshake(handshake: { readonly clusterId: string; readonly nodeId: number }): boolean {
     const { leader, self, logger } = this.#options
     if (handshake.nodeId === leader && handshake.clusterId === self().clusterId) {
-      this.#backoffMs = minBackoffMs
+      this.#backoff.reset()
       return true
     }
     logger.error('replication-wrong-broker', { leader, actual: handshake.nodeId })

@@ -1,5 +1,6 @@
 /** Interactive key bindings of `naru dev`. */
 
+import { SerialQueue } from '@naru/async'
 import { messageOf, onKeys, successLine, warn } from '@naru/cli-kit'
 import { connect, type SecurityOptions } from '@naru/client'
 import type { LocalCluster } from '@naru/launcher'
@@ -14,7 +15,7 @@ export class DevKeys implements Disposable {
   readonly #events: EventPrinter
   readonly #keys: Disposable
   #dashboard: AbortController | undefined
-  #keyQueue: Promise<void> = Promise.resolve()
+  readonly #keyQueue = new SerialQueue()
 
   constructor(cluster: LocalCluster, bootstrap: string, security: SecurityOptions) {
     this.#security = security
@@ -22,9 +23,7 @@ export class DevKeys implements Disposable {
     this.#bootstrap = bootstrap
     this.#events = new EventPrinter(bootstrap, security)
     // Handle keys sequentially, so that pressing `k` twice kills two different brokers.
-    this.#keys = onKeys((key) => {
-      this.#keyQueue = this.#keyQueue.then(() => this.#handleKey(key))
-    })
+    this.#keys = onKeys((key) => void this.#keyQueue.run(() => this.#handleKey(key)))
   }
 
   /** While the dashboard fills the terminal, other output is suppressed. */

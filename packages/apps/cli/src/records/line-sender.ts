@@ -1,13 +1,15 @@
 import { addAbortSignal } from 'node:stream'
+import { Semaphore } from '@naru/async'
 import { exitCodes, Failure } from '@naru/cli-kit'
 import type { Producer, ProducerRecord, RecordMetadata } from '@naru/client'
 import { linesOf } from './input-lines.ts'
 import type { ProduceReport } from './produce-report.ts'
 import { type Input, readFailure } from './record-input.ts'
-import { SendWindow } from './send-window.ts'
 
 /** Bounds memory only; broker record size limits are far lower. */
 const maxLineBytes = 64 << 20
+const maxInFlightRecords = 10_000
+const maxInFlightBytes = 16 << 20
 
 export interface LineSender {
   readonly producer: Pick<Producer, 'send'>
@@ -29,7 +31,12 @@ export async function sendLines(sender: LineSender): Promise<void> {
   const { input, report } = sender
   const stop = new AbortController()
   const signal = AbortSignal.any([stop.signal, sender.interrupted])
-  const window = new SendWindow()
+  const records = new Semaphore(maxInFlightRecords)
+  const bytes = new Semaphore(maxInFlightBytes)
+  const release = (line: Buffer) => {
+    bytes.release(line.length)
+    records.release()
+  }
   let unexpectedError: unknown
   const send = async (line: Buffer, lineNumber: number) => {
     try {
@@ -44,14 +51,15 @@ export async function sendLines(sender: LineSender): Promise<void> {
       if (!(failure instanceof Failure)) unexpectedError ??= failure
       else await sender.onFailed(lineNumber, report.recordFailure(lineNumber, failure))
     } finally {
-      window.release(line.length)
+      release(line)
     }
   }
   try {
     for await (const line of linesOf(addAbortSignal(signal, input.stream), maxLineBytes)) {
-      await window.acquire(line.length)
+      await records.acquire()
+      await bytes.acquire(line.length)
       if (signal.aborted) {
-        window.release(line.length)
+        release(line)
         break
       }
       report.read++
@@ -66,7 +74,7 @@ export async function sendLines(sender: LineSender): Promise<void> {
       )
     }
   }
-  await window.idle()
+  await records.idle()
   if (unexpectedError !== undefined) throw unexpectedError
 }
 

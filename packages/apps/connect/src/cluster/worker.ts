@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import type { Planner } from '../config/planner.ts'
 import type { WorkerContext } from '../config/worker-keys.ts'
@@ -8,7 +9,7 @@ import type { OffsetStore } from '../storage/offset-store.ts'
 import type { StatusStore } from '../storage/status-store.ts'
 import { Supervisor } from '../tasks/supervisor.ts'
 import type { TaskHost, TaskSpec, TaskStatus } from '../tasks/task.ts'
-import { SerialQueue, settlesWithin } from '../tasks/waiting.ts'
+import { settlesWithin } from '../tasks/waiting.ts'
 import { WorkerGroup } from './worker-group.ts'
 
 export interface WorkerDependencies {

@@ -1,6 +1,8 @@
 /** Kafka Connect's REST API. */
+
+import { abortable } from '@naru/async'
 import { parsePositions } from '@naru/connect-api/internal'
-import { abortable, type HttpApp, HttpError } from '@naru/service-kit'
+import { type HttpApp, HttpError } from '@naru/service-kit'
 import { OffsetAdmin } from '../cluster/connector-offsets.ts'
 import { Connectors } from '../cluster/connectors.ts'
 import type { Worker, WorkerDependencies } from '../cluster/worker.ts'

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import {
   type AssignedPartition,
@@ -14,7 +15,6 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient } from './failures.ts'
 import { RecordPipeline } from './record-pipeline.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
-import { SerialQueue } from './waiting.ts'
 
 type SinkRun = TaskRun<SinkPlan>
 

@@ -1,6 +1,6 @@
+import { abortable } from '@naru/async'
 import type { Producer, ProducerRecord } from '@naru/client'
 import type { SourceBatch } from '@naru/connect-api'
-import { abortable } from '@naru/service-kit'
 import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { ErrorHandler } from './error-handler.ts'

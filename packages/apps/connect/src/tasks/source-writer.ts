@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import type { Clock } from '@naru/base'
 import type { Producer, ProducerRecord, Transaction } from '@naru/client'
 import { ConnectError, type SourceBatch, type SourceOffset } from '@naru/connect-api'
@@ -26,7 +27,7 @@ export class SourceWriter {
   #callbacks: (() => void | Promise<void>)[] = []
   #transaction: Transaction | undefined
   #transactionStartMs = 0
-  #sent: Promise<unknown> = Promise.resolve()
+  readonly #sends = new SerialQueue()
   #failed: { readonly cause: unknown } | undefined
   #isDirty = false
   /** False while there are records that no offset covers. */
@@ -59,7 +60,7 @@ export class SourceWriter {
         () => {},
         (cause) => void this.#fail(cause),
       )
-      this.#sent = this.#sent.then(() => sending)
+      void this.#sends.run(() => sending)
       for (const offset of offsets) this.#offsets.set(stringifyPositions(offset.partition), offset)
       // Keep only the callback: the batch would hold its records in memory until the commit.
       if (onCommit !== undefined) this.#callbacks.push(onCommit)
@@ -76,7 +77,7 @@ export class SourceWriter {
       const records = this.#store.records(offsets)
       if (this.#transaction === undefined) {
         await this.#producer.flush()
-        await this.#sent
+        await this.#sends.drain()
         if (this.#failed !== undefined) throw this.#failed.cause
         await this.#producer.sendAll(records)
       } else {

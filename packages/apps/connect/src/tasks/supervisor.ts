@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type Logger, sleep } from '@naru/base'
+import { backoffMs, type Logger, sleep } from '@naru/base'
 import { confine } from '../config/allowed-paths.ts'
 import type { CommonSettings } from '../config/connector-keys.ts'
 import type { ConnectorPlan } from '../config/planner.ts'
@@ -23,8 +23,8 @@ export function restartDelayMs(
   const maxAttempts = settings['errors.task.restart.max.attempts']
   const isEligible = policy === 'always' || (policy === 'retriable' && isTransient(error))
   if (!isEligible || (maxAttempts >= 0 && attempt >= maxAttempts)) return undefined
-  const delayMs = settings['errors.task.restart.backoff.ms'] * 2 ** attempt
-  return Math.min(delayMs, settings['errors.task.restart.backoff.max.ms'])
+  const initialMs = settings['errors.task.restart.backoff.ms']
+  return backoffMs({ initialMs, maxMs: settings['errors.task.restart.backoff.max.ms'] }, attempt)
 }
 
 /** Runs one task, and restarts it after transient failures and when its secrets change. */

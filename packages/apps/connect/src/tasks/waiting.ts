@@ -15,14 +15,3 @@ export function settlesWithin(
     work.then(settle, settle)
   })
 }
-
-/** Runs operations one at a time, in the order of their submission. */
-export class SerialQueue {
-  #last: Promise<unknown> = Promise.resolve()
-
-  run<T>(operation: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(operation)
-    this.#last = result.catch(() => {})
-    return result
-  }
-}

@@ -1,6 +1,6 @@
 /** Copies one worker's share of a mirror's partitions. A failure affects only its partition. */
 
-import { sleep } from '@naru/base'
+import { backoffMs, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
 import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
@@ -211,11 +211,11 @@ export class Copier {
           )
         : cause
     const isPermanent = error instanceof DivergenceError
-    const backoffMs = Math.min(maxBackoffMs, tickMs * 2 ** task.failures++)
     this.#consumer?.unassign(task)
     task.copy = undefined
     // Jitter separates a failing partition from those that share its transactions.
-    task.sinceMs = clock.monotonic() + backoffMs * (0.5 + random.uint32() / 2 ** 33)
+    const backoff = { initialMs: tickMs, maxMs: maxBackoffMs, random }
+    task.sinceMs = clock.monotonic() + backoffMs(backoff, task.failures++)
     // A single failure is expected when a leader or an owner changes.
     if (task.failures === 1 && !isPermanent) return
     const message = messageOf(error)

@@ -1,5 +1,7 @@
 /** Makes mirror topics writable. Every step can be repeated after a failure. */
-import { abortable, sleep } from '@naru/base'
+
+import { abortable } from '@naru/async'
+import { sleep } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import { isRequested, matches } from '../definition.ts'

@@ -1,5 +1,6 @@
 /** Computes a mirror's status from both clusters and the store. */
-import { abortable } from '@naru/base'
+
+import { abortable } from '@naru/async'
 import type { Client } from '@naru/client'
 import { type Definition, type Resource, selectsTopic, targetTopicOf } from '../definition.ts'
 import { copiedUpTo, type Offsets } from '../logs.ts'

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import type { Timer } from '@naru/base'
 import { addGauge, type Caller, HttpError } from '@naru/service-kit'
 import { forCaller, type ProxyContext } from '../context.ts'
@@ -14,9 +15,7 @@ interface Entry {
   readonly id: InstanceId
   readonly consumer: ConsumerInstance
   readonly deletion: AbortController
-  /** Resolves when the queued requests have completed. */
-  queue: Promise<unknown>
-  queueLength: number
+  readonly requests: SerialQueue
   expiry?: Timer
 }
 
@@ -50,8 +49,7 @@ export class ConsumerInstances implements AsyncDisposable {
       id,
       consumer,
       deletion: new AbortController(),
-      queue: Promise.resolve(),
-      queueLength: 0,
+      requests: new SerialQueue(),
     }
     this.#entries.set(keyOf(id), entry)
     this.#scheduleExpiry(entry)
@@ -63,27 +61,28 @@ export class ConsumerInstances implements AsyncDisposable {
     run: (consumer: ConsumerInstance, deleted: AbortSignal) => T | Promise<T>,
   ): Promise<T> {
     const entry = this.#require(id)
-    if (entry.queueLength >= maxQueueLength)
+    if (entry.requests.size >= maxQueueLength)
       throw new HttpError(
         429,
         `Consumer instance ${id.params.instance} has too many requests in flight`,
       )
-    entry.queueLength++
     entry.expiry?.cancel()
     const { signal } = entry.deletion
-    const result = entry.queue.then(() => run(entry.consumer, signal))
-    const leave = () => {
-      if (--entry.queueLength === 0 && !signal.aborted) this.#scheduleExpiry(entry)
-    }
-    entry.queue = result.then(leave, leave)
-    return result
+    return entry.requests.run(async () => {
+      try {
+        return await run(entry.consumer, signal)
+      } finally {
+        const isLast = entry.requests.size === 1
+        if (isLast && !signal.aborted) this.#scheduleExpiry(entry)
+      }
+    })
   }
 
   /** Unlike an expiry or a shutdown, a deletion acknowledges the last records. */
   async delete(id: InstanceId): Promise<void> {
     const entry = this.#require(id)
-    entry.queue = entry.queue.then(() => entry.consumer.autoCommit())
-    await this.#close(entry)
+    const committed = entry.requests.run(() => entry.consumer.autoCommit())
+    await Promise.all([committed, this.#close(entry)])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -91,10 +90,10 @@ export class ConsumerInstances implements AsyncDisposable {
   }
 
   /** The entry counts toward the limit until its connections are closed. */
-  async #close({ id, consumer, deletion, expiry, queue }: Entry): Promise<void> {
+  async #close({ id, consumer, deletion, expiry, requests }: Entry): Promise<void> {
     deletion.abort()
     expiry?.cancel()
-    await queue
+    await requests.drain()
     await consumer.close()
     this.#entries.delete(keyOf(id))
   }

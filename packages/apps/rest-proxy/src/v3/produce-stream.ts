@@ -1,5 +1,6 @@
 /** Streaming produce: concatenated records in, one status per record out, in the same order. */
 import { PassThrough } from 'node:stream'
+import { SerialQueue } from '@naru/async'
 import type { MemoryHolder, MemoryKind, MemoryLease } from '@naru/base'
 import { stringifyJson } from '@naru/serdes'
 import { type HttpRequest, Type } from '@naru/service-kit'
@@ -52,8 +53,8 @@ interface StreamPorts {
 class ProduceStream implements MemoryHolder<MemoryKind> {
   transferredBytes = 0
   readonly #ports: StreamPorts
-  /** Resolves when all statuses so far are sent. */
-  #reported: Promise<void> = Promise.resolve()
+  /** Sends the statuses in the order of their records. */
+  readonly #reports = new SerialQueue()
   #inFlightBytes = 0
   #recordCount = 0
   #reservation: MemoryLease | undefined
@@ -75,7 +76,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
       request.raw.unpipe(body).resume()
     }
     this.#releaseReservation()
-    await this.#reported
+    await this.#reports.drain()
     unwatch()
   }
 
@@ -103,7 +104,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
         if (lease === undefined) throw signal.reason
         this.#releaseReservation()
         await this.#submit(document, lease)
-        if (this.#inFlightBytes > maxInFlightBytes) await this.#reported
+        if (this.#inFlightBytes > maxInFlightBytes) await this.#reports.drain()
       }
       // Reserving step by step could leave every stream waiting with half a record.
       if (splitter.bufferedBytes > smallRecordBytes)
@@ -136,7 +137,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
   #report(status: object | Promise<object>, lease?: MemoryLease): void {
     const bytes = lease?.bytes ?? 0
     this.#inFlightBytes += bytes
-    this.#reported = this.#reported.then(async () => {
+    void this.#reports.run(async () => {
       await this.#ports.response.write(`${stringifyJson(await status)}\r\n`)
       this.#inFlightBytes -= bytes
       this.transferredBytes += bytes

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { type Clock, sleep } from '@naru/base'
 
 const burstMs = 20
@@ -10,7 +11,7 @@ const maxPauseMs = 250
  */
 export class Pacer {
   readonly #clock: Clock
-  #queue: Promise<void> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #busyMs = 0
 
   constructor(clock: Clock) {
@@ -19,17 +20,18 @@ export class Pacer {
 
   run<T>(task: () => T | Promise<T>): Promise<T> {
     let startedAt = 0
-    const result = this.#queue.then(() => {
+    const result = this.#queue.run(() => {
       startedAt = this.#clock.monotonic()
       return task()
     })
-    const pause = async () => {
-      this.#busyMs += this.#clock.monotonic() - startedAt
-      if (this.#busyMs < burstMs) return
-      await sleep(this.#clock, Math.min(this.#busyMs / 2, maxPauseMs))
-      this.#busyMs = 0
-    }
-    this.#queue = result.then(pause, pause)
+    void this.#queue.run(() => this.#pause(startedAt))
     return result
+  }
+
+  async #pause(startedAt: number): Promise<void> {
+    this.#busyMs += this.#clock.monotonic() - startedAt
+    if (this.#busyMs < burstMs) return
+    await sleep(this.#clock, Math.min(this.#busyMs / 2, maxPauseMs))
+    this.#busyMs = 0
   }
 }

@@ -1,4 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
+import { SerialQueue } from '@naru/async'
 import type { Clock, Timer } from '@naru/base'
 import { type TaskRequest, type TaskResponse, workerPath } from './sandbox-worker.ts'
 import { ResourceLimitError } from './watchdog.ts'
@@ -31,8 +32,7 @@ export class Sandbox<Tasks extends Record<string, (input: never) => unknown>>
   readonly #options: Required<SandboxOptions>
   #child: ChildProcess | undefined
   #pending: PromiseWithResolvers<TaskResponse> | undefined
-  #queue: Promise<unknown> = Promise.resolve()
-  #queueLength = 0
+  readonly #queue = new SerialQueue()
   #timer: Timer | undefined
   #isClosed = false
 
@@ -49,19 +49,15 @@ export class Sandbox<Tasks extends Record<string, (input: never) => unknown>>
     input: Parameters<Tasks[Name]>[0],
     signal?: AbortSignal,
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
-    if (this.#queueLength >= maxQueueLength) {
+    if (this.#queue.size >= maxQueueLength) {
       throw new SandboxUnavailableError(`${maxQueueLength} expensive tasks are already queued`)
     }
-    this.#queueLength++
-    const response = this.#queue.then(() => {
+    const { value, error } = await this.#queue.run(() => {
       if (this.#isClosed || signal?.aborted) {
         throw new SandboxUnavailableError('the task expired in the queue')
       }
       return this.#send({ name, input })
     })
-    const leave = () => this.#queueLength--
-    this.#queue = response.then(leave, leave)
-    const { value, error } = await response
     if (error !== undefined) throw Object.assign(new Error(error.message), error)
     return value as Awaited<ReturnType<Tasks[Name]>>
   }

@@ -1,4 +1,5 @@
-import { abortable, sleep } from '@naru/base'
+import { abortable, SerialQueue } from '@naru/async'
+import { sleep } from '@naru/base'
 import {
   type Client,
   type ConsumedBatch,
@@ -49,7 +50,7 @@ export class CompactedTopic implements AsyncDisposable {
   #unapplied: readonly ConsumedBatch[] | undefined
   readonly #positions = new Map<number, bigint>()
   #isReadable = true
-  #lastLookup: Promise<unknown> = Promise.resolve()
+  readonly #lookups = new SerialQueue()
   #nextLookup: Promise<Offsets> | undefined
 
   private constructor(context: Context, options: CompactedTopicOptions, topicId: string) {
@@ -142,12 +143,10 @@ export class CompactedTopic implements AsyncDisposable {
 
   /** Callers share the next lookup. The one in flight may predate a write that they know of. */
   #lastStableOffsets(): Promise<Offsets> {
-    if (this.#nextLookup !== undefined) return this.#nextLookup
-    this.#nextLookup = this.#lastLookup.then(() => {
+    this.#nextLookup ??= this.#lookups.run(() => {
       this.#nextLookup = undefined
       return this.#endOffsets(isolationLevel)
     })
-    this.#lastLookup = this.#nextLookup.catch(() => {})
     return this.#nextLookup
   }
 

@@ -1,4 +1,4 @@
-import { abortable } from '@naru/base'
+import { abortable, SerialQueue } from '@naru/async'
 import { type Client, NaruError, type Producer } from '@naru/client'
 import type { CompactedTopic, StoreRecord } from './compacted-topic.ts'
 
@@ -23,7 +23,7 @@ export class FencedWriter {
   readonly #options: FencedWriterOptions
   /** Set only while all of its writes are known to be applied. */
   #producer: Producer | undefined
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(client: Client, topic: CompactedTopic, options: FencedWriterOptions) {
     this.#client = client
@@ -33,7 +33,7 @@ export class FencedWriter {
 
   /** Fences all other writers now, instead of at the first write. */
   async fence(): Promise<void> {
-    await this.#enqueue(async () => {
+    await this.#queue.run(async () => {
       // Fails if the topic was deleted, which the producer would recreate without compaction.
       await this.#topic.catchUp()
       await this.#takeOver()
@@ -59,15 +59,9 @@ export class FencedWriter {
       throw error
     }
     return abortable(
-      this.#enqueue(() => attempt().catch(retry)),
+      this.#queue.run(() => attempt().catch(retry)),
       signal,
     )
-  }
-
-  #enqueue<T>(task: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(task)
-    this.#queue = result.catch(() => {})
-    return result
   }
 
   async #takeOver(): Promise<Producer> {

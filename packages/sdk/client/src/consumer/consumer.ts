@@ -1,8 +1,9 @@
 /** Consumes one topic as an async iterator, with fetching driven by the caller. */
+
+import { unlessAborted } from '@naru/async'
 import { clamp } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { offsetBounds, type Position, resolvePosition } from '../offsets.ts'
-import { unlessAborted } from '../unless-aborted.ts'
 import { Assignment } from './assignment.ts'
 import type { ConsumedBatch, ConsumedRecord } from './consumed.ts'
 import type { Deserializers, FetchOptions } from './read-options.ts'

@@ -2,6 +2,8 @@
  * Fetches the partitions of an assignment into a buffer. Brokers and partitions progress
  * independently, so that one that is idle or failing does not block the others.
  */
+
+import { backoffMs } from '@naru/base'
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { brokerError, NaruError } from '../errors.ts'
@@ -233,7 +235,7 @@ export class Fetcher {
       return Math.min(fetchMaxWaitMs, shortWaitMs)
     return maxIdleWaitMs === undefined
       ? fetchMaxWaitMs
-      : Math.min(fetchMaxWaitMs * 2 ** idlePolls, maxIdleWaitMs)
+      : backoffMs({ initialMs: fetchMaxWaitMs, maxMs: maxIdleWaitMs }, idlePolls)
   }
 
   #accept(state: FetchState, result: FetchedPartition): CompletedFetch | undefined {

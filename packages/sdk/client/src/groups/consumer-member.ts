@@ -2,6 +2,7 @@
  * Group membership under the consumer protocol (KIP-848): server-side assignment over heartbeats.
  */
 
+import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
@@ -52,8 +53,7 @@ export class ConsumerMember implements Membership {
   #hasSentFullState = false
   #needsAck = false
   #target: readonly TopicPartition[] | undefined
-  /** Resolves when the target assignment is reconciled. */
-  #reconciliation: Promise<void> = Promise.resolve()
+  readonly #reconciliations = new SerialQueue()
   /** Aborted to send the next heartbeat immediately. */
   #wakeup = new AbortController()
   #failure: { readonly error: unknown } | undefined
@@ -89,7 +89,7 @@ export class ConsumerMember implements Membership {
       if (this.#failure !== undefined) throw this.#failure.error
       if (this.#handler.isStalled) await this.#leaveWhileStalled()
     }
-    await this.#reconciliation
+    await this.#reconciliations.drain()
     await this.#handler.revoke(this.#handler.partitions)
     // A static member always leaves, since its leave epoch preserves the assignment.
     if (this.#options.instanceId !== null || !(await this.#options.willRejoin()))
@@ -119,7 +119,7 @@ export class ConsumerMember implements Membership {
     )
     const error = kafkaErrorByCode(response.errorCode)
     if (isError(error, FENCED_MEMBER_EPOCH) || isError(error, UNKNOWN_MEMBER_ID)) {
-      await this.#reconciliation
+      await this.#reconciliations.drain()
       await this.#handler.lose()
       this.#resetEpoch()
       return 0
@@ -140,17 +140,18 @@ export class ConsumerMember implements Membership {
   /** Reconciles in the background, because revocation waits for in-flight records. */
   #reconcile(target: readonly TopicPartition[]): void {
     this.#target = target
-    this.#reconciliation = this.#reconciliation
-      .then(async () => {
+    void this.#reconciliations.run(async () => {
+      try {
         if (this.#target !== target || this.#isStopped) return
         await this.#handler.revoke(difference(this.#handler.partitions, target))
         await this.#handler.add(difference(target, this.#handler.partitions))
         this.#needsAck = true
-      })
-      .catch((error: unknown) => {
+      } catch (error) {
         this.#failure = { error }
-      })
-      .then(() => this.#wakeup.abort())
+      } finally {
+        this.#wakeup.abort()
+      }
+    })
   }
 
   /** Leaves the group until the slow record is processed. */

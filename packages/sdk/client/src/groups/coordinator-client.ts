@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { isError, kafkaErrors } from '@naru/model'
 import type { Api } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
@@ -30,7 +31,7 @@ export class CoordinatorClient {
   /** Start of the current run of failures. */
   #failingSinceMs: number | undefined
   #failures = 0
-  #lastInOrder: Promise<unknown> = Promise.resolve()
+  readonly #orderedCalls = new SerialQueue()
 
   constructor(cluster: Cluster, groupId: string) {
     this.#cluster = cluster
@@ -78,9 +79,7 @@ export class CoordinatorClient {
 
   /** Retries `attempt`, one call at a time, so that an old commit never replaces a new one. */
   inOrder<T>(attempt: (connection: Connection) => Promise<T>): Promise<T> {
-    const result = this.#lastInOrder.then(() => this.#withRetries(attempt))
-    this.#lastInOrder = result.catch(() => {})
-    return result
+    return this.#orderedCalls.run(() => this.#withRetries(attempt))
   }
 
   /** One attempt, for use within `inOrder`. */

@@ -1,12 +1,12 @@
 /** The classic group protocol (JoinGroup, SyncGroup, Heartbeat) for any protocol type. */
 
+import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { apis, type ResponseOf } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
-import { unlessAborted } from '../unless-aborted.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
 import type { Generation, GroupProtocol } from './group-protocol.ts'
 import { groupDefaults, type Membership } from './membership.ts'

@@ -1,4 +1,6 @@
 /** Tracks the in-flight records and the committed offset of each partition of a group member. */
+
+import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
@@ -13,7 +15,6 @@ import { Condition } from '../consumer/condition.ts'
 import { brokerError, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byPartition, formatPartition, type TopicPartition } from '../partition-views.ts'
-import { unlessAborted } from '../unless-aborted.ts'
 import { isFencedError } from './committed-offsets.ts'
 import type { CoordinatorClient } from './coordinator-client.ts'
 import type { GroupSettings } from './group-member.ts'

@@ -1,4 +1,6 @@
 /** Processes records concurrently, preserving order per partition or key. */
+
+import { KeyedQueue } from '@naru/async'
 import type { StoredRecord } from '@naru/records'
 import type { Cluster } from '../cluster.ts'
 import { rawOf } from '../consumer/reader.ts'
@@ -24,8 +26,7 @@ export class RecordTasks<K, V> {
   readonly #options: ProcessOptions & { readonly concurrency: number; readonly attempts: number }
   readonly #producer: Producer
   readonly #running = new Set<Promise<void>>()
-  /** The most recent task of each ordering key. */
-  readonly #last = new Map<string, Promise<void>>()
+  readonly #byOrderingKey = new KeyedQueue<string>()
   readonly #failing = new AbortController()
 
   constructor(
@@ -54,15 +55,12 @@ export class RecordTasks<K, V> {
 
   /** Schedules a record and resolves when there is capacity for another. Calls `end` on success. */
   async add(record: GroupRecord<K, V>, end: () => void): Promise<void> {
-    const orderingKey = this.#orderingKeyOf(record)
-    const task = (this.#last.get(orderingKey) ?? Promise.resolve()).then(async () => {
+    const task = this.#byOrderingKey.run(this.#orderingKeyOf(record), async () => {
       // After a failure, the remaining records stay uncommitted and are redelivered.
       if (!this.failed.aborted && (await this.#tryProcess(record))) end()
       this.#running.delete(task)
-      if (this.#last.get(orderingKey) === task) this.#last.delete(orderingKey)
     })
     this.#running.add(task)
-    this.#last.set(orderingKey, task)
     while (this.#running.size >= this.#options.concurrency) await Promise.race(this.#running)
   }
 

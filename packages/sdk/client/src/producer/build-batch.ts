@@ -1,5 +1,6 @@
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
+import { SerialQueue } from '@naru/async'
 import {
   type BatchOptions,
   batchHeaderBytes,
@@ -13,7 +14,7 @@ import {
 const gzip = promisify(zlib.gzip)
 const maxInlineBytes = 4 << 10
 /** One batch at a time: the thread pool is process-wide, and disk I/O needs it too. */
-let previous: Promise<unknown> = Promise.resolve()
+const compressions = new SerialQueue()
 
 /**
  * Encodes at least one record as a batch for `writeBatch`. Large gzip batches are compressed
@@ -26,10 +27,6 @@ export async function buildBatch(
   if (options.compression !== 'gzip') return encodeBatch(records, options)
   const plain = encodeBatch(records, { ...options, compression: 'none' })
   if (plain.length <= maxInlineBytes) return recompressBatch(plain, 'gzip')
-  const payload = previous.then(() => gzip(plain.subarray(batchHeaderBytes)))
-  previous = payload.then(
-    () => {},
-    () => {},
-  )
-  return withCompression(readBatchHeader(plain), 'gzip', [await payload])
+  const payload = await compressions.run(() => gzip(plain.subarray(batchHeaderBytes)))
+  return withCompression(readBatchHeader(plain), 'gzip', [payload])
 }

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import type { TopicPartition } from '../partition-views.ts'
@@ -15,7 +16,7 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
   readonly #session: TransactionalSession
   readonly #intake: RecordIntake<K, V>
   readonly #writes = new WaitGroup()
-  #lastOffsets: Promise<void> = Promise.resolve()
+  readonly #offsetSends = new SerialQueue({ stopsOnFailure: true })
   /** Resolves when the latest `commit` or `abort` call has settled. */
   #ending: Promise<unknown> | undefined
   #result: 'committed' | 'aborted' | undefined
@@ -59,11 +60,8 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
         ? { groupId: group, generationId: -1, memberId: '', groupInstanceId: null }
         : group
     const copy = [...offsets]
-    return this.#write(() => {
-      // One at a time, so that a retry cannot overwrite later offsets.
-      this.#lastOffsets = this.#lastOffsets.then(() => this.#session.sendOffsets(copy, member))
-      return this.#lastOffsets
-    })
+    // One at a time, so that a retry cannot overwrite later offsets.
+    return this.#write(() => this.#offsetSends.run(() => this.#session.sendOffsets(copy, member)))
   }
 
   /**

@@ -1,4 +1,5 @@
 import { scheduler } from 'node:timers/promises'
+import { backoffMs } from '@naru/base'
 import { messageOf, SchemaRegistryError } from '../errors.ts'
 
 export interface TransportOptions {
@@ -43,6 +44,7 @@ export class Transport {
   async request<T>(method: string, path: string, body?: object): Promise<T> {
     const { retries = 5, retryBackoffMs = 250 } = this.#options
     const { length } = this.#instances
+    const backoff = { initialMs: retryBackoffMs, maxMs: maxBackoffMs }
     const first = this.#preferred
     for (let attempt = 1; ; attempt++) {
       const index = (first + attempt - 1) % length
@@ -55,7 +57,7 @@ export class Transport {
       }
       if (attempt % length !== 0) continue
       // Unlike a Clock's timers, this one keeps the process alive while no socket is open.
-      await scheduler.wait(Math.min(maxBackoffMs, retryBackoffMs * 2 ** (attempt / length - 1)))
+      await scheduler.wait(backoffMs(backoff, attempt / length - 1))
     }
   }
 

@@ -1,6 +1,7 @@
 import { mkdir, realpath } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { SerialQueue } from '@naru/async'
 import { type Clock, randomId } from '@naru/base'
 import type { Level } from 'level'
 import { StateStoreError } from '../errors.ts'
@@ -79,7 +80,7 @@ export class StateDirectory implements AsyncDisposable {
   readonly #clock: Clock
   readonly #keyspaces: Map<string, Keyspace>
   readonly #unusedSince: Map<string, number>
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #changes = new SerialQueue()
 
   /** Locks the first `<stateDir>/<applicationId>/<n>` that no other instance is using. */
   static async open(config: StreamsConfig): Promise<StateDirectory> {
@@ -118,7 +119,7 @@ export class StateDirectory implements AsyncDisposable {
     origin: string,
     isValid: (bytes: ByteStore, idleMs: number) => boolean,
   ): Promise<ByteStore> {
-    return this.#inOrder(async () => {
+    return this.#changes.run(async () => {
       this.#unusedSince.delete(name)
       const existing = this.peek(name, origin)
       const now = this.#clock.now()
@@ -138,7 +139,7 @@ export class StateDirectory implements AsyncDisposable {
 
   /** Records that the acquired keyspaces are still in use. */
   touch(): Promise<void> {
-    return this.#inOrder(() => {
+    return this.#changes.run(() => {
       for (const [name, keyspace] of this.#keyspaces) {
         if (!this.#unusedSince.has(name)) keyspace.usedAt = this.#clock.now()
       }
@@ -147,7 +148,7 @@ export class StateDirectory implements AsyncDisposable {
   }
 
   deleteUnused(delayMs: number): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#changes.run(async () => {
       for (const [name, since] of this.#unusedSince) {
         if (this.#clock.monotonic() - since < delayMs) continue
         this.#unusedSince.delete(name)
@@ -157,7 +158,7 @@ export class StateDirectory implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#inOrder(() => this.#database.close())
+    await this.#changes.run(() => this.#database.close())
     lockedPaths.delete(this.#database.location)
   }
 
@@ -176,12 +177,6 @@ export class StateDirectory implements AsyncDisposable {
       keyspaces: [...this.#keyspaces],
     }
     return this.#database.put(catalogKey, Buffer.from(JSON.stringify(catalog)), { sync: true })
-  }
-
-  #inOrder<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#lastChange.then(change)
-    this.#lastChange = result.catch(() => {})
-    return result
   }
 }
 

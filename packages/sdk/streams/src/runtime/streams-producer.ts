@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import {
   type Client,
   type ConsumerGroupMetadata,
@@ -29,7 +30,7 @@ export class StreamsProducer implements RecordCollector {
   #collected: OutputRecord[] = []
   #collectedBytes = 0
   #transaction: Transaction | undefined
-  #lastDrain: Promise<void> = Promise.resolve()
+  readonly #drains = new SerialQueue({ stopsOnFailure: true })
   #sends: Promise<void>[] = []
   #failure: unknown
 
@@ -74,8 +75,7 @@ export class StreamsProducer implements RecordCollector {
   }
 
   drain(): Promise<void> {
-    this.#lastDrain = this.#lastDrain.then(() => this.#sendCollected())
-    return this.#lastDrain
+    return this.#drains.run(() => this.#sendCollected())
   }
 
   async barrier(): Promise<void> {

@@ -2,6 +2,8 @@
  * Raises and reports the generations of this broker's directories, and recognizes at startup those
  * that are older copies. See docs/internals/RESTORED-STORAGE.md.
  */
+
+import { SerialQueue } from '@naru/async'
 import {
   type Clock,
   type FileSystem,
@@ -55,7 +57,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   readonly #written = new Set<string>()
   readonly #unreported = new Map<string, bigint>()
   #metadata: Metadata | undefined
-  #raising: Promise<void> = Promise.resolve()
+  readonly #raises = new SerialQueue({ stopsOnFailure: true })
   #pause: Timer | undefined
   #isBusy = false
 
@@ -150,7 +152,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#metadata = undefined
     this.#pause?.cancel()
-    await this.#raising
+    await this.#raises.drain()
   }
 
   #copyReason({ isCopy }: StoredGeneration): string | undefined {
@@ -184,8 +186,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   }
 
   #raise({ image }: Metadata): Promise<void> {
-    this.#raising = this.#raising.then(() => this.#writeFiles(image))
-    return this.#raising
+    return this.#raises.run(() => this.#writeFiles(image))
   }
 
   /**

@@ -1,4 +1,6 @@
 /** Runs the steps that give a node with a replaced disk its vote back; see `nextVoterStep`. */
+
+import { SerialQueue } from '@naru/async'
 import type { Clock, Logger, Timer } from '@naru/base'
 import {
   type Command,
@@ -38,7 +40,7 @@ export interface VoterReplacementOptions {
 export class VoterReplacement {
   readonly #options: VoterReplacementOptions
   /** Serializes the steps and the operator's removals, so that no step undoes a removal. */
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #timer: Timer | undefined
   #isStopped = false
 
@@ -60,7 +62,7 @@ export class VoterReplacement {
     voter: VoterKey,
     change: () => Promise<RejectionReason | undefined>,
   ): Promise<RejectionReason | undefined> {
-    return this.#enqueue(async () => {
+    return this.#queue.run(async () => {
       const { image, node } = this.#options
       const hasVote = this.#voters.some(({ nodeId }) => nodeId === voter.nodeId)
       const isOwed = !hasVote && image.pendingVoters.get(voter.nodeId) === voter.directoryId
@@ -93,7 +95,7 @@ export class VoterReplacement {
   async #run(): Promise<void> {
     let hasAdvanced = false
     try {
-      hasAdvanced = await this.#enqueue(async () => {
+      hasAdvanced = await this.#queue.run(async () => {
         const step = this.#nextStep()
         return step !== undefined && this.#execute(step)
       })
@@ -135,11 +137,5 @@ export class VoterReplacement {
     }
     logger.info('voter-replacement', { step: kind, ...voter })
     return true
-  }
-
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work)
-    this.#queue = result.catch(() => {})
-    return result
   }
 }

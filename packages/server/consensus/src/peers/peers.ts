@@ -2,13 +2,14 @@
  * Links to the other brokers, opened on demand. Delivery is best effort, so requests need
  * deadlines.
  */
-import type {
-  Address,
-  Clock,
-  Logger,
-  MessageNetwork,
-  MessageServer,
-  MessageStream,
+import {
+  type Address,
+  backoffMs,
+  type Clock,
+  type Logger,
+  type MessageNetwork,
+  type MessageServer,
+  type MessageStream,
 } from '@naru/base'
 import type { Frame, PeerHandshake } from './frame.ts'
 import { FrameOutbox } from './frame-outbox.ts'
@@ -38,8 +39,7 @@ export interface PeersEvents {
   undelivered(frame: Frame): void
 }
 
-/** Exponential reconnect backoff. */
-const backoffMs = { initial: 50, max: 500 } as const
+const reconnectBackoff = { initialMs: 50, maxMs: 500 }
 /** Limits on the messages queued while connecting. */
 const pendingLimits = { items: 256, bytes: 8 << 20 } as const
 
@@ -173,7 +173,7 @@ export class Peers implements AsyncDisposable {
     void this.handshake(address).then((outcome) => {
       dialing.isConnecting = false
       if (typeof outcome === 'object' && outcome.nodeId === nodeId) return
-      const delayMs = Math.min(backoffMs.initial * 2 ** dialing.failures++, backoffMs.max)
+      const delayMs = backoffMs(reconnectBackoff, dialing.failures++)
       dialing.nextAttemptMs = clock.monotonic() + delayMs
       this.#drop(dialing)
     })

@@ -2,6 +2,8 @@
  * Takes state machine snapshots, sends them in chunks to lagging replicas, and installs received
  * snapshots. Steps run serially, outside the node's main loop.
  */
+
+import { SerialQueue } from '@naru/async'
 import type { Raft, Ready, ReceivedChunk } from '@naru/raft'
 import type { RaftStorage } from '../storage/raft-storage.ts'
 import type { StateMachine } from './state-machine.ts'
@@ -23,7 +25,7 @@ export interface SnapshotExchangeOptions {
 
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
-  #queue: Promise<void> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #isSnapshotting = false
   #isStopped = false
   #stateBytes: number
@@ -82,7 +84,7 @@ export class SnapshotExchange {
   /** Waits for the current step and skips the queued ones. */
   async stop(): Promise<void> {
     this.#isStopped = true
-    await this.#queue
+    await this.#queue.drain()
   }
 
   async #install(chunk: ReceivedChunk): Promise<void> {
@@ -103,12 +105,14 @@ export class SnapshotExchange {
   }
 
   #enqueue(work: () => Promise<void>): void {
-    this.#queue = this.#queue
-      .then(async () => {
-        if (this.#isStopped) return
+    void this.#queue.run(async () => {
+      if (this.#isStopped) return
+      try {
         await work()
         this.#options.onProgress()
-      })
-      .catch((error: unknown) => this.#options.onError(error))
+      } catch (error) {
+        this.#options.onError(error)
+      }
+    })
   }
 }

@@ -3,6 +3,8 @@
  * between two slots, each with a sequence number and a CRC-32C. A slot also records a flushed log
  * index, to detect a store that has lost its tail.
  */
+
+import { SerialQueue } from '@naru/async'
 import { crc32c, type File, type FileSystem } from '@naru/base'
 import type { HardState } from '@naru/raft'
 
@@ -34,7 +36,7 @@ export class HardStateFile implements AsyncDisposable {
   readonly #file: File
   #sequence: bigint
   #record: HardStateRecord
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writes = new SerialQueue({ stopsOnFailure: true })
 
   private constructor(file: File, decoded: { sequence: bigint; record: HardStateRecord }) {
     this.#file = file
@@ -73,8 +75,7 @@ export class HardStateFile implements AsyncDisposable {
 
   /** Resolves once durable. Concurrent changes are applied in order. */
   write(change: Partial<HardStateRecord>): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#write(change))
-    return this.#writing
+    return this.#writes.run(() => this.#write(change))
   }
 
   /** Never overwrites the slot that holds the current record. */

@@ -3,6 +3,8 @@
  * log. It is best effort: writes are asynchronous, batched and not fsynced, and a disk error leaves
  * a gap.
  */
+
+import { SerialQueue } from '@naru/async'
 import { type Clock, type FileSystem, FileSystemError, type Logger, max } from '@naru/base'
 import type { TimelineEvent } from '@naru/metadata'
 import { defaultTimelineLimits, EventSegments, type TimelineLimits } from './event-segments.ts'
@@ -45,7 +47,7 @@ export class Timeline {
   #version = 0
   #failedMs: number | undefined
   #isScheduled = false
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writes = new SerialQueue({ stopsOnFailure: true })
 
   constructor(options: TimelineOptions) {
     this.#options = options
@@ -123,8 +125,7 @@ export class Timeline {
 
   /** Resolves once all applied events are readable. */
   flush(): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#write())
-    return this.#writing
+    return this.#writes.run(() => this.#write())
   }
 
   /** Incremented whenever there may be more to read. */

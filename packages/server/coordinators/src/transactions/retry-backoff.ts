@@ -1,8 +1,8 @@
-import type { Clock } from '@naru/base'
+import { backoffMs, type Clock } from '@naru/base'
 
 /** Short, because a new leader usually applies its election within milliseconds of this broker. */
-const initialDelayMs = 5
-const maxDelayMs = 250
+const initialMs = 5
+const maxMs = 250
 
 /** Exponential backoff that a metadata change interrupts. */
 export class RetryBackoff {
@@ -21,7 +21,7 @@ export class RetryBackoff {
         this.#sleepers.delete(wake)
         resolve(count)
       }
-      const delayMs = Math.min(maxDelayMs, initialDelayMs * 2 ** failures)
+      const delayMs = backoffMs({ initialMs, maxMs }, failures)
       const timer = this.#clock.setTimer(delayMs, () => wake(failures + 1))
       this.#sleepers.add(wake)
     })

@@ -2,8 +2,9 @@
  * Tracks the batches delivered to a member but not yet processed, per partition in offset order,
  * and the credit they consume.
  */
+
+import { Semaphore } from '@naru/async'
 import { formatPartition, type TopicPartition } from '@naru/client'
-import { ByteWindow } from './byte-window.ts'
 
 interface Delivery {
   /** The offset after the last record. */
@@ -14,12 +15,12 @@ interface Delivery {
 }
 
 export class Deliveries {
-  readonly #credit: ByteWindow
+  readonly #credit: Semaphore
   readonly #byPartition = new Map<string, Delivery[]>()
 
   /** Aborting the signal releases all callers waiting for credit. */
   constructor(creditBytes: number, signal: AbortSignal) {
-    this.#credit = new ByteWindow(creditBytes, signal)
+    this.#credit = new Semaphore(creditBytes, signal)
   }
 
   /** Waits for credit. Returns false, holding no credit, if `isWanted` is false by then. */

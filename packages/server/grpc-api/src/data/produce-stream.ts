@@ -1,5 +1,6 @@
 /** `ProduceStream`: pipelined batches, each acknowledged once it is written. */
 
+import { Semaphore } from '@naru/async'
 import type { Clock, MemoryPool } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
 import { isError, type KafkaError, type Result } from '@naru/model'
@@ -7,7 +8,6 @@ import type { ProducedBatch, ProduceStreamResponse } from '@naru/proto/v1'
 import { toKafkaError } from '../calls/client-error.ts'
 import type { BidiStream, DuplexHandler } from '../calls/duplex-call.ts'
 import { invalidField } from '../calls/rejection.ts'
-import { ByteWindow } from './byte-window.ts'
 import type { ProduceBatch, ProduceStreamRequest } from './codec-types.ts'
 import { validateRecords } from './record-message.ts'
 import { createWriter, type Write, type WriterPorts } from './stream-writer.ts'
@@ -38,7 +38,7 @@ async function writeAll(
   { frames, send, signal }: BidiStream<ProduceStreamRequest, ProduceStreamResponse>,
   { client, clock, memory, windowBytes, fail }: WritePorts,
 ): Promise<KafkaError | undefined> {
-  const window = new ByteWindow(windowBytes, signal)
+  const window = new Semaphore(windowBytes, signal)
   const acknowledge = async (writing: Promise<bigint>, { id }: ProduceBatch, bytes: number) => {
     await send({ produced: { id: String(id), ...(await outcomeOf(writing)) } })
     window.release(bytes)
@@ -53,7 +53,7 @@ async function writeAll(
       : validateFrame(writer, batch)
     if (invalid !== undefined) {
       // Acknowledge the preceding batches first.
-      await window.whenDrained()
+      await window.idle()
       return invalid
     }
     write = writer as Write
@@ -64,7 +64,7 @@ async function writeAll(
     const writing = Promise.try(write, batch).finally(() => lease.release())
     acknowledge(writing, batch, bytes).catch(fail)
   }
-  await window.whenDrained()
+  await window.idle()
   return undefined
 }
 

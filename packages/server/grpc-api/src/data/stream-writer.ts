@@ -1,5 +1,6 @@
 /** Writes the batches of a `ProduceStream` as its start message specifies. */
 
+import { KeyedQueue } from '@naru/async'
 import type { Clock } from '@naru/base'
 import { type Client, formatPartition } from '@naru/client'
 import { batchApi, buildBatch, type ProducerIdentity } from '@naru/client/internal'
@@ -61,23 +62,15 @@ function idempotentWriter(
   { compression, acks }: WriteOptions,
   identity: ProducerIdentity,
 ): Write {
-  const lastWrites = new Map<string, Promise<unknown>>()
+  const writes = new KeyedQueue<string>()
   return (batch) => {
     const { baseSequence } = batch
-    const key = formatPartition(batch)
     const records = withTimestamps(batch.records, clock.now())
-    const written = (lastWrites.get(key) ?? Promise.resolve()).then(async () =>
+    return writes.run(formatPartition(batch), async () =>
       client[batchApi].writeBatch(batch, {
         records: await buildBatch(records, { compression, ...identity, baseSequence }),
         acks,
       }),
     )
-    const completion = written.then(
-      () => {},
-      () => {},
-    )
-    lastWrites.set(key, completion)
-    void completion.then(() => lastWrites.get(key) === completion && lastWrites.delete(key))
-    return written
   }
 }

@@ -1,3 +1,4 @@
+import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { topicPartitionOfDirectory } from '../file-names.ts'
 import {
@@ -5,7 +6,6 @@ import {
   type DirectoryCheckpoint,
   decodeCheckpoint,
 } from '../journal/checkpoint.ts'
-import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
 import { readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
@@ -31,7 +31,7 @@ export async function findMovedLogs(
   const moved: MovedLog[] = []
   for (const { path, names, owns } of directories) {
     const logNames = [...names].filter((name) => topicPartitionOfDirectory(name) !== undefined)
-    await forEachParallel(logNames, 16, async (name) => {
+    await mapConcurrently(logNames, 16, async (name) => {
       const identity = await readIdentity(fileSystem, join(path, name)).catch(ignoreUnreadable)
       if (identity === undefined || (identity.name ?? name) !== name || owns(identity)) return
       const origin = directories.find((other) => other.owns(identity) && !other.names.has(name))

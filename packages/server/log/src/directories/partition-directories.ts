@@ -1,7 +1,8 @@
 /** Decides which entries of a log directory are its logs. Everything else is left untouched. */
+
+import { mapConcurrently } from '@naru/async'
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { identityName, topicPartitionOfDirectory } from '../file-names.ts'
-import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
 import { listLogFiles, readIdentity } from './log-files.ts'
 import type { LogIdentity } from './log-identity.ts'
@@ -59,7 +60,7 @@ export async function listPartitions(
   const entries = await fileSystem.list(path)
   const names = entries.filter((name) => topicPartitionOfDirectory(name) !== undefined)
   const suffixed = entries.filter((name) => isQuarantined(name) || isFuturePath(name))
-  await forEachParallel([...names, ...suffixed], 16, async (name) => {
+  await mapConcurrently([...names, ...suffixed], 16, async (name) => {
     const directory = join(path, name)
     try {
       const identity = await readIdentity(fileSystem, directory)

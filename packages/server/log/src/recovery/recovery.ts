@@ -3,6 +3,8 @@
  * loss, and may be interrupted at any point. The journal is replayed even into segments that look
  * complete, because their data may exist only in the page cache.
  */
+
+import { mapConcurrently } from '@naru/async'
 import { type FileSystem, type Logger, max, min } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '../atomic-file.ts'
 import { finishSwaps } from '../compaction/swap-names.ts'
@@ -23,7 +25,6 @@ import { type ChainStart, type ReplayTarget, replayChain } from '../journal/jour
 import { listJournalFiles } from '../journal/journal-files.ts'
 import { RetainedRounds } from '../journal/retained-rounds.ts'
 import type { OpenFiles } from '../open-files.ts'
-import { forEachParallel } from '../parallel.ts'
 import { join } from '../paths.ts'
 import { LogRecovery, type RecoveredLog } from './log-recovery.ts'
 
@@ -78,11 +79,11 @@ export async function recoverDirectory(options: RecoveryOptions): Promise<Recove
   onRecovering({ ...progress })
   let retained = new RetainedRounds()
   if (kind === 'crash') {
-    await forEachParallel(recoveries, parallelLogs, (log) => log.checkEnd())
+    await mapConcurrently(recoveries, parallelLogs, (log) => log.checkEnd())
     retained = await replayJournal(options, checkpoint as DirectoryCheckpoint, logs)
   }
   const mayDeferFlush = retained.runCount <= maxPreviousRuns
-  await forEachParallel(recoveries, parallelLogs, async (log) => {
+  await mapConcurrently(recoveries, parallelLogs, async (log) => {
     await log.finish(log.isImported(checkpoint) ? 'unknown' : kind, { mayDeferFlush })
     progress.recovered++
     onRecovering({ ...progress })
@@ -116,7 +117,7 @@ async function findLogs(
   if (hasMissingLogs && accessError !== undefined) throw accessError
   if (ignored.length > 0) logger.warn('log-unidentified', { directory: path, ignored })
   const owned = [...partitions]
-  await forEachParallel([...partitions.entries()], parallelLogs, async ([index, log]) => {
+  await mapConcurrently(partitions.entries(), parallelLogs, async ([index, log]) => {
     const fileNames = await finishSwaps(fileSystem, log.path, log.fileNames)
     owned[index] = { ...log, fileNames }
   })
@@ -184,7 +185,7 @@ function replayInto(logs: ReadonlyMap<string, LogRecovery>): ReplayTarget {
       pendingLogs.add(log)
     },
     async write() {
-      await forEachParallel([...pendingLogs], parallelLogs, (log) => log.write())
+      await mapConcurrently(pendingLogs, parallelLogs, (log) => log.write())
       pendingLogs.clear()
     },
   }

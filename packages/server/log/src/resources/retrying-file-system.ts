@@ -1,3 +1,4 @@
+import { Semaphore } from '@naru/async'
 import {
   type Clock,
   type File,
@@ -8,7 +9,6 @@ import {
 } from '@naru/base'
 import { isFuturePath } from '../directories/quarantine.ts'
 import type { DiskReserve } from './disk-reserve.ts'
-import { Semaphore } from './semaphore.ts'
 
 export interface RetryOptions {
   readonly clock: Clock

@@ -4,6 +4,8 @@
  * the controller has responded, both directories hold the same log and neither is written, so a
  * crash may leave either one assigned. See docs/internals/JOURNAL.md.
  */
+
+import { abortable } from '@naru/async'
 import { type Clock, crashOnAssertion, type Logger, sleep } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { type CopyControl, type FutureLog, type LogDirectory, LogDirectoryError } from '@naru/log'
@@ -120,7 +122,7 @@ export class ReplicaMove {
     try {
       const sealed = await replica.directory.whileIdle(replica.log, () => {
         sealing = future.seal(replica.log, control)
-        return untilAborted(sealing, signal)
+        return abortable(sealing, signal)
       })
       signal.throwIfAborted()
       this.#isPromoted = await partitions.promoteFuture(replica, { target, future, sealed })
@@ -167,7 +169,7 @@ export class ReplicaMove {
     const waiter = { granted: resolve }
     throttle.request(waiter)
     try {
-      const granted = await untilAborted(promise, this.#lifetime.signal)
+      const granted = await abortable(promise, this.#lifetime.signal)
       const bytes = Math.min(granted, maxBytes)
       throttle.settle(granted, bytes)
       return bytes
@@ -175,13 +177,4 @@ export class ReplicaMove {
       throttle.cancel(waiter)
     }
   }
-}
-
-function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason)
-    if (signal.aborted) onAbort()
-    signal.addEventListener('abort', onAbort)
-    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))
-  })
 }

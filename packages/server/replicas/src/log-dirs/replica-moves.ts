@@ -1,7 +1,8 @@
 /** Starts, cancels and describes the moves of replicas between log directories (KIP-113). */
+
+import { mapConcurrently, SerialQueue } from '@naru/async'
 import {
   type FutureLog,
-  forEachParallel,
   type LogDirectory,
   LogDirectoryError,
   topicPartitionOfDirectory,
@@ -50,7 +51,7 @@ export class ReplicaMoves {
   /** Directories that were requested for replicas that this broker does not have yet. */
   readonly #preferences = new Map<string, string>()
   #runningCount = 0
-  #tail: Promise<unknown> = Promise.resolve()
+  readonly #changes = new SerialQueue()
   #isStopped = false
 
   constructor(options: ReplicaMovesOptions) {
@@ -62,7 +63,7 @@ export class ReplicaMoves {
    * `uncommitted`: those that it had copied completely.
    */
   async start(uncommitted: readonly RequestedMove[]): Promise<void> {
-    await this.#serialize(async () => {
+    await this.#changes.run(async () => {
       for (const target of this.#options.directories.values()) {
         for (const future of target.recoveredFutures) await this.#resume(target, future)
       }
@@ -76,7 +77,7 @@ export class ReplicaMoves {
     this.#queue.clear()
     const tracked = [...this.#moves.values()]
     for (const { move } of tracked) move.stop()
-    await Promise.all([this.#tail, ...tracked.map(({ done }) => done)])
+    await Promise.all([this.#changes.drain(), ...tracked.map(({ done }) => done)])
   }
 
   /**
@@ -84,9 +85,9 @@ export class ReplicaMoves {
    * directory of a replica cancels its move. A partition must be listed at most once.
    */
   alter(requests: readonly RequestedMove[]): Promise<(KafkaError | undefined)[]> {
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       const errors: (KafkaError | undefined)[] = []
-      await forEachParallel([...requests.entries()], parallelLogs, async ([index, request]) => {
+      await mapConcurrently(requests.entries(), parallelLogs, async ([index, request]) => {
         errors[index] = await this.#alter(request)
       })
       return errors
@@ -221,11 +222,5 @@ export class ReplicaMoves {
         this.#schedule()
       })
     return tracked.done
-  }
-
-  #serialize<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#tail.then(work)
-    this.#tail = done.catch(() => {})
-    return done
   }
 }

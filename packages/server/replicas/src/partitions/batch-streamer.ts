@@ -1,4 +1,5 @@
 import { pipeline } from 'node:stream'
+import { SerialQueue } from '@naru/async'
 import type { MemoryPool, TimeSlicer } from '@naru/base'
 import {
   batchHeaderBytes,
@@ -28,7 +29,7 @@ const chunkBytes = 256 << 10
 export class BatchStreamer {
   readonly #slicer: TimeSlicer
   readonly #memory: MemoryPool
-  #tail: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(slicer: TimeSlicer, memory: MemoryPool) {
     this.#memory = memory
@@ -57,15 +58,10 @@ export class BatchStreamer {
   }
 
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(async () => {
+    return this.#queue.run(async () => {
       using _lease = await this.#memory.acquire('decompression', workingBytes)
       return await task()
     })
-    this.#tail = result.then(
-      () => {},
-      () => {},
-    )
-    return result
   }
 
   async *#chunksOf(batch: Buffer): AsyncGenerator<Buffer> {

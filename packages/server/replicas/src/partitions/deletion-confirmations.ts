@@ -2,6 +2,8 @@
  * Reports completed local deletions to the controller. A deleted topic stays in the metadata until
  * all its brokers have confirmed.
  */
+
+import { Backoff } from '@naru/async'
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isError, type NodeId, type TopicId, topicPartitionKey } from '@naru/model'
@@ -13,9 +15,7 @@ export interface Deletion {
 }
 
 const maxDeletions = 2_000
-/** Exponential retry backoff. */
-const minBackoffMs = 1_000
-const maxBackoffMs = 30_000
+const retryBackoff = { initialMs: 1_000, maxMs: 30_000 }
 
 export interface DeletionConfirmationsOptions {
   readonly nodeId: NodeId
@@ -28,13 +28,14 @@ export class DeletionConfirmations {
   readonly #options: DeletionConfirmationsOptions
   /** Bounded, because entries that the metadata no longer lists are dropped before each request. */
   readonly #pending = new Map<string, Deletion>()
-  #backoffMs = minBackoffMs
+  readonly #backoff: Backoff
   #timer: Timer | undefined
   #isInFlight = false
   #isStopped = false
 
   constructor(options: DeletionConfirmationsOptions) {
     this.#options = options
+    this.#backoff = new Backoff(options.clock, retryBackoff)
   }
 
   add(deletions: readonly Deletion[]): void {
@@ -62,11 +63,11 @@ export class DeletionConfirmations {
   }
 
   async #submit(batch: ReadonlyMap<string, Deletion>): Promise<void> {
-    const { nodeId, metadata, clock, logger } = this.#options
+    const { nodeId, metadata, logger } = this.#options
     const deletions = [...batch.values()]
     const response = await metadata.submit({ type: 'confirmDeletion', nodeId, deletions })
     if (!isError(response)) {
-      this.#backoffMs = minBackoffMs
+      this.#backoff.reset()
       for (const [key, deletion] of batch) {
         // The replica may have been added and removed again meanwhile.
         if (this.#pending.get(key) === deletion) this.#pending.delete(key)
@@ -75,11 +76,10 @@ export class DeletionConfirmations {
     }
     if (this.#isStopped) return
     logger.warn('deletions-unconfirmed', { count: deletions.length, reason: response.message })
-    this.#timer = clock.setTimer(this.#backoffMs, () => {
+    this.#timer = this.#backoff.schedule(() => {
       this.#timer = undefined
       this.#confirm()
     })
-    this.#backoffMs = Math.min(2 * this.#backoffMs, maxBackoffMs)
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Looks up local replicas for requests, and applies metadata changes to them in order. */
 
+import { SerialQueue } from '@naru/async'
 import type { LogDirectory } from '@naru/log'
 import type { MetadataRecord } from '@naru/metadata'
 import { kafkaErrors, type Result, resourceTypes, type TopicId } from '@naru/model'
@@ -19,7 +20,8 @@ const topicsPerTick = 500
 export class Partitions {
   readonly #options: PartitionsOptions
   readonly #replicas: ReplicaSet
-  #tail: Promise<void> = Promise.resolve()
+  /** Serializes changes to the set of local replicas. */
+  readonly #changes = new SerialQueue()
 
   constructor(options: PartitionsOptions) {
     this.#options = options
@@ -104,12 +106,12 @@ export class Partitions {
    * changed topics; their state comes from the image, which may be newer.
    */
   applyRecords(records: readonly MetadataRecord[]): Promise<void> {
-    return this.#serialize(() => this.#applyRecords(records))
+    return this.#changes.run(() => this.#applyRecords(records))
   }
 
   /** Reconciles all topics after a metadata snapshot was installed. */
   applySnapshot(): Promise<void> {
-    return this.#serialize(() => this.#applySnapshot())
+    return this.#changes.run(() => this.#applySnapshot())
   }
 
   async #applyRecords(records: readonly MetadataRecord[]): Promise<void> {
@@ -160,17 +162,17 @@ export class Partitions {
    * directories whose missing-logs flag was cleared; the caller must checkpoint them.
    */
   createMissingReplicas(): Promise<LogDirectory[]> {
-    return this.#serialize(() => this.#replicas.createMissing())
+    return this.#changes.run(() => this.#replicas.createMissing())
   }
 
   /** Quarantines the log of a corrupt replica and creates an empty one to replicate into. */
   recreate(replica: LocalReplica): Promise<void> {
-    return this.#serialize(() => this.#replicas.recreate(replica))
+    return this.#changes.run(() => this.#replicas.recreate(replica))
   }
 
   /** Must follow each registration. See {@link ReplicaSet.settleDirectories}. */
   settleDirectories(): Promise<void> {
-    return this.#serialize(() => this.#replicas.settleDirectories())
+    return this.#changes.run(() => this.#replicas.settleDirectories())
   }
 
   /** Known once the directories are settled. */
@@ -180,22 +182,12 @@ export class Partitions {
 
   /** See {@link ReplicaSet.promoteFuture}. */
   promoteFuture(replica: LocalReplica, copy: CompleteCopy): Promise<boolean> {
-    return this.#serialize(() => this.#replicas.promoteFuture(replica, copy))
+    return this.#changes.run(() => this.#replicas.promoteFuture(replica, copy))
   }
 
   /** See {@link ReplicaSet.resume}. */
   resume(replica: LocalReplica): Promise<void> {
-    return this.#serialize(() => this.#replicas.resume(replica))
-  }
-
-  /** Serializes changes to the set of local replicas. */
-  #serialize<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#tail.then(work)
-    this.#tail = done.then(
-      () => {},
-      () => {},
-    )
-    return done
+    return this.#changes.run(() => this.#replicas.resume(replica))
   }
 
   async #inSlices<T>(topics: Iterable<T>, work: (slice: T[]) => Promise<void>): Promise<void> {

@@ -1,3 +1,4 @@
+import { pLimit } from '@naru/async'
 import type { Clock, Logger } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import type { LocalReplica } from './local-replica.ts'
@@ -10,8 +11,8 @@ const retryBackoffMs = 1_000
 export class ReplicaLoader {
   readonly #clock: Clock
   readonly #logger: Logger
-  readonly #queue = new Set<LocalReplica>()
-  #inFlight = 0
+  readonly #limit = pLimit(maxConcurrentLoads)
+  readonly #waiting = new Set<LocalReplica>()
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock
@@ -19,23 +20,20 @@ export class ReplicaLoader {
   }
 
   add(replica: LocalReplica): void {
-    this.#queue.add(replica)
-    if (this.#inFlight >= maxConcurrentLoads) return
-    this.#inFlight++
-    void this.#drain().finally(() => this.#inFlight--)
+    if (this.#waiting.has(replica)) return
+    this.#waiting.add(replica)
+    void this.#limit(() => this.#load(replica))
   }
 
-  async #drain(): Promise<void> {
-    for (const replica of this.#queue) {
-      this.#queue.delete(replica)
-      try {
-        await replica.open()
-      } catch (error) {
-        if (!(error instanceof LogDirectoryError)) throw error
-        this.#logger.error('partition-offline', { log: replica.log.name, err: error })
-        const isRetriable = error.code === 'LOG_UNREADABLE'
-        if (isRetriable) this.#clock.setTimer(retryBackoffMs, () => this.add(replica))
-      }
+  async #load(replica: LocalReplica): Promise<void> {
+    this.#waiting.delete(replica)
+    try {
+      await replica.open()
+    } catch (error) {
+      if (!(error instanceof LogDirectoryError)) throw error
+      this.#logger.error('partition-offline', { log: replica.log.name, err: error })
+      const isRetriable = error.code === 'LOG_UNREADABLE'
+      if (isRetriable) this.#clock.setTimer(retryBackoffMs, () => this.add(replica))
     }
   }
 }

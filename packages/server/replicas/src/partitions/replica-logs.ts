@@ -1,7 +1,8 @@
 /** Matches the logs on disk with the replicas that the metadata assigns to this broker. */
+
+import { mapConcurrently } from '@naru/async'
 import type { Logger } from '@naru/base'
 import {
-  forEachParallel,
   type Log,
   type LogDirectory,
   LogDirectoryError,
@@ -49,7 +50,7 @@ export async function getOrCreateLog(
 export async function removeUnassignedLogs(local: LocalLogs): Promise<void> {
   const { image, nodeId, directories, logger } = local
   for (const directory of directories.values()) {
-    await forEachParallel([...directory.logs.values()], parallelLogs, async (log) => {
+    await mapConcurrently(directory.logs.values(), parallelLogs, async (log) => {
       const topicId = directory.topicIdOf(log)
       const partition = partitionOf(image, log.name, topicId)
       if (partition?.replicas.includes(nodeId)) return
@@ -71,7 +72,7 @@ export async function removeMisplacedLogs(local: LocalLogs): Promise<Uncommitted
   const { image, nodeId, directories, logger } = local
   const uncommitted: UncommittedMove[] = []
   for (const directory of directories.values()) {
-    await forEachParallel([...directory.logs.values()], parallelLogs, async (log) => {
+    await mapConcurrently(directory.logs.values(), parallelLogs, async (log) => {
       const partition = partitionOf(image, log.name, directory.topicIdOf(log))
       const assigned = directories.get((partition && directoryOf(partition, nodeId)) ?? '')
       // While the assigned directory is offline, this log may be the last copy.

@@ -1,7 +1,7 @@
+import { mapConcurrently } from '@naru/async'
 import type { Logger } from '@naru/base'
 import {
   type FutureLog,
-  forEachParallel,
   type Log,
   type LogDirectory,
   LogDirectoryError,
@@ -220,7 +220,7 @@ export class ReplicaSet {
     this.#topicIds.set(topic.name, topic.topicId)
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
     const truncations = this.#truncationsOf(topic)
-    await forEachParallel(assigned, parallelLogs, async (partition) => {
+    await mapConcurrently(assigned, parallelLogs, async (partition) => {
       const { partition: number } = partition
       if (this.#isSettled && this.#isInWrongDirectory(replicas[number], partition))
         await this.#removeReplica(replicas, number)
@@ -234,7 +234,7 @@ export class ReplicaSet {
     const removed = topic.partitions.filter(({ removedReplicas }) =>
       removedReplicas.includes(nodeId),
     )
-    await forEachParallel(removed, parallelLogs, ({ partition }) =>
+    await mapConcurrently(removed, parallelLogs, ({ partition }) =>
       this.#removeReplica(replicas, partition),
     )
   }
@@ -244,7 +244,7 @@ export class ReplicaSet {
       const config = this.#options.configOf(name)
       return this.#replicasOf(name).map((replica) => ({ replica, config }))
     })
-    await forEachParallel(changes, parallelLogs, async ({ replica, config }) => {
+    await mapConcurrently(changes, parallelLogs, async ({ replica, config }) => {
       replica.config = config
       replica.log.config = config
       await ignoreDirectoryFailure(() => replica.directory.setFlushMode(replica.log, config.flush))
@@ -381,7 +381,7 @@ export class ReplicaSet {
       this.#replicas.delete(name)
       this.#topicIds.delete(name)
     }
-    await forEachParallel(replicas, parallelLogs, async (replica) => {
+    await mapConcurrently(replicas, parallelLogs, async (replica) => {
       const suffix = this.#options.image.deletedTopics.has(replica.topicId) ? 'delete' : 'stray'
       replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
       await this.#deleteLogs(replica, suffix)

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@naru/async'
 import { sleep } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { isError, kafkaErrors } from '@naru/model'
@@ -40,7 +41,7 @@ export class CommandLog {
   readonly #context: SqlContext
   #topic!: CompactedTopic
   #writer!: FencedWriter
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #updates = new SerialQueue()
 
   private constructor(context: SqlContext) {
     this.#context = context
@@ -75,7 +76,7 @@ export class CommandLog {
    */
   update<T>(attempt: (catalog: Catalog) => Promise<T | undefined>): Promise<T> {
     const { clock, random } = this.#context
-    const run = async () => {
+    return this.#updates.run(async () => {
       for (let attempts = 0; attempts < maxAttempts; attempts++) {
         await this.catchUp()
         if (this.corruption !== undefined) throw new HttpError(50303, this.corruption)
@@ -84,10 +85,7 @@ export class CommandLog {
         await sleep(clock, random.uint32() % maxBackoffMs)
       }
       throw new HttpError(50301, `Other servers changed the catalog ${maxAttempts} times in a row`)
-    }
-    const result = this.#queue.then(run)
-    this.#queue = result.catch(() => {})
-    return result
+    })
   }
 
   /** Returns false, and writes nothing, if `basis` is no longer the latest catalog. */

@@ -1,3 +1,4 @@
+import { Backoff } from '@naru/async'
 import { sleep } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import type { KafkaStreams } from '@naru/streams'
@@ -16,8 +17,7 @@ export interface RunningQuery extends CompiledQuery {
   readonly streams: KafkaStreams
 }
 
-const minBackoffMs = 1000
-const maxBackoffMs = 60_000
+const restartBackoff = { initialMs: 1000, maxMs: 60_000 }
 const maxErrors = 10
 const startTimeoutMs = 30_000
 const startPollMs = 20
@@ -94,11 +94,8 @@ export class QueryRunner {
     const { clock, logger } = this.#dependencies.context
     const { signal } = this.#stopping
     await predecessor
-    for (
-      let backoffMs = minBackoffMs;
-      !signal.aborted;
-      backoffMs = Math.min(2 * backoffMs, maxBackoffMs)
-    ) {
+    const backoff = new Backoff(clock, restartBackoff)
+    while (!signal.aborted) {
       const startedAt = clock.monotonic()
       try {
         await this.#runOnce()
@@ -109,8 +106,8 @@ export class QueryRunner {
         if (this.errors.length > maxErrors) this.errors.shift()
       }
       this.running = undefined
-      if (clock.monotonic() - startedAt > maxBackoffMs) backoffMs = minBackoffMs
-      await sleep(clock, backoffMs, signal)
+      if (clock.monotonic() - startedAt > restartBackoff.maxMs) backoff.reset()
+      await backoff.wait(signal)
     }
   }
 
