@@ -1,6 +1,4 @@
 // Two brokers in this process, with an interceptor that records and denies requests.
-
-import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,16 +7,13 @@ import { silentLogger } from '@naru/base'
 import { type Broker, resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
 import { type Client, connect } from '@naru/client'
-import { batchApi, buildBatch } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import {
-  anonymous,
   type InterceptedRequest,
   type Interceptor,
   onTopic,
   type PrincipalBuilder,
 } from '@naru/pipeline'
-import { identityOfKey } from '@naru/records'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { GrpcStub, type ServiceName } from '../support/grpc-stub.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
@@ -188,16 +183,4 @@ it('an idempotency key belongs to its principal and its payload', async () => {
   await expect(produce('alice', changed, 1)).rejects.toMatchObject(reused)
   await expect(produce('alice', { ...request, partition: 1 })).rejects.toMatchObject(reused)
   expect(await produce('alice', request, 1)).toEqual(first)
-})
-
-it('a batch whose sequence derives from the key alone is still deduplicated', async () => {
-  const identity = identityOfKey(createHash('sha256').update('old').digest())
-  const record = { key: null, value: Buffer.from('a'), headers: [], timestamp: BigInt(Date.now()) }
-  const batch = await buildBatch([record], { compression: 'none', ...identity })
-  const offset = await client[batchApi].writeBatch({ topic: 't', partition: 0 }, { records: batch })
-  const retried = await produce(anonymous.replace('User:', ''), {
-    idempotencyKey: 'old',
-    partition: 0,
-  })
-  expect(retried).toMatchObject({ records: [{ offset: String(offset) }] })
 })

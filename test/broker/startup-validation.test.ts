@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { crc32c, silentLogger } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
+import { MetadataRuntime } from '@naru/consensus'
 import { supportedFeatures } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { nodeFileSystem, tcpTransport } from '@naru/platform'
@@ -78,10 +79,16 @@ function mount(name: string) {
   fs.renameSync(pathOf('unmounted'), pathOf(name))
 }
 
-function writeNewerCheckpoint() {
-  const bytes = Buffer.from('NCK9....')
+function writeCheckpoint(version: number) {
+  const bytes = Buffer.from(`NCK${version}....`)
   bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4)), 4)
   writeFileWithParents(pathOf('b/naru-checkpoint'), bytes)
+}
+
+/** Leaves the files that the versions before the manifest wrote. */
+function removeLaterFiles() {
+  for (const name of 'ab')
+    for (const file of ['naru-directories.json', 'naru-generation']) remove(`${name}/${file}`)
 }
 
 beforeAll(async () => {
@@ -108,7 +115,9 @@ it.each<[string, () => void, string, string]>([
   ['another cluster', () => setProperty('b', 'cluster.id', 'x'), 'IDENTITY_MISMATCH', 'cluster x'],
   ['no identity', () => remove('b/meta.properties'), 'IDENTITY_MISMATCH', 'holds data'],
   ['a newer version', () => setProperty('b', 'version', '2'), 'UNSUPPORTED_DIRECTORY', 'newer'],
-  ['a newer checkpoint', writeNewerCheckpoint, 'UNSUPPORTED_DIRECTORY', 'newer'],
+  ['a newer checkpoint', () => writeCheckpoint(9), 'UNSUPPORTED_DIRECTORY', 'newer'],
+  ['an earlier checkpoint', () => writeCheckpoint(1), 'UNSUPPORTED_DIRECTORY', 'before commit'],
+  ['an earlier version', removeLaterFiles, 'UNSUPPORTED_DIRECTORY', 'no naru-directories.json'],
   [
     'Kafka',
     () => writeFileWithParents(pathOf('c/bootstrap.checkpoint')),
@@ -249,8 +258,36 @@ it('fsyncs the parent of each directory that it creates', async () => {
   for (const parent of ['', 'new']) expect(sync).toHaveBeenCalledWith(pathOf(parent))
 })
 
-it('makes commit 7ff3c6d, which reads the first cluster.id, reject the metadata directory', () => {
-  const idsIn = (directory: string) =>
-    read(`${directory}/meta.properties`).match(/^cluster\.id=.*/gm)
-  expect(idsIn('a')).toEqual([expect.stringContaining('too-old'), ...(idsIn('b') ?? [])])
+it('keeps a meta.properties with two cluster ids, as commit 08019ac6 writes it', async () => {
+  const text = read('a/meta.properties').replace('cluster.id=', 'cluster.id=UPGRADED\ncluster.id=')
+  writeFileWithParents(pathOf('a/meta.properties'), text)
+  await withBroker({}, expectAllRecords)
+  expect(read('a/meta.properties')).toBe(text)
+})
+
+it('completes a first startup that crashed before it wrote a manifest', async () => {
+  remove('')
+  const { rename } = nodeFileSystem
+  const crash = vi.spyOn(nodeFileSystem, 'rename').mockImplementation(async (from, to) => {
+    if (to.endsWith('naru-directories.json')) throw new Error('crash')
+    await rename(from, to)
+  })
+  await expect(withBroker({})).rejects.toThrow('crash')
+  crash.mockRestore()
+  await withBroker({})
+})
+
+it('rejects metadata without a naru.version before it opens the logs', async () => {
+  const { open } = MetadataRuntime
+  using _ = vi.spyOn(MetadataRuntime, 'open').mockImplementation(async (options) => {
+    const runtime = await open(options)
+    runtime.image.features.delete('naru.version')
+    return runtime
+  })
+  const checkpoint = read('b/naru-checkpoint')
+  await expect(withBroker({})).rejects.toMatchObject({
+    code: 'UNSUPPORTED_DIRECTORY',
+    message: expect.stringContaining('no naru.version'),
+  })
+  expect(read('b/naru-checkpoint')).toBe(checkpoint)
 })

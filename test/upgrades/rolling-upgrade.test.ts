@@ -1,9 +1,6 @@
 // A rolling upgrade from the oldest supported commit, which is installed from the Git history.
-import { execFile, spawnSync } from 'node:child_process'
-import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { type Client, connect } from '@naru/client'
 import { supportedFeatures } from '@naru/metadata'
@@ -15,28 +12,28 @@ import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
-import { root } from '../support/sources.ts'
+import {
+  hasHistory,
+  type InstalledCommit,
+  installCommit,
+  oldestCommit,
+} from './installed-commit.ts'
 
-const oldestCommit = '08019ac6'
 const oldestLevel = 5
 const latestLevel = supportedFeatures.find(({ name }) => name === 'naru.version')?.max
 const topic = 'orders'
 const partitions = 3
 
-/** False in a source archive or a shallow clone. */
-const hasHistory = spawnSync('git', ['-C', root, 'cat-file', '-e', oldestCommit]).status === 0
-const checkout = mkdtempSync(join(tmpdir(), 'naru-oldest-'))
-const oldest = [join(checkout, 'packages/apps/cli/bin/naru.js'), 'start']
+let installed: InstalledCommit | undefined
+let oldest: readonly string[]
 const current = undefined
 
 beforeAll(async () => {
-  const install =
-    'npm ci --omit=dev --workspace @naru/cli --prefer-offline --no-audit --ignore-scripts'
-  const script = `git -C "$0" archive ${oldestCommit} | tar -x && ${install}`
-  await promisify(execFile)('sh', ['-c', script, root], { cwd: checkout })
-}, 600_000)
+  installed = await installCommit(oldestCommit)
+  oldest = installed.entryPoint
+})
 
-afterAll(() => rmSync(checkout, { recursive: true, force: true }))
+afterAll(() => installed?.[Symbol.dispose]())
 
 async function levelOf({ admin }: Client): Promise<number | undefined> {
   return (await admin.cluster.features()).find(({ feature }) => feature === 'naru.version')?.level

@@ -136,8 +136,8 @@ const table = {
   ],
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',
-    'The directory was written by Apache Kafka or by a newer version',
-    'Use an empty directory, or the program that wrote it',
+    'The directory was written by Apache Kafka, or by a version that is too old or too new',
+    'Upgrade old data through commit 08019ac6, or use an empty directory or the program that wrote it',
   ],
   OVERLAPPING_DIRECTORIES: [
     'NARU-DIR-007',

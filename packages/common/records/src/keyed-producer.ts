@@ -5,15 +5,13 @@ export function isKeyed(producerId: bigint): boolean {
   return producerId >= firstKeyedId
 }
 
-/** `digest`: at least 12 bytes of a cryptographic hash of the key. */
+/** `digest`: at least 8 bytes of a cryptographic hash of the key. */
 export function identityOfKey(digest: Buffer): {
   readonly producerId: bigint
   readonly producerEpoch: number
-  readonly baseSequence: number
 } {
   return {
     producerId: firstKeyedId | (digest.readBigUInt64BE(0) >> 2n),
     producerEpoch: 0,
-    baseSequence: digest.readUInt32BE(8) >>> 1,
   }
 }

@@ -66,7 +66,6 @@ export {
 } from './settings/broker-settings.ts'
 export type { SupportedFeature } from './settings/feature-levels.ts'
 export {
-  directoryGuardLevel,
   encodingLevel,
   initialFeatureRecords,
   isRecoveryEnabled,

@@ -10,7 +10,7 @@ function batch(key: string, { timestamp = 1n, count = 1, baseOffset = 0n } = {})
   const record = { key: null, value: null, headers: [], timestamp }
   const identity = identityOfKey(createHash('sha256').update(key).digest())
   const records = Array.from({ length: count }, () => record)
-  return readBatchHeader(encodeBatch(records, { ...identity, baseOffset }))
+  return readBatchHeader(encodeBatch(records, { ...identity, baseSequence: 7, baseOffset }))
 }
 
 function kindOf(state: ProducerState, key: string): string {

@@ -83,7 +83,7 @@ export function decodeProducerSnapshot(bytes: Buffer): ProducerSnapshot {
   }
   const entries: ProducerEntry[] = []
   for (let i = 0; i < count; i++) entries.push(readEntry(reader))
-  // Snapshots written by Kafka or by older versions have no trailer.
+  // Kafka's snapshots have no trailer, nor do some that commit 08019ac6 took over.
   if (reader.remaining === 0) return { ...emptySnapshot, entries }
   for (const entry of entries) entry.batches.unshift(...readBatches(reader))
   const completed = reader.remaining === 0 ? emptySnapshot : readCompleted(reader)

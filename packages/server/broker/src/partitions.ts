@@ -1,6 +1,6 @@
 /** Creates the local replicas, replication and the coordinators. */
 
-import { type MetadataFollower, type MetadataRuntime, noNetwork } from '@naru/consensus'
+import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
   DeletionConfirmations,
@@ -89,9 +89,7 @@ export async function startPartitions(
   Object.assign(components, created)
   options.testHooks?.onPartitions(partitions)
   replication.serve(partitions)
-  await metadata.follow(
-    withFeatureLevel(partitions, () => storage.applyFeatureLevel(metadata.image)),
-  )
+  await metadata.follow(partitions)
   highWatermarks.start(() => partitions.all())
   for (const { reserve } of directories.values()) {
     reserve?.watch(() => {
@@ -100,21 +98,6 @@ export async function startPartitions(
     })
   }
   return { ...created, topicConfigs, directories, groupConfigs }
-}
-
-/** Applies a new feature level to the directories before the replicas see what follows it. */
-function withFeatureLevel(
-  replicas: MetadataFollower,
-  apply: () => Promise<void>,
-): MetadataFollower {
-  return {
-    initialize: () => apply().then(() => replicas.initialize()),
-    applySnapshot: () => apply().then(() => replicas.applySnapshot()),
-    applyRecords: async (records) => {
-      if (records.some(({ type }) => type === 'feature')) await apply()
-      await replicas.applyRecords(records)
-    },
-  }
 }
 
 async function openHighWatermarks(

@@ -1,7 +1,7 @@
 // A single-node cluster runs the same code as a multi-node quorum, but has no peers to wait for.
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
-import { defaultTiming, supportedFeatures } from '@naru/metadata'
+import { defaultTiming, initialFeatureRecords, supportedFeatures } from '@naru/metadata'
 import { expect, it } from 'vitest'
 import { MetadataRuntime } from './metadata-runtime.ts'
 import { noNetwork } from './peers/no-network.ts'
@@ -38,7 +38,10 @@ function singleNode() {
         },
         liveness: defaultTiming,
         features: supportedFeatures,
-        bootstrapRecords: () => [{ type: 'cluster', clusterId: 'c' }],
+        bootstrapRecords: () => [
+          { type: 'cluster', clusterId: 'c' },
+          ...initialFeatureRecords(supportedFeatures),
+        ],
         network: noNetwork(clock),
         clock,
         random: random.split(),

@@ -4,7 +4,7 @@
  * is safe because a replica may leave the ISR at any time. The broker record is in the last batch,
  * so a fenced broker is never in an ISR.
  */
-import { isError, kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
+import { isError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage } from '../image.ts'
@@ -233,9 +233,4 @@ function stateRecord(broker: BrokerImage): MetadataRecord {
   const { nodeId, brokerEpoch, isFenced, isShuttingDown, offlineDirectories } = broker
   const state = { isFenced, isShuttingDown, offlineDirectories }
   return { type: 'brokerState', nodeId, brokerEpoch, ...state }
-}
-
-/** Whether this is a legacy registration, from a standalone broker without a session file. */
-export function isLegacyRegistration(broker: BrokerImage): boolean {
-  return broker.metadataDirectory === zeroTopicId
 }

@@ -7,12 +7,8 @@ import type { PartitionImage } from '../partition-image.ts'
 import type { Assignment, PartitionChange } from '../partitions/partition-change.ts'
 import { directoryOf } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import {
-  initialFeatureRecords,
-  naruVersion,
-  type SupportedFeature,
-} from '../settings/feature-levels.ts'
-import { isLeaderCandidate, isLegacyRegistration, partitionChanges } from './brokers.ts'
+import { initialFeatureRecords, type SupportedFeature } from '../settings/feature-levels.ts'
+import { isLeaderCandidate, partitionChanges } from './brokers.ts'
 import { cordonedDirectories } from './cordon.ts'
 
 /**
@@ -253,23 +249,15 @@ function trustedShutdownKind(
 ): ShutdownKind {
   if (directory === undefined || stored === undefined) return 'unknown'
   const { directoryId, brokerEpoch, shutdownKind } = directory
-  // Legacy brokers had no session file and only one replica.
-  if (isLegacyRegistration(stored)) return 'process-crash'
   if (brokerEpoch !== stored.brokerEpoch) return 'unknown'
   // After a failed write the page cache cannot be trusted.
   const isSuspect = stored.offlineDirectories.includes(directoryId)
   return isSuspect && shutdownKind !== 'unknown' ? 'os-crash' : shutdownKind
 }
 
-/**
- * The first registration sets the cluster id and feature levels. Legacy metadata gains a
- * `naru.version` level.
- */
+/** The first registration sets the cluster id and feature levels. */
 function bootstrapRecords(image: MetadataImage, request: Registration): MetadataRecord[] {
+  if (image.clusterId !== '') return []
   const { clusterId, features } = request
-  const isNew = image.clusterId === ''
-  const levels = initialFeatureRecords(features).filter(
-    ({ name }) => isNew || (name === naruVersion && !image.features.has(name)),
-  )
-  return isNew ? [{ type: 'cluster', clusterId }, ...levels] : levels
+  return [{ type: 'cluster', clusterId }, ...initialFeatureRecords(features)]
 }

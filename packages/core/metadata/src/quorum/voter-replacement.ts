@@ -17,7 +17,6 @@ import {
   type Result,
   type VoterKey,
 } from '@naru/model'
-import { isLegacyRegistration } from '../brokers/brokers.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import { isActive } from '../partitions/replicas.ts'
@@ -95,6 +94,5 @@ export function decidePendingVoter(
 /** Whether the voter's node has registered with another metadata directory. */
 function isReplaced({ brokers }: MetadataImage, { nodeId, directoryId }: VoterKey): boolean {
   const broker = brokers.get(nodeId)
-  if (broker === undefined || isLegacyRegistration(broker)) return false
-  return broker.metadataDirectory !== directoryId
+  return broker !== undefined && broker.metadataDirectory !== directoryId
 }

@@ -139,7 +139,10 @@ type RecordType = keyof Schemas
 /** The index is the type id on disk: never reorder. */
 const types = Object.keys(schemas) as RecordType[]
 
-/** The minimum `naru.version` level for each version of each record type. */
+/**
+ * The minimum `naru.version` level for each version of each record type. No cluster runs at level
+ * 0, but the log of one that commit 08019ac6 took over may begin with records of that level.
+ */
 const levels: { readonly [T in RecordType]: readonly number[] } = {
   cluster: [0],
   broker: [0, 1],

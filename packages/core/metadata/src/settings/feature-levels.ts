@@ -25,8 +25,6 @@ export const securityLevel = 4
 export const mirrorsLevel = 5
 /** The level at which every broker honors cordons and the reassignment throttle. */
 const scalingLevel = 5
-/** The level from which `meta.properties` stops code that predates the check of feature levels. */
-export const directoryGuardLevel = 5
 /** The `naru.version` level that introduced the formats of disaster recovery. */
 export const recoveryLevel = 6
 const latestLevel = recoveryLevel

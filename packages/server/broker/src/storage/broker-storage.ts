@@ -1,7 +1,7 @@
-import { type FileSystem, FileSystemError, type Logger, type Random, randomId } from '@naru/base'
+import { type FileSystem, type Logger, type Random, randomId } from '@naru/base'
 import { assertHardStateIntact, assertUnlocked, lockDirectory } from '@naru/consensus'
 import { findMovedLogs, makeDurableDirectory, readFileIfPresent, replaceFile } from '@naru/log'
-import { directoryGuardLevel, type MetadataImage, naruVersion } from '@naru/metadata'
+import type { MetadataImage } from '@naru/metadata'
 import type { BrokerConfig } from '../config/config.ts'
 import type { TestHooks } from '../test-hooks.ts'
 import {
@@ -124,7 +124,9 @@ export class BrokerStorage implements AsyncDisposable {
       const id = meta?.directoryId ?? randomId(random)
       await this.attempt(path, async () => {
         if (error) throw error
-        await this.#writeIdentity({ id, path, isMetadataDir }, image)
+        if (meta?.nodeId !== undefined && meta.clusterId !== undefined) return
+        const text = formatMetaProperties(config.nodeId, id, clusterId)
+        await this.#write(path, metaPropertiesName, text)
       })
       if (meta || !this.#failedPaths.has(path)) entries.push({ id, path, isLogDir, isMetadataDir })
     }
@@ -138,18 +140,6 @@ export class BrokerStorage implements AsyncDisposable {
     }
     const usable = entries.filter(({ path, isLogDir }) => isLogDir && !this.#failedPaths.has(path))
     return new Map(usable.map(({ id, path }) => [id, path]))
-  }
-
-  /** Brings `meta.properties` up to the cluster's feature level. The next startup does so too. */
-  async applyFeatureLevel(image: MetadataImage): Promise<void> {
-    const path = this.#metadataPath
-    const { id } = this.#entries.find((entry) => entry.path === path) as ManifestEntry
-    try {
-      await this.#writeIdentity({ id, path, isMetadataDir: true }, image)
-    } catch (error) {
-      if (!(error instanceof FileSystemError)) throw error
-      this.#options.logger.warn('meta-properties-not-updated', { directory: path, err: error })
-    }
   }
 
   /** Lets the next startup do without a closed, empty log directory. It clears the mark. */
@@ -194,15 +184,6 @@ export class BrokerStorage implements AsyncDisposable {
         this.#lockedPaths.add(path)
       })
     }
-  }
-
-  #writeIdentity(
-    { id, path, isMetadataDir }: { id: string; path: string; isMetadataDir: boolean },
-    { clusterId, features }: MetadataImage,
-  ): Promise<void> {
-    const isGuarded = isMetadataDir && (features.get(naruVersion) ?? 0) >= directoryGuardLevel
-    const text = formatMetaProperties(this.#options.config.nodeId, id, { clusterId, isGuarded })
-    return this.#write(path, metaPropertiesName, text)
   }
 
   /** Skips unchanged files, which needs neither an fsync nor free space. */

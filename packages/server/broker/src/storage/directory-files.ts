@@ -7,14 +7,6 @@ export const metadataLogName = '__cluster_metadata'
 /** The version of both files. */
 export const formatVersion = 1
 
-/**
- * Commit 7ff3c6d recovers its logs before it checks any version, which discards their index of
- * aborted transactions. It does compare the first `cluster.id`, and prints it if it differs.
- */
-const oldCodeGuard = `# The first cluster.id stops versions that would corrupt this data. The last one applies.
-cluster.id=UPGRADED--this-version-of-Naru-is-too-old--start-the-newer-one
-`
-
 /** Kafka's `meta.properties`. */
 export interface MetaProperties {
   readonly version: number
@@ -47,7 +39,7 @@ export function parseMetaProperties(text: string): MetaProperties {
   return {
     version: Number(/^version=(\d+)$/m.exec(text)?.[1] ?? formatVersion),
     nodeId: nodeId === undefined ? undefined : Number(nodeId),
-    // As in Java's properties files, the last value wins. See `oldCodeGuard`.
+    // As in Java's properties files, the last value wins. Commit 08019ac6 writes two.
     clusterId: [...text.matchAll(/^cluster\.id=(\S+)$/gm)].at(-1)?.[1],
     directoryId: /^directory\.id=([\w-]{22})$/m.exec(text)?.[1],
   }
@@ -56,10 +48,9 @@ export function parseMetaProperties(text: string): MetaProperties {
 export function formatMetaProperties(
   nodeId: number,
   directoryId: string,
-  { clusterId, isGuarded = false }: { clusterId?: string; isGuarded?: boolean } = {},
+  clusterId?: string,
 ): string {
-  const guard = isGuarded ? oldCodeGuard : ''
-  const cluster = clusterId === undefined ? '' : `${guard}cluster.id=${clusterId}\n`
+  const cluster = clusterId === undefined ? '' : `cluster.id=${clusterId}\n`
   return `version=${formatVersion}\nnode.id=${nodeId}\n${cluster}directory.id=${directoryId}\n`
 }
 

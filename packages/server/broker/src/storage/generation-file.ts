@@ -5,7 +5,7 @@
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'
 
-const fileName = 'naru-generation'
+export const generationName = 'naru-generation'
 
 export interface StoredGeneration {
   /** 0 if the directory has none. */
@@ -19,7 +19,7 @@ export function writeGeneration(
   directory: string,
   generation: bigint,
 ): Promise<void> {
-  return replaceFile(fileSystem, `${directory}/${fileName}`, async (temporary) =>
+  return replaceFile(fileSystem, `${directory}/${generationName}`, async (temporary) =>
     Buffer.from(`${generation} ${await fileSystem.fileId(temporary)}\n`),
   )
 }
@@ -28,7 +28,7 @@ export async function readGeneration(
   fileSystem: FileSystem,
   directory: string,
 ): Promise<StoredGeneration> {
-  const path = `${directory}/${fileName}`
+  const path = `${directory}/${generationName}`
   const content = await readFileIfPresent(fileSystem, path)
   if (content === undefined) return { generation: 0n, isCopy: false }
   const [, generation = 0, fileId] = /^(\d{1,18}) (\S+)\n$/.exec(content.toString()) ?? []

@@ -1,6 +1,6 @@
 /** The read-only first phase of startup: inspects the configured directories. */
 import { type FileSystem, FileSystemError } from '@naru/base'
-import { checkpointName, isNewerCheckpoint, readFileIfPresent } from '@naru/log'
+import { checkpointName, readFileIfPresent, unsupportedCheckpointFormat } from '@naru/log'
 import type { BrokerConfig } from '../config/config.ts'
 import {
   formatVersion,
@@ -12,6 +12,7 @@ import {
   parseManifest,
   parseMetaProperties,
 } from './directory-files.ts'
+import { generationName } from './generation-file.ts'
 
 interface Contents {
   readonly path: string
@@ -22,7 +23,10 @@ interface Contents {
   readonly manifest?: Manifest | undefined
   readonly hasLogs?: boolean
   readonly hasMetadataLog?: boolean
-  readonly isNewerFormat?: boolean
+  /** Set if one of the files has a format that this version cannot read. */
+  readonly unsupportedFormat?: 'earlier' | 'newer' | undefined
+  /** Whether a file, intact or not, shows that a supported version has used the directory. */
+  readonly hasSupportedVersionFile?: boolean
   /** An entry that only Apache Kafka creates. */
   readonly kafkaFile?: string | undefined
 }
@@ -90,6 +94,7 @@ async function readContents(fileSystem: FileSystem, path: string): Promise<Conte
   const kafkaLock =
     (await fileSystem.stat(`${path}/.lock`))?.isDirectory === false ? '.lock' : undefined
   const kafkaMeta = meta?.version === 0 ? metaPropertiesName : undefined
+  const isNewer = Math.max(meta?.version ?? 0, manifest?.version ?? 0) > formatVersion
   return {
     path,
     realPath: await fileSystem.realPath(path),
@@ -99,9 +104,8 @@ async function readContents(fileSystem: FileSystem, path: string): Promise<Conte
     hasMetadataLog: (await list(`${path}/${metadataLogName}`)).some(
       (name) => !metadataSubdirectories.includes(name),
     ),
-    isNewerFormat:
-      Math.max(meta?.version ?? 0, manifest?.version ?? 0) > formatVersion ||
-      (checkpoint !== undefined && isNewerCheckpoint(checkpoint)),
+    unsupportedFormat: isNewer ? 'newer' : checkpoint && unsupportedCheckpointFormat(checkpoint),
+    hasSupportedVersionFile: names.includes(manifestName) || names.includes(generationName),
     kafkaFile: kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta,
   }
 }

@@ -1,6 +1,11 @@
 /** Decides whether a broker may start on its directories. Pure. See docs/guides/STORAGE.md. */
 import type { MetadataImage } from '@naru/metadata'
-import { type ManifestEntry, metadataLogName, metaPropertiesName } from './directory-files.ts'
+import {
+  type ManifestEntry,
+  manifestName,
+  metadataLogName,
+  metaPropertiesName,
+} from './directory-files.ts'
 import type { InspectedDirectory } from './inspection.ts'
 
 /** The directories are not safe to use. `hint` describes the remedy. */
@@ -52,8 +57,9 @@ export function validateDirectories(directories: Directories, expected: Expectat
   const logDirs = directories.filter((dir) => dir.isLogDir)
   if (metadataDir.error) throw metadataDir.error
   if (logDirs.every((dir) => dir.error)) throw logDirs[0]?.error
+  for (const directory of directories) validateFormat(directory)
+  validateUpgraded(directories)
   for (const directory of directories) {
-    validateFormat(directory)
     validateOwner(directory, expected.nodeId)
     for (const other of directories) if (other !== directory) validateDistinct(directory, other)
   }
@@ -70,7 +76,7 @@ export function validateDirectories(directories: Directories, expected: Expectat
 }
 
 function validateFormat(directory: InspectedDirectory): void {
-  const { path, kafkaFile, isNewerFormat, hasLogs, hasMetadataLog } = directory
+  const { path, kafkaFile, unsupportedFormat, hasLogs, hasMetadataLog } = directory
   if (kafkaFile !== undefined && !hasLogs && !hasMetadataLog) {
     throw new DirectoryValidationError(
       'UNSUPPORTED_DIRECTORY',
@@ -78,13 +84,29 @@ function validateFormat(directory: InspectedDirectory): void {
       'Use an empty directory, which needs no formatting, and copy topics over the network',
     )
   }
-  if (isNewerFormat) {
+  if (unsupportedFormat === 'earlier') throw earlierFormat(path, 'its checkpoint has version 1')
+  if (unsupportedFormat === 'newer') {
     throw new DirectoryValidationError(
       'UNSUPPORTED_DIRECTORY',
       `${path} has a newer format than this version supports`,
       'Run the version that last used the directory',
     )
   }
+}
+
+/** Every supported version writes the manifest before it opens the logs of a directory. */
+function validateUpgraded(directories: Directories): void {
+  if (directories.some((dir) => dir.hasSupportedVersionFile)) return
+  const used = directories.find((dir) => dir.hasLogs)
+  if (used !== undefined) throw earlierFormat(used.path, `it has no ${manifestName}`)
+}
+
+export function earlierFormat(path: string, evidence: string): DirectoryValidationError {
+  return new DirectoryValidationError(
+    'UNSUPPORTED_DIRECTORY',
+    `${path} was written by a version before commit 08019ac6, the oldest supported one: ${evidence}`,
+    'Start commit 08019ac6 with the same configuration, wait until the broker is ready, stop it, and then start this version. In a cluster, bring every broker to that commit first. See docs/guides/UPGRADES.md#earlier-versions',
+  )
 }
 
 function validateOwner(directory: InspectedDirectory, nodeId: number): void {

@@ -41,3 +41,11 @@ it('only the voter with the lowest id bootstraps the cluster', async () => {
 it('empty voters leave the controller of a recovered quorum time to contact them', async () => {
   expect(await votersAfterStart(1, 2 * contactIntervalMs)).toEqual([])
 })
+
+it('a node that has replicated only entries before the voter set does not bootstrap', async () => {
+  const storage = new MemoryRaftStorage(new MemoryDisk())
+  const entries = [{ index: 1n, term: 1n, kind: 'noop' }] as const
+  const partial = Object.create(storage, { stored: { value: { ...storage.stored, entries } } })
+  const quorum = { voters: new Map(), bootstrapServers: [] }
+  expect(await maybeBootstrap(partial, { self: '2/d', quorum } as never)).toBe(partial)
+})

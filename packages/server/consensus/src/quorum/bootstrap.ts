@@ -39,11 +39,10 @@ export async function maybeBootstrap(
   options: BootstrapOptions,
 ): Promise<RaftStorage> {
   const { self, openStorage, onBootstrap, logger } = options
-  if (hasVoters(storage)) return storage
-  // A non-empty log without voters was written by an older, single-broker version.
-  const voters = isEmptyLog(storage) ? await initialVoters(options) : [self]
+  if (!isEmptyLog(storage)) return storage
+  const voters = await initialVoters(options)
   if (voters === undefined) return storage
-  if (isEmptyLog(storage)) options.beforeNewCluster?.()
+  options.beforeNewCluster?.()
   logger.info('quorum-bootstrapped', { voters })
   onBootstrap()
   await writeInitialVoters(storage, self, voters)
@@ -53,10 +52,6 @@ export async function maybeBootstrap(
 
 export function isEmptyLog({ stored }: RaftStorage): boolean {
   return stored.snapshot === undefined && stored.entries.length === 0
-}
-
-function hasVoters({ stored }: RaftStorage): boolean {
-  return stored.snapshot !== undefined || stored.entries.some(({ kind }) => kind === 'voters')
 }
 
 /** Undefined if this node must not bootstrap the cluster. */
@@ -90,13 +85,10 @@ async function writeInitialVoters(
   self: ReplicaKey,
   voters: readonly ReplicaKey[],
 ): Promise<void> {
-  const { entries, hardState } = storage.stored
-  const last = entries.at(-1)
-  const term = max(last?.term ?? 1n, 1n)
   await storage.persist({
-    hardState: { term: max(hardState.term, term), vote: self },
+    hardState: { term: max(storage.stored.hardState.term, 1n), vote: self },
     reset: undefined,
-    entries: [{ index: (last?.index ?? 0n) + 1n, term, kind: 'voters', voters }],
+    entries: [{ index: 1n, term: 1n, kind: 'voters', voters }],
   })
 }
 

@@ -1,14 +1,15 @@
 /**
  * Stored format of a log entry: term (8), CRC-32C of the remainder (4), marker (2), kind (1), hash
  * of the previous entry (4), payload. The hash chain detects entries from a divergent history.
- * Values without the marker use the legacy single-broker format: term, CRC, payload.
+ * A value without the marker is term, CRC and payload. Commit 08019ac6 leaves such values in a log
+ * that it takes over from an earlier version.
  */
 import { crc32c, DecodeError } from '@naru/base'
 import type { Entry, ReplicaKey } from '@naru/raft'
 
 const headerBytes = 12
 const chainedBytes = 3 + 4
-/** No legacy payload starts with these bytes, which would be an overlong varint. */
+/** No payload starts with these bytes, which would be an overlong varint. */
 const formatMarker = 0x8000
 const kinds = ['data', 'noop', 'voters'] as const
 

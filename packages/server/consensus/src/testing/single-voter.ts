@@ -1,7 +1,7 @@
 /** Fixture: real metadata runtimes with a single-voter quorum. */
 import { silentLogger } from '@naru/base'
 import { SeededRandom, type SimulatedClock, type SimulatedNetwork } from '@naru/fakes'
-import { defaultTiming, supportedFeatures } from '@naru/metadata'
+import { defaultTiming, initialFeatureRecords, supportedFeatures } from '@naru/metadata'
 import { MetadataRuntime } from '../metadata-runtime.ts'
 import { MemoryDisk, MemoryRaftStorage } from '../storage/memory-raft-storage.ts'
 
@@ -45,7 +45,10 @@ export async function startBroker(
       },
       liveness: defaultTiming,
       features: supportedFeatures,
-      bootstrapRecords: () => [{ type: 'cluster', clusterId: 'c' }],
+      bootstrapRecords: () => [
+        { type: 'cluster', clusterId: 'c' },
+        ...initialFeatureRecords(supportedFeatures),
+      ],
       network: nodeNetwork,
       clock: process,
       random: new SeededRandom(nodeId),

@@ -38,15 +38,11 @@ export class KeyedWrite {
     records: readonly Record[],
     { compression, acks }: WriteOptions,
   ): Promise<bigint> {
-    // Older brokers derive the sequence from the key alone, and may have written the original.
-    for (const fingerprint of [this.#fingerprint, this.#producer.identity.baseSequence]) {
-      const batch = { records, fingerprint, compression, acks }
-      const baseOffset = await this.#producer.write(client, target, batch)
-      if (baseOffset === undefined) continue
-      this.#recentKeys.set(this.#recentId, this.#fingerprint)
-      return baseOffset
-    }
-    throw this.#reuseError()
+    const batch = { records, fingerprint: this.#fingerprint, compression, acks }
+    const baseOffset = await this.#producer.write(client, target, batch)
+    if (baseOffset === undefined) throw this.#reuseError()
+    this.#recentKeys.set(this.#recentId, this.#fingerprint)
+    return baseOffset
   }
 
   #reuseError(): NaruError {

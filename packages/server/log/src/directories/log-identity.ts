@@ -13,7 +13,10 @@ export interface LogIdentity {
   readonly logId: string
   readonly firstOffset: bigint
   readonly flushMode: FlushMode
-  /** The directory name, which distinguishes the log from a copy. Absent in older logs. */
+  /**
+   * The directory name, which distinguishes the log from a copy. Absent in logs that commit
+   * 08019ac6 took over from an earlier version.
+   */
   readonly name?: string | undefined
   /** The journal run that created the log, in hex. Proves ownership until a checkpoint lists it. */
   readonly runId?: string | undefined
@@ -34,7 +37,7 @@ export function encodeIdentity(identity: LogIdentity): Buffer {
 /** Returns undefined if the file is incomplete or corrupt. */
 export function decodeIdentity(bytes: Buffer): LogIdentity | undefined {
   const text = bytes.toString('latin1')
-  // The first format version has no checksum.
+  // A log that commit 08019ac6 took over from an earlier version may have no checksum.
   const crcMatch = /^(.*)naru_crc: ([^\n]*)\n$/s.exec(text)
   if (crcMatch !== null && checksum(crcMatch[1] as string) !== crcMatch[2]) return undefined
   const fields = new Map<string, string>()

@@ -32,7 +32,7 @@ it('round-trips a checkpoint with previous runs', () => {
   expect(decodeCheckpoint(encoded)).toEqual({ ...checkpoint, previousRuns })
 })
 
-it('uses the backward-compatible format when there are no previous runs', () => {
+it('round-trips a checkpoint without previous runs, in the shorter format', () => {
   const encoded = encodeCheckpoint(checkpoint)
   expect(encoded.toString('latin1', 0, 4)).toBe('NCK2')
   expect(decodeCheckpoint(encoded)).toEqual(checkpoint)

@@ -6,11 +6,8 @@ import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
 import type { RoundLocation } from './journal-round.ts'
 
 export const checkpointName = 'naru-checkpoint'
-/**
- * Version 1 predates compaction. Version 2, which older brokers can read, is written unless the
- * checkpoint lists previous runs.
- */
-const magics = { withoutCompaction: 0x4e434b31, plain: 0x4e434b32, withPreviousRuns: 0x4e434b33 }
+/** A checkpoint without previous runs omits their count. */
+const magics = { plain: 0x4e434b32, withPreviousRuns: 0x4e434b33 }
 
 export type FlushMode = 'ack' | 'async' | 'never'
 const flags = { corrupt: 1, resetting: 2 } as const
@@ -108,10 +105,11 @@ function writeLocation(writer: ByteWriter, { lsn, fileNumber, position }: RoundL
   writer.int64(BigInt(position))
 }
 
-/** Whether the checkpoint is intact, but in a format that this version does not know. */
-export function isNewerCheckpoint(bytes: Buffer): boolean {
+/** Undefined unless the checkpoint is intact, but in a format that this version cannot read. */
+export function unsupportedCheckpointFormat(bytes: Buffer): 'earlier' | 'newer' | undefined {
   const magic = verifiedBody(bytes)?.readUInt32BE()
-  return magic !== undefined && !Object.values(magics).includes(magic)
+  if (magic === undefined || Object.values(magics).includes(magic)) return undefined
+  return magic < magics.plain ? 'earlier' : 'newer'
 }
 
 function verifiedBody(bytes: Buffer): Buffer | undefined {
@@ -149,9 +147,7 @@ function readCheckpoint(reader: ByteReader): DirectoryCheckpoint | undefined {
     previousRuns.push({ runId: previousRunId, first: readLocation(reader), endLsn: reader.int64() })
   }
   const logs: LogCheckpoint[] = []
-  for (let remaining = reader.int32(); remaining > 0; remaining--) {
-    logs.push(readLog(reader, magic !== magics.withoutCompaction))
-  }
+  for (let remaining = reader.int32(); remaining > 0; remaining--) logs.push(readLog(reader))
   const isClean = (flagBits & directoryFlags.clean) !== 0
   const hasMissingLogs = (flagBits & directoryFlags.hasMissingLogs) !== 0
   return { previousRuns, runId, first, durableLsn, isClean, hasMissingLogs, logs }
@@ -161,7 +157,7 @@ function readLocation(reader: ByteReader): RoundLocation {
   return { lsn: reader.int64(), fileNumber: reader.int32(), position: Number(reader.int64()) }
 }
 
-function readLog(reader: ByteReader, hasCompaction: boolean): LogCheckpoint {
+function readLog(reader: ByteReader): LogCheckpoint {
   const log = {
     logId: Buffer.from(reader.bytes(16)),
     endOffset: reader.int64(),
@@ -169,8 +165,8 @@ function readLog(reader: ByteReader, hasCompaction: boolean): LogCheckpoint {
     position: reader.int32(),
     coveredLsn: reader.int64(),
     logStartOffset: reader.int64(),
-    cleanOffset: hasCompaction ? reader.int64() : 0n,
-    compactedOffset: hasCompaction ? reader.int64() : 0n,
+    cleanOffset: reader.int64(),
+    compactedOffset: reader.int64(),
     flushMode: flushModes[reader.int8()] ?? 'ack',
   }
   const flagBits = reader.int8()
