@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { type CommandResult, naru, startNaru } from '../support/naru.ts'
-import { freePort } from '../support/ports.ts'
+import { reservePort } from '../support/reserved-ports.ts'
 import { root } from '../support/sources.ts'
 
 const script = `${root}/packages/tools/bench/src/main.ts`
@@ -197,7 +197,7 @@ it(
       code: 1,
       stderr: expect.stringContaining('(MESSAGE_TOO_LARGE, 10)'),
     })
-    const unreachable = await bench('e2e', '-b', `127.0.0.1:${await freePort()}`)
+    const unreachable = await bench('e2e', '-b', `127.0.0.1:${await reservePort()}`)
     expect(unreachable).toMatchObject({ code: 3, stderr: expect.stringContaining('refused') })
   },
   maxRunMs,

@@ -6,7 +6,10 @@ import { describeConfigs } from '../support/requests.ts'
 import { WireClient } from '../support/wire-client.ts'
 
 it('DescribeConfigs reports the bound ports', async () => {
-  await using broker = await BrokerProcess.start(['naru.grpc.listeners=127.0.0.1:0'])
+  await using broker = await BrokerProcess.start([
+    'listeners=PLAINTEXT://127.0.0.1:0',
+    'naru.grpc.listeners=127.0.0.1:0',
+  ])
   const line = broker.log.split('\n').find((entry) => entry.includes('"event":"broker-ready"'))
   const ready: { grpc: { port: number } } = JSON.parse(line ?? '{}')
   const keys = ['listeners', 'naru.grpc.listeners', 'naru.grpc.advertised.listeners']

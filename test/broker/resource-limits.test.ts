@@ -9,8 +9,8 @@ import { type Api, apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
-import { freePort } from '../support/ports.ts'
 import * as requests from '../support/requests.ts'
+import { reservePort } from '../support/reserved-ports.ts'
 import { SmallDisk } from '../support/small-disk.ts'
 import { WireClient } from '../support/wire-client.ts'
 
@@ -69,7 +69,7 @@ function untilOffsetCommits(broker: BrokerProcess, name: string) {
 }
 
 it('serves clients, peers and probes while idle sockets flood every listener', async () => {
-  const [grpc, http, peer] = [await freePort(), await freePort(), await freePort()]
+  const [grpc, http, peer] = [await reservePort(), await reservePort(), await reservePort()]
   await using broker = await BrokerProcess.start(
     [
       `naru.grpc.listeners=127.0.0.1:${grpc}`,
@@ -171,7 +171,7 @@ it('max.connections can be lowered at runtime, but not to 0', async () => {
 })
 
 it('serves new clients and probes while stalled and keep-alive sockets fill the pools', async () => {
-  const http = await freePort()
+  const http = await reservePort()
   await using broker = await BrokerProcess.start([`naru.http.listeners=127.0.0.1:${http}`], {
     maxDescriptors: 256,
   })

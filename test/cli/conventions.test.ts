@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { BrokerProcess } from '../support/broker-process.ts'
 import { isInstalled } from '../support/installed.ts'
 import { type CommandResult, naru, startNaru, startNaruOnTerminal } from '../support/naru.ts'
-import { freePort } from '../support/ports.ts'
+import { reservePort } from '../support/reserved-ports.ts'
 
 /** Prefix of ANSI color sequences. */
 const ansiPrefix = '\x1b['
@@ -456,7 +456,7 @@ describe('start', () => {
   })
   it('accepts a Kafka combined-mode server.properties', async () => {
     const file = join(broker.directory, 'kafka.properties')
-    const controller = `127.0.0.1:${await freePort()}`
+    const controller = `127.0.0.1:${await reservePort()}`
     const lines = [
       'process.roles=broker,controller',
       'node.id=1',

@@ -1,11 +1,12 @@
 // The three brokers of docker-compose.yml: access from the host and the container network,
 // failover, and persistence across `down` and `up`.
+
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
+import { isListening } from '@naru/launcher'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { commandsOf, runCommands } from '../support/guide-examples.ts'
 import { isInstalled } from '../support/installed.ts'
-import { isFree } from '../support/reserved-ports.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { SteadySender } from '../support/steady-sender.ts'
@@ -47,7 +48,7 @@ async function skipReason(): Promise<string | undefined> {
   if (!dockerSucceeds('info')) return 'the Docker engine is not running'
   if (!dockerSucceeds('compose', 'version')) return 'docker compose is not installed'
   if (!isInstalled('kcat')) return 'kcat is not installed'
-  return (await isFree(9092)) ? undefined : 'port 9092 is in use'
+  return (await isListening(9092)) ? 'port 9092 is in use' : undefined
 }
 
 const reason = await skipReason()

@@ -3,9 +3,11 @@
  * environment and volumes. Each pod's DNS name and wildcard address become one loopback address,
  * and each mount path becomes a temporary directory.
  */
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { executable } from '../support/naru.ts'
 import { run } from '../support/run.ts'
 import { ServerProcess } from '../support/server-process.ts'
 import { root } from '../support/sources.ts'
@@ -101,7 +103,7 @@ export class PodProcesses implements AsyncDisposable {
     }
     const [container] = pod.spec.containers
     const { args, env } = await this.#prepare(pod, container)
-    const server = new ServerProcess(args, [join(root, 'packages/apps/cli/bin/naru.js')], env)
+    const server = new ServerProcess(args, { program: [executable], env })
     this.#processes.push(server)
     await server.ready
     const { scheme, port, path } = container.readinessProbe.httpGet

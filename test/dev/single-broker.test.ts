@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { servicePort } from '@naru/launcher'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { naru, startNaru } from '../support/naru.ts'
-import { freePort, occupyPort } from '../support/ports.ts'
+import { occupyPort, reservePort } from '../support/reserved-ports.ts'
 
 let directory: string
 
@@ -28,7 +28,7 @@ function fileOf(nodeId: number): string {
 }
 
 it('prints example commands and preserves the port and data across restarts', async () => {
-  const port = await freePort()
+  const port = await reservePort()
   const dev = async (...flags: string[]) => {
     const { child, exited, until } = start('--no-json', ...flags)
     await until('Press Ctrl-C to stop')
@@ -50,7 +50,7 @@ it('prints example commands and preserves the port and data across restarts', as
 })
 
 it('serves the console on another port if its own is in use', async () => {
-  const port = await freePort()
+  const port = await reservePort()
   // If this fails, the port is in use already.
   await using _other = net
     .createServer()
@@ -68,7 +68,7 @@ it('serves the console on another port if its own is in use', async () => {
 })
 
 it('does not overwrite an existing config file', async () => {
-  const port = await freePort()
+  const port = await reservePort()
   const dev = async () => {
     const { child, exited, until } = start('--port', String(port))
     await until('cluster-ready')
@@ -85,7 +85,7 @@ it('does not overwrite an existing config file', async () => {
 })
 
 it('prints one JSON line per event without a terminal', async () => {
-  const port = await freePort()
+  const port = await reservePort()
   const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')
   child.kill('SIGINT')
@@ -106,7 +106,7 @@ it('prints one JSON line per event without a terminal', async () => {
 })
 
 it('exits with 0 when interrupted during startup', async () => {
-  const { child, exited, until } = start('--port', String(await freePort()), '--no-json')
+  const { child, exited, until } = start('--port', String(await reservePort()), '--no-json')
   await until('data in')
   child.kill('SIGINT')
   const { code, stdout, stderr } = await exited
@@ -136,7 +136,7 @@ it('fails early if the port is in use', async () => {
 })
 
 it('reports the exit of its only broker and exits', async () => {
-  const { exited, until, output } = start('--port', String(await freePort()))
+  const { exited, until, output } = start('--port', String(await reservePort()))
   await until('cluster-ready')
   process.kill(JSON.parse(output.stdout.split('\n')[0] as string).pid, 'SIGKILL')
   const { code, stdout, stderr } = await exited
@@ -146,7 +146,7 @@ it('reports the exit of its only broker and exits', async () => {
 })
 
 it('stops the broker when the launcher is killed', async () => {
-  const port = await freePort()
+  const port = await reservePort()
   const { child, exited, until } = start('--port', String(port))
   await until('cluster-ready')
   child.kill('SIGKILL')

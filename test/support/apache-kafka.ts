@@ -1,4 +1,5 @@
 /** Apache Kafka in KRaft mode with a dynamic quorum: the reference for compatibility tests. */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -6,6 +7,7 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { libraries } from './java-tools.ts'
+import { reservePort } from './reserved-ports.ts'
 import { run } from './run.ts'
 
 const startupTimeoutMs = 60_000
@@ -43,13 +45,13 @@ export class ApacheKafka implements AsyncDisposable {
   /** Starts a single-node cluster in combined mode. */
   static async start(settings: readonly string[] = []): Promise<ApacheKafka> {
     const id = await run('java', [...classpath, 'kafka.tools.StorageTool', 'random-uuid'])
-    const controllerPort = await freePort()
+    const controllerPort = await reservePort()
     return ApacheKafka.#run({
       nodeId: 1,
       clusterId: id.trim(),
       controllers: `127.0.0.1:${controllerPort}`,
       membership: '--standalone',
-      port: await freePort(),
+      port: await reservePort(),
       controllerPort,
       settings,
     })
@@ -58,7 +60,7 @@ export class ApacheKafka implements AsyncDisposable {
   /** Adds a node whose controller joins the quorum as an observer. */
   async join(nodeId: number): Promise<ApacheKafka> {
     const membership = '--no-initial-controllers'
-    const [port, controllerPort] = [await freePort(), await freePort()]
+    const [port, controllerPort] = [await reservePort(), await reservePort()]
     return ApacheKafka.#run({ ...this.#node, nodeId, membership, port, controllerPort })
   }
 
@@ -105,16 +107,6 @@ function propertiesOf(
     'offsets.topic.replication.factor=1',
     ...settings,
   ]
-}
-
-async function freePort(): Promise<number> {
-  const server = net.createServer()
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as net.AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
 }
 
 async function waitForPort(port: number): Promise<void> {

@@ -1,55 +1,56 @@
-/** A single broker subprocess on a free port, with its data in a temporary directory. */
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
+/** A single broker subprocess on a leased port, with its data in a temporary directory. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { root } from './sources.ts'
+import { leasePorts, type PortLease } from '@naru/launcher'
+import { startupTimeoutMs, testSettings } from './cluster-broker.ts'
+import { within } from './eventually.ts'
+import { type Readiness, type ServerOptions, ServerProcess } from './server-process.ts'
 
-const entryPoint = join(root, 'packages/apps/cli/bin/naru.js')
-const startupTimeoutMs = 30_000
+type BrokerOptions = Pick<ServerOptions, 'maxDescriptors'>
 
 export class BrokerProcess implements AsyncDisposable {
-  readonly directory: string
-  #child: ChildProcess | undefined
-  #port = 0
-  #grpcPort = 0
-  #log = ''
-  readonly #maxDescriptors: number | undefined
+  readonly directory = mkdtempSync(join(tmpdir(), 'naru-test-'))
+  readonly #lease: PortLease
   readonly #settings: readonly string[]
-  /** The time from spawn until the broker was ready, in milliseconds. */
-  startMs = 0
+  readonly #options: BrokerOptions
+  #process: ServerProcess | undefined
+  #readiness: Readiness | undefined
+  #isExitExpected = false
 
-  private constructor(settings: readonly string[], maxDescriptors: number | undefined) {
-    this.#maxDescriptors = maxDescriptors
-    this.directory = mkdtempSync(join(tmpdir(), 'naru-test-'))
+  private constructor(lease: PortLease, settings: readonly string[], options: BrokerOptions) {
+    this.#lease = lease
     this.#settings = settings
+    this.#options = options
   }
 
+  /** `settings` are `key=value`. */
   static async start(
     settings: readonly string[] = [],
-    { maxDescriptors }: { maxDescriptors?: number } = {},
+    options: BrokerOptions = {},
   ): Promise<BrokerProcess> {
-    const broker = new BrokerProcess(settings, maxDescriptors)
+    await using onFailure = new AsyncDisposableStack()
+    const broker = onFailure.use(new BrokerProcess(await leasePorts(1), settings, options))
     await broker.restart()
+    onFailure.move()
     return broker
   }
 
   get bootstrap(): string {
-    return `127.0.0.1:${this.#port}`
+    return `127.0.0.1:${this.port}`
   }
 
   /** Valid only if `naru.grpc.listeners` is set. */
   get grpcAddress(): string {
-    return `127.0.0.1:${this.#grpcPort}`
+    return `127.0.0.1:${this.#readiness?.grpc?.port ?? 0}`
   }
 
   get port(): number {
-    return this.#port
+    return this.#readiness?.listeners[0]?.port ?? 0
   }
 
   get pid(): number {
-    return this.#child?.pid ?? 0
+    return this.#process?.pid ?? 0
   }
 
   get dataDirectory(): string {
@@ -58,88 +59,43 @@ export class BrokerProcess implements AsyncDisposable {
 
   /** The log output of the current process. */
   get log(): string {
-    return this.#log
+    return this.#process?.log ?? ''
   }
 
   /** Starts the process, reusing the previous data directory and port. */
   async restart(): Promise<void> {
     const settings = [
       `log.dirs=${this.dataDirectory}`,
-      `listeners=PLAINTEXT://127.0.0.1:${this.#port}`,
-      'naru.log.format=json',
+      `listeners=PLAINTEXT://127.0.0.1:${this.#lease.basePort}`,
+      ...Object.entries(testSettings).map((entry) => entry.join('=')),
       ...this.#settings,
     ]
     const flags = settings.flatMap((setting) => ['--set', setting])
-    const startedAt = performance.now()
-    const limit = this.#maxDescriptors === undefined ? '' : `ulimit -n ${this.#maxDescriptors};`
-    const child = spawn(
-      'sh',
-      ['-c', `${limit} exec "$@"`, 'sh', process.execPath, entryPoint, 'start', ...flags],
-      {
-        stdio: ['ignore', 'pipe', 'pipe'],
-        env: { ...process.env, NODE_ENV: 'production' },
-      },
-    )
-    this.#child = child
-    child.once('close', (code, signal) => this.#onExit(child, code ?? signal))
-    await this.#waitUntilReady(child)
-    this.startMs = performance.now() - startedAt
-  }
-
-  #waitUntilReady(child: ChildProcess): Promise<void> {
-    let text = ''
-    return new Promise((resolve, reject) => {
-      const fail = (reason: string) => reject(new Error(`Broker ${reason}:\n${text}`))
-      const timer = setTimeout(
-        () => fail(`did not start in ${startupTimeoutMs} ms`),
-        startupTimeoutMs,
-      )
-      child.once('close', (code) => fail(`exited with code ${code}`))
-      const onData = (chunk: Buffer) => {
-        text += chunk.toString('utf8')
-        this.#log = text
-        const line = text.split('\n').find((entry) => entry.includes('"event":"broker-ready"'))
-        if (line === undefined) return
-        clearTimeout(timer)
-        const { listeners, grpc } = JSON.parse(line)
-        this.#port = listeners[0].port
-        this.#grpcPort = grpc?.port ?? 0
-        resolve()
-      }
-      child.stdout?.on('data', onData)
-      child.stderr?.on('data', onData)
+    const process = new ServerProcess(flags, this.#options)
+    this.#process = process
+    this.#isExitExpected = false
+    this.#readiness = await within(startupTimeoutMs, 'the broker is ready', process.ready)
+    // A test would see an unexpected exit only as a missing response.
+    void process.exited.then((code) => {
+      if (!this.#isExitExpected) console.error(`Broker exited with ${code}:\n${process.tail}`)
     })
-  }
-
-  /** Prints the log after an unexpected exit, which a test would see only as a missing response. */
-  #onExit(child: ChildProcess, status: number | string | null): void {
-    if (child.killed) return
-    console.error(
-      `Broker process ${child.pid} exited unexpectedly with ${status}:\n${this.#log.slice(-4_000)}`,
-    )
   }
 
   /** Kills the process with SIGKILL. */
   async kill(): Promise<void> {
-    await this.#terminate('SIGKILL')
+    await this.stop('SIGKILL')
   }
 
-  /** Shuts down gracefully and returns the exit code. */
-  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
-    return this.#terminate(signal)
-  }
-
-  async #terminate(signal: NodeJS.Signals): Promise<number | null> {
-    const child = this.#child
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return null
-    const exited = once(child, 'exit')
-    child.kill(signal)
-    const [code] = await exited
-    return code as number | null
+  /** Shuts down gracefully and returns the exit code, or null if the process is not running. */
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
+    if (!this.#process?.isRunning) return null
+    this.#isExitExpected = true
+    return this.#process.terminate(signal)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#terminate('SIGKILL')
+    await this.kill()
+    this.#lease[Symbol.dispose]()
     rmSync(this.directory, { recursive: true, force: true })
   }
 }

@@ -1,31 +1,41 @@
 /** One broker of a test cluster: its configuration, directory and restartable process. */
+
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { Ports } from '@naru/launcher'
 import type { Api } from '@naru/protocol'
 import { within } from './eventually.ts'
 import { type Readiness, ServerProcess } from './server-process.ts'
 import { type NoResponse, WireClient } from './wire-client.ts'
 
 /** Includes the time for elections. */
-const startupTimeoutMs = 120_000
+export const startupTimeoutMs = 120_000
 const shutdownTimeoutMs = 30_000
 const requestTimeoutMs = 5_000
+
+/** The defaults of every broker in a test. */
+export const testSettings = {
+  'naru.log.format': 'json',
+  // Kafka's default makes every new group and service wait 3 s.
+  'group.initial.rebalance.delay.ms': '0',
+}
 
 export interface BrokerLocation {
   readonly id: number
   readonly directory: string
-  readonly kafkaPort: number
-  /** The port of the inter-broker listener. */
-  readonly internalPort: number
+  readonly ports: Ports
 }
 
 export class ClusterBroker implements AsyncDisposable {
   readonly id: number
   readonly directory: string
   readonly kafkaPort: number
+  /** The port of the inter-broker listener. */
   readonly internalPort: number
+  /** Reserved, but unused until `naru.grpc.listeners` is set. */
+  readonly grpcPort: number
   /** The contents of server.properties. Changes take effect at the next startup. */
   readonly settings: Map<string, string>
   /** An alternative entry point and its arguments, used from the next startup. */
@@ -36,15 +46,16 @@ export class ClusterBroker implements AsyncDisposable {
   constructor(location: BrokerLocation, settings: Readonly<Record<string, string>>) {
     this.id = location.id
     this.directory = location.directory
-    this.kafkaPort = location.kafkaPort
-    this.internalPort = location.internalPort
+    this.kafkaPort = location.ports.kafka
+    this.internalPort = location.ports.internal
+    this.grpcPort = location.ports.grpc
     this.settings = new Map(
       Object.entries({
         'node.id': String(location.id),
         'log.dirs': this.dataDirectory,
-        listeners: `PLAINTEXT://127.0.0.1:${location.kafkaPort}`,
-        'naru.internal.listeners': `127.0.0.1:${location.internalPort}`,
-        'naru.log.format': 'json',
+        listeners: `PLAINTEXT://127.0.0.1:${this.kafkaPort}`,
+        'naru.internal.listeners': `127.0.0.1:${this.internalPort}`,
+        ...testSettings,
         ...settings,
       }),
     )
@@ -104,7 +115,7 @@ export class ClusterBroker implements AsyncDisposable {
     mkdirSync(this.directory, { recursive: true })
     const file = join(this.directory, 'server.properties')
     writeFileSync(file, [...this.settings].map(([key, value]) => `${key}=${value}\n`).join(''))
-    const incarnation = new ServerProcess(['-c', file], this.entryPoint)
+    const incarnation = new ServerProcess(['-c', file], { program: this.entryPoint })
     this.#incarnations.push(incarnation)
     return incarnation
   }

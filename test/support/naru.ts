@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { root } from './sources.ts'
 
-const entryPoint = join(root, 'packages/apps/cli/bin/naru.js')
+export const executable = join(root, 'packages/apps/cli/bin/naru.js')
 const defaultTimeoutMs = 30_000
 
 export interface CommandResult {
@@ -33,7 +33,7 @@ export function naru(args: readonly string[], options: NaruOptions = {}): Promis
 
 /** Starts a long-running or interactive command. */
 export function startNaru(args: readonly string[], options: NaruOptions = {}) {
-  const { env = {}, node = [], script = entryPoint, timeoutMs } = options
+  const { env = {}, node = [], script = executable, timeoutMs } = options
   const child = spawn(process.execPath, [...node, script, ...args], {
     env: { ...cleanEnvironment(), ...env },
   })
@@ -45,7 +45,7 @@ export function startNaruOnTerminal(
   args: readonly string[],
   { env = {}, timeoutMs }: NaruOptions = {},
 ) {
-  const quotedArgs = [process.execPath, entryPoint, ...args].map((word) => `'${word}'`)
+  const quotedArgs = [process.execPath, executable, ...args].map((word) => `'${word}'`)
   // Use exec: dash, the default when SHELL is unset, would remain the parent and die on Ctrl-C.
   const child = spawn('script', ['-qec', `exec ${quotedArgs.join(' ')}`, '/dev/null'], {
     env: { ...cleanEnvironment(), TERM: 'xterm-256color', ...env },

@@ -1,38 +1,22 @@
 import { once } from 'node:events'
 import net from 'node:net'
+import { leasePorts } from '@naru/launcher'
 
 /**
- * Below the ephemeral port range and above the range of `leasePorts`. Each vitest worker has
- * its own subrange, so no other test takes a port while its broker is down.
+ * Returns a free port that neither the kernel nor another test will take until this process exits.
+ * The other ports of a single `naru dev` broker are reserved with it.
  */
-const basePort = 20_000
-const portsPerWorker = 750
-const maxWorkers = 16
-const workerBasePort =
-  basePort + portsPerWorker * (Number(process.env['VITEST_POOL_ID'] ?? 0) % maxWorkers)
-const reserved = new Set<number>()
-
-/** Returns free ports that the kernel will not assign to other sockets. */
-export async function reservePorts(count: number): Promise<number[]> {
-  const ports: number[] = []
-  while (ports.length < count) {
-    const port = workerBasePort + Math.floor(Math.random() * portsPerWorker)
-    if (reserved.has(port) || !(await isFree(port))) continue
-    reserved.add(port)
-    ports.push(port)
-  }
-  return ports
+export async function reservePort(): Promise<number> {
+  return (await leasePorts(1)).basePort
 }
 
-/** Whether the port can currently be bound on the loopback interface. */
-export async function isFree(port: number): Promise<boolean> {
-  const server = net.createServer().listen(port, '127.0.0.1')
-  try {
-    await once(server, 'listening')
-  } catch {
-    return false
-  }
-  server.close()
-  await once(server, 'close')
-  return true
+export function reservePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, reservePort))
+}
+
+/** Occupies a free port with a listening server. */
+export async function occupyPort(): Promise<net.Server & { readonly port: number }> {
+  const server = net.createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  return Object.assign(server, { port: (server.address() as net.AddressInfo).port })
 }

@@ -1,71 +1,75 @@
-/** One incarnation of a broker or service process, from spawn to exit. */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { join } from 'node:path'
+/** One incarnation of a broker or service: the launcher's process, plus a log that tests query. */
+import { execFileSync } from 'node:child_process'
+import {
+  describeExit,
+  ForkedServer,
+  isolatedEnv,
+  type ProcessExit,
+  type ReadyBroker,
+} from '@naru/launcher'
 import { throughputFlags } from '@naru/runtime/v8-flags'
 import { eventually } from './eventually.ts'
-import { root } from './sources.ts'
+import { executable } from './naru.ts'
 
-/** `naru start` */
-const defaultEntryPoint = [join(root, 'packages/apps/cli/bin/naru.js'), 'start']
 const maxLines = 50_000
 const tailLines = 60
 
-export interface Readiness {
-  readonly nodeId: number
-  readonly clusterId: string
-  readonly listeners: readonly { readonly port: number }[]
-  /** The time from spawn until the broker was ready. */
-  readonly startMs: number
-}
+/** A broker reports the fields of `ReadyBroker`, and a service its `url`. */
+export type Readiness = ReadyBroker & { readonly url?: string }
 
 export type LogLine = { readonly event?: string; readonly [field: string]: unknown }
 
+export interface ServerOptions {
+  /** A script and its first arguments. Defaults to `naru start`. */
+  readonly program?: readonly string[] | undefined
+  /** Flags for Node. Defaults to those of a broker. */
+  readonly execArgv?: readonly string[]
+  readonly env?: NodeJS.ProcessEnv
+  readonly maxDescriptors?: number | undefined
+}
+
+/** A server exits when its IPC channel closes. A suspended one cannot, so it is killed. */
+const running = new Set<ForkedServer<unknown>>()
+process.on('exit', () => {
+  for (const server of running) server.kill()
+})
+
 export class ServerProcess {
-  readonly #child: ChildProcess
+  readonly #server: ForkedServer<Readiness>
   readonly #lines: string[] = []
   #partialLine = ''
   readonly #watchers = new Set<(line: string) => void>()
-  /** Rejects if the process exits before it is ready. */
+  /** Resolves once `log` holds the whole startup. Rejects if the process exits before. */
   readonly ready: Promise<Readiness>
   /** Resolves with the exit code, or null if a signal terminated the process. */
   readonly exited: Promise<number | null>
 
-  /** `args` are appended to `program`, which defaults to `naru start`. */
-  constructor(
-    args: readonly string[],
-    program: readonly string[] = defaultEntryPoint,
-    env: NodeJS.ProcessEnv = {},
-  ) {
-    const startedAt = performance.now()
-    this.#child = spawn(process.execPath, [...throughputFlags, ...program, ...args], {
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: { ...brokerEnvironment(), ...env },
+  constructor(args: readonly string[], options: ServerOptions = {}) {
+    const { program = [executable, 'start'], execArgv = throughputFlags, maxDescriptors } = options
+    const [script, ...command] = program as [string, ...string[]]
+    const output = { write: (text: string) => this.#onOutput(text) }
+    const limit = ['sh', '-c', `ulimit -n ${maxDescriptors}; exec "$@"`, 'sh']
+    const launch = {
+      executable: script,
+      wrapper: maxDescriptors === undefined ? [] : limit,
+      env: { ...isolatedEnv(), NODE_ENV: 'production', ...options.env },
+    }
+    this.#server = new ForkedServer({ args: [...command, ...args], execArgv, output }, {}, launch)
+    running.add(this.#server)
+    this.exited = this.#server.exited.then(({ code }) => {
+      running.delete(this.#server)
+      return code
     })
-    // A broker exits when the IPC channel closes. A suspended one cannot, so also kill it on exit.
-    this.#child.channel?.unref()
-    const kill = () => this.#child.kill('SIGKILL')
-    process.once('exit', kill)
-    this.#child.once('close', () => process.off('exit', kill))
-    this.#child.stdout?.on('data', (chunk: Buffer) => this.#onData(chunk))
-    this.#child.stderr?.on('data', (chunk: Buffer) => this.#onData(chunk))
-    this.exited = new Promise((resolve) => this.#child.once('close', (code) => resolve(code)))
-    const line = new Promise<string>((resolve) => {
-      this.#watchers.add((text) => /"event":"(broker|service)-ready"/.test(text) && resolve(text))
-    })
-    this.ready = Promise.race([line, this.exited]).then((result) => {
-      if (typeof result !== 'string')
-        throw new Error(`Server exited with code ${result} before it was ready:\n${this.tail}`)
-      return { ...JSON.parse(result), startMs: performance.now() - startedAt }
-    })
+    this.ready = this.#waitUntilReady()
     this.ready.catch(() => {})
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0
+    return this.#server.pid ?? 0
   }
 
   get isRunning(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null
+    return this.#server.isRunning
   }
 
   get log(): string {
@@ -94,14 +98,14 @@ export class ServerProcess {
   }
 
   async signal(signal: NodeJS.Signals): Promise<void> {
-    this.#child.kill(signal)
+    this.#server.signal(signal)
     if (signal !== 'SIGSTOP') return
     await eventually('the process is suspended', () => this.#state === 'T' || undefined)
   }
 
   /** Terminates the process with the signal and returns the exit code. */
-  async terminate(signal: NodeJS.Signals): Promise<number | null> {
-    if (this.isRunning) this.#child.kill(signal)
+  terminate(signal: NodeJS.Signals): Promise<number | null> {
+    this.#server.signal(signal)
     return this.exited
   }
 
@@ -112,18 +116,23 @@ export class ServerProcess {
       .charAt(0)
   }
 
-  #onData(chunk: Buffer): void {
-    const lines = `${this.#partialLine}${chunk.toString('utf8')}`.split('\n')
+  async #waitUntilReady(): Promise<Readiness> {
+    const logged = new Promise<void>((resolve) => {
+      this.watch((line) => /"event":"(broker|service)-ready"/.test(line) && resolve())
+    })
+    const toError = (exit: ProcessExit) =>
+      new Error(`Server exited ${describeExit(exit)} before it was ready:\n${this.tail}`)
+    const readiness = await this.#server.started(toError)
+    // The IPC message can overtake the output that preceded it.
+    await Promise.race([logged, this.exited])
+    return readiness
+  }
+
+  #onOutput(text: string): void {
+    const lines = `${this.#partialLine}${text}`.split('\n')
     this.#partialLine = lines.pop() ?? ''
     this.#lines.push(...lines)
     if (this.#lines.length > maxLines) this.#lines.splice(0, maxLines / 2)
     for (const line of lines) for (const watch of this.#watchers) watch(line)
   }
-}
-
-/** The environment without the variables that would configure a broker. */
-function brokerEnvironment(): NodeJS.ProcessEnv {
-  const excluded = /^(NARU_|KAFKA_)/
-  const inherited = Object.entries(process.env).filter(([name]) => !excluded.test(name))
-  return { ...Object.fromEntries(inherited), NODE_ENV: 'production' }
 }

@@ -1,6 +1,6 @@
-import { join } from 'node:path'
+import { serviceFlags } from '@naru/runtime/v8-flags'
+import { executable } from './naru.ts'
 import { ServerProcess } from './server-process.ts'
-import { root } from './sources.ts'
 
 /** `naru NAME start`, by default on a free port. */
 export class ServiceProcess extends ServerProcess implements AsyncDisposable {
@@ -13,20 +13,12 @@ export class ServiceProcess extends ServerProcess implements AsyncDisposable {
     settings: readonly string[] = [],
     port = 0,
   ): Promise<ServiceProcess> {
-    const service = new ServiceProcess(
-      [
-        name,
-        'start',
-        '-b',
-        bootstrap,
-        '--port',
-        String(port),
-        ...settings.flatMap((setting) => ['--set', setting]),
-      ],
-      [join(root, 'packages/apps/cli/bin/naru.js')],
-    )
-    await service.ready
-    service.url = String(service.events('service-ready')[0]?.['url'])
+    const flags = settings.flatMap((setting) => ['--set', setting])
+    const service = new ServiceProcess(['-b', bootstrap, '--port', String(port), ...flags], {
+      program: [executable, name, 'start'],
+      execArgv: serviceFlags,
+    })
+    service.url = (await service.ready).url as string
     return service
   }
 

@@ -1,13 +1,14 @@
 /** A local cluster of broker processes, each with its own server.properties. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { leasePorts, type Ports, portsOf } from '@naru/launcher'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { ClusterBroker } from './cluster-broker.ts'
 import { eventually } from './eventually.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { metadata } from './requests.ts'
-import { reservePorts } from './reserved-ports.ts'
 
 export interface ClusterOptions {
   /** The number of initial voters. */
@@ -29,6 +30,7 @@ export class TestCluster implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'naru-cluster-'))
   readonly #brokers = new Map<number, ClusterBroker>()
   readonly #settings: Readonly<Record<string, string>>
+  readonly #leases = new DisposableStack()
   #network: PeerNetwork | undefined
 
   private constructor({ settings = {} }: ClusterOptions) {
@@ -97,9 +99,8 @@ export class TestCluster implements AsyncDisposable {
 
   /** Enables gRPC on all brokers from their next startup. Returns their stable addresses. */
   async enableGrpc(): Promise<string[]> {
-    const ports = await reservePorts(this.brokers.length)
-    return this.brokers.map(({ settings }, index) => {
-      const address = `127.0.0.1:${ports[index]}`
+    return this.brokers.map(({ settings, grpcPort }) => {
+      const address = `127.0.0.1:${grpcPort}`
       settings.set('naru.grpc.listeners', address)
       return address
     })
@@ -126,15 +127,15 @@ export class TestCluster implements AsyncDisposable {
 
   /** Configures a broker with a duplicate node id but its own directory and ports. */
   async duplicate(id: number): Promise<ClusterBroker> {
-    const [kafkaPort, internalPort] = (await reservePorts(2)) as [number, number]
+    const ports = await this.#leasePorts()
     const directory = join(this.directory, `${id}-again`)
     const voters = this.broker(id).settings.get('controller.quorum.voters') ?? ''
     const voterEntry = new RegExp(`\\b${id}@[^,]*`)
     return new ClusterBroker(
-      { id, directory, kafkaPort, internalPort },
+      { id, directory, ports },
       {
         ...this.#settings,
-        'controller.quorum.voters': voters.replace(voterEntry, `${id}@127.0.0.1:${internalPort}`),
+        'controller.quorum.voters': voters.replace(voterEntry, `${id}@127.0.0.1:${ports.internal}`),
       },
     )
   }
@@ -186,13 +187,18 @@ export class TestCluster implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.killAll()
     await this.#network?.[Symbol.asyncDispose]()
+    this.#leases.dispose()
     rmSync(this.directory, { recursive: true, force: true })
   }
 
+  async #leasePorts(): Promise<Ports> {
+    return portsOf(1, this.#leases.use(await leasePorts(1)).basePort)
+  }
+
   async #createBroker(id: number): Promise<ClusterBroker> {
-    const [kafkaPort, internalPort] = (await reservePorts(2)) as [number, number]
+    const ports = await this.#leasePorts()
     const directory = join(this.directory, String(id))
-    const broker = new ClusterBroker({ id, directory, kafkaPort, internalPort }, this.#settings)
+    const broker = new ClusterBroker({ id, directory, ports }, this.#settings)
     this.#brokers.set(id, broker)
     return broker
   }

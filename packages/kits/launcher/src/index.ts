@@ -32,13 +32,12 @@ export {
   newPassword,
   securityFiles,
 } from './security/security-files.ts'
+export { installServices, serviceExitFailure } from './services/local-service.ts'
 export {
-  installServices,
   LocalServices,
   type ReadyService,
   type ServiceSelection,
   selectServices,
-  serviceExitFailure,
 } from './services/local-services.ts'
 export {
   launchTemporaryCluster,

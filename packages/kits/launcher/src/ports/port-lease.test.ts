@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { portsOf } from './port-layout.ts'
+import { services } from '../services/service-table.ts'
+import { portsOf, servicePort } from './port-layout.ts'
 import { leasePorts } from './port-lease.ts'
 
 it('leases disjoint ports although no broker listens on them', async () => {
@@ -11,4 +12,8 @@ it('leases disjoint ports although no broker listens on them', async () => {
     [1, 2, 3].flatMap((nodeId) => Object.values(portsOf(nodeId, basePort))),
   )
   expect(new Set(ports).size).toBe(80 * 3 * 4)
+  const servicePorts = leases.flatMap(({ basePort }) =>
+    services.map(({ defaultPort }) => servicePort(defaultPort, basePort)),
+  )
+  expect(servicePorts.filter((port) => ports.includes(port))).toEqual([])
 })

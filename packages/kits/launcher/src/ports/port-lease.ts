@@ -6,9 +6,12 @@ import { maxBrokers, portsOf } from './port-layout.ts'
 
 /** Below the ephemeral range, so that no outgoing connection takes a restarting broker's port. */
 const firstPort = 15_000
-/** A block has the four listener ranges of the port layout, followed by a range of lock ports. */
-const blockSize = 5 * maxBrokers
-const blockCount = 10
+/**
+ * A block has the four listener ranges of the port layout, a range of lock ports, and a gap. The
+ * `servicePort` of a lease lies in such a gap, so a console never takes the port of another lease.
+ */
+const blockSize = 8 * maxBrokers
+const blockCount = 15
 const maxAttempts = 1000
 
 export interface PortLease extends Disposable {

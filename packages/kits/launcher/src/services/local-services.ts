@@ -2,16 +2,13 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { Failure, failureText, readProperties } from '@naru/cli-kit'
-import { serviceFlags } from '@naru/runtime/v8-flags'
-import { describeExit, errorOutput } from '../brokers/broker-exit.ts'
+import { type Failure, failureText, readProperties } from '@naru/cli-kit'
 import type { ReadyBroker } from '../brokers/local-broker.ts'
 import { controlSocketVariable } from '../control/control-client.ts'
-import { installOptionalPackages } from '../optional-packages.ts'
 import { servicePort } from '../ports/port-layout.ts'
 import { isListening } from '../ports/port-lease.ts'
-import { ForkedServer, type ProcessExit } from '../processes/forked-server.ts'
-import { RotatingLog } from '../processes/rotating-log.ts'
+import type { ProcessExit } from '../processes/forked-server.ts'
+import { LocalService, serviceExitFailure } from './local-service.ts'
 import { type ServiceEntry, services as serviceTable } from './service-table.ts'
 
 export interface ReadyService {
@@ -56,24 +53,10 @@ export function selectServices(selection: ServiceSelection): ServiceEntry[] {
   )
 }
 
-/** Call it before any child process loads modules, so that none of them installs concurrently. */
-export function installServices(entries: readonly ServiceEntry[]): void {
-  if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
-}
-
-export function serviceExitFailure(
-  { description }: Pick<ServiceEntry, 'description'>,
-  exit: ProcessExit,
-): Failure {
-  return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
-    hint: `Last output:\n${errorOutput(exit)}`,
-  })
-}
-
 export class LocalServices {
   readonly #entries: readonly ServiceEntry[]
   readonly #options: LocalServicesOptions
-  readonly #servers = new Map<string, ForkedServer<unknown>>()
+  readonly #servers = new Map<string, LocalService>()
   /** Replace the port layout. */
   readonly #listeners = new Map<ServiceEntry, string>()
   #isStopping = false
@@ -130,8 +113,7 @@ export class LocalServices {
   async #launch(entry: ServiceEntry, cluster: ClusterAddress): Promise<ReadyService> {
     const { name } = entry
     const logFile = join(this.#options.directory, `${name}.log`)
-    const args = this.#argumentsOf(entry, cluster)
-    const command = { args, execArgv: serviceFlags, output: new RotatingLog(logFile) }
+    const flags = this.#flagsOf(entry, cluster)
     const { executable, commandConfig } = this.#options
     const env = {
       ...process.env,
@@ -139,7 +121,7 @@ export class LocalServices {
       NARU_COMMAND_CONFIG: commandConfig,
       [controlSocketVariable]: entry.isBuiltIn ? cluster.controlSocket : undefined,
     }
-    const server = new ForkedServer<{ url: string }>(command, {}, { executable, env })
+    const server = new LocalService({ name, flags, logFile }, { executable, env })
     this.#servers.set(name, server)
     void server.exited.then((exit) => {
       if (server.isReady) this.#restart(entry, cluster, exit)
@@ -158,10 +140,8 @@ export class LocalServices {
     })
   }
 
-  #argumentsOf(entry: ServiceEntry, { bootstrap, basePort }: ClusterAddress): string[] {
+  #flagsOf(entry: ServiceEntry, { bootstrap, basePort }: ClusterAddress): string[] {
     const args = [
-      entry.name,
-      'start',
       `--bootstrap=${bootstrap}`,
       `--set=listeners=${this.#listenerOf(entry, basePort)}`,
     ]

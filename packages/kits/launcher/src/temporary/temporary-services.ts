@@ -1,10 +1,8 @@
 /** The services of a temporary cluster. */
 
 import { join } from 'node:path'
-import { serviceFlags } from '@naru/runtime/v8-flags'
-import { ForkedServer, type LaunchOptions } from '../processes/forked-server.ts'
-import { RotatingLog } from '../processes/rotating-log.ts'
-import { installServices, serviceExitFailure } from '../services/local-services.ts'
+import type { LaunchOptions } from '../processes/forked-server.ts'
+import { installServices, LocalService, serviceExitFailure } from '../services/local-service.ts'
 import { services } from '../services/service-table.ts'
 
 export interface TemporaryService {
@@ -18,7 +16,7 @@ export class TemporaryServices implements AsyncDisposable {
   readonly #bootstrap: string
   readonly #directory: string
   readonly #launch: LaunchOptions
-  readonly #servers: ForkedServer<unknown>[] = []
+  readonly #servers: LocalService[] = []
   /** Of the latest ready instance of each service. */
   readonly #urls = new Map<string, string>()
   #isClosed = false
@@ -43,11 +41,10 @@ export class TemporaryServices implements AsyncDisposable {
       .filter(([other]) => this.#urls.has(other))
       .map(([other, key]) => `${key}=${this.#urls.get(other)}`)
     if (entry.stateKey !== undefined) defaults.push(`${entry.stateKey}=${path}-state`)
-    const args = [name, 'start', `--bootstrap=${this.#bootstrap}`, '--port=0']
-    args.push(...[...defaults, ...settings].map((setting) => `--set=${setting}`))
+    const flags = [`--bootstrap=${this.#bootstrap}`, '--port=0']
+    flags.push(...[...defaults, ...settings].map((setting) => `--set=${setting}`))
     const logFile = `${path}.log`
-    const command = { args, execArgv: serviceFlags, output: new RotatingLog(logFile) }
-    const server = new ForkedServer<{ url: string }>(command, {}, this.#launch)
+    const server = new LocalService({ name, flags, logFile }, this.#launch)
     this.#servers.push(server)
     const { url } = await server.started((exit) => serviceExitFailure(entry, exit))
     this.#urls.set(name, url)

@@ -1,0 +1,32 @@
+import { Failure } from '@naru/cli-kit'
+import { serviceFlags } from '@naru/runtime/v8-flags'
+import { describeExit, errorOutput } from '../brokers/broker-exit.ts'
+import { installOptionalPackages } from '../optional-packages.ts'
+import { ForkedServer, type LaunchOptions, type ProcessExit } from '../processes/forked-server.ts'
+import { RotatingLog } from '../processes/rotating-log.ts'
+import type { ServiceEntry } from './service-table.ts'
+
+/** `naru NAME start` in a child process. */
+export class LocalService extends ForkedServer<{ readonly url: string }> {
+  constructor(
+    { name, flags, logFile }: { name: string; flags: readonly string[]; logFile: string },
+    options: LaunchOptions,
+  ) {
+    const args = [name, 'start', ...flags]
+    super({ args, execArgv: serviceFlags, output: new RotatingLog(logFile) }, {}, options)
+  }
+}
+
+/** Call it before any child process loads modules, so that none of them installs concurrently. */
+export function installServices(entries: readonly ServiceEntry[]): void {
+  if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
+}
+
+export function serviceExitFailure(
+  { description }: Pick<ServiceEntry, 'description'>,
+  exit: ProcessExit,
+): Failure {
+  return new Failure('SERVICE_EXITED', `The ${description} exited ${describeExit(exit)}`, {
+    hint: `Last output:\n${errorOutput(exit)}`,
+  })
+}
