@@ -1,13 +1,20 @@
 // Source-level checks that the linter cannot express.
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join, normalize } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
 import { protoTypes } from '../dev/proto-types.ts'
 import { components } from './components.ts'
 import { brokenReferences, markdownPages } from './support/markdown.ts'
-import { importsOf, root, sourceFiles, type Workspace, workspaces } from './support/sources.ts'
+import {
+  importsOf,
+  root,
+  type SourceFile,
+  sourceFiles,
+  type Workspace,
+  workspaces,
+} from './support/sources.ts'
 
 /** The groups that each group may import from. */
 const groupImports: Readonly<Record<string, readonly string[]>> = {
@@ -35,6 +42,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
   ],
   broker: ['client'],
   'grpc-api': ['client'],
+  // It spawns the executable of `cli`, but imports none of its code.
   testing: ['launcher'],
 }
 /** Imported on demand and not declared, because npm would then always install them. */
@@ -56,6 +64,8 @@ const packages = workspaces()
 const files = sourceFiles()
 const production = files.filter((file) => !file.isTest && file.packageName !== undefined)
 
+const exported = new Map(packages.flatMap(({ exports }) => [...exports]))
+
 const layerOf = ({ name }: Workspace) => serverLayers.findIndex((layer) => layer.includes(name))
 
 function isPure({ group, name }: Workspace): boolean {
@@ -67,6 +77,13 @@ function mayImport(source: Workspace, target: Workspace): boolean {
   if (isPure(source) && !isPure(target)) return false
   if (source.group === 'server' && layerOf(target) >= layerOf(source)) return false
   return groupImports[source.group]?.includes(target.group) ?? false
+}
+
+/** The paths of the project's files that a file imports, and the specifiers of other modules. */
+function importedFiles({ path, text }: SourceFile): string[] {
+  return importsOf(text).map((target) =>
+    target.startsWith('.') ? join(dirname(path), target) : (exported.get(target) ?? target),
+  )
 }
 
 /** The packages whose executable a source text spawns. */
@@ -123,11 +140,16 @@ describe('layers', () => {
     expect(violations).toEqual([])
   })
 
-  it('keeps test helpers out of production code', () => {
-    const violations = production
-      .filter(({ packageName }) => packageName !== 'simulator')
-      .filter(({ text }) => importsOf(text).some((target) => /\/testing(\/|$)/.test(target)))
-    expect(violations.map(({ path }) => path)).toEqual([])
+  it('needs every exception to the group rules', () => {
+    const unused = Object.entries(extraImports).flatMap(([name, targets]) => {
+      const imported = production
+        .filter(({ packageName }) => packageName === name)
+        .flatMap(({ text }) => importsOf(text).map((target) => target.split('/', 2).join('/')))
+      return targets.flatMap((target) =>
+        imported.includes(`@naru/${target}`) ? [] : `${name}: ${target}`,
+      )
+    })
+    expect(unused).toEqual([])
   })
 
   it('has every package in a group, and every server package in a layer', () => {
@@ -148,6 +170,36 @@ describe('layers', () => {
         .map((dependency) => `${name}: ${dependency}`)
     })
     expect(unused).toEqual([])
+  })
+})
+
+describe('test helpers', () => {
+  const tools = packages.filter(({ group }) => group === 'tools').map(({ name }) => name)
+  const testFiles = new Set(files.filter(({ isTest }) => isTest).map(({ path }) => path))
+
+  it('are not imported by production code, and neither is the test runner', () => {
+    const violations = production
+      .filter(({ packageName }) => !tools.includes(packageName as string))
+      .flatMap((file) =>
+        importedFiles(file)
+          .filter((target) => testFiles.has(target) || /^(vitest|fast-check)\b/.test(target))
+          .map((target) => `${file.path}: ${target}`),
+      )
+    expect(violations).toEqual([])
+  })
+
+  it('are exported only as ./testing, which the release omits', () => {
+    const violations = [...exported].filter(
+      ([specifier, file]) => testFiles.has(file) && !/^@naru\/[^/]+\/testing$/.test(specifier),
+    )
+    expect(violations).toEqual([])
+  })
+
+  it('get the tools only through devDependencies', () => {
+    const violations = packages
+      .filter(({ group }) => group !== 'tools')
+      .filter(({ dependencies }) => tools.some((tool) => dependencies.includes(`@naru/${tool}`)))
+    expect(violations.map(({ name }) => name)).toEqual([])
   })
 })
 
@@ -216,16 +268,19 @@ describe('hygiene', () => {
     expect(offenders(doubling, ({ name }) => name === 'base')).toEqual([])
   })
 
+  it('starts brokers and services only through the launcher', () => {
+    const spawns = /^import \{[^}]*\b(spawn|fork)\b[^}]*\} from 'node:child_process'/m
+    const awaitsServer = /(broker|service)-ready|\bserviceFlags\b/
+    const violations = files
+      .filter(({ path }) => !path.endsWith('.test.ts'))
+      .filter(({ text }) => spawns.test(text) && awaitsServer.test(text))
+    expect(violations.map(({ path }) => path)).toEqual([])
+  })
+
   it('has no unimported files', () => {
     const entryPoints =
       /\/(index|internal|main|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(ci-summary|generate-docs|pack|test-component)|test\/support\/(examples-ready|java-tools-ready|stream-peer)|test\/faults\/clients\/kafkajs-member|test\/performance\/[a-z-]+)\.ts$/
-    const imported = new Set(
-      files.flatMap((file) =>
-        importsOf(file.text)
-          .filter((target) => target.startsWith('.'))
-          .map((target) => normalize(join(dirname(file.path), target))),
-      ),
-    )
+    const imported = new Set(files.flatMap(importedFiles))
     const dead = files.filter((file) => !imported.has(file.path) && !entryPoints.test(file.path))
     expect(dead.map((file) => file.path)).toEqual([])
   })

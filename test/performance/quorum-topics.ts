@@ -101,7 +101,9 @@ async function failover(): Promise<void> {
     await controller.kill()
     gaps.push(await creators.acknowledgedAfter(killedMs))
     await creators.waitForMore(10)
-    starts.push((await controller.start()).startMs)
+    const startedMs = performance.now()
+    await controller.start()
+    starts.push(performance.now() - startedMs)
   }
   report(histogram('controller kill to next topic creation', gaps))
   report(histogram('broker startup after kill -9', starts))

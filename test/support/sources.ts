@@ -10,6 +10,7 @@ export interface SourceFile {
   /** Undefined outside packages/. */
   readonly packageName: string | undefined
   readonly text: string
+  /** Whether it is a test or a test helper, which is never packed. */
   readonly isTest: boolean
 }
 
@@ -27,13 +28,20 @@ export interface Workspace {
   readonly path: string
   readonly dependencies: readonly string[]
   readonly devDependencies: readonly string[]
+  /** The file behind each import specifier, relative to the repository root. */
+  readonly exports: ReadonlyMap<string, string>
 }
 
 export function workspaces(): Workspace[] {
   return globSync('packages/*/*/package.json', { cwd: root }).map((manifest) => {
     const [, group = '', name = ''] = manifest.split('/')
-    const { dependencies = {}, devDependencies = {} } = JSON.parse(
-      readFileSync(join(root, manifest), 'utf8'),
+    const {
+      dependencies = {},
+      devDependencies = {},
+      exports = {},
+    } = JSON.parse(readFileSync(join(root, manifest), 'utf8'))
+    const subpaths = Object.entries<string>(
+      typeof exports === 'string' ? { '.': exports } : exports,
     )
     return {
       group,
@@ -41,8 +49,20 @@ export function workspaces(): Workspace[] {
       path: dirname(manifest),
       dependencies: Object.keys(dependencies),
       devDependencies: Object.keys(devDependencies),
+      exports: new Map(
+        subpaths.map(([subpath, file]) => [
+          join(`@naru/${name}`, subpath),
+          join(dirname(manifest), file),
+        ]),
+      ),
     }
   })
+}
+
+/** The drivers of `@naru/connect-api/testing` are public, so they count as production code. */
+function isTest(path: string): boolean {
+  const isHelper = path.includes('/src/testing/') && !path.startsWith('packages/sdk/connect-api/')
+  return isHelper || /^test\/|\.(test|contract)\.ts$/.test(path)
 }
 
 function filesIn(directory: string): SourceFile[] {
@@ -52,8 +72,7 @@ function filesIn(directory: string): SourceFile[] {
     if (!/\.tsx?$/.test(entry.name)) return []
     const path = relative(root, absolute)
     const packageName = /^packages\/[^/]+\/([^/]+)\//.exec(path)?.[1]
-    const isTest = /\.(test|contract)\.ts$|\/src\/testing\//.test(path) || path.startsWith('test/')
-    return [{ path, packageName, text: readFileSync(absolute, 'utf8'), isTest }]
+    return [{ path, packageName, text: readFileSync(absolute, 'utf8'), isTest: isTest(path) }]
   })
 }
 
