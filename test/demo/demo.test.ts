@@ -6,17 +6,20 @@ import { join } from 'node:path'
 import { leasePorts } from '@naru/launcher'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
-import { TestCluster } from '../support/test-cluster.ts'
 
 let directory: string
+let resources: AsyncDisposableStack
 
 beforeEach(() => {
+  resources = new AsyncDisposableStack()
   directory = mkdtempSync(join(tmpdir(), 'naru-demo-test-'))
 })
 
-afterEach(() => {
+afterEach(async () => {
+  await resources.disposeAsync()
   rmSync(directory, { recursive: true, force: true })
 })
 
@@ -88,15 +91,7 @@ it('exits and cleans up when interrupted during a broker restart', async () => {
 }, 240_000)
 
 it('fails when acknowledged records are deleted, and restarts the killed broker through its launcher', async () => {
-  const port = (await leasePorts(3)).basePort
-  const launcher = startNaru(
-    ['dev', '--no-console', '--directory', directory, '--port', String(port), '--json'],
-    {
-      timeoutMs: maxRunMs,
-    },
-  )
-  await launcher.until('cluster-ready')
-  const bootstrap = `localhost:${port}`
+  const { launcher, bootstrap } = await startDev()
   const demo = naru(['demo', 'failover', '-b', bootstrap, '--format', 'json'], {
     timeoutMs: maxRunMs,
   })
@@ -124,10 +119,7 @@ it('--compose prints a hint when no container is running', async () => {
 })
 
 it('exits with the broker error when every record is rejected', async () => {
-  await using cluster = await TestCluster.prepare({ settings: { 'message.max.bytes': '1' } })
-  await cluster.enableGrpc()
-  await cluster.startAll()
-  const { bootstrap } = cluster.broker(1)
+  const { bootstrap } = await startDev({ KAFKA_MESSAGE_MAX_BYTES: '1' })
   const { code, stderr } = await naru(['demo', 'failover', '-b', bootstrap], {
     timeoutMs: maxRunMs,
   })
@@ -135,16 +127,19 @@ it('exits with the broker error when every record is rejected', async () => {
   expect(stderr).toContain('MESSAGE_TOO_LARGE')
 }, 240_000)
 
+it('refuses to kill a broker that was started by hand', async () => {
+  await using broker = await BrokerProcess.start()
+  const { code, stderr } = await naru(['demo', 'failover', '-b', broker.bootstrap], {
+    timeoutMs: maxRunMs,
+  })
+  expect(code).toBe(1)
+  expect(stderr).toContain(`✗ Cannot restart the brokers at ${broker.bootstrap}`)
+  expect(stderr).toContain('hint: Brokers started by hand are not restarted')
+}, 240_000)
+
 it('performs a rolling restart without errors while `naru top` shows the load', async () => {
-  const port = (await leasePorts(3)).basePort
-  const launcher = startNaru(
-    ['dev', '--no-console', '--directory', directory, '--port', String(port), '--json'],
-    {
-      timeoutMs: maxRunMs,
-    },
-  )
-  await launcher.until('cluster-ready')
-  const format = ['-b', `localhost:${port}`, '--format', 'json']
+  const { launcher, bootstrap } = await startDev()
+  const format = ['-b', bootstrap, '--format', 'json']
   const demo = naru(['demo', 'rolling-restart', ...format], { timeoutMs: maxRunMs })
   const findActiveTopic = async () => {
     const { stdout } = await naru(['top', ...format])
@@ -161,6 +156,19 @@ it('performs a rolling restart without errors while `naru top` shows the load', 
   launcher.child.kill('SIGINT')
   expect(await launcher.exited).toMatchObject({ code: 0 })
 }, 240_000)
+
+/** Runs `naru dev` until the end of the test. */
+async function startDev(env: Record<string, string> = {}) {
+  const lease = resources.use(await leasePorts(3))
+  const flags = ['--no-console', '--directory', directory, '--port', `${lease.basePort}`, '--json']
+  const launcher = startNaru(['dev', ...flags], { env, timeoutMs: maxRunMs })
+  resources.defer(async () => {
+    launcher.child.kill('SIGINT')
+    await launcher.exited
+  })
+  await launcher.until('cluster-ready')
+  return { launcher, bootstrap: `localhost:${lease.basePort}` }
+}
 
 /** Deletes the first `count` records of the demo topic once they exist. */
 async function deleteRecords(bootstrap: string, count: number): Promise<void> {

@@ -47,7 +47,7 @@ export class ControlServer implements AsyncDisposable {
   /** Removes the socket and closes its connections, which resumes paused brokers. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const socket of this.#sockets) socket.destroy()
-    await this.#server[Symbol.asyncDispose]()
+    if (this.#server.listening) await this.#server[Symbol.asyncDispose]()
   }
 
   async #serve(socket: net.Socket): Promise<void> {
