@@ -1,6 +1,7 @@
 // Generates the reference pages from tables in the code, and the descriptors and types from proto/.
 // A test fails when they are stale.
 import { writeFileSync } from 'node:fs'
+import { commandSummaries, summariesPath } from './command-summaries.ts'
 import { descriptors } from './descriptors.ts'
 import { generatedPages } from './generated-pages.ts'
 import { protoTypes } from './proto-types.ts'
@@ -17,3 +18,6 @@ for (const [path, content] of Object.entries(protoTypes())) {
   writeFileSync(new URL(`../${path}`, import.meta.url), content)
   console.log(path)
 }
+
+writeFileSync(new URL(`../${summariesPath}`, import.meta.url), await commandSummaries())
+console.log(summariesPath)

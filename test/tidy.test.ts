@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { commandSummaries, summariesPath } from '../dev/command-summaries.ts'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
 import { protoTypes } from '../dev/proto-types.ts'
@@ -316,6 +317,11 @@ describe('documents', () => {
     for (const [path, content] of Object.entries(protoTypes())) {
       expect(readFileSync(join(root, path), 'utf8'), 'run npm run docs').toBe(content)
     }
+  })
+
+  it('the generated summaries of the commands are up to date', async () => {
+    const stored = readFileSync(join(root, summariesPath), 'utf8')
+    expect(stored, 'run npm run docs').toBe(await commandSummaries())
   })
 
   it('proto/descriptors.binpb is up to date', () => {

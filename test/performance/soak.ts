@@ -28,7 +28,7 @@ await using cluster = await TestCluster.start({
 })
 const { bootstrap } = cluster
 const pids = cluster.brokers.map(({ process: { pid } }) => pid)
-const options: WriteOptions = {
+const options: WriteOptions & { readonly partitions: number } = {
   bootstrap,
   format: 'table',
   timeout: 10_000,

@@ -17,8 +17,8 @@ export function mutatedBroker(rule: string): readonly string[] {
 async function main(rule: string, config: string): Promise<void> {
   process.env['NARU_MUTATION'] = rule
   await import('../../packages/tools/simulator/src/mutations/apply.ts')
-  const { start } = await import('../../packages/apps/cli/src/commands/start.ts')
-  await start({ config, set: [] })
+  const { runBroker } = await import('../../packages/apps/cli/src/broker/run-broker.ts')
+  await runBroker({ config, set: [] })
 }
 
 if (import.meta.main) await main(process.argv[2] as string, process.argv[4] as string)

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { Failure, failureText } from '@naru/cli-kit'
-import { start } from '../../packages/apps/cli/src/commands/start.ts'
+import { runBroker } from '../../packages/apps/cli/src/broker/run-broker.ts'
 import { root } from './sources.ts'
 
 /** The supported level range of each feature. */
@@ -23,7 +23,7 @@ async function main(ranges: string, config: string): Promise<void> {
     return { name, min: Number(min), max: Number(max) }
   })
   try {
-    await start({ config, set: [] }, features)
+    await runBroker({ config, set: [] }, features)
   } catch (error) {
     if (!(error instanceof Failure)) throw error
     process.stderr.write(failureText(error))

@@ -8,6 +8,6 @@ const isService = services.some(({ name }) => name === positionals[0])
 if (isService && positionals[1] === 'start') relaunchWithFlags(serviceFlags)
 
 // Imported late, so that a relaunch does not load them twice.
-const { program } = await import('./program/program.ts')
-const { runProgram } = await import('./program/run-program.ts')
+const { program } = await import('./program.ts')
+const { runProgram } = await import('@naru/cli-kit/program')
 await runProgram(program(), process.argv.slice(2))

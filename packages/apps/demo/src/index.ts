@@ -2,6 +2,7 @@
 
 export { perSecond } from './demo-context.ts'
 export { runFailoverRound } from './failover-round.ts'
+export { type FailoverTarget, failoverTargets } from './failover-target.ts'
 export { stallAfter, stallsUntil } from './failover-times.ts'
 export { NumberedLoad } from './numbered-load.ts'
 export { runDemo } from './run-demo.ts'

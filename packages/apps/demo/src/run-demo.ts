@@ -1,25 +1,23 @@
 /** Runs a demo against a temporary cluster, that of `naru dev` or containers. */
 
 import { abortable } from '@naru/async'
-import { exitCodes, Failure, type Format, interruptSignal } from '@naru/cli-kit'
+import { exitCodes, Failure, interruptSignal } from '@naru/cli-kit'
 import { type ClientConfigOptions, clientConfig, clientFailure } from '@naru/cli-kit/client'
+import type { OptionsOf } from '@naru/cli-kit/program'
 import { keepAlive } from '@naru/platform'
 import { findComposeCluster } from './compose-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
+import type { demoCommand, secureOption } from './demo-command.ts'
 import { DemoContext, type LoadShape, perSecond } from './demo-context.ts'
 import { findRunningCluster } from './running-cluster.ts'
 import { startTemporaryCluster } from './temporary-cluster.ts'
 
-export interface DemoOptions extends ClientConfigOptions {
+export interface DemoOptions
+  extends ClientConfigOptions,
+    OptionsOf<typeof demoCommand>,
+    OptionsOf<typeof secureOption> {
   /** Path of the `naru` script, which runs the temporary brokers. */
   readonly executable: string
-  /** A cluster of `naru dev`. If undefined, a temporary cluster is started. */
-  readonly bootstrap?: string
-  /** Use the containers of a Docker Compose project. */
-  readonly compose?: boolean
-  /** Secure the temporary cluster. */
-  readonly secure?: boolean
-  readonly format: Format
   /** Further temporary brokers, numbered from 4, which the scenario starts. */
   readonly spareIds?: readonly number[]
   readonly shape?: LoadShape

@@ -1,14 +1,13 @@
 /** The settings that `--config` and `--set` give to a broker or a service. */
+
 import { readFileSync } from 'node:fs'
 import { ConfigError, parseProperties, type Setting } from '@naru/model'
 import { exitCodes } from './exit-codes.ts'
 import { configFailure, Failure } from './failure.ts'
+import type { configOption, OptionsOf, setOption } from './program/options.ts'
 import { resolveUserPath } from './working-directory.ts'
 
-export interface StartOptions {
-  readonly config?: string
-  readonly set: readonly string[]
-}
+export type StartOptions = OptionsOf<typeof configOption> & OptionsOf<typeof setOption>
 
 export function readProperties(name: string): Setting[] {
   const path = resolveUserPath(name)

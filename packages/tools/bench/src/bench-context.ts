@@ -1,7 +1,7 @@
 /** The topic, partition leaders and broker processes of a benchmark run. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, warn } from '@naru/cli-kit'
-import { type BrokerView, type Client, type TopicView } from '@naru/client'
+import type { BrokerView, Client, TopicView } from '@naru/client'
 import { formatAddress } from '@naru/client/internal'
 import type { BenchOptions, BenchTarget } from './bench-options.ts'
 import { type BrokerProcess, findBrokerProcesses } from './broker-processes.ts'
@@ -22,7 +22,11 @@ const defaultReplicas = 3
 export async function withNewTopic<T>(
   client: Client,
   target: BenchTarget,
-  { partitions, replicas, timeout }: Pick<BenchOptions, 'partitions' | 'replicas' | 'timeout'>,
+  {
+    partitions,
+    replicas,
+    timeout,
+  }: Pick<BenchOptions, 'replicas' | 'timeout'> & { readonly partitions: number },
   action: (context: BenchContext) => Promise<T>,
 ): Promise<T> {
   const { brokers } = await client.admin.cluster.describe()

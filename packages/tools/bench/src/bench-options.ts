@@ -2,6 +2,13 @@
 
 import { usageError } from '@naru/cli-kit'
 import { bootstrapOf, type ConnectionOptions } from '@naru/cli-kit/client'
+import type { OptionsOf } from '@naru/cli-kit/program'
+import type {
+  comparisonCommand,
+  inFlightOption,
+  rateOption,
+  writeCommand,
+} from './bench-commands.ts'
 
 /** A cluster under test. */
 export interface BenchTarget {
@@ -14,34 +21,13 @@ export interface BenchTarget {
   readonly pids: readonly number[] | undefined
 }
 
-export interface BenchOptions extends ConnectionOptions {
-  readonly partitions: number
-  readonly replicas?: number
-  readonly config?: Readonly<Record<string, string>>
-  readonly pid?: readonly number[]
-  /** Baseline cluster. Runs alternate between the two clusters. */
-  readonly against?: string
-  readonly againstConfig?: Readonly<Record<string, string>>
-  readonly againstPid?: readonly number[]
-  readonly rounds?: number
-  /** Milliseconds. */
-  readonly warmUp: number
-  readonly duration: number
-}
+export type BenchOptions = OptionsOf<typeof comparisonCommand> &
+  Pick<OptionsOf<typeof writeCommand>, 'pid' | 'againstPid'>
 
-export interface WriteOptions extends BenchOptions {
-  /** Records per request. */
-  readonly batch: number
-  /** Record value size in bytes. */
-  readonly size: number
-  readonly acks: 'all' | 'leader'
-  /** Maximum in-flight requests per broker. */
-  readonly inFlight?: number
-  /** Records per second; unthrottled if undefined. */
-  readonly rate?: number
-  /** A measurement ends early after this many megabytes. */
-  readonly megabytes: number
-}
+export type WriteOptions = BenchOptions &
+  OptionsOf<typeof writeCommand> &
+  OptionsOf<typeof rateOption> &
+  OptionsOf<typeof inFlightOption>
 
 const defaultComparisonRounds = 3
 

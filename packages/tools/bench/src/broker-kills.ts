@@ -1,6 +1,12 @@
 import { type Format, printHint } from '@naru/cli-kit'
-import { NumberedLoad, perSecond, runDemo, runFailoverRound, stallAfter } from '@naru/demo'
-import type { FailoverTarget } from '@naru/demo/failover-target'
+import {
+  type FailoverTarget,
+  NumberedLoad,
+  perSecond,
+  runDemo,
+  runFailoverRound,
+  stallAfter,
+} from '@naru/demo'
 import { executable } from './executable.ts'
 import type { StallStats } from './stall-report.ts'
 

@@ -18,8 +18,8 @@ export interface Trial {
 /** Measures every cluster and partition count in each round, then prints the medians. */
 export async function runInterleaved(
   options: BenchOptions,
+  counts: readonly number[],
   measure: (trial: Trial) => Promise<BenchStats>,
-  counts: readonly number[] = [options.partitions],
 ): Promise<void> {
   const signal = interruptSignal()
   const cases = benchTargets(options).flatMap((target) =>

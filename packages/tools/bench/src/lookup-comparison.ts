@@ -1,18 +1,23 @@
 /** Compares the lookups of a service with a bare Fastify route that returns a constant. */
+
 import { fileURLToPath } from 'node:url'
-import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
+import { printRows, quantile, type View } from '@naru/cli-kit'
+import { integer, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
+import { benchFormats, durationOption } from './bench-commands.ts'
 import { type Lookups, repeatLookup } from './lookup-load.ts'
 import { cpuSeconds } from './process-usage.ts'
 import { startServer } from './server-process.ts'
 
 type Server = Awaited<ReturnType<typeof startServer>>
 
-export interface LookupOptions {
-  readonly connections: number
-  readonly duration: number
-  readonly rounds: number
-  readonly format: Format
+export function lookupCommand(name: string) {
+  return resultCommand(name, view, benchFormats)
+    .option('--connections <n>', 'concurrent requests', integer('--connections', 1, 900), 32)
+    .option('--rounds <n>', 'measurements of each server', integer('--rounds', 1, 100), 5)
+    .addOption(durationOption('--duration <time>', 'length of one measurement', '3s'))
 }
+
+type LookupOptions = OptionsOf<typeof lookupCommand>
 
 interface Row {
   readonly server: string
@@ -23,7 +28,7 @@ interface Row {
   readonly idleMb: number
 }
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'LookupReport',
   name: ({ server }) => server,
   fields: [

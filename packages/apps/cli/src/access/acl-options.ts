@@ -1,21 +1,32 @@
 /** The options and the output that the `acl` commands share. */
 
 import { type Field, usageError, type View } from '@naru/cli-kit'
-import type { ChangeOptions } from '@naru/cli-kit/client'
+import { clientCommand, Option, type OptionsOf } from '@naru/cli-kit/program'
 import type { AccessRequest, Acl, AclFilter, AclOperation, Client } from '@naru/client'
-import { aclKey, clusterResourceName, formatAcl } from '@naru/model'
+import { aclKey, aclOperations, clusterResourceName, formatAcl } from '@naru/model'
 
-export interface AclOptions extends ChangeOptions {
-  readonly user?: string
-  readonly operation?: string[]
-  readonly topic?: string[]
-  readonly group?: string[]
-  readonly transactionalId?: string[]
-  readonly cluster?: boolean
-  readonly host?: string
-  readonly prefix?: boolean
-  readonly deny?: boolean
+const operations = Object.keys(aclOperations).map((name) => name.toLowerCase().replaceAll('_', '-'))
+
+/** A command whose options describe access requests. */
+export function accessCommand<Row>(name: string, view: View<Row>) {
+  return clientCommand(name, view)
+    .option('--user <name>', 'a user, a principal such as User:alice, or * for all')
+    .addOption(new Option('--operation <name...>', 'the operations').choices(operations))
+    .option('--topic <name...>', 'topics, or * for all')
+    .option('--group <id...>', 'consumer groups, or * for all')
+    .option('--transactional-id <id...>', 'transactional ids, or * for all')
+    .option('--cluster', 'the cluster itself')
+    .option('--host <address>', "the client's IP address")
 }
+
+/** A command whose options describe ACLs. */
+export function aclCommand<Row>(name: string, view: View<Row>) {
+  return accessCommand(name, view)
+    .option('--prefix', 'the names are prefixes')
+    .option('--deny', 'ACLs that deny, which win over those that allow')
+}
+
+type AclOptions = OptionsOf<typeof aclCommand>
 
 const columns = [
   'permission',

@@ -1,16 +1,22 @@
 /** The options and the output that the `quota` commands share. */
 
 import { usageError, type View } from '@naru/cli-kit'
-import type { ConnectionOptions } from '@naru/cli-kit/client'
+import { clientCommand, Option, type OptionsOf } from '@naru/cli-kit/program'
 import type { ClientQuota, QuotaEntity } from '@naru/client'
 import { quotaEntityKey } from '@naru/model'
 
-export interface QuotaOptions extends ConnectionOptions {
-  readonly user?: string
-  readonly defaultUser?: boolean
-  readonly clientId?: string
-  readonly defaultClientId?: boolean
+/** A command whose options select a quota entity. */
+export function quotaCommand<Row>(name: string, view: View<Row>) {
+  return clientCommand(name, view)
+    .option('--user <name>', 'a user')
+    .addOption(new Option('--default-user', 'each user without a quota').conflicts('user'))
+    .option('--client-id <id>', 'a client id')
+    .addOption(
+      new Option('--default-client-id', 'each client id without a quota').conflicts('clientId'),
+    )
 }
+
+type QuotaOptions = OptionsOf<typeof quotaCommand>
 
 const nameOf = (name: string | null | undefined) => (name === null ? '<default>' : name)
 

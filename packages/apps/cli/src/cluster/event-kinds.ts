@@ -31,9 +31,9 @@ export function parseEventKinds(text: string): EventKind[] {
 }
 
 export interface EventFilter {
-  readonly kind?: readonly EventKind[]
+  readonly kind?: readonly EventKind[] | undefined
   /** Only events of this topic and its partitions. */
-  readonly topic?: string
+  readonly topic?: string | undefined
 }
 
 /** A gap may hide any event, so it is always shown. */

@@ -1,11 +1,23 @@
 import { printRows } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import type { Acl } from '@naru/client'
-import { type AclOptions, aclView, requestsOf } from '../access/acl-options.ts'
+import { aclCommand, aclView, requestsOf } from '../access/acl-options.ts'
 
-export const view = aclView('AclCreation')
+const view = aclView('AclCreation')
 
-export function run(options: AclOptions): Promise<void> {
+export const command = aclCommand('add', view)
+  .description('allow or deny operations')
+  .addHelpText(
+    'after',
+    examples(
+      'naru acl add --user alice --operation write --topic orders',
+      'naru acl add --user bob --operation read --topic billing. --group billing. --prefix',
+      "naru acl add --user '*' --operation all --topic payroll --deny",
+    ),
+  )
+
+command.action((options) => {
   const acls = requestsOf(options).map(
     (request): Acl => ({
       ...request,
@@ -17,4 +29,4 @@ export function run(options: AclOptions): Promise<void> {
     await admin.acls.create(acls)
     await printRows(view, acls, options)
   })
-}
+})

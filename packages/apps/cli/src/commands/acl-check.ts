@@ -1,12 +1,13 @@
 import { printRows, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import type { AccessDecision, AccessRequest } from '@naru/client'
 import { formatAcl } from '@naru/model'
-import { type AclOptions, requestsOf } from '../access/acl-options.ts'
+import { accessCommand, requestsOf } from '../access/acl-options.ts'
 
 type Row = AccessRequest & AccessDecision
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'AclCheck',
   name: decisionOf,
   fields: [
@@ -18,7 +19,11 @@ export const view: View<Row> = {
   ],
 }
 
-export function run(options: AclOptions): Promise<void> {
+export const command = accessCommand('check', view)
+  .description('show whether operations are allowed, and which rule decides')
+  .addHelpText('after', examples('naru acl check --user alice --operation read --topic orders'))
+
+command.action((options) => {
   const requests = requestsOf(options)
   return withClient(options, 'check ACLs', async ({ admin }) => {
     const rows = await Promise.all(
@@ -26,7 +31,7 @@ export function run(options: AclOptions): Promise<void> {
     )
     await printRows(view, rows, options)
   })
-}
+})
 
 function decisionOf({ isAllowed }: Row): string {
   return isAllowed ? 'allowed' : 'denied'

@@ -1,11 +1,18 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { type AclOptions, aclView, selectAcls } from '../access/acl-options.ts'
+import { dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
+import { aclCommand, aclView, selectAcls } from '../access/acl-options.ts'
 
-export const view = aclView('AclDeletion')
+const view = aclView('AclDeletion')
 
-export function run(options: AclOptions): Promise<void> {
+export const command = aclCommand('remove', view)
+  .description('remove the ACLs that `list` selects')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru acl remove --user alice --topic orders'))
+
+command.action((options) => {
   const { format, dryRun: isDryRun = false } = options
   return withClient(options, 'remove ACLs', async (client) => {
     const acls = await selectAcls(client, options)
@@ -16,4 +23,4 @@ export function run(options: AclOptions): Promise<void> {
     const removed = isDryRun ? acls : await client.admin.acls.delete(acls)
     await printRows(view, removed, { format, document: { applied: !isDryRun } })
   })
-}
+})

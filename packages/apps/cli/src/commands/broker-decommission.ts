@@ -1,7 +1,8 @@
 import { pluralize } from '@naru/base'
 import { warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { type Admin } from '@naru/client'
+import { examples, integer, Option } from '@naru/cli-kit/program'
+import type { Admin } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import {
@@ -12,28 +13,42 @@ import {
   unregisterWhenStopped,
   withRetries,
 } from '@naru/scaling'
-import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
+import { ScalingCommand } from '../scaling/scaling-command.ts'
+import { reassignmentCommand } from '../scaling/scaling-options.ts'
 
-export { planView as view } from '@naru/cli-kit/plan-view'
+export const command = reassignmentCommand('decommission')
+  .description('drain brokers, hand over their votes, and unregister them once they stop')
+  .argument('<ids...>', 'broker ids', (text, ids: number[] = []) => [
+    ...ids,
+    integer('id', 0)(text),
+  ])
+  .addOption(
+    new Option('--drain-only', 'return once the brokers can be stopped').conflicts([
+      'cancel',
+      'wait',
+    ]),
+  )
+  .addHelpText(
+    'after',
+    examples(
+      'naru broker decommission 4 5 --dry-run',
+      'naru broker decommission 4 --throttle 50MiB --yes',
+    ),
+  )
 
-interface DecommissionOptions extends ScalingOptions {
-  /** Return once the brokers can be stopped. */
-  readonly drainOnly?: boolean
-}
-
-export function run(ids: readonly number[], options: DecommissionOptions): Promise<void> {
+command.action((ids, options) => {
   const nodeIds = [...new Set(ids)]
   const subject = nameOf(nodeIds)
   return withClient(options, `decommission ${subject}`, async ({ admin }) => {
     const fenced = await requireBrokers(admin, nodeIds)
-    const command = new ScalingCommand(admin, { kind: 'decommission', nodeIds }, options)
+    const scaling = new ScalingCommand(admin, { kind: 'decommission', nodeIds }, options)
     if (options.cancel === true) {
       if (fenced.length > 0)
         warn(`cannot uncordon ${nameOf(fenced)} while fenced; cancel again after the restart`)
       if (options.dryRun !== true) await setCordon(admin, nodeIds, { isOn: false, warn })
-      return command.cancel()
+      return scaling.cancel()
     }
-    const reviewed = await command.plan()
+    const reviewed = await scaling.plan()
     const votes = await fetchVoterPlan(admin, nodeIds)
     if (votes.finalSize < votes.targetSize)
       warn(
@@ -41,18 +56,18 @@ export function run(ids: readonly number[], options: DecommissionOptions): Promi
       )
     const steps = votes.changes.map(({ kind, node }) => `${kind} voter ${node.nodeId}`)
     if (options.drainOnly !== true) steps.push(`unregister ${subject}`)
-    if (!(await command.review(reviewed, steps))) return
-    const plan = await command.drain(nodeIds)
+    if (!(await scaling.review(reviewed, steps))) return
+    const plan = await scaling.drain(nodeIds)
     if (plan === undefined) return
     await checkDrained(admin, nodeIds)
     await handOverVotes(admin, nodeIds, votes)
-    if (options.drainOnly === true) return command.report(plan, `drained ${subject}; safe to stop`)
+    if (options.drainOnly === true) return scaling.report(plan, `drained ${subject}; safe to stop`)
     await unregisterWhenStopped(admin, nodeIds, (running) => {
       process.stderr.write(`  drained; waiting for you to stop ${nameOf(running)}\n`)
     })
-    await command.report(plan, `decommissioned ${subject}`)
+    await scaling.report(plan, `decommissioned ${subject}`)
   })
-}
+})
 
 /** Returns the ids that are fenced. Accepts a subset, as an earlier run may have removed some. */
 async function requireBrokers(admin: Admin, nodeIds: readonly number[]): Promise<number[]> {

@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { type Format, parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, integer } from '@naru/cli-kit/program'
 import { formatPartition, type TopicPartition, type TopicView } from '@naru/client'
 import { brokerError, formatAddress } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
@@ -26,7 +27,7 @@ const replicaView: View<Replica> = {
   ],
 }
 
-export const view: View<BrokerDescription> = {
+const view: View<BrokerDescription> = {
   kind: 'BrokerDescription',
   name: ({ broker }) => brokerView.name(broker),
   parts: parts('partitions', replicaView, ({ partitions }) => partitions),
@@ -38,7 +39,12 @@ export const view: View<BrokerDescription> = {
   ],
 }
 
-export function run(id: number, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('describe', view)
+  .description('describe a broker and its replicas')
+  .argument('<id>', 'broker id', integer('id', 0))
+  .addHelpText('after', examples('naru broker describe 1'))
+
+command.action((id, options) => {
   const { format } = options
   return withClient(options, `describe broker ${id}`, async ({ admin }) => {
     const cluster = await admin.cluster.describe()
@@ -48,7 +54,7 @@ export function run(id: number, options: ConnectionOptions): Promise<void> {
     const description = { broker, partitions: replicasOf(id, topics) }
     await printRows(view, [description], { format, text: () => formatText(description, format) })
   })
-}
+})
 
 function throwUnknownBroker(id: number, rows: readonly BrokerRow[]): never {
   const hint = `Registered brokers: ${rows.map(({ nodeId }) => nodeId).join(', ')}`

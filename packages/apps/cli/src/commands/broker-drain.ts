@@ -1,15 +1,11 @@
 import { posix } from 'node:path'
 import { pluralize } from '@naru/base'
 import { printRows, successLine, type View, warn } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, integer, Option } from '@naru/cli-kit/program'
 import type { Client, LogDirectoryView } from '@naru/client'
 import { listOf } from '@naru/model'
-
-interface DrainOptions extends ConnectionOptions {
-  /** Bytes per second; Infinity removes the limit. */
-  readonly throttle?: number
-  readonly cancel?: boolean
-}
+import { parseThrottle } from '../scaling/scaling-options.ts'
 
 interface Drain {
   readonly id: number
@@ -17,7 +13,7 @@ interface Drain {
   readonly state: 'drained' | 'cancelled'
 }
 
-export const view: View<Drain> = {
+const view: View<Drain> = {
   kind: 'DirectoryDrain',
   name: ({ path }) => path,
   fields: [
@@ -27,7 +23,25 @@ export const view: View<Drain> = {
   ],
 }
 
-export function run(id: number, path: string, options: DrainOptions): Promise<void> {
+export const command = clientCommand('drain', view)
+  .description("cordon a log directory, and move its replicas to the broker's other ones")
+  .argument('<id>', 'broker id', integer('id', 0))
+  .argument('<directory>', "an entry of the broker's log.dirs")
+  .option('--throttle <size>', 'bytes per second to copy, such as 50MiB, or none', parseThrottle)
+  .addOption(
+    new Option('--cancel', 'uncordon the directory, and cancel the unfinished moves').conflicts(
+      'throttle',
+    ),
+  )
+  .addHelpText(
+    'after',
+    examples(
+      'naru broker drain 1 /disks/b --throttle 50MiB',
+      'naru broker drain 1 /disks/b --cancel',
+    ),
+  )
+
+command.action((id, path, options) => {
   const { format, throttle, cancel = false } = options
   const subject = `${path} of broker ${id}`
   const operation = `${cancel ? 'cancel the drain of' : 'drain'} ${subject}`
@@ -41,7 +55,7 @@ export function run(id: number, path: string, options: DrainOptions): Promise<vo
     if (!cancel && (await hasMetadataLog(admin, id, path)))
       warn(`${path} still has the metadata log; keep the disk, and name it in metadata.log.dir`)
   })
-}
+})
 
 async function hasMetadataLog(admin: Client['admin'], id: number, path: string): Promise<boolean> {
   const keys = ['metadata.log.dir', 'log.dirs', 'log.dir']

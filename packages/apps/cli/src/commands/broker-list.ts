@@ -1,15 +1,18 @@
 import { printRows } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'
 
-export const view = brokerView
+export const command = clientCommand('list', brokerView)
+  .description('list brokers, including fenced ones')
+  .addHelpText('after', examples('naru broker list', 'naru broker list --format wide'))
 
-export function run(options: ConnectionOptions): Promise<void> {
+command.action((options) => {
   return withClient(options, 'list brokers', async ({ admin }) => {
     const cluster = await admin.cluster.describe()
     const topics = await admin.listTopics()
     const rows = brokerRows(cluster, topics, await admin.cluster.unreachableBrokers(cluster))
-    await printRows(view, rows, options)
+    await printRows(brokerView, rows, options)
   })
-}
+})

@@ -1,8 +1,9 @@
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { FeatureView } from '@naru/client'
 
-export const view: View<FeatureView> = {
+const view: View<FeatureView> = {
   kind: 'FeatureList',
   name: ({ feature }) => feature,
   fields: [
@@ -13,8 +14,12 @@ export const view: View<FeatureView> = {
   ],
 }
 
-export function run(options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('features', view)
+  .description('list finalized and supported feature levels')
+  .addHelpText('after', examples('naru cluster features', 'naru cluster features --format json'))
+
+command.action((options) => {
   return withClient(options, 'list features', async ({ admin }) => {
     await printRows(view, await admin.cluster.features(), options)
   })
-}
+})

@@ -1,5 +1,6 @@
 import { exitCodes, Failure, type Format, printRows, styled, table, type View } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, Option, type OptionsOf } from '@naru/cli-kit/program'
 import {
   fetchClusterState,
   type HealthCheck,
@@ -8,14 +9,9 @@ import {
   isHealthy,
 } from '@naru/monitoring'
 
-export interface HealthOptions extends ConnectionOptions {
-  /** Polls until the cluster is healthy or `timeout` expires. */
-  readonly until?: 'healthy'
-}
-
 const pollIntervalMs = 250
 
-export const view: View<HealthCheck> = {
+const view: View<HealthCheck> = {
   kind: 'ClusterHealth',
   name: ({ check }) => check,
   fields: [
@@ -25,7 +21,19 @@ export const view: View<HealthCheck> = {
   ],
 }
 
-export async function run(options: HealthOptions): Promise<void> {
+export const command = clientCommand('health', view)
+  .description('check the quorum, brokers and partitions; exits with 10 if unhealthy')
+  .addOption(
+    new Option('--until <state>', 'poll until the cluster reaches this state').choices(['healthy']),
+  )
+  .addHelpText(
+    'after',
+    examples('naru cluster health', 'naru cluster health --until healthy --timeout 30s'),
+  )
+
+type HealthOptions = OptionsOf<typeof command>
+
+command.action(async (options) => {
   const { format } = options
   const checks =
     options.until === undefined ? await checkHealth(options) : await waitUntilHealthy(options)
@@ -33,7 +41,7 @@ export async function run(options: HealthOptions): Promise<void> {
   const text = () => formatText(checks, format)
   await printRows(view, checks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
-}
+})
 
 function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
   return withClient(options, 'check cluster health', async (client) => {

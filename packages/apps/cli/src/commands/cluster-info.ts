@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { type Format, parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { type BrokerRow, brokerRows } from '@naru/monitoring'
 import { brokerView } from '../cluster/broker-view.ts'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
@@ -13,7 +14,7 @@ interface Info {
   readonly brokers: readonly BrokerRow[]
 }
 
-export const view: View<Info> = {
+const view: View<Info> = {
   kind: 'ClusterInfo',
   name: ({ clusterId }) => clusterId,
   parts: parts('brokers', brokerView, ({ brokers }) => brokers),
@@ -25,7 +26,11 @@ export const view: View<Info> = {
   ],
 }
 
-export function run(options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('info', view)
+  .description('show the cluster id, controller and brokers')
+  .addHelpText('after', examples('naru cluster info', 'naru cluster info --format json'))
+
+command.action((options) => {
   const { format } = options
   return withClient(options, 'describe the cluster', async ({ admin }) => {
     const cluster = await admin.cluster.describe()
@@ -38,7 +43,7 @@ export function run(options: ConnectionOptions): Promise<void> {
     }
     await printRows(view, [info], { format, text: () => formatText(info, format) })
   })
-}
+})
 
 function formatText(info: Info, format: Format): string {
   const { clusterId, topics, partitions, brokers } = info

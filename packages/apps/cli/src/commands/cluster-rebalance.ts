@@ -1,11 +1,22 @@
 import { warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import { isCordoned, withRetries } from '@naru/scaling'
-import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
+import { ScalingCommand } from '../scaling/scaling-command.ts'
+import { reassignmentCommand } from '../scaling/scaling-options.ts'
 
-export { planView as view } from '@naru/cli-kit/plan-view'
+export const command = reassignmentCommand('rebalance')
+  .description('spread replicas, leaders and bytes evenly over the brokers and racks')
+  .addHelpText(
+    'after',
+    examples(
+      'naru cluster rebalance --dry-run',
+      'naru cluster rebalance --throttle 50MiB --yes',
+      'naru cluster rebalance --cancel',
+    ),
+  )
 
-export function run(options: ScalingOptions): Promise<void> {
+command.action((options) => {
   return withClient(options, 'rebalance the cluster', async ({ admin }) => {
     const { brokers } = await withRetries(() => admin.cluster.describe())
     const skipped: number[] = []
@@ -19,7 +30,7 @@ export function run(options: ScalingOptions): Promise<void> {
       warn(`broker ${nodeId} is ${state}, so it neither gains nor loses replicas${remedy}`)
     }
     const exception = skipped.length === 0 ? '' : `, except for broker ${skipped.join(' and ')}`
-    const command = new ScalingCommand(admin, { kind: 'rebalance' }, options)
-    await command.run(`the cluster is balanced${exception}`)
+    const scaling = new ScalingCommand(admin, { kind: 'rebalance' }, options)
+    await scaling.run(`the cluster is balanced${exception}`)
   })
-}
+})

@@ -1,11 +1,14 @@
-import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { confirm, printRows, successLine, usageError, type View } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
+import {
+  clientCommand,
+  dryRunOption,
+  examples,
+  integer,
+  type OptionsOf,
+  yesOption,
+} from '@naru/cli-kit/program'
 import type { FeatureView } from '@naru/client'
-
-interface UpgradeOptions extends ChangeOptions {
-  /** Target levels by feature. Default: the highest supported level of every feature. */
-  readonly feature?: Readonly<Record<string, number>>
-}
 
 interface Upgrade {
   readonly feature: string
@@ -13,7 +16,7 @@ interface Upgrade {
   readonly level: number
 }
 
-export const view: View<Upgrade> = {
+const view: View<Upgrade> = {
   kind: 'FeatureUpgrade',
   name: ({ feature }) => feature,
   fields: [
@@ -23,7 +26,26 @@ export const view: View<Upgrade> = {
   ],
 }
 
-export function run(options: UpgradeOptions): Promise<void> {
+export const command = clientCommand('upgrade', view)
+  .description('raise feature levels once all brokers run the new version')
+  .option(
+    '--feature <name=level>',
+    'repeatable (default: all, to the highest level)',
+    collectFeatureLevels,
+  )
+  .addOption(yesOption())
+  .addOption(dryRunOption('validate and print the changes without applying them'))
+  .addHelpText(
+    'after',
+    examples(
+      'naru cluster upgrade --dry-run',
+      'naru cluster upgrade --feature naru.version=3 --yes',
+    ),
+  )
+
+type UpgradeOptions = OptionsOf<typeof command>
+
+command.action((options) => {
   const { format, dryRun: isDryRun = false } = options
   return withClient(options, 'upgrade features', async ({ admin: { cluster } }) => {
     const upgrades = planUpgrades(await cluster.features(), options.feature)
@@ -44,7 +66,7 @@ export function run(options: UpgradeOptions): Promise<void> {
       isDryRun ? `would upgrade ${changes}\n` : successLine(`upgraded ${changes}`)
     await printRows(view, upgrades, { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function planUpgrades(
   features: readonly FeatureView[],
@@ -57,4 +79,14 @@ function planUpgrades(
   return (requested === undefined ? highest : Object.entries(requested))
     .map(([feature, level]) => ({ feature, before: current.get(feature) ?? 0, level }))
     .filter(({ before, level }) => level !== before)
+}
+
+/** Accumulating parser for `--feature name=level`. */
+function collectFeatureLevels(
+  text: string,
+  previous: Readonly<Record<string, number>> = {},
+): Record<string, number> {
+  const [, name, level] = /^([^=]+)=(.+)$/.exec(text) ?? []
+  if (name && level) return { ...previous, [name]: integer(name, 1, 32_767)(level) }
+  throw usageError(`--feature must be name=level, got "${text}"`)
 }

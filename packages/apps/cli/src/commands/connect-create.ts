@@ -1,17 +1,15 @@
+import { examples } from '@naru/cli-kit/program'
 import { readConnectorFile } from '../connect/connector-file.ts'
 import { connectorView, printChange } from '../connect/connector-view.ts'
-import {
-  type ConnectCommandOptions,
-  callWorker,
-  connectorPath,
-} from '../connect/worker-connection.ts'
+import { callWorker, connectCommand, connectorPath } from '../connect/worker-connection.ts'
 
-export const view = connectorView
+export const command = connectCommand('create', connectorView)
+  .description('create a connector from a JSON or properties file')
+  .argument('<file>')
+  .option('--update', 'replace the config if the connector exists')
+  .addHelpText('after', examples('naru connect create orders.json'))
 
-export async function run(
-  file: string,
-  options: ConnectCommandOptions & { readonly update?: boolean },
-): Promise<void> {
+command.action(async (file, options) => {
   const config = readConnectorFile(file)
   const { name } = config
   const request = options.update
@@ -19,4 +17,4 @@ export async function run(
     : { method: 'POST', path: '/connectors', body: { name, config } }
   await callWorker(options, `create connector ${name}`, request)
   await printChange(name, options.update ? 'configured' : 'created', options)
-}
+})

@@ -1,8 +1,9 @@
 import { exitCodes, printRows, table, type View } from '@naru/cli-kit'
+import { examples } from '@naru/cli-kit/program'
 import { fetchStatus, type TaskStatus } from '../connect/connector-view.ts'
-import type { ConnectCommandOptions } from '../connect/worker-connection.ts'
+import { connectCommand } from '../connect/worker-connection.ts'
 
-export const view: View<TaskStatus> = {
+const view: View<TaskStatus> = {
   kind: 'ConnectorTaskList',
   name: ({ id }) => String(id),
   fields: [
@@ -13,7 +14,12 @@ export const view: View<TaskStatus> = {
   ],
 }
 
-export async function run(name: string, options: ConnectCommandOptions): Promise<void> {
+export const command = connectCommand('status', view)
+  .description('show the tasks of a connector; exits with 10 if one has failed')
+  .argument('<name>')
+  .addHelpText('after', examples('naru connect status orders'))
+
+command.action(async (name, options) => {
   const { format } = options
   const { type, connector, tasks } = await fetchStatus(name, options)
   // A trace can quote a record, whose control characters must not reach the terminal.
@@ -25,4 +31,4 @@ export async function run(name: string, options: ConnectCommandOptions): Promise
   const healthy = tasks.every(({ state }) => state !== 'FAILED')
   await printRows(view, tasks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
-}
+})

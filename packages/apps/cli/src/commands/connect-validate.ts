@@ -1,12 +1,13 @@
 import { exitCodes, printRows, successLine, table, usageError, type View } from '@naru/cli-kit'
+import { examples } from '@naru/cli-kit/program'
 import { readConnectorFile } from '../connect/connector-file.ts'
-import { type ConnectCommandOptions, callWorker } from '../connect/worker-connection.ts'
+import { callWorker, connectCommand } from '../connect/worker-connection.ts'
 
 interface ConfigInfos {
   readonly configs: readonly { readonly value: { name: string; errors: readonly string[] } }[]
 }
 
-export const view: View<{ readonly key: string; readonly problem: string }> = {
+const view: View<{ readonly key: string; readonly problem: string }> = {
   kind: 'ConfigProblemList',
   name: ({ key }) => key,
   fields: [
@@ -15,7 +16,12 @@ export const view: View<{ readonly key: string; readonly problem: string }> = {
   ],
 }
 
-export async function run(file: string, options: ConnectCommandOptions): Promise<void> {
+export const command = connectCommand('validate', view)
+  .description('check a connector config without creating it')
+  .argument('<file>')
+  .addHelpText('after', examples('naru connect validate orders.json'))
+
+command.action(async (file, options) => {
   const { format } = options
   const config = readConnectorFile(file)
   const className = config['connector.class']
@@ -33,4 +39,4 @@ export async function run(file: string, options: ConnectCommandOptions): Promise
     rows.length === 0 ? successLine(`${file} is valid`) : table(view, rows, format)
   await printRows(view, rows, { format, text })
   if (rows.length > 0) process.exitCode = exitCodes.failed
-}
+})

@@ -1,29 +1,14 @@
 import { Failure, interruptSignal, printHint, type RowStream, usageError } from '@naru/cli-kit'
 import { checkPartition, requireTopic, withClient } from '@naru/cli-kit/client'
-import {
-  type Client,
-  type ConsumedRecord,
-  type GroupRecord,
-  type IsolationLevel,
-  type TopicView,
-} from '@naru/client'
+import { clientCommand, examples, integer, Option, type OptionsOf } from '@naru/cli-kit/program'
+import type { Client, ConsumedRecord, GroupRecord, TopicView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
-import type { OffsetRange } from '../records/offset-range.ts'
+import { type OffsetRange, offsetGrammar, parseOffsetRange } from '../records/offset-range.ts'
 import { recordOutput, recordView } from '../records/record-output.ts'
-import { type DecoderOptions, lazyDecoder } from '../schemas/lazy-codecs.ts'
-
-export interface ConsumeOptions extends DecoderOptions {
-  readonly offset?: OffsetRange
-  readonly partition?: number
-  readonly number?: number
-  readonly exit?: boolean
-  readonly isolation: IsolationLevel
-  readonly rack?: string
-  readonly group?: string
-  readonly groupProtocol?: 'classic' | 'consumer'
-  readonly template?: (record: ConsumedRecord) => Buffer
-}
+import { parseTemplate, templateGrammar } from '../records/record-template.ts'
+import { lazyDecoder } from '../schemas/lazy-codecs.ts'
+import { registryOption } from '../schemas/registry-options.ts'
 
 interface ConsumeContext {
   readonly topic: string
@@ -32,10 +17,56 @@ interface ConsumeContext {
   readonly signal: AbortSignal
 }
 
-export const view = recordView
+export const command = clientCommand('consume', recordView)
+  .description('consume records; follows the topic until interrupted')
+  .argument('<topic>')
+  .option(
+    '-o, --offset <range>',
+    'start offset or range, see below (default: end, or start with --exit)',
+    parseOffsetOption,
+  )
+  .option('-p, --partition <n>', 'read this partition only', integer('--partition', 0))
+  .option('-n, --number <n>', 'stop after this many records', integer('--number', 0))
+  .option('-e, --exit', 'stop at the current end of the topic')
+  .addOption(
+    new Option(
+      '-g, --group <name>',
+      'consume as a member of this group; -o applies to partitions without a committed offset',
+    ).conflicts(['partition', 'exit']),
+  )
+  .addOption(
+    new Option('--group-protocol <name>', 'rebalance protocol; consumer is KIP-848')
+      .choices(['classic', 'consumer'])
+      .default('classic'),
+  )
+  .addOption(
+    new Option('--isolation <level>', 'read_committed hides open and aborted transactions')
+      .choices(['read_uncommitted', 'read_committed'])
+      .default('read_uncommitted'),
+  )
+  .option('--rack <name>', 'client rack, for fetching from a follower if the brokers allow it')
+  .addOption(
+    new Option('-f, --template <text>', 'output template for each record')
+      .argParser(parseTemplateOption)
+      .conflicts(['json', 'format']),
+  )
+  .option('--raw', 'do not decode records that have a schema')
+  .addOption(registryOption())
+  .addHelpText('after', `\nOffsets:\n${offsetGrammar}\n\nTemplates:\n${templateGrammar}`)
+  .addHelpText(
+    'after',
+    examples(
+      'naru consume orders -o start -n 5',
+      "naru consume orders -o @-10m:end -f '%p %o %k %v\\n'",
+      'naru consume orders -o start -e --rack eu-west-1a',
+      'naru consume orders -g billing -o start -n 3',
+    ),
+  )
+
+type ConsumeOptions = OptionsOf<typeof command>
 
 /** Prints records until a limit is reached or the user interrupts. */
-export async function run(topic: string, options: ConsumeOptions): Promise<void> {
+command.action(async (topic, options) => {
   const output = recordOutput(options.format, options.template)
   const signal = interruptSignal()
   try {
@@ -47,7 +78,7 @@ export async function run(topic: string, options: ConsumeOptions): Promise<void>
     await output.end(error instanceof Failure ? error : undefined)
     throw error
   }
-}
+})
 
 async function read(client: Client, context: ConsumeContext): Promise<void> {
   const { topic, options, output } = context
@@ -59,10 +90,10 @@ async function read(client: Client, context: ConsumeContext): Promise<void> {
     ? consumeStandalone(client, metadata, context)
     : consumeInGroup(client, options.group, context))
   if (limit === 0) return
-  const decode = lazyDecoder(options)
+  const decode = options.raw === true ? undefined : lazyDecoder(options)
   let count = 0
   for await (const record of records) {
-    const decoded = decode(record)
+    const decoded = decode?.(record)
     const backpressure = output.write(decoded === undefined ? record : await decoded)
     if (backpressure !== undefined) await backpressure
     if (++count < limit) continue
@@ -102,7 +133,7 @@ async function consumeInGroup(
   group: string,
   { topic, options, output, signal }: ConsumeContext,
 ): Promise<AsyncIterable<GroupRecord>> {
-  const { rack, groupProtocol: protocol = 'classic', offset } = options
+  const { rack, groupProtocol: protocol, offset } = options
   if (offset?.until !== undefined)
     throw usageError('--group cannot be used with an offset range; specify only a start offset')
   const onRevoked = () => output.flush()
@@ -138,4 +169,19 @@ async function checkRange(
 
 function describeRange(start: bigint, end: bigint): string {
   return start === end ? `is empty with end offset ${end}` : `has offsets ${start} to ${end - 1n}`
+}
+
+function parseOffsetOption(text: string): OffsetRange {
+  const range = parseOffsetRange(text, Date.now())
+  if (range !== undefined) return range
+  throw usageError(`Invalid offset "${text}"`, `Expected one of\n${offsetGrammar}`)
+}
+
+function parseTemplateOption(text: string): (record: ConsumedRecord) => Buffer {
+  const printer = parseTemplate(text)
+  if (typeof printer !== 'string') return printer
+  throw usageError(
+    `Invalid sequence "${printer}" in the template "${text}"`,
+    `Valid sequences:\n${templateGrammar}`,
+  )
 }

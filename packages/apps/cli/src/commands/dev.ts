@@ -1,4 +1,5 @@
-import { exitCodes, resolveUserPath } from '@naru/cli-kit'
+import { exitCodes, resolveUserPath, usageError } from '@naru/cli-kit'
+import { Command, examples, integer } from '@naru/cli-kit/program'
 import {
   brokerCount,
   brokerExitFailure,
@@ -12,27 +13,17 @@ import {
   nameOf,
   planBrokers,
   prepareSecurity,
-  type ServiceSelection,
   selectServices,
   shutdownTimeoutMs,
   writeFiles,
 } from '@naru/launcher'
+import { maxBrokers, maxPort } from '@naru/launcher/ports'
+import { type ServiceEntry, services } from '@naru/launcher/services'
 import { openControlSocket } from '../dev/control-socket.ts'
 import type { DevKeys } from '../dev/dev-keys.ts'
 import { jsonReport, textReport } from '../dev/dev-report.ts'
 import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { executable } from '../executable.ts'
-
-export interface DevOptions extends ServiceSelection {
-  /** Defaults to the existing number of brokers, or 3. */
-  readonly brokers?: number
-  /** Kafka port of broker 1. Defaults to its configured port, or 9092 on first startup. */
-  readonly port?: number
-  readonly directory: string
-  readonly secure?: boolean
-  /** Defaults to text on a terminal and JSON otherwise. */
-  readonly json?: boolean
-}
 
 type Outcome =
   | Awaited<ReturnType<LocalCluster['started'] | LocalServices['start']>>
@@ -41,8 +32,38 @@ type Outcome =
 /** Delay before warning about brokers that are not ready. */
 const slowStartupMs = 10_000
 
+const serviceChoices = [...services.map(({ name }) => name), 'all']
+
+export const command = new Command('dev')
+  .description('run a local cluster, with data in .naru/')
+  .option(
+    '-n, --brokers <n>',
+    'number of brokers (default: previous value, or 3)',
+    integer('--brokers', 1, maxBrokers),
+  )
+  .option(
+    '--port <port>',
+    'Kafka port of the first broker (default: previous value, or 9092)',
+    integer('--port', 1, maxPort),
+  )
+  .option('--directory <path>', 'data directory', '.naru')
+  .option('--with <services>', `also run services: ${serviceChoices.join(', ')}`, collectServices)
+  .option('--no-console', 'do not run the web console')
+  .option('--secure', 'create the cluster with TLS, an admin user and ACLs')
+  .option('--json', 'print a line of JSON for each event (the default without a terminal)')
+  .option('--no-json', 'print text')
+  .addHelpText(
+    'after',
+    examples(
+      'naru dev',
+      'naru dev -n 1',
+      'naru dev --secure',
+      'naru dev --port 19092 --directory /tmp/try',
+    ),
+  )
+
 /** Runs brokers as child processes until shutdown is requested. */
-export async function dev(options: DevOptions): Promise<void> {
+command.action(async (options) => {
   const startedAt = performance.now()
   const elapsedMs = () => performance.now() - startedAt
   const directory = resolveUserPath(options.directory)
@@ -71,12 +92,15 @@ export async function dev(options: DevOptions): Promise<void> {
       if (shouldReport()) report.onBrokerExit(exit, running)
     },
   })
-  const services = new LocalServices(selectServices(options), {
-    executable,
-    directory,
-    commandConfig: security?.commandConfig,
-    onExit: report.onServiceExit,
-  })
+  const services = new LocalServices(
+    selectServices({ with: options.with ?? [], console: options.console }),
+    {
+      executable,
+      directory,
+      commandConfig: security?.commandConfig,
+      onExit: report.onServiceExit,
+    },
+  )
   report.onStarting()
   const overdue = setTimeout(() => report.onSlowStartup(cluster.notReady), slowStartupMs)
   let outcome: Outcome = await Promise.race([cluster.started(), stopSignal])
@@ -103,7 +127,7 @@ export async function dev(options: DevOptions): Promise<void> {
   checkExits(exits, killed, count)
   report.onStopped()
   process.exit(exitCodes.ok)
-}
+})
 
 /** One Ctrl-C may arrive twice, from the terminal and from npm. */
 function stopRequested(): Promise<{ readonly state: 'stop' }> {
@@ -112,4 +136,14 @@ function stopRequested(): Promise<{ readonly state: 'stop' }> {
       process.on(signal, () => resolve({ state: 'stop' }))
     }
   })
+}
+
+/** Accumulating parser for `--with registry,rest` and `--with all`. */
+function collectServices(text: string, previous: readonly ServiceEntry[] = []): ServiceEntry[] {
+  const names = [...text.split(','), ...previous.map(({ name }) => name)]
+  const unknown = names.find((name) => !serviceChoices.includes(name))
+  if (unknown !== undefined) {
+    throw usageError(`Unknown service "${unknown}"`, `Valid services: ${serviceChoices.join(', ')}`)
+  }
+  return services.filter(({ name }) => names.includes(name) || names.includes('all'))
 }

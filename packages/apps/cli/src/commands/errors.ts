@@ -1,5 +1,4 @@
 import {
-  type Format,
   kafkaEntry,
   printRows,
   styled,
@@ -8,6 +7,7 @@ import {
   usageError,
   type View,
 } from '@naru/cli-kit'
+import { examples, resultCommand } from '@naru/cli-kit/program'
 import { type KafkaError, kafkaErrors, type NaruErrorEntry, naruErrors } from '@naru/model'
 
 interface ErrorRow {
@@ -17,7 +17,7 @@ interface ErrorRow {
   readonly remedy: string | undefined
 }
 
-export const view: View<ErrorRow> = {
+const view: View<ErrorRow> = {
   kind: 'ErrorList',
   name: ({ code }) => code,
   fields: [
@@ -28,14 +28,19 @@ export const view: View<ErrorRow> = {
   ],
 }
 
+export const command = resultCommand('errors', view)
+  .description('explain an error code, or list all codes')
+  .argument('[code]')
+  .addHelpText('after', examples('naru errors NARU-NET-004', 'naru errors 3'))
+
 /** Explains an error code, or lists all codes if none is given. */
-export function run(code: string | undefined, { format }: { format: Format }): Promise<void> {
+command.action((code, { format }) => {
   const all = rows()
   const result = code === undefined ? all : [lookUp(code, all)]
   const text = () =>
     code === undefined ? table(view, result, format) : result.map(formatText).join('')
   return printRows(view, result, { format, text })
-}
+})
 
 function rows(): ErrorRow[] {
   const naru = Object.values<NaruErrorEntry>(naruErrors).sort((a, b) => (a.code < b.code ? -1 : 1))

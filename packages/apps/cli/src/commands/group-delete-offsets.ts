@@ -1,12 +1,14 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import { type CommittedOffset, formatPartition, type TopicSelection } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrorByCode } from '@naru/model'
+import { collectTopicSelections } from '../cluster/partition-name.ts'
 import { requireGroup } from '../cluster/require-group.ts'
 
-export const view: View<CommittedOffset> = {
+const view: View<CommittedOffset> = {
   kind: 'GroupOffsetDeletion',
   name: formatPartition,
   fields: [
@@ -16,11 +18,21 @@ export const view: View<CommittedOffset> = {
   ],
 }
 
-export function run(
-  group: string,
-  topics: readonly TopicSelection[],
-  options: ChangeOptions,
-): Promise<void> {
+export const command = clientCommand('delete-offsets', view)
+  .description('delete committed offsets for topics that the group no longer subscribes to')
+  .argument('<group>')
+  .argument('<topic[:partition]...>', 'such as orders, or orders:0', collectTopicSelections)
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru group delete-offsets billing orders --dry-run',
+      'naru group delete-offsets billing orders:0 orders:1 --yes',
+    ),
+  )
+
+command.action((group, topics, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `delete offsets of group ${group}`
   return withClient(options, operation, async (client) => {
@@ -43,7 +55,7 @@ export function run(
     const text = () => (isDryRun ? `would delete ${subject}\n` : successLine(`deleted ${subject}`))
     await printRows(view, offsets, { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function isSelected(
   { topic, partition }: CommittedOffset,

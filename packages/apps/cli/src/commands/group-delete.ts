@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import { requireGroup } from '../cluster/require-group.ts'
 
 interface Deletion {
@@ -9,7 +10,7 @@ interface Deletion {
   readonly offsets: number
 }
 
-export const view: View<Deletion> = {
+const view: View<Deletion> = {
   kind: 'GroupDeletion',
   name: ({ group }) => group,
   fields: [
@@ -18,7 +19,17 @@ export const view: View<Deletion> = {
   ],
 }
 
-export function run(group: string, options: ChangeOptions): Promise<void> {
+export const command = clientCommand('delete', view)
+  .description('delete an empty group and its offsets')
+  .argument('<group>')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples('naru group delete billing --dry-run', 'naru group delete billing --yes'),
+  )
+
+command.action((group, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `delete group ${group}`
   return withClient(options, operation, async (client) => {
@@ -36,4 +47,4 @@ export function run(group: string, options: ChangeOptions): Promise<void> {
     const text = () => (isDryRun ? `would delete ${subject}\n` : successLine(`deleted ${subject}`))
     await printRows(view, [{ group, offsets }], { format, text, document: { applied: !isDryRun } })
   })
-}
+})

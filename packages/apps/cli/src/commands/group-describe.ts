@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { jsonItem, parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import {
   formatPartition,
   type GroupMemberView,
@@ -31,7 +32,7 @@ const partitionView: View<Partition> = {
   ],
 }
 
-export const view: View<GroupDescription> = {
+const view: View<GroupDescription> = {
   kind: 'GroupDescription',
   name: ({ groupId }) => groupId,
   parts: parts('partitions', partitionView, ({ partitions }) => partitions),
@@ -51,7 +52,15 @@ export const view: View<GroupDescription> = {
   ],
 }
 
-export function run(group: string, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('describe', view)
+  .description('show the committed offset, lag and owner of each partition')
+  .argument('<group>')
+  .addHelpText(
+    'after',
+    examples('naru group describe billing', 'naru group describe billing --format json'),
+  )
+
+command.action((group, options) => {
   const { format } = options
   const operation = `describe group ${group}`
   return withClient(options, operation, async (client) => {
@@ -70,7 +79,7 @@ export function run(group: string, options: ConnectionOptions): Promise<void> {
     const text = () => `${formatHeader(description)}\n\n${table(partitionView, partitions, format)}`
     await printRows(view, [description], { format, text })
   })
-}
+})
 
 function formatHeader({
   groupId,

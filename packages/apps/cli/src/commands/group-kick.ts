@@ -1,21 +1,23 @@
 import { pluralize } from '@naru/base'
 import { printRows, successLine, usageError } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples } from '@naru/cli-kit/program'
 import type { GroupMemberView } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
 import { view } from './group-members.ts'
 
-export { view }
+export const command = clientCommand('kick', view)
+  .description('remove members from a group; running consumers will rejoin')
+  .argument('<group>')
+  .argument('[member...]')
+  .option('--all', 'remove all members')
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples('naru group kick billing worker-3', 'naru group kick billing --all --dry-run'),
+  )
 
-export interface KickOptions extends ChangeOptions {
-  readonly all?: boolean
-}
-
-export async function run(
-  group: string,
-  names: readonly string[],
-  options: KickOptions,
-): Promise<void> {
+command.action(async (group, names, options) => {
   const { format, all: isAll = false, dryRun: isDryRun = false } = options
   if ((names.length === 0) !== isAll)
     throw usageError('Specify either members or --all, but not both')
@@ -28,7 +30,7 @@ export async function run(
     const text = () => (isDryRun ? `would remove ${subject}\n` : successLine(`removed ${subject}`))
     await printRows(view, removed, { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function requireMember(
   name: string,

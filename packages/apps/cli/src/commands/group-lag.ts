@@ -1,6 +1,7 @@
 import { max } from '@naru/base'
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { Client, PartitionLag } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
 
@@ -15,7 +16,7 @@ interface TopicLag {
   readonly maxLag: bigint | undefined
 }
 
-export const view: View<TopicLag> = {
+const view: View<TopicLag> = {
   kind: 'GroupLag',
   name: ({ group }) => group,
   fields: [
@@ -27,8 +28,13 @@ export const view: View<TopicLag> = {
   ],
 }
 
+export const command = clientCommand('lag', view)
+  .description('show consumer lag per topic (default: all groups)')
+  .argument('[group...]')
+  .addHelpText('after', examples('naru group lag', 'naru group lag billing --format json'))
+
 /** Reports the lag of the given groups, or of all groups if none is given. */
-export function run(groups: readonly string[], options: ConnectionOptions): Promise<void> {
+command.action((groups, options) => {
   const operation = 'get consumer lag'
   return withClient(options, operation, async (client) => {
     for (const group of groups) await requireGroup(client, group, operation)
@@ -37,7 +43,7 @@ export function run(groups: readonly string[], options: ConnectionOptions): Prom
     for (const group of groupIds) rows.push(...lagsOf(group, await client.admin.groups.lag(group)))
     await printRows(view, rows, options)
   })
-}
+})
 
 async function consumerGroups({ admin }: Client): Promise<string[]> {
   const listed = await admin.groups.list()

@@ -1,8 +1,9 @@
 import { printHint, printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { GroupListing } from '@naru/client'
 
-export const view: View<GroupListing> = {
+const view: View<GroupListing> = {
   kind: 'GroupList',
   name: ({ groupId }) => groupId,
   fields: [
@@ -13,11 +14,15 @@ export const view: View<GroupListing> = {
   ],
 }
 
-export function run(options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('list', view)
+  .description('list groups')
+  .addHelpText('after', examples('naru group list', 'naru group list --format name'))
+
+command.action((options) => {
   return withClient(options, 'list groups', async ({ admin }) => {
     const groups = await admin.groups.list()
     await printRows(view, groups, options)
     if (groups.length === 0)
       printHint('No groups found; create one with naru consume TOPIC -g NAME')
   })
-}
+})

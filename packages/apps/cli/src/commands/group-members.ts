@@ -1,5 +1,6 @@
 import { printHint, printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { formatPartition, type GroupMemberView } from '@naru/client'
 import { requireGroup } from '../cluster/require-group.ts'
 
@@ -22,11 +23,19 @@ export const view: View<GroupMemberView> = {
   ],
 }
 
-export function run(group: string, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('members', view)
+  .description('list group members and their assignments')
+  .argument('<group>')
+  .addHelpText(
+    'after',
+    examples('naru group members billing', 'naru group members billing --format wide'),
+  )
+
+command.action((group, options) => {
   const operation = `list the members of group ${group}`
   return withClient(options, operation, async (client) => {
     const { members, state } = await requireGroup(client, group, operation)
     await printRows(view, members, options)
     if (members.length === 0) printHint(`Group ${group} has no members (${state})`)
   })
-}
+})

@@ -1,6 +1,9 @@
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
-import { formatPartition, type OffsetReset, type Position, type TopicSelection } from '@naru/client'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples } from '@naru/cli-kit/program'
+import { formatPartition, type OffsetReset } from '@naru/client'
+import { collectTopicSelections } from '../cluster/partition-name.ts'
+import { position } from '../records/offset-range.ts'
 
 export const view: View<OffsetReset> = {
   kind: 'GroupSeek',
@@ -13,12 +16,36 @@ export const view: View<OffsetReset> = {
   ],
 }
 
-export interface SeekOptions extends ChangeOptions {
-  readonly to: Position
-  readonly topic?: readonly TopicSelection[]
-}
+const positions = `
+Positions:
+  earliest, latest   the log start offset; the end of the log
+  100, -10           offset 100; 10 records before the end
+  -1h, -1d12h        the first record since then
+  2026-01-31, 2026-01-31T12:00:00Z
+                     the first record at or after that time (UTC, or with an offset)
+  The position is clamped to the offset range of each partition.`
 
-export function run(group: string, options: SeekOptions): Promise<void> {
+export const command = clientCommand('seek', view)
+  .description('reset the committed offsets of an empty group')
+  .argument('<group>')
+  .requiredOption('--to <position>', 'target position (see below)', position('--to'))
+  .option(
+    '--topic <topic[:partition]>',
+    'topic or partition to reset; may be repeated (default: all with committed offsets)',
+    collectTopicSelections,
+  )
+  .addOption(dryRunOption())
+  .addHelpText('after', positions)
+  .addHelpText(
+    'after',
+    examples(
+      'naru group seek billing --to -1h --dry-run',
+      'naru group seek billing --to earliest --topic orders:0',
+      'naru group seek billing --to 2026-01-31T12:00:00Z',
+    ),
+  )
+
+command.action((group, options) => {
   const { format, to, topic: topics, dryRun = false } = options
   const operation = `reset offsets of group ${group}`
   return withClient(options, operation, async (client) => {
@@ -32,7 +59,7 @@ export function run(group: string, options: SeekOptions): Promise<void> {
     const document = { applied: !dryRun }
     await printRows(view, plan, { format, document, text: () => formatText(group, plan, dryRun) })
   })
-}
+})
 
 function formatText(group: string, plan: readonly OffsetReset[], isDryRun: boolean): string {
   const rows = plan.map(

@@ -1,21 +1,37 @@
 import { resolveUserPath } from '@naru/cli-kit'
+import { examples, Option } from '@naru/cli-kit/program'
 import type { MirrorStatus } from '@naru/mirror'
-import { callMirror } from '../mirror/mirror-connection.ts'
+import {
+  callMirror,
+  mirrorCommand,
+  parseList,
+  sourceConfigOption,
+} from '../mirror/mirror-connection.ts'
 import { mirrorView, printChange } from '../mirror/mirror-view.ts'
-import type { ServiceCallOptions } from '../services/service-call.ts'
 
-interface Options extends ServiceCallOptions {
-  readonly source: string
-  readonly sourceConfig?: string
-  readonly mode: string
-  readonly topics: readonly string[]
-  readonly groups?: readonly string[]
-  readonly include?: readonly string[]
-}
+export const command = mirrorCommand('create', mirrorView)
+  .description("copy topics from another cluster to the workers' cluster")
+  .argument('<name>')
+  .requiredOption('--source <host:port>', 'brokers of the source cluster')
+  .requiredOption('--topics <patterns>', 'comma-separated names; * matches any text', parseList)
+  .addOption(
+    new Option('--mode <mode>', 'keep names and offsets, or copy TOPIC to NAME.TOPIC')
+      .choices(['preserve', 'prefixed'])
+      .default('preserve'),
+  )
+  .option('--groups <patterns>', 'groups whose offsets are copied (default: *)', parseList)
+  .option(
+    '--include <list>',
+    'any of acls, quotas and schemas (default: all, unless prefixed)',
+    parseList,
+  )
+  .addOption(sourceConfigOption())
+  .addHelpText(
+    'after',
+    examples("naru mirror create legacy --source kafka:9092 --topics 'orders,payments-*'"),
+  )
 
-export const view = mirrorView
-
-export async function run(name: string, options: Options): Promise<void> {
+command.action(async (name, options) => {
   const { source, mode, topics, groups, include } = options
   const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
   const mirror = await callMirror<MirrorStatus>(options, `create mirror ${name}`, {
@@ -24,4 +40,4 @@ export async function run(name: string, options: Options): Promise<void> {
     body: { name, source, sourceConfig, mode, topics, groups, include },
   })
   await printChange(mirror, `created mirror ${name}`, options)
-}
+})

@@ -1,17 +1,10 @@
 import { confirm, escapeText, printRows, successLine, type View, warn } from '@naru/cli-kit'
+import { dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import type { Promotion } from '@naru/mirror'
-import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
+import { callMirror, mirrorCommand, mirrorPath, parseList } from '../mirror/mirror-connection.ts'
 import { resetLine } from '../mirror/mirror-view.ts'
-import type { ServiceCallOptions } from '../services/service-call.ts'
 
-interface Options extends ServiceCallOptions {
-  readonly force?: boolean
-  readonly keepGroups?: readonly string[]
-  readonly yes?: boolean
-  readonly dryRun?: boolean
-}
-
-export const view: View<Promotion> = {
+const view: View<Promotion> = {
   kind: 'MirrorPromotion',
   name: ({ topic }) => topic,
   fields: [
@@ -21,11 +14,21 @@ export const view: View<Promotion> = {
   ],
 }
 
-export async function run(
-  name: string,
-  topics: readonly string[],
-  options: Options,
-): Promise<void> {
+export const command = mirrorCommand('promote', view)
+  .description('stop copying topics that have caught up, and make them writable')
+  .argument('<name>')
+  .argument('[topics...]')
+  .option('--force', 'promote even if records are missing or the source is unreachable')
+  .option(
+    '--keep-groups <patterns>',
+    'groups that keep the offsets that they have on the target',
+    parseList,
+  )
+  .addOption(yesOption())
+  .addOption(dryRunOption('only check that the topics have caught up'))
+  .addHelpText('after', examples('naru mirror promote legacy orders --yes'))
+
+command.action(async (name, topics, options) => {
   const { format, force = false, dryRun = false, keepGroups } = options
   const plan = `promote ${topics.join(', ') || 'all topics'} of mirror ${name}`
   await confirm(options, plan, { expectedInput: 'y', prompt: 'Stop copying permanently? (y/n)' })
@@ -42,4 +45,4 @@ export async function run(
   const warnings = rows[0]?.warnings ?? []
   await printRows(view, rows, { format, text, document: { applied: !dryRun, warnings } })
   for (const warning of warnings) warn(escapeText(warning))
-}
+})

@@ -1,18 +1,16 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, resolveUserPath, successLine, type View } from '@naru/cli-kit'
+import { dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import type { Reversal } from '@naru/mirror'
-import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
+import {
+  callMirror,
+  mirrorCommand,
+  mirrorPath,
+  sourceConfigOption,
+} from '../mirror/mirror-connection.ts'
 import { resetLine } from '../mirror/mirror-view.ts'
-import type { ServiceCallOptions } from '../services/service-call.ts'
 
-interface Options extends ServiceCallOptions {
-  readonly source: string
-  readonly sourceConfig?: string
-  readonly yes?: boolean
-  readonly dryRun?: boolean
-}
-
-export const view: View<Reversal> = {
+const view: View<Reversal> = {
   kind: 'MirrorReversal',
   name: ({ topic }) => topic,
   fields: [
@@ -30,11 +28,22 @@ export const view: View<Reversal> = {
   ],
 }
 
-export async function run(
-  name: string,
-  topics: readonly string[],
-  options: Options,
-): Promise<void> {
+export const command = mirrorCommand('reverse', view, 5)
+  .description("fail back: copy promoted topics to their former source, the workers' cluster")
+  .argument('<name>')
+  .argument('[topics...]')
+  .requiredOption('--source <host:port>', 'brokers of the cluster that has promoted the topics')
+  .addOption(sourceConfigOption())
+  .addOption(yesOption())
+  .addOption(dryRunOption('count the records that would be saved and truncated'))
+  .addHelpText(
+    'after',
+    examples(
+      'naru mirror reverse dr --source standby:9092 --url http://old-primary:8084 --dry-run',
+    ),
+  )
+
+command.action(async (name, topics, options) => {
   const { format, source, dryRun = false } = options
   const sourceConfig = options.sourceConfig && resolveUserPath(options.sourceConfig)
   const plan = `reverse ${topics.join(', ') || 'all promoted topics'} of mirror ${name}`
@@ -47,7 +56,7 @@ export async function run(
   })
   const text = () => rows.flatMap((row) => linesOf(row, dryRun)).join('')
   await printRows(view, rows, { format, text, document: { applied: !dryRun } })
-}
+})
 
 function linesOf({ topic, savedRecords, savedTopic, resets }: Reversal, dryRun: boolean): string[] {
   const saved = `${dryRun ? 'would save' : 'saved'} ${pluralize(savedRecords, 'record')}`

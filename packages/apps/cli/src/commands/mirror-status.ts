@@ -1,17 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { escapeText, exitCodes, printRows, table, warn } from '@naru/cli-kit'
+import { examples, type OptionsOf } from '@naru/cli-kit/program'
 import type { MirrorStatus } from '@naru/mirror'
-import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
+import { callMirror, mirrorCommand, mirrorPath } from '../mirror/mirror-connection.ts'
 import { topicView } from '../mirror/mirror-view.ts'
-import type { ServiceCallOptions } from '../services/service-call.ts'
 
-interface Options extends ServiceCallOptions {
-  readonly wait?: boolean
-}
+export const command = mirrorCommand('status', topicView)
+  .description('show the lag of each topic; exits with 10 if copying has failed')
+  .argument('[name]')
+  .option('--wait', 'wait until the lag is 0 or copying has failed')
+  .addHelpText('after', examples('naru mirror status legacy --wait'))
 
-export const view = topicView
+type Options = OptionsOf<typeof command>
 
-export async function run(name: string | undefined, options: Options): Promise<void> {
+command.action(async (name, options) => {
   const { format, wait = false } = options
   const isWaiting = (all: readonly MirrorStatus[]) =>
     wait && all.some(({ lag }) => lag !== 0) && all.flatMap(errorsOf).length === 0
@@ -20,13 +22,13 @@ export async function run(name: string | undefined, options: Options): Promise<v
   const rows = mirrors.flatMap(({ name: mirror, topics }) => topics.map((t) => ({ mirror, ...t })))
   const errors = mirrors.flatMap(errorsOf)
   const text = () =>
-    table(view, rows, format) + errors.map((error) => `\n${escapeText(error)}\n`).join('')
+    table(topicView, rows, format) + errors.map((error) => `\n${escapeText(error)}\n`).join('')
   const warnings = mirrors.flatMap((mirror) => mirror.warnings.map((w) => `${mirror.name}: ${w}`))
   const document = { healthy: errors.length === 0, errors, warnings }
-  await printRows(view, rows, { format, text, document })
+  await printRows(topicView, rows, { format, text, document })
   for (const warning of warnings) warn(escapeText(warning))
   if (errors.length > 0) process.exitCode = exitCodes.unhealthy
-}
+})
 
 async function fetchMirrors(name: string | undefined, options: Options): Promise<MirrorStatus[]> {
   if (name === undefined) return callMirror(options, 'list mirrors', { path: '/mirrors' })

@@ -1,9 +1,9 @@
 import { exitCodes, printRows, type View } from '@naru/cli-kit'
+import { examples } from '@naru/cli-kit/program'
 import type { Verification } from '@naru/mirror'
-import { callMirror, mirrorPath } from '../mirror/mirror-connection.ts'
-import type { ServiceCallOptions } from '../services/service-call.ts'
+import { callMirror, mirrorCommand, mirrorPath } from '../mirror/mirror-connection.ts'
 
-export const view: View<Verification> = {
+const view: View<Verification> = {
   kind: 'MirrorVerification',
   name: ({ topic, partition }) => (partition === null ? topic : `${topic}:${partition}`),
   fields: [
@@ -14,14 +14,16 @@ export const view: View<Verification> = {
   ],
 }
 
-export async function run(
-  name: string,
-  topics: readonly string[],
-  options: ServiceCallOptions,
-): Promise<void> {
+export const command = mirrorCommand('verify', view, 24 * 60)
+  .description('compare the records in both clusters; exits with 10 if they differ')
+  .argument('<name>')
+  .argument('[topics...]')
+  .addHelpText('after', examples('naru mirror verify legacy orders'))
+
+command.action(async (name, topics, options) => {
   const request = { method: 'POST', path: mirrorPath(name, '/verify'), body: { topics } }
   const rows = await callMirror<Verification[]>(options, `verify mirror ${name}`, request)
   const healthy = rows.every(({ error }) => error === null)
   await printRows(view, rows, { format: options.format, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
-}
+})

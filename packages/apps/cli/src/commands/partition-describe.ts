@@ -1,8 +1,9 @@
 import { parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { type Client, formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { requirePartition } from '../cluster/partition-name.ts'
+import { parsePartition, requirePartition } from '../cluster/partition-name.ts'
 import { type PartitionState, roleOf, statesOf } from '../cluster/partition-state.ts'
 
 interface Replica {
@@ -32,7 +33,7 @@ const replicaView: View<Replica> = {
   ],
 }
 
-export const view: View<PartitionDescription> = {
+const view: View<PartitionDescription> = {
   kind: 'PartitionDescription',
   name: formatPartition,
   parts: parts('replicas', replicaView, replicasOf),
@@ -48,7 +49,15 @@ export const view: View<PartitionDescription> = {
   ],
 }
 
-export function run(topicPartition: TopicPartition, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('describe', view)
+  .description('show the replicas and reassignment progress of a partition')
+  .argument('<topic:partition>', 'such as orders:0', parsePartition)
+  .addHelpText(
+    'after',
+    examples('naru partition describe orders:0', 'naru partition describe orders:0 --format json'),
+  )
+
+command.action((topicPartition, options) => {
   const { format } = options
   const operation = `describe partition ${formatPartition(topicPartition)}`
   return withClient(options, operation, async (client) => {
@@ -57,7 +66,7 @@ export function run(topicPartition: TopicPartition, options: ConnectionOptions):
       `${formatHeader(description)}\n${table(replicaView, replicasOf(description), format)}`
     await printRows(view, [description], { format, text })
   })
-}
+})
 
 async function describe(
   client: Client,

@@ -8,7 +8,14 @@ import {
   usageError,
   type View,
 } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import {
+  clientCommand,
+  dryRunOption,
+  examples,
+  type OptionsOf,
+  yesOption,
+} from '@naru/cli-kit/program'
 import {
   type Client,
   formatPartition,
@@ -19,12 +26,7 @@ import {
 import { brokerError } from '@naru/client/internal'
 import { isError, kafkaErrorByCode, kafkaErrors } from '@naru/model'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { requirePartition } from '../cluster/partition-name.ts'
-
-export interface ElectOptions extends ChangeOptions {
-  readonly all?: boolean
-  readonly unclean?: boolean
-}
+import { collectPartitions, requirePartition } from '../cluster/partition-name.ts'
 
 interface Election extends TopicPartition {
   /** Previous leader, or -1 if there was none. */
@@ -34,7 +36,7 @@ interface Election extends TopicPartition {
   readonly failure: Failure | undefined
 }
 
-export const view: View<Election> = {
+const view: View<Election> = {
   kind: 'Election',
   name: formatPartition,
   fields: [
@@ -47,10 +49,29 @@ export const view: View<Election> = {
   ],
 }
 
-export async function run(
-  requested: readonly TopicPartition[],
-  options: ElectOptions,
-): Promise<void> {
+export const command = clientCommand('elect', view)
+  .description('run a preferred or unclean leader election')
+  .argument('[topic:partition...]', 'such as orders:0', collectPartitions)
+  .option('--all', 'all partitions that need an election')
+  .option(
+    '--unclean',
+    'elect an out-of-sync replica for leaderless partitions; may lose acknowledged records',
+  )
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru partition elect --all',
+      'naru partition elect orders:0 orders:1',
+      'naru partition elect orders:0 --unclean --dry-run',
+    ),
+  )
+
+type ElectOptions = OptionsOf<typeof command>
+
+// Despite its type, an absent variadic argument that has a parser is undefined.
+command.action(async (requested = [], options) => {
   if ((requested.length === 0) === (options.all !== true)) {
     throw usageError('Specify either partitions or --all, but not both')
   }
@@ -68,7 +89,7 @@ export async function run(
       options,
     )
   })
-}
+})
 
 function kindOf({ unclean }: ElectOptions): 'preferred' | 'unclean' {
   return unclean === true ? 'unclean' : 'preferred'

@@ -1,21 +1,13 @@
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, requireTopic, withClient } from '@naru/cli-kit/client'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, integer, type OptionsOf } from '@naru/cli-kit/program'
 import { formatPartition, type PartitionView } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
 import { type PartitionState, partitionStates, statesOf } from '../cluster/partition-state.ts'
 
-export interface ListOptions extends ConnectionOptions {
-  readonly topic?: string
-  readonly leader?: number
-  readonly offline?: boolean
-  readonly underMinIsr?: boolean
-  readonly underReplicated?: boolean
-  readonly moving?: boolean
-}
-
 type Row = PartitionView & { readonly states: readonly PartitionState[] }
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'PartitionList',
   name: formatPartition,
   fields: [
@@ -35,7 +27,22 @@ export const view: View<Row> = {
   ],
 }
 
-export function run(options: ListOptions): Promise<void> {
+export const command = clientCommand('list', view)
+  .description('list partitions with leader, replicas and state; all filters must match')
+  .option('--topic <name>', 'only partitions of this topic')
+  .option('--leader <id>', 'only partitions led by this broker', integer('--leader', 0))
+  .option('--offline', 'only partitions without a leader')
+  .option('--under-min-isr', 'only partitions whose ISR is below min.insync.replicas')
+  .option('--under-replicated', 'only partitions with an out-of-sync replica')
+  .option('--moving', 'only partitions being reassigned')
+  .addHelpText(
+    'after',
+    examples('naru partition list --topic orders', 'naru partition list --under-replicated'),
+  )
+
+type ListOptions = OptionsOf<typeof command>
+
+command.action((options) => {
   const operation = 'list partitions'
   return withClient(options, operation, async (client) => {
     const { topic } = options
@@ -44,7 +51,7 @@ export function run(options: ListOptions): Promise<void> {
     const rows = all.map((partition) => ({ ...partition, states: statesOf(partition) }))
     await printRows(view, rows.filter(filterOf(options)), options)
   })
-}
+})
 
 /** Accepts partitions that are in all of the given states. */
 function filterOf({ leader, ...options }: ListOptions): (row: Row) => boolean {

@@ -1,13 +1,9 @@
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples } from '@naru/cli-kit/program'
 import { formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
-import { requirePartition } from '../cluster/partition-name.ts'
-
-export interface MoveOptions extends ChangeOptions {
-  /** Target replicas, preferred leader first. */
-  readonly to?: readonly number[]
-  readonly cancel?: boolean
-}
+import { brokerIds } from '../cluster/node-id.ts'
+import { parsePartition, requirePartition } from '../cluster/partition-name.ts'
 
 interface Reassignment extends TopicPartition {
   readonly before: readonly number[]
@@ -16,7 +12,7 @@ interface Reassignment extends TopicPartition {
   readonly removing: readonly number[]
 }
 
-export const view: View<Reassignment> = {
+const view: View<Reassignment> = {
   kind: 'PartitionMove',
   name: formatPartition,
   fields: [
@@ -29,7 +25,22 @@ export const view: View<Reassignment> = {
   ],
 }
 
-export async function run(topicPartition: TopicPartition, options: MoveOptions): Promise<void> {
+export const command = clientCommand('move', view)
+  .description('reassign a partition, or cancel its reassignment')
+  .argument('<topic:partition>', 'such as orders:0', parsePartition)
+  .option('--to <ids>', 'comma-separated broker ids, preferred leader first', brokerIds('--to'))
+  .option('--cancel', 'cancel the reassignment in progress')
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru partition move orders:0 --to 2,3,4 --dry-run',
+      'naru partition move orders:0 --to 2,3,4',
+      'naru partition move orders:0 --cancel',
+    ),
+  )
+
+command.action(async (topicPartition, options) => {
   const { format, to, cancel = false, dryRun: isDryRun = false } = options
   if ((to === undefined) !== cancel)
     throw usageError('Specify either --to or --cancel, but not both')
@@ -48,7 +59,7 @@ export async function run(topicPartition: TopicPartition, options: MoveOptions):
         : formatResult(reassignment, cancel)
     await printRows(view, [reassignment], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 /** If a reassignment is in progress, `before` is its original replica set. */
 function planReassignment(

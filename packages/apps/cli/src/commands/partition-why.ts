@@ -1,13 +1,9 @@
 import { parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
-import {
-  formatPartition,
-  type PartitionExplanation,
-  type ReplicaExplanation,
-  type TopicPartition,
-} from '@naru/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
+import { formatPartition, type PartitionExplanation, type ReplicaExplanation } from '@naru/client'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
-import { requirePartition } from '../cluster/partition-name.ts'
+import { parsePartition, requirePartition } from '../cluster/partition-name.ts'
 
 type Row = ReplicaExplanation & { readonly name: string }
 
@@ -24,7 +20,7 @@ const replicaView: View<Row> = {
   ],
 }
 
-export const view: View<PartitionExplanation> = {
+const view: View<PartitionExplanation> = {
   kind: 'PartitionExplanation',
   name: formatPartition,
   parts: parts('replicas', replicaView, rowsOf),
@@ -41,7 +37,15 @@ export const view: View<PartitionExplanation> = {
   ],
 }
 
-export function run(topicPartition: TopicPartition, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('why', view)
+  .description('explain the current leader and ISR of a partition')
+  .argument('<topic:partition>', 'such as orders:0', parsePartition)
+  .addHelpText(
+    'after',
+    examples('naru partition why orders:0', 'naru partition why orders:0 --format json'),
+  )
+
+command.action((topicPartition, options) => {
   const { format } = options
   const operation = `explain partition ${formatPartition(topicPartition)}`
   return withClient(options, operation, async (client) => {
@@ -51,7 +55,7 @@ export function run(topicPartition: TopicPartition, options: ConnectionOptions):
       `${formatExplanation(explanation)}\n${table(replicaView, rowsOf(explanation), format)}`
     await printRows(view, [explanation], { format, text })
   })
-}
+})
 
 function rowsOf(explanation: PartitionExplanation): Row[] {
   return explanation.replicas.map((replica) => ({ ...replica, name: formatPartition(explanation) }))

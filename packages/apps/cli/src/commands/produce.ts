@@ -2,6 +2,7 @@ import { pluralize } from '@naru/base'
 import {
   exitCodes,
   Failure,
+  formats,
   interruptSignal,
   print,
   printHint,
@@ -11,29 +12,23 @@ import {
 } from '@naru/cli-kit'
 import { checkPartition, unknownTopicHint, withClient } from '@naru/cli-kit/client'
 import {
-  type Client,
-  formatPartition,
-  type ProducerOptions,
-  type ProducerRecord,
-} from '@naru/client'
+  clientCommand,
+  duration,
+  examples,
+  integer,
+  keyValue,
+  Option,
+  type OptionsOf,
+} from '@naru/cli-kit/program'
+import { type Client, formatPartition, type ProducerRecord } from '@naru/client'
 import { kafkaErrors, nearestName } from '@naru/model'
 import { type LineSender, sendLines } from '../records/line-sender.ts'
 import { ProduceReport, type WrittenRange } from '../records/produce-report.ts'
 import { type Input, openInput, parseRecordLine, tombstoneInput } from '../records/record-input.ts'
-import { type EncoderOptions, loadEncoder } from '../schemas/lazy-codecs.ts'
+import { loadEncoder } from '../schemas/lazy-codecs.ts'
+import { registryOption } from '../schemas/registry-options.ts'
 
-export interface ProduceOptions extends EncoderOptions {
-  readonly key?: string
-  readonly keySeparator?: string
-  readonly header?: Readonly<Record<string, string>>
-  readonly partition?: number
-  readonly compression: NonNullable<ProducerOptions['compression']>
-  readonly tombstone?: boolean
-  readonly transactionalId?: string
-  readonly transactionTimeout?: number
-}
-
-export const view: View<WrittenRange> = {
+const view: View<WrittenRange> = {
   kind: 'ProduceResult',
   name: formatPartition,
   fields: [
@@ -50,11 +45,62 @@ export const view: View<WrittenRange> = {
 /** Maximum number of partitions listed individually in the summary. */
 const maxListedPartitions = 4
 
-export async function run(
-  topic: string,
-  file: string | undefined,
-  options: ProduceOptions,
-): Promise<void> {
+export const command = clientCommand(
+  'produce',
+  view,
+  formats.filter((format) => format !== 'wide'),
+)
+  .description('produce one record per line of a file or standard input')
+  .argument('<topic>')
+  .argument('[file]')
+  .option('-k, --key <key>', 'key of every record')
+  .addOption(
+    new Option('--key-separator <text>', 'separator between key and value in each line').conflicts(
+      'key',
+    ),
+  )
+  .option(
+    '-H, --header <key=value>',
+    'header to add to every record; may be repeated',
+    keyValue('--header'),
+  )
+  .option('-p, --partition <n>', 'write to this partition', integer('--partition', 0))
+  .addOption(
+    new Option('-z, --compression <codec>', 'compression codec')
+      .choices(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
+      .default('none'),
+  )
+  .addOption(
+    new Option('--tombstone', 'produce a single tombstone (null value) for --key').conflicts(
+      'keySeparator',
+    ),
+  )
+  .option('--transactional-id <id>', 'write the whole input in one transaction, or none of it')
+  .option(
+    '--transaction-timeout <time>',
+    'time limit of the transaction (default: 1m)',
+    duration('--transaction-timeout'),
+  )
+  .option(
+    '--schema <schema>',
+    'encode JSON values with a .avsc, .json or .proto file, a schema id, a subject, or "latest"',
+  )
+  .option('--key-schema <schema>', 'like --schema, for keys')
+  .option('--message <name>', 'full name of the Protobuf message of values (default: the first)')
+  .addOption(registryOption())
+  .addHelpText(
+    'after',
+    examples(
+      'echo hello | naru produce orders -k user-7',
+      'naru produce orders lines.txt --key-separator : -z zstd',
+      'naru produce orders lines.txt --transactional-id import',
+    ),
+  )
+
+type ProduceOptions = OptionsOf<typeof command>
+
+command.action(async (topic, file, options) => {
+  checkOptions(file, options)
   // Exiting before the summary is a failure, even if the cause is a closed stdout pipe.
   process.exitCode = exitCodes.failed
   const input = options.tombstone === true ? tombstoneInput() : await openInput(file)
@@ -63,7 +109,8 @@ export async function run(
   const report = new ProduceReport()
   await withClient(options, `write to ${topic}`, async (client, asFailure) => {
     const names = await otherTopics(client, topic, options.partition)
-    const encode = await loadEncoder(topic, options)
+    const { schema, keySchema, message } = options
+    const encode = await loadEncoder(topic, { schema, keySchema, message }, options)
     if (input.isTerminal) printHint('Type records, one per line; press Ctrl-D to finish')
     {
       const { compression, transactionalId, transactionTimeout } = options
@@ -96,10 +143,23 @@ export async function run(
   if (interrupted.aborted && !input.isTerminal && options.transactionalId === undefined)
     throw interruptedAfter(report)
   process.exitCode = exitCodes.ok
-}
+})
 
 /** Larger than both the send window and the maximum line size. */
 const bufferMemory = 128 << 20
+
+function checkOptions(file: string | undefined, options: ProduceOptions): void {
+  if (options.tombstone === true && options.key === undefined) {
+    command.error('--tombstone requires --key')
+  }
+  if (options.tombstone === true && file !== undefined)
+    command.error(`--tombstone cannot be used with an input file, got ${file}`)
+  if (options.message !== undefined && options.schema === undefined) {
+    command.error('--message requires --schema')
+  }
+  if (options.transactionTimeout !== undefined && options.transactionalId === undefined)
+    command.error('--transaction-timeout requires --transactional-id')
+}
 
 /** Throws unless every line of the input was written. */
 function requireComplete(report: ProduceReport, input: Input, interrupted: AbortSignal): void {

@@ -1,14 +1,9 @@
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import { type Endpoint, type QuorumView } from '@naru/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, integer } from '@naru/cli-kit/program'
+import type { Endpoint, QuorumView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
-
-export interface AddOptions extends ChangeOptions {
-  /** Defaults to the directory id that the node reports as an observer. */
-  readonly directoryId?: string
-  readonly endpoint?: readonly Endpoint[]
-}
 
 interface Addition {
   readonly id: number
@@ -16,7 +11,7 @@ interface Addition {
   readonly voters: readonly number[]
 }
 
-export const view: View<Addition> = {
+const view: View<Addition> = {
   kind: 'VoterAddition',
   name: ({ id }) => String(id),
   fields: [
@@ -26,7 +21,19 @@ export const view: View<Addition> = {
   ],
 }
 
-export function run(id: number, options: AddOptions): Promise<void> {
+export const command = clientCommand('add', view)
+  .description('promote an observer to voter')
+  .argument('<id>', 'node id', integer('id', 0))
+  .option('--directory-id <id>', 'metadata directory id (default: as reported by the observer)')
+  .option(
+    '--endpoint <name://host:port>',
+    'controller endpoint, required by Apache Kafka; may be repeated',
+    collectEndpoints,
+  )
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru quorum add 4', 'naru quorum add 4 --dry-run'))
+
+command.action((id, options) => {
   const { format, dryRun: isDryRun = false, endpoint = [] } = options
   return withClient(options, `add voter ${id}`, async ({ admin }) => {
     const quorum = await admin.cluster.quorum()
@@ -37,7 +44,7 @@ export function run(id: number, options: AddOptions): Promise<void> {
     const text = () => formatText(row, isDryRun)
     await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function directoryOf(id: number, { voters, observers }: QuorumView): string {
   const observer = observers.find(({ nodeId }) => nodeId === id)
@@ -59,4 +66,13 @@ function formatText({ id, directoryId, voters }: Addition, isDryRun: boolean): s
   const subject = `voter ${id} · directory ${directoryId}`
   const head = isDryRun ? `would add ${subject}\n` : successLine(`added ${subject}`)
   return `${head}  voters ${voters.join(', ')}\n`
+}
+
+/** Accumulating parser for `--endpoint NAME://host:port`. */
+function collectEndpoints(text: string, previous: readonly Endpoint[] = []): Endpoint[] {
+  const [, listener, ipv6, name, digits] =
+    /^(\w+):\/\/(?:\[([^\]]+)\]|([^:/\s]+)):(\d{1,5})$/.exec(text) ?? []
+  const [host, port] = [ipv6 ?? name, Number(digits)]
+  if (listener && host && port > 0 && port < 65_536) return [...previous, { listener, host, port }]
+  throw usageError(`--endpoint must be NAME://host:port, got "${text}"`)
 }

@@ -1,12 +1,10 @@
 import { pluralize } from '@naru/base'
 import { assertStopped, describeRecovery, type RecoveryReport, recoverQuorum } from '@naru/broker'
 import { confirm, parts, printRows, styled, successLine, type View } from '@naru/cli-kit'
+import { examples } from '@naru/cli-kit/program'
 import { formatPartition } from '@naru/client'
-import { type OfflineCommandOptions, withStoppedBroker } from '../broker/offline-command.ts'
-
-export interface RecoverOptions extends OfflineCommandOptions {
-  readonly intact?: readonly number[]
-}
+import { offlineCommand, withStoppedBroker } from '../broker/offline-command.ts'
+import { brokerIds } from '../cluster/node-id.ts'
 
 interface Recovery extends RecoveryReport {
   /** The copy of the metadata log. Undefined with `--dry-run`. */
@@ -36,7 +34,7 @@ const partitionView: View<Partition> = {
   ],
 }
 
-export const view: View<Recovery> = {
+const view: View<Recovery> = {
   kind: 'QuorumRecovery',
   name: ({ nodeId }) => String(nodeId),
   parts: parts('partitions', partitionView, ({ partitions }) => partitions),
@@ -56,7 +54,22 @@ export const view: View<Recovery> = {
   ],
 }
 
-export function run(options: RecoverOptions): Promise<void> {
+export const command = offlineCommand('recover', view)
+  .description('after the loss of a majority, make a stopped broker the only voter; may lose data')
+  .option(
+    '--intact <ids>',
+    'other voters whose disks have survived; partitions that need them wait for them',
+    brokerIds('--intact'),
+  )
+  .addHelpText(
+    'after',
+    examples(
+      'naru quorum recover -c server.properties --dry-run',
+      'naru quorum recover -c server.properties',
+    ),
+  )
+
+command.action((options) => {
   const { format, dryRun: isDryRun = false, yes = false, intact: intactIds = [] } = options
   return withStoppedBroker(options, async (broker) => {
     const report = await describeRecovery({ ...broker, intactIds })
@@ -77,7 +90,7 @@ export function run(options: RecoverOptions): Promise<void> {
       document: { applied: !isDryRun },
     })
   })
-}
+})
 
 function formatReport(report: RecoveryReport): string {
   const { nodeId, clusterId, voterIds, lastTerm, lastIndex, lastChangeMs, partitions } = report

@@ -1,6 +1,7 @@
 import { describeRejoin, rejoinQuorum } from '@naru/broker'
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type OfflineCommandOptions, withStoppedBroker } from '../broker/offline-command.ts'
+import { examples } from '@naru/cli-kit/program'
+import { offlineCommand, withStoppedBroker } from '../broker/offline-command.ts'
 
 interface Rejoin {
   readonly id: number
@@ -9,7 +10,7 @@ interface Rejoin {
   readonly backup: string | undefined
 }
 
-export const view: View<Rejoin> = {
+const view: View<Rejoin> = {
   kind: 'QuorumRejoin',
   name: ({ id }) => String(id),
   fields: [
@@ -19,7 +20,13 @@ export const view: View<Rejoin> = {
   ],
 }
 
-export function run(options: OfflineCommandOptions): Promise<void> {
+export const command = offlineCommand('rejoin', view)
+  .description(
+    'let a stopped broker join a quorum that was recovered without it; keeps its partitions',
+  )
+  .addHelpText('after', examples('naru quorum rejoin -c server.properties'))
+
+command.action((options) => {
   const { format, dryRun: isDryRun = false } = options
   return withStoppedBroker(options, async (broker) => {
     const id = broker.config.nodeId
@@ -34,4 +41,4 @@ export function run(options: OfflineCommandOptions): Promise<void> {
     const row = { id, recoveredAtMs, backup }
     await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
   })
-}
+})

@@ -1,14 +1,10 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, integer, yesOption } from '@naru/cli-kit/program'
 import { type Admin, NaruError, type QuorumView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
-
-export interface RemoveOptions extends ChangeOptions {
-  /** Defaults to the directory id in the voter set. */
-  readonly directoryId?: string
-}
 
 interface Removal {
   readonly id: number
@@ -17,7 +13,7 @@ interface Removal {
   readonly voters: readonly number[]
 }
 
-export const view: View<Removal> = {
+const view: View<Removal> = {
   kind: 'VoterRemoval',
   name: ({ id }) => String(id),
   fields: [
@@ -28,7 +24,15 @@ export const view: View<Removal> = {
   ],
 }
 
-export function run(id: number, options: RemoveOptions): Promise<void> {
+export const command = clientCommand('remove', view)
+  .description('remove a voter from the quorum')
+  .argument('<id>', 'node id', integer('id', 0))
+  .option('--directory-id <id>', 'metadata directory id (default: from the voter set)')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru quorum remove 4 --dry-run', 'naru quorum remove 4 --yes'))
+
+command.action((id, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `remove voter ${id}`
   return withClient(options, operation, async ({ admin }) => {
@@ -38,7 +42,7 @@ export function run(id: number, options: RemoveOptions): Promise<void> {
     const text = () => (isDryRun ? `would ${describePlan(plan)}\n` : formatResult(plan))
     await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 /** A removed leader may step down before responding. The voter set then shows the outcome. */
 async function remove({ cluster }: Admin, { id, directoryId }: Removal): Promise<void> {

@@ -1,5 +1,6 @@
 import { type Field, formatAge, parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { QuorumView } from '@naru/client'
 import { impairedText, type QuorumRow, quorumRows, votersText } from '@naru/monitoring'
 import { nodeIdOrNull } from '../cluster/node-id.ts'
@@ -38,7 +39,7 @@ const readableView: View<QuorumRow> = {
   ],
 }
 
-export const view: View<Status> = {
+const view: View<Status> = {
   kind: 'QuorumStatus',
   name: ({ quorum }) => String(quorum.leader),
   parts: parts('replicas', replicaView, ({ rows }) => rows),
@@ -49,7 +50,11 @@ export const view: View<Status> = {
   ],
 }
 
-export function run(options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('status', view)
+  .description('show the leader, voters, observers and their replication lag')
+  .addHelpText('after', examples('naru quorum status', 'naru quorum status --format json'))
+
+command.action((options) => {
   const { format } = options
   return withClient(options, 'describe the quorum', async ({ admin }) => {
     const quorum = await admin.cluster.quorum()
@@ -57,7 +62,7 @@ export function run(options: ConnectionOptions): Promise<void> {
     const status = { quorum, rows }
     await printRows(view, [status], { format, text: () => formatText(status) })
   })
-}
+})
 
 function formatText({ quorum, rows }: Status): string {
   const { leaderEpoch: term, highWatermark } = quorum

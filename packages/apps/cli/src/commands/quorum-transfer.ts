@@ -1,5 +1,6 @@
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, integer, yesOption } from '@naru/cli-kit/program'
 import { NaruError, type QuorumView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
@@ -11,7 +12,7 @@ interface Transfer {
   readonly term: number
 }
 
-export const view: View<Transfer> = {
+const view: View<Transfer> = {
   kind: 'LeaderTransfer',
   name: ({ id }) => String(id),
   fields: [
@@ -21,7 +22,17 @@ export const view: View<Transfer> = {
   ],
 }
 
-export function run(id: number, options: ChangeOptions): Promise<void> {
+export const command = clientCommand('transfer', view)
+  .description('transfer quorum leadership to another voter')
+  .argument('<id>', 'node id', integer('id', 0))
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples('naru quorum transfer 2 --dry-run', 'naru quorum transfer 2 --yes'),
+  )
+
+command.action((id, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `transfer leadership to voter ${id}`
   return withClient(options, operation, async ({ admin: { cluster } }) => {
@@ -39,7 +50,7 @@ export function run(id: number, options: ChangeOptions): Promise<void> {
     const text = () => (isDryRun ? `would ${describePlan(row)}\n` : formatResult(row))
     await printRows(view, [row], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 /** An unknown outcome is not an error here, because `verifyLeader` checks the result. */
 function ignoreUnknownOutcome(error: unknown): void {

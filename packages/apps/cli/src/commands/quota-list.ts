@@ -1,11 +1,16 @@
 import { printRows } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { entityOf, type QuotaOptions, quotaView } from '../access/quota-options.ts'
+import { examples } from '@naru/cli-kit/program'
+import { entityOf, quotaCommand, quotaView } from '../access/quota-options.ts'
 
-export const view = quotaView('QuotaList')
+const view = quotaView('QuotaList')
 
-export function run(options: QuotaOptions): Promise<void> {
+export const command = quotaCommand('list', view)
+  .description('list quotas')
+  .addHelpText('after', examples('naru quota list'))
+
+command.action((options) => {
   return withClient(options, 'list quotas', async ({ admin }) => {
     await printRows(view, await admin.quotas.list(entityOf(options)), options)
   })
-}
+})

@@ -1,11 +1,16 @@
 import { printRows } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import { quotaEntityKey } from '@naru/model'
-import { type QuotaOptions, quotaView, requireEntity } from '../access/quota-options.ts'
+import { quotaCommand, quotaView, requireEntity } from '../access/quota-options.ts'
 
-export const view = quotaView('QuotaDeletion')
+const view = quotaView('QuotaDeletion')
 
-export function run(options: QuotaOptions): Promise<void> {
+export const command = quotaCommand('remove', view)
+  .description('remove the quotas of a user or client id')
+  .addHelpText('after', examples('naru quota remove --user alice'))
+
+command.action((options) => {
   const entity = requireEntity(options)
   return withClient(options, 'remove quotas', async ({ admin }) => {
     const removed = (await admin.quotas.list(entity)).filter(
@@ -19,4 +24,4 @@ export function run(options: QuotaOptions): Promise<void> {
     }
     await printRows(view, removed, options)
   })
-}
+})

@@ -1,17 +1,25 @@
 import { printRows, usageError } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import { parseSize } from '@naru/model'
-import { type QuotaOptions, quotaView, requireEntity } from '../access/quota-options.ts'
+import { quotaCommand, quotaView, requireEntity } from '../access/quota-options.ts'
 
-interface SetOptions extends QuotaOptions {
-  readonly produce?: string
-  readonly fetch?: string
-  readonly request?: string
-}
+const view = quotaView('QuotaChange')
 
-export const view = quotaView('QuotaChange')
+export const command = quotaCommand('set', view)
+  .description('set quotas, which apply per broker')
+  .option('--produce <size>', 'bytes per second, such as 10MiB')
+  .option('--fetch <size>', 'bytes per second')
+  .option('--request <percent>', "share of a broker's processing time")
+  .addHelpText(
+    'after',
+    examples(
+      'naru quota set --user alice --produce 10MiB --fetch 20MiB',
+      'naru quota set --default-user --request 25',
+    ),
+  )
 
-export function run(options: SetOptions): Promise<void> {
+command.action((options) => {
   const { produce, fetch, request } = options
   const entity = requireEntity(options)
   const values = {
@@ -26,7 +34,7 @@ export function run(options: SetOptions): Promise<void> {
     await admin.quotas.alter(entity, values)
     await printRows(view, [{ entity, values }], options)
   })
-}
+})
 
 function positive(flag: string, text: string, parse: (text: string) => unknown): number {
   const value = Number(parse(text) ?? text)

@@ -1,19 +1,22 @@
 import { Failure, printRows, successLine, type View } from '@naru/cli-kit'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
-import { readSchema, type SchemaFileOptions } from '../schemas/schema-file.ts'
+import { examples } from '@naru/cli-kit/program'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { readSchema, schemaFileCommand } from '../schemas/schema-file.ts'
 
-export const view: View<string> = {
+const view: View<string> = {
   kind: 'SchemaCheck',
   name: (subject) => subject,
   fields: [{ name: 'subject', type: 'string', value: (subject) => subject }],
 }
 
+export const command = schemaFileCommand('check', view)
+  .description('fail if a schema is incompatible with a subject')
+  .argument('<subject>')
+  .argument('<file>')
+  .addHelpText('after', examples('naru schema check orders-value order.avsc'))
+
 /** Fails unless the schema is compatible, so that it can gate a build. */
-export async function run(
-  subject: string,
-  file: string,
-  options: SchemaCommandOptions & SchemaFileOptions,
-): Promise<void> {
+command.action(async (subject, file, options) => {
   const schema = await readSchema(file, options)
   const { isCompatible, messages } = await withRegistry(options, `check ${file}`, (registry) =>
     registry.checkCompatibility(subject, schema, options),
@@ -24,4 +27,4 @@ export async function run(
   }
   const text = () => successLine(`compatible with ${subject}`)
   await printRows(view, [subject], { format: options.format, text })
-}
+})

@@ -1,22 +1,21 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine } from '@naru/cli-kit'
+import { dryRunOption, examples, integer, yesOption } from '@naru/cli-kit/program'
 import { liveVersions } from '../schemas/archive.ts'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { schemaCommand } from '../schemas/registry-options.ts'
 import { versionView } from '../schemas/version-view.ts'
 
-export const view = versionView
+export const command = schemaCommand('delete', versionView)
+  .description('soft-delete a subject or one version')
+  .argument('<subject>')
+  .argument('[version]', 'version number (default: all)', integer('version', 1))
+  .option('--permanent', 'also remove the schemas; records that use them become unreadable')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru schema delete orders-value 2 --yes'))
 
-export interface DeleteOptions extends SchemaCommandOptions {
-  readonly permanent?: boolean
-  readonly yes?: boolean
-  readonly dryRun?: boolean
-}
-
-export function run(
-  subject: string,
-  version: number | undefined,
-  options: DeleteOptions,
-): Promise<void> {
+command.action((subject, version, options) => {
   const { format, permanent = false, dryRun = false } = options
   return withRegistry(options, `delete from ${subject}`, async (registry) => {
     const scope = { deleted: permanent }
@@ -44,6 +43,6 @@ export function run(
       if (permanent) await remove({ permanent })
     }
     const text = () => (dryRun ? `would delete ${plan}\n` : successLine(`deleted ${plan}`))
-    await printRows(view, rows, { format, text, document: { applied: !dryRun } })
+    await printRows(versionView, rows, { format, text, document: { applied: !dryRun } })
   })
-}
+})

@@ -1,14 +1,17 @@
 import { printRows, usageError } from '@naru/cli-kit'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { examples, integer } from '@naru/cli-kit/program'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { schemaCommand } from '../schemas/registry-options.ts'
 import { versionView } from '../schemas/version-view.ts'
 
-export const view = versionView
+export const command = schemaCommand('get', versionView)
+  .description('print a schema')
+  .argument('[subject]')
+  .argument('[version]', 'version number (default: the latest)', integer('version', 1))
+  .option('--id <n>', 'select the schema by id', integer('--id', 0))
+  .addHelpText('after', examples('naru schema get orders-value 2', 'naru schema get --id 7'))
 
-export function run(
-  subject: string | undefined,
-  version: number | undefined,
-  options: SchemaCommandOptions & { readonly id?: number },
-): Promise<void> {
+command.action((subject, version, options) => {
   const { id, format } = options
   if ((subject === undefined) === (id === undefined))
     throw usageError('Specify either a subject or --id')
@@ -17,6 +20,6 @@ export function run(
       id === undefined
         ? await registry.getVersion(subject as string, version)
         : { ...(await registry.getSchema(id)), id }
-    await printRows(view, [entry], { format, text: () => `${entry.schema.trimEnd()}\n` })
+    await printRows(versionView, [entry], { format, text: () => `${entry.schema.trimEnd()}\n` })
   })
-}
+})

@@ -1,17 +1,20 @@
 import { text as readText } from 'node:stream/consumers'
 import { pluralize } from '@naru/base'
 import { printRows, successLine } from '@naru/cli-kit'
+import { dryRunOption, examples } from '@naru/cli-kit/program'
 import { openInput, readFailure } from '../records/record-input.ts'
 import { exportArchive, importArchive, parseArchive, planImport } from '../schemas/archive.ts'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { schemaCommand } from '../schemas/registry-options.ts'
 import { versionView } from '../schemas/version-view.ts'
 
-export const view = versionView
+export const command = schemaCommand('import', versionView)
+  .description('restore an export with the same ids and versions')
+  .argument('[file]')
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru schema import schemas.json --registry http://standby:8081'))
 
-export async function run(
-  file: string | undefined,
-  options: SchemaCommandOptions & { readonly dryRun?: boolean },
-): Promise<void> {
+command.action(async (file, options) => {
   const { format, dryRun = false } = options
   const input = await openInput(file)
   const archive = parseArchive(await readText(input.stream))
@@ -25,6 +28,6 @@ export async function run(
     const present = archive.versions.length - plan.length
     const summary = `${pluralize(plan.length, 'version')} · ${present} already present`
     const text = () => (dryRun ? `would import ${summary}\n` : successLine(`imported ${summary}`))
-    await printRows(view, plan, { format, text, document: { applied: !dryRun } })
+    await printRows(versionView, plan, { format, text, document: { applied: !dryRun } })
   })
-}
+})

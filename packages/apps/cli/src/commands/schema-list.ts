@@ -1,14 +1,17 @@
 import { printRows } from '@naru/cli-kit'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
+import { examples } from '@naru/cli-kit/program'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { schemaCommand } from '../schemas/registry-options.ts'
 import { versionView } from '../schemas/version-view.ts'
 
-export const view = versionView
+export const command = schemaCommand('list', versionView)
+  .description('list subjects, or the versions of one subject')
+  .argument('[subject]')
+  .option('--deleted', 'include soft-deleted versions')
+  .addHelpText('after', examples('naru schema list', 'naru schema list orders-value --deleted'))
 
 /** Lists the versions of one subject, or the latest version of every subject. */
-export function run(
-  subject: string | undefined,
-  options: SchemaCommandOptions & { readonly deleted?: boolean },
-): Promise<void> {
+command.action((subject, options) => {
   return withRegistry(options, 'list schemas', async (registry) => {
     const rows = []
     for (const name of subject === undefined ? await registry.listSubjects(options) : [subject]) {
@@ -17,6 +20,6 @@ export function run(
         rows.push(await registry.getVersion(name, version, options))
       }
     }
-    await printRows(view, rows, options)
+    await printRows(versionView, rows, options)
   })
-}
+})

@@ -1,21 +1,28 @@
 import { printRows, successLine } from '@naru/cli-kit'
-import { type SchemaCommandOptions, withRegistry } from '../schemas/registry-connection.ts'
-import { readSchema, type SchemaFileOptions } from '../schemas/schema-file.ts'
+import { examples } from '@naru/cli-kit/program'
+import { withRegistry } from '../schemas/registry-connection.ts'
+import { readSchema, schemaFileCommand } from '../schemas/schema-file.ts'
 import { versionView } from '../schemas/version-view.ts'
 
-export const view = versionView
+export const command = schemaFileCommand('register', versionView)
+  .description('register a schema under a subject')
+  .argument('<subject>')
+  .argument('<file>')
+  .addHelpText(
+    'after',
+    examples(
+      'naru schema register orders-value order.avsc',
+      'naru schema register orders-value order.proto --reference money.proto=money:1',
+    ),
+  )
 
-export async function run(
-  subject: string,
-  file: string,
-  options: SchemaCommandOptions & SchemaFileOptions,
-): Promise<void> {
+command.action(async (subject, file, options) => {
   const schema = await readSchema(file, options)
   await withRegistry(options, `register a schema under ${subject}`, async (registry) => {
     await registry.register(subject, schema, options)
     const entry = await registry.lookup(subject, schema, options)
     const text = () =>
       successLine(`registered ${subject} · version ${entry.version} · id ${entry.id}`)
-    await printRows(view, [entry], { format: options.format, text })
+    await printRows(versionView, [entry], { format: options.format, text })
   })
-}
+})

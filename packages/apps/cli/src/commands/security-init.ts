@@ -1,10 +1,15 @@
 import { resolveUserPath } from '@naru/cli-kit'
+import { Command, examples } from '@naru/cli-kit/program'
 import { clientCommands, ensureSecurityFiles, securityFiles } from '@naru/launcher'
 
-export async function init(
-  path: string,
-  { host, compose }: { readonly host?: string[]; readonly compose?: boolean },
-): Promise<void> {
+export const command = new Command('init')
+  .description('generate a CA, a broker certificate, an admin, and settings that use them')
+  .argument('<directory>')
+  .option('--host <name...>', 'host names of the brokers, besides localhost')
+  .option('--compose', 'print the instructions for docker-compose.secure.yml')
+  .addHelpText('after', examples('naru security init ./security --host broker-1 broker-2'))
+
+command.action(async (path, { host, compose }) => {
   const directory = resolveUserPath(path)
   await ensureSecurityFiles(directory, host)
   const { naru, kcat, java } = clientCommands(compose ? 'security' : directory, 'localhost:9092')
@@ -12,4 +17,4 @@ export async function init(
     ? 'Copy    docker compose cp broker-1:/security .'
     : `Broker  naru start -c ${securityFiles(directory).server} --set listeners=SASL_SSL://localhost:9092`
   console.log([first, `naru    ${naru}`, `kcat    ${kcat}`, `Java    ${java}`].join('\n'))
-}
+})

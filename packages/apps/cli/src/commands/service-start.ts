@@ -1,58 +1,23 @@
-import module from 'node:module'
-import { configFailure, exitCodes, Failure, messageOf } from '@naru/cli-kit'
-import { clientFailure } from '@naru/cli-kit/client'
-import { installOptionalPackages } from '@naru/launcher/optional-packages'
+import { Command, configOption, examples, setOption } from '@naru/cli-kit/program'
 import type { ServiceEntry } from '@naru/launcher/services'
-import { ConfigError } from '@naru/model'
-import { type ServiceConfig, startService } from '@naru/service-kit'
-import { createLogger, stopRequested } from '../server-process.ts'
-import { readServiceConfig, type ServiceStartOptions } from '../services/service-config.ts'
-import { serviceLoaders } from '../services/service-loaders.ts'
+import { bootstrapOption, hostOption, portOption } from '../services/service-options.ts'
 
-/** Runs one service until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
-export async function serviceStart(
-  entry: ServiceEntry,
-  options: ServiceStartOptions,
-): Promise<void> {
-  try {
-    await run(entry, options)
-  } catch (error) {
-    throw error instanceof ConfigError ? configFailure(error) : error
-  }
-  process.exit(exitCodes.ok)
-}
-
-async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<void> {
-  using stop = stopRequested()
-  if (entry.usesOptionalPackages) installOptionalPackages()
-  const definition = await serviceLoaders[entry.name]()
-  const config = readServiceConfig(definition, entry.defaultPort, options)
-  const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
-  const starting = startService(definition, { config, logger }).catch((error) => {
-    throw startupFailure(error, entry, config)
-  })
-  await using service = await Promise.race([starting, stop.reason.then(() => undefined)])
-  if (service !== undefined) {
-    logger.info('service-ready', { url: service.url, startMs: Math.round(performance.now()) })
-    if (process.connected) process.send?.({ event: 'ready', url: service.url })
-    module.flushCompileCache()
-  }
-  logger.info('service-stopping', { reason: await stop.reason })
-}
-
-export function startupFailure(
-  error: unknown,
-  { description }: Pick<ServiceEntry, 'description'>,
-  config: ServiceConfig,
-): unknown {
-  const { code, syscall } = error as NodeJS.ErrnoException
-  if (syscall === 'listen' || syscall === 'getaddrinfo') {
-    return new Failure(
-      code === 'EADDRINUSE' ? 'ADDRESS_IN_USE' : 'INVALID_SETTING',
-      `Cannot start the ${description}: ${messageOf(error)}`,
-      { hint: 'Choose another address with --host and --port' },
+/** The `start` command of a service. */
+export function startCommand(service: ServiceEntry) {
+  const { name, description, defaultPort } = service
+  return new Command('start')
+    .description(`run the ${description} in this process`)
+    .addOption(bootstrapOption())
+    .addOption(hostOption())
+    .addOption(portOption(`port to listen on (default: ${defaultPort})`))
+    .addOption(configOption('config file in properties format'))
+    .addOption(setOption())
+    .addHelpText(
+      'after',
+      examples(`naru ${name} start`, `naru ${name} start -b broker-1:9092 --host 0.0.0.0`),
     )
-  }
-  const bootstrap = { text: config['bootstrap.servers'], source: 'from bootstrap.servers' }
-  return clientFailure(error, { operation: `start the ${description}`, bootstrap })
+    .action(async (options) => {
+      const { runService } = await import('../services/run-service.ts')
+      await runService(service, options)
+    })
 }

@@ -1,55 +1,18 @@
-import module from 'node:module'
-import { type NodeBrokerOptions, startBroker, toStartupError } from '@naru/broker/node'
-import { exitCodes, Failure, type StartOptions } from '@naru/cli-kit'
-import { startBufferCollector } from '@naru/runtime'
-import { readConfig } from '../broker/read-config.ts'
-import { asStartupFailure } from '../broker/startup-failure.ts'
-import { createLogger, stopRequested } from '../server-process.ts'
+import { Command, configOption, examples, setOption } from '@naru/cli-kit/program'
 
-/** Runs one broker until SIGTERM or SIGINT, or until the launcher that forked it is gone. */
-export async function start(
-  options: StartOptions,
-  features?: NodeBrokerOptions['features'],
-): Promise<void> {
-  const { config, ignoredVariables } = await readConfig(options)
-  const logger = await createLogger(config.get('naru.log.level'), config.get('naru.log.format'))
-  if (ignoredVariables.length > 0) {
-    logger.warn('variables-ignored', Object.fromEntries(ignoredVariables))
-  }
-  // Install signal handlers first: without a quorum, startup can block indefinitely.
-  using stop = stopRequested()
-  // Startup may replay hundreds of megabytes of journal.
-  startBufferCollector()
-  const running = run({ config, logger, features })
-  const broker = await Promise.race([running, stop.reason.then(() => undefined)])
-  if (broker === undefined) {
-    logger.info('broker-stopped', { reason: await stop.reason })
-    process.exit(exitCodes.ok)
-  }
-  const { nodeId, clusterId, listeners, grpc, http, quorum } = broker
-  const ready = { nodeId, clusterId, listeners, grpc, http, quorum }
-  logger.info('broker-ready', { ...ready, startMs: Math.round(performance.now()) })
-  if (process.connected) process.send?.({ event: 'ready', ...ready })
-  module.flushCompileCache()
-  const reason = await stop.reason
-  logger.info('broker-stopping', { reason })
-  await broker[Symbol.asyncDispose]()
-  logger.info('broker-stopped')
-  process.exit(exitCodes.ok)
-}
+export const command = new Command('start')
+  .description('run one broker in this process')
+  .addOption(configOption('config file in server.properties format'))
+  .addOption(setOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru start -c server.properties',
+      'naru start --set log.dirs=/data --set listeners=PLAINTEXT://0.0.0.0:9092',
+    ),
+  )
 
-async function run(options: Omit<NodeBrokerOptions, 'onFatal'>) {
-  try {
-    return await startBroker({
-      ...options,
-      onFatal: (error) => {
-        const failure = asStartupFailure(toStartupError(error))
-        const remedy = failure instanceof Failure && { code: failure.code, hint: failure.hint }
-        options.logger.error('broker-failed', { ...remedy, err: error })
-        process.exit(exitCodes.failed)
-      },
-    })
-  } catch (error) {
-    throw asStartupFailure(error)
-  }
-}
+command.action(async (options) => {
+  const { runBroker } = await import('../broker/run-broker.ts')
+  await runBroker(options)
+})

@@ -1,17 +1,29 @@
 import { pluralize } from '@naru/base'
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-import { formatPartition, type OffsetReset, type Position } from '@naru/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
+import { formatPartition, type OffsetReset } from '@naru/client'
 import { type ApplicationReset, resetApplication } from '@naru/streams'
+import { position } from '../records/offset-range.ts'
 import { view as seekView } from './group-seek.ts'
 
-export const view: View<OffsetReset> = { ...seekView, kind: 'StreamsReset' }
+const view: View<OffsetReset> = { ...seekView, kind: 'StreamsReset' }
 
-interface Options extends ChangeOptions {
-  readonly to?: Position
-}
+export const command = clientCommand('reset', view)
+  .description('rewind the inputs of a stopped application and delete its state')
+  .argument('<application>')
+  .option('--to <position>', 'as for group seek (default: earliest)', position('--to'))
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru streams reset word-count --dry-run',
+      'naru streams reset word-count --to -1h --yes',
+    ),
+  )
 
-export function run(application: string, options: Options): Promise<void> {
+command.action((application, options) => {
   const { format, to = 'earliest', dryRun = false } = options
   const operation = `reset application ${application}`
   return withClient(options, operation, async (client) => {
@@ -30,7 +42,7 @@ export function run(application: string, options: Options): Promise<void> {
       text: () => heading + formatChanges(reset),
     })
   })
-}
+})
 
 function formatChanges({ offsets, deletedTopics }: ApplicationReset): string {
   return [

@@ -1,22 +1,25 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { interruptSignal, isInteractiveTerminal, onKeys, printRows } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { Client } from '@naru/client'
 import { clusterSnapshot, sampleCluster } from '@naru/monitoring'
 import { sampleIntervalMs, sampleTimeoutMs, showDashboard } from '../top/dashboard.ts'
 import { renderSnapshot, snapshotView } from '../top/snapshot-view.ts'
 
-export const view = snapshotView
+export const command = clientCommand('top', snapshotView, ['table', 'json'])
+  .description('live dashboard: brokers, topics, throughput, lag, events')
+  .addHelpText('after', examples('naru top', 'naru top --format json'))
 
 /** On a terminal, refreshes until `q` is pressed. Otherwise prints a single snapshot. */
-export function run(options: ConnectionOptions): Promise<void> {
+command.action((options) => {
   const { format } = options
   const isLive = format === 'table' && isInteractiveTerminal()
   const timeout = Math.min(options.timeout, sampleTimeoutMs)
   return withClient({ ...options, timeout }, 'monitor the cluster', (client) =>
     isLive ? watch(client) : printOnce(client, format),
   )
-}
+})
 
 async function watch(client: Client): Promise<void> {
   const quit = new AbortController()

@@ -1,13 +1,7 @@
 import { pluralize } from '@naru/base'
 import { printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
-
-export interface CreateOptions extends ChangeOptions {
-  /** If undefined, the broker default applies. */
-  readonly partitions?: number
-  readonly replicas?: number
-  readonly config?: Readonly<Record<string, string>>
-}
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, integer, keyValue } from '@naru/cli-kit/program'
 
 interface CreatedTopic {
   readonly name: string
@@ -16,7 +10,7 @@ interface CreatedTopic {
   readonly settings: Readonly<Record<string, string>>
 }
 
-export const view: View<CreatedTopic> = {
+const view: View<CreatedTopic> = {
   kind: 'TopicCreation',
   name: ({ name }) => name,
   fields: [
@@ -27,7 +21,30 @@ export const view: View<CreatedTopic> = {
   ],
 }
 
-export function run(name: string, options: CreateOptions): Promise<void> {
+export const command = clientCommand('create', view)
+  .description('create a topic')
+  .argument('<name>')
+  .option(
+    '-p, --partitions <n>',
+    "number of partitions (default: the cluster's)",
+    integer('--partitions', 1),
+  )
+  .option(
+    '-r, --replicas <n>',
+    "replication factor (default: the cluster's)",
+    integer('--replicas', 1, 32_767),
+  )
+  .option('-c, --config <key=value>', 'topic config; may be repeated', keyValue('--config'))
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru topic create orders -p 3',
+      'naru topic create logs -c retention.ms=1d --dry-run',
+    ),
+  )
+
+command.action((name, options) => {
   const { format, dryRun: isDryRun = false, config: settings = {} } = options
   return withClient(options, `create topic ${name}`, async ({ admin }) => {
     const created = await admin.createTopic(name, {
@@ -40,7 +57,7 @@ export function run(name: string, options: CreateOptions): Promise<void> {
     const document = { applied: !isDryRun }
     await printRows(view, [row], { format, document, text: () => formatText(row, isDryRun) })
   })
-}
+})
 
 function formatText(
   { name, partitions, replicas, settings }: CreatedTopic,

@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { type Confirmation, confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import type { TopicView } from '@naru/client'
 
 interface Deletion {
@@ -12,7 +13,7 @@ interface Deletion {
   readonly isExact: boolean
 }
 
-export const view: View<Deletion> = {
+const view: View<Deletion> = {
   kind: 'TopicDeletion',
   name: ({ name }) => name,
   fields: [
@@ -26,7 +27,17 @@ export const view: View<Deletion> = {
   ],
 }
 
-export function run(name: string, options: ChangeOptions): Promise<void> {
+export const command = clientCommand('delete', view)
+  .description('delete a topic and its records')
+  .argument('<name>')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples('naru topic delete orders --dry-run', 'naru topic delete orders --yes'),
+  )
+
+command.action((name, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `delete topic ${name}`
   return withClient(options, operation, async (client) => {
@@ -38,7 +49,7 @@ export function run(name: string, options: ChangeOptions): Promise<void> {
       isDryRun ? `would delete ${lineOf(plan)}\n` : successLine(`deleted ${lineOf(plan)}`)
     await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function planOf(
   { name, partitions }: TopicView,

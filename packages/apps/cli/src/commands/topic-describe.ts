@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { type Format, jsonItem, parts, printRows, styled, table, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, requireTopic, withClient } from '@naru/cli-kit/client'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import {
   type Client,
   formatPartition,
@@ -54,7 +55,7 @@ const partitionView: View<Partition> = {
   ],
 }
 
-export const view: View<TopicDescription> = {
+const view: View<TopicDescription> = {
   kind: 'TopicDescription',
   name: ({ name }) => name,
   parts: parts('partitions', partitionView, ({ partitions }) => partitions),
@@ -70,14 +71,22 @@ export const view: View<TopicDescription> = {
   ],
 }
 
-export function run(name: string, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('describe', view)
+  .description('show the partitions and non-default configs of a topic')
+  .argument('<name>')
+  .addHelpText(
+    'after',
+    examples('naru topic describe orders', 'naru topic describe orders --format json'),
+  )
+
+command.action((name, options) => {
   const { format } = options
   const operation = `describe topic ${name}`
   return withClient(options, operation, async (client) => {
     const description = await describe(client, await requireTopic(client, name, operation))
     await printRows(view, [description], { format, text: () => formatText(description, format) })
   })
-}
+})
 
 async function describe({ admin }: Client, topic: TopicView): Promise<TopicDescription> {
   const settings = await admin.describeTopicConfigs(topic.name)

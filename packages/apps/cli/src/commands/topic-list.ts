@@ -1,9 +1,10 @@
 import { printHint, printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { isUnderReplicated, replicationFactorOf, type TopicView } from '@naru/client'
 import { isInternalTopic } from '@naru/model'
 
-export const view: View<TopicView> = {
+const view: View<TopicView> = {
   kind: 'TopicList',
   name: ({ name }) => name,
   fields: [
@@ -30,15 +31,16 @@ export const view: View<TopicView> = {
   ],
 }
 
-export interface ListOptions extends ConnectionOptions {
-  readonly internal?: true
-}
+export const command = clientCommand('list', view)
+  .description('list topics')
+  .option('--internal', 'include internal topics')
+  .addHelpText('after', examples('naru topic list', 'naru topic list --format name'))
 
-export function run(options: ListOptions): Promise<void> {
+command.action((options) => {
   return withClient(options, 'list topics', async ({ admin }) => {
     const allTopics = await admin.partitions.withAdding(await admin.listTopics())
     const topics = allTopics.filter(({ name }) => options.internal || !isInternalTopic(name))
     await printRows(view, topics, options)
     if (topics.length === 0) printHint('No topics found; create one with naru topic create NAME')
   })
-}
+})

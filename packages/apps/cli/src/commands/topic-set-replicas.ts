@@ -1,11 +1,23 @@
 import { pluralize } from '@naru/base'
 import { warn } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
-import { ScalingCommand, type ScalingOptions } from '../scaling/scaling-command.ts'
+import { examples, integer } from '@naru/cli-kit/program'
+import { ScalingCommand } from '../scaling/scaling-command.ts'
+import { reassignmentCommand } from '../scaling/scaling-options.ts'
 
-export { planView as view } from '@naru/cli-kit/plan-view'
+export const command = reassignmentCommand('set-replicas')
+  .description('change the replication factor of a topic')
+  .argument('<name>', 'topic name')
+  .argument('<replicas>', 'replication factor', integer('replicas', 1, 32_767))
+  .addHelpText(
+    'after',
+    examples(
+      'naru topic set-replicas orders 3 --dry-run',
+      'naru topic set-replicas orders 3 --throttle 50MiB --yes',
+    ),
+  )
 
-export function run(topic: string, factor: number, options: ScalingOptions): Promise<void> {
+command.action((topic, factor, options) => {
   const operation = `change the replication factor of ${topic}`
   return withClient(options, operation, async (client) => {
     const { admin } = client
@@ -17,7 +29,7 @@ export function run(topic: string, factor: number, options: ScalingOptions): Pro
         `with min.insync.replicas=${minIsr}, acks=all writes will fail while any replica is down`,
       )
     }
-    const command = new ScalingCommand(admin, { kind: 'replicationFactor', topic, factor }, options)
-    await command.run(`${topic} has ${pluralize(factor, 'replica')}`)
+    const scaling = new ScalingCommand(admin, { kind: 'replicationFactor', topic, factor }, options)
+    await scaling.run(`${topic} has ${pluralize(factor, 'replica')}`)
   })
-}
+})

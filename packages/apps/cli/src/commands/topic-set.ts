@@ -1,5 +1,6 @@
 import { printRows, successLine, suggestion, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, requireTopic, withClient } from '@naru/cli-kit/client'
+import { requireTopic, withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, keyValue } from '@naru/cli-kit/program'
 import type { TopicConfigEntry } from '@naru/client'
 
 interface Change {
@@ -10,7 +11,7 @@ interface Change {
   readonly after: string | undefined
 }
 
-export const view: View<Change> = {
+const view: View<Change> = {
   kind: 'TopicChange',
   name: ({ topic }) => topic,
   fields: [
@@ -21,11 +22,22 @@ export const view: View<Change> = {
   ],
 }
 
-export function run(
-  name: string,
-  requested: Readonly<Record<string, string>>,
-  options: ChangeOptions,
-): Promise<void> {
+export const command = clientCommand('set', view)
+  .description('alter topic configs: key=value sets, key= resets to the default')
+  .argument('<name>')
+  .argument('<settings...>')
+  .addOption(dryRunOption('validate and print the changes without applying them'))
+  .addHelpText(
+    'after',
+    examples(
+      'naru topic set orders retention.ms=1h',
+      'naru topic set orders retention.ms= --dry-run',
+    ),
+  )
+
+command.action((name, assignments, options) => {
+  const parse = keyValue('naru topic set')
+  const requested = assignments.reduce((previous, text) => parse(text, previous), {})
   const { format, dryRun: isDryRun = false } = options
   const operation = `configure topic ${name}`
   return withClient(options, operation, async (client) => {
@@ -40,7 +52,7 @@ export function run(
       text: () => formatText(name, changes, isDryRun),
     })
   })
-}
+})
 
 /** An empty value resets the config to its default. */
 function changesOf(

@@ -1,6 +1,7 @@
 import { pluralize } from '@naru/base'
 import { confirm, Failure, printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import {
   type Client,
   formatPartition,
@@ -9,7 +10,7 @@ import {
   type TransactionView,
 } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { requirePartition } from '../cluster/partition-name.ts'
+import { parsePartition, requirePartition } from '../cluster/partition-name.ts'
 
 interface AbortPlan {
   /** Undefined for a hanging transaction, which no coordinator knows. */
@@ -19,7 +20,7 @@ interface AbortPlan {
   apply(): Promise<void>
 }
 
-export const view: View<AbortPlan> = {
+const view: View<AbortPlan> = {
   kind: 'TransactionAbort',
   name: ({ transactionalId, producerId }) => transactionalId ?? String(producerId),
   fields: [
@@ -35,10 +36,22 @@ export const view: View<AbortPlan> = {
 
 const operation = 'abort the transaction'
 
-export function run(
-  id: string | undefined,
-  options: ChangeOptions & { readonly partition?: TopicPartition },
-): Promise<void> {
+export const command = clientCommand('abort', view)
+  .description('abort an open transaction and fence its producer')
+  .argument('[id]')
+  .option(
+    '--partition <topic:partition>',
+    'instead of an id: the oldest open transaction there, even a hanging one',
+    parsePartition,
+  )
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples('naru txn abort billing-1', 'naru txn abort --partition orders:0 --dry-run'),
+  )
+
+command.action((id, options) => {
   const { format, partition, dryRun: isDryRun = false } = options
   const target = id ?? partition
   if (target === undefined || (id !== undefined && partition !== undefined))
@@ -62,7 +75,7 @@ export function run(
     const text = () => (isDryRun ? `would abort ${subject}\n` : successLine(`aborted ${subject}`))
     await printRows(view, [plan], { format, text, document: { applied: !isDryRun } })
   })
-}
+})
 
 function planFencing(admin: TransactionAdmin, transaction: TransactionView): AbortPlan {
   const { transactionalId, state } = transaction

@@ -1,9 +1,10 @@
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import { formatPartition, type TransactionView } from '@naru/client'
 import { view as listView } from './txn-list.ts'
 
-export const view: View<TransactionView> = {
+const view: View<TransactionView> = {
   kind: 'Transaction',
   name: listView.name,
   fields: [
@@ -23,8 +24,13 @@ export const view: View<TransactionView> = {
   ],
 }
 
-export function run(id: string, options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('describe', view)
+  .description('show the state and the partitions of a transaction')
+  .argument('<id>')
+  .addHelpText('after', examples('naru txn describe billing-1'))
+
+command.action((id, options) => {
   return withClient(options, `describe transaction ${id}`, async ({ admin }) => {
     await printRows(view, [await admin.transactions.describe(id)], options)
   })
-}
+})

@@ -1,5 +1,6 @@
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 import type { TransactionListing } from '@naru/client'
 
 export const view: View<TransactionListing> = {
@@ -13,8 +14,13 @@ export const view: View<TransactionListing> = {
   ],
 }
 
-export function run(options: ConnectionOptions & { readonly state?: string[] }): Promise<void> {
+export const command = clientCommand('list', view)
+  .description('list transactional ids')
+  .option('--state <name...>', 'only ids in these states, such as Ongoing')
+  .addHelpText('after', examples('naru txn list', 'naru txn list --state Ongoing'))
+
+command.action((options) => {
   return withClient(options, 'list transactions', async ({ admin }) => {
     await printRows(view, await admin.transactions.list({ states: options.state }), options)
   })
-}
+})

@@ -1,11 +1,18 @@
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
-import { passwordView, setPassword, type UserPasswordOptions } from '../security/user-password.ts'
+import { passwordCommand, setPassword } from '../security/user-password.ts'
 
-export const view = passwordView
+export const command = passwordCommand('create')
+  .description('create a user')
+  .argument('<name>')
+  .addHelpText(
+    'after',
+    examples('naru user create alice', 'naru user create alice --password-stdin < password.txt'),
+  )
 
-export function run(user: string, options: UserPasswordOptions): Promise<void> {
+command.action((user, options) => {
   const operation = `create user ${user}`
   return withClient(options, operation, async (client) => {
     if ((await client.admin.users.find(user)) !== undefined) {
@@ -15,4 +22,4 @@ export function run(user: string, options: UserPasswordOptions): Promise<void> {
     }
     await setPassword(client, { user, message: `created user ${user}` }, options)
   })
-}
+})

@@ -1,14 +1,22 @@
 import { confirm, printRows, successLine, type View } from '@naru/cli-kit'
-import { type ChangeOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
 import { requireUser } from '../security/require-user.ts'
 
-export const view: View<{ user: string }> = {
+const view: View<{ user: string }> = {
   kind: 'UserDeletion',
   name: ({ user }) => user,
   fields: [{ name: 'user', type: 'string', value: ({ user }) => user }],
 }
 
-export function run(user: string, options: ChangeOptions): Promise<void> {
+export const command = clientCommand('delete', view)
+  .description('delete the credentials of a user; its ACLs remain')
+  .argument('<name>')
+  .addOption(yesOption())
+  .addOption(dryRunOption())
+  .addHelpText('after', examples('naru user delete alice'))
+
+command.action((user, options) => {
   const { format, dryRun: isDryRun = false } = options
   const operation = `delete user ${user}`
   return withClient(options, operation, async (client) => {
@@ -19,4 +27,4 @@ export function run(user: string, options: ChangeOptions): Promise<void> {
     const text = () => (isDryRun ? `would ${operation}\n` : successLine(`deleted user ${user}`))
     await printRows(view, [{ user }], { format, text, document: { applied: !isDryRun } })
   })
-}
+})

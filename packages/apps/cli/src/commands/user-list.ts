@@ -1,7 +1,8 @@
 import { printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples } from '@naru/cli-kit/program'
 
-export const view: View<{ user: string; mechanism: string; iterations: number }> = {
+const view: View<{ user: string; mechanism: string; iterations: number }> = {
   kind: 'UserList',
   name: ({ user }) => user,
   fields: [
@@ -11,11 +12,15 @@ export const view: View<{ user: string; mechanism: string; iterations: number }>
   ],
 }
 
-export function run(options: ConnectionOptions): Promise<void> {
+export const command = clientCommand('list', view)
+  .description('list users and their mechanisms')
+  .addHelpText('after', examples('naru user list'))
+
+command.action((options) => {
   return withClient(options, 'list users', async ({ admin }) => {
     const rows = (await admin.users.list()).flatMap(({ name, credentials }) =>
       credentials.map((credential) => ({ user: name, ...credential })),
     )
     await printRows(view, rows, options)
   })
-}
+})

@@ -1,13 +1,17 @@
 import { withClient } from '@naru/cli-kit/client'
+import { examples } from '@naru/cli-kit/program'
 import { requireUser } from '../security/require-user.ts'
-import { passwordView, setPassword, type UserPasswordOptions } from '../security/user-password.ts'
+import { passwordCommand, setPassword } from '../security/user-password.ts'
 
-export const view = passwordView
+export const command = passwordCommand('passwd')
+  .description('change a password')
+  .argument('<name>')
+  .addHelpText('after', examples('naru user passwd alice'))
 
-export function run(user: string, options: UserPasswordOptions): Promise<void> {
+command.action((user, options) => {
   const operation = `change the password of user ${user}`
   return withClient(options, operation, async (client) => {
     await requireUser(client, user, operation)
     await setPassword(client, { user, message: `updated user ${user}` }, options)
   })
-}
+})

@@ -1,4 +1,5 @@
-import { type Format, printRows, type View } from '@naru/cli-kit'
+import { printRows, type View } from '@naru/cli-kit'
+import { examples, resultCommand } from '@naru/cli-kit/program'
 import { version } from '../version.ts'
 
 interface Versions {
@@ -7,7 +8,7 @@ interface Versions {
   readonly platform: string
 }
 
-export const view: View<Versions> = {
+const view: View<Versions> = {
   kind: 'Version',
   name: ({ naru }) => naru,
   fields: [
@@ -17,9 +18,13 @@ export const view: View<Versions> = {
   ],
 }
 
-export function run({ format }: { format: Format }): Promise<void> {
+export const command = resultCommand('version', view)
+  .description('print the Naru and Node versions and the platform')
+  .addHelpText('after', examples('naru version', 'naru version --format json'))
+
+command.action(({ format }) => {
   const node = process.versions.node
   const row = { naru: version, node, platform: `${process.platform}-${process.arch}` }
   const text = () => `naru ${version} · Node ${node} · ${row.platform}\n`
   return printRows(view, [row], { format, text })
-}
+})

@@ -1,4 +1,10 @@
+import type { View } from '@naru/cli-kit'
 import { type ServiceCallOptions, serviceCaller } from '../services/service-call.ts'
+import { workerCommand } from '../services/worker-command.ts'
+
+export function connectCommand<Row>(name: string, view: View<Row>) {
+  return workerCommand(name, view, { variable: 'CONNECT_URL', url: 'http://localhost:8083' })
+}
 
 export type ConnectCommandOptions = ServiceCallOptions
 

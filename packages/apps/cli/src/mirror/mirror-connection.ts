@@ -1,4 +1,27 @@
+import type { View } from '@naru/cli-kit'
+import { Option } from '@naru/cli-kit/program'
 import { serviceCaller } from '../services/service-call.ts'
+import { workerCommand } from '../services/worker-command.ts'
+
+export function mirrorCommand<Row>(name: string, view: View<Row>, timeoutMinutes = 1) {
+  return workerCommand(name, view, {
+    variable: 'MIRROR_URL',
+    url: 'http://localhost:8084',
+    timeoutMinutes,
+  })
+}
+
+export function sourceConfigOption() {
+  return new Option(
+    '--source-config <file>',
+    'client properties for the source, read by each worker',
+  )
+}
+
+/** Parses a comma-separated list. */
+export function parseList(text: string): string[] {
+  return text.split(',').filter((entry) => entry !== '')
+}
 
 export function mirrorPath(name: string, suffix = ''): string {
   return `/mirrors/${encodeURIComponent(name)}${suffix}`

@@ -1,4 +1,5 @@
 /** Parses `FROM` or `FROM:UNTIL`, in offsets or times, as Redpanda's rpk does. */
+import { usageError } from '@naru/cli-kit'
 import type { Position } from '@naru/client'
 import { parseDuration } from '@naru/model'
 
@@ -94,4 +95,15 @@ function isEmptyRange(from: Position, until: Position): boolean {
     return typeof position === 'object' && 'timestamp' in position ? position.timestamp : undefined
   })
   return times[0] !== undefined && times[1] !== undefined && times[1] <= times[0]
+}
+
+/** Parses the value of an option such as `--to`. */
+export function position(flag: string): (text: string) => Position {
+  return (text) => {
+    const parsed = parsePosition(text, Date.now())
+    if (parsed !== undefined) return parsed
+    throw usageError(
+      `${flag} must be a position such as earliest, latest, 100, -1h or 2026-01-31, got "${text}"`,
+    )
+  }
 }

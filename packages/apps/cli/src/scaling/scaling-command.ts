@@ -2,7 +2,6 @@
 
 import { pluralize } from '@naru/base'
 import { confirm, printHint, printRows, successLine, warn } from '@naru/cli-kit'
-import type { ChangeOptions } from '@naru/cli-kit/client'
 import { describeMoves, formatPlan, planView, progressPrinter } from '@naru/cli-kit/plan-view'
 import type { Admin } from '@naru/client'
 import {
@@ -17,14 +16,7 @@ import {
   risksOf,
   startMoves,
 } from '@naru/scaling'
-
-export interface ScalingOptions extends ChangeOptions {
-  /** Bytes per second and broker; Infinity for no limit. */
-  readonly throttle?: number
-  /** False returns once the moves have started. */
-  readonly wait: boolean
-  readonly cancel?: boolean
-}
+import type { ScalingOptions } from './scaling-options.ts'
 
 export class ScalingCommand {
   readonly #admin: Admin

@@ -3,27 +3,27 @@
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ConsumedRecord } from '@naru/client'
 import type { RecordDecoder } from './record-decoder.ts'
-import type { EncoderOptions, RecordEncoder } from './record-encoder.ts'
-import type { RegistryOptions } from './registry-connection.ts'
+import type { RecordEncoder, RecordSchemas } from './record-encoder.ts'
+import type { RegistryOptions } from './registry-options.ts'
 
-export type { EncoderOptions }
+type CodecOptions = ConnectionOptions & RegistryOptions
 
-export interface DecoderOptions extends ConnectionOptions, RegistryOptions {
-  readonly raw?: boolean
-}
-
-export async function loadEncoder(topic: string, options: EncoderOptions): Promise<RecordEncoder> {
-  if (options.schema === undefined && options.keySchema === undefined) return (record) => record
-  return (await import('./record-encoder.ts')).recordEncoder(topic, options)
+export async function loadEncoder(
+  topic: string,
+  schemas: RecordSchemas,
+  options: CodecOptions,
+): Promise<RecordEncoder> {
+  if (schemas.schema === undefined && schemas.keySchema === undefined) return (record) => record
+  return (await import('./record-encoder.ts')).recordEncoder(topic, schemas, options)
 }
 
 /** The decoder returns undefined for a record without the wire format's magic byte. */
 export function lazyDecoder(
-  options: DecoderOptions,
+  options: CodecOptions,
 ): (record: ConsumedRecord) => Promise<ConsumedRecord> | undefined {
   let decoder: Promise<RecordDecoder> | undefined
   return (record) => {
-    if (options.raw === true || (record.key?.[0] !== 0 && record.value?.[0] !== 0)) return undefined
+    if (record.key?.[0] !== 0 && record.value?.[0] !== 0) return undefined
     decoder ??= import('./record-decoder.ts').then((module) => new module.RecordDecoder(options))
     return decoder.then((loaded) => loaded.decode(record))
   }

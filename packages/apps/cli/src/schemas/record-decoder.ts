@@ -2,12 +2,8 @@ import { escapeText, messageOf, printHint, warn } from '@naru/cli-kit'
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import { type ConsumedRecord, formatPartition } from '@naru/client'
 import { type SchemaRegistryClient, SchemaRegistryError, schemaIdOf } from '@naru/serdes'
-import {
-  connectRegistry,
-  hasRegistry,
-  type RegistryOptions,
-  registryFailure,
-} from './registry-connection.ts'
+import { connectRegistry, hasRegistry, registryFailure } from './registry-connection.ts'
+import type { RegistryOptions } from './registry-options.ts'
 
 const schemaNotFound = 40403
 

@@ -3,14 +3,17 @@ import { Failure, usageError } from '@naru/cli-kit'
 import type { ConnectionOptions } from '@naru/cli-kit/client'
 import type { ProducerRecord } from '@naru/client'
 import { SchemaSerializer, SerializationError, type SerializerOptions } from '@naru/serdes'
-import { type RecordCodec } from '@naru/serdes/internal'
-import { hasRegistry, type RegistryOptions, withRegistry } from './registry-connection.ts'
+import type { RecordCodec } from '@naru/serdes/internal'
+import { hasRegistry, withRegistry } from './registry-connection.ts'
+import type { RegistryOptions } from './registry-options.ts'
 import { readSchema, schemaTypeOf } from './schema-file.ts'
 
-export interface EncoderOptions extends ConnectionOptions, RegistryOptions {
-  readonly schema?: string
-  readonly keySchema?: string
-  readonly message?: string
+export interface RecordSchemas {
+  /** For values: a file, a schema id, a subject, or `latest`. */
+  readonly schema: string | undefined
+  readonly keySchema: string | undefined
+  /** The full name of the Protobuf message of values. */
+  readonly message: string | undefined
 }
 
 export type RecordEncoder = (record: ProducerRecord) => ProducerRecord
@@ -18,7 +21,8 @@ export type RecordEncoder = (record: ProducerRecord) => ProducerRecord
 /** Resolves `--schema` and `--key-schema`. The encoder expects JSON text in those parts. */
 export async function recordEncoder(
   topic: string,
-  options: EncoderOptions,
+  schemas: RecordSchemas,
+  options: ConnectionOptions & RegistryOptions,
 ): Promise<RecordEncoder> {
   if (!hasRegistry(options)) throw usageError('--registry is required with a remote cluster')
   return withRegistry(options, `resolve the schema of ${topic}`, async (registry) => {
@@ -29,8 +33,8 @@ export async function recordEncoder(
             topic,
             isKey,
           })
-    const keys = await codecOf(options.keySchema, true)
-    const values = await codecOf(options.schema, false, options.message)
+    const keys = await codecOf(schemas.keySchema, true)
+    const values = await codecOf(schemas.schema, false, schemas.message)
     return (record) => ({
       ...record,
       key: encode('key', keys, record.key ?? null),

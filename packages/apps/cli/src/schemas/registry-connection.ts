@@ -1,21 +1,8 @@
-import { exitCodes, Failure, type Format, messageOf, usageError } from '@naru/cli-kit'
-import {
-  bootstrapOf,
-  type ClientConfigOptions,
-  type ConnectionOptions,
-  clientConfig,
-} from '@naru/cli-kit/client'
+import { exitCodes, Failure, messageOf, usageError } from '@naru/cli-kit'
+import { bootstrapOf, type ConnectionOptions, clientConfig } from '@naru/cli-kit/client'
 import { secureFetch } from '@naru/client'
 import { SchemaError, SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
-
-export interface RegistryOptions extends ClientConfigOptions {
-  readonly registry?: string
-  readonly timeout: number
-}
-
-export interface SchemaCommandOptions extends RegistryOptions {
-  readonly format: Format
-}
+import type { RegistryOptions } from './registry-options.ts'
 
 /** Schema ids mean nothing outside their registry, so the default serves only local clusters. */
 export function hasRegistry(options: RegistryOptions & ConnectionOptions): boolean {

@@ -1,14 +1,30 @@
 import { extname } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { usageError } from '@naru/cli-kit'
+import { usageError, type View } from '@naru/cli-kit'
+import { Option, type OptionsOf } from '@naru/cli-kit/program'
 import type { Schema, SchemaReference, SchemaType } from '@naru/serdes'
 import { openInput } from '../records/record-input.ts'
+import { schemaCommand } from './registry-options.ts'
 
-export interface SchemaFileOptions {
-  readonly type?: Lowercase<SchemaType>
-  readonly reference?: readonly SchemaReference[]
-  readonly normalize?: boolean
+/** A command that sends the schema in a file to a subject. */
+export function schemaFileCommand<Row>(name: string, view: View<Row>) {
+  return schemaCommand(name, view)
+    .addOption(
+      new Option('--type <type>', 'schema type (default: by .avsc, .json or .proto)').choices([
+        'avro',
+        'json',
+        'protobuf',
+      ]),
+    )
+    .option(
+      '--reference <name=subject:version>',
+      'referenced schema; may be repeated',
+      parseReference,
+    )
+    .option('--normalize', 'normalize the schema first')
 }
+
+type SchemaFileOptions = Pick<OptionsOf<typeof schemaFileCommand>, 'type' | 'reference'>
 
 const extensions: Partial<Record<string, SchemaType>> = {
   '.avsc': 'AVRO',
@@ -30,4 +46,14 @@ export async function readSchema(
     )
   }
   return { schemaType, schema: await text((await openInput(file)).stream), references: reference }
+}
+
+/** Accumulating parser for `--reference name=subject:version`. */
+function parseReference(
+  text: string,
+  previous: readonly SchemaReference[] = [],
+): SchemaReference[] {
+  const [, name, subject, version] = /^([^=]+)=(.+):(\d+)$/.exec(text) ?? []
+  if (name && subject) return [...previous, { name, subject, version: Number(version) }]
+  throw usageError(`--reference must be name=subject:version, got "${text}"`)
 }

@@ -1,13 +1,19 @@
 /** What `naru user create` and `naru user passwd` share. */
+
 import { text } from 'node:stream/consumers'
 import { printRows, successLine, usageError, type View } from '@naru/cli-kit'
-import type { ConnectionOptions } from '@naru/cli-kit/client'
-import type { Client, PasswordOptions } from '@naru/client'
+import { clientCommand, integer, type OptionsOf } from '@naru/cli-kit/program'
+import type { Client } from '@naru/client'
 import { newPassword } from '@naru/launcher'
 
-export interface UserPasswordOptions extends ConnectionOptions {
-  readonly passwordStdin?: boolean
-  readonly iterations?: PasswordOptions['iterations']
+export function passwordCommand(name: string) {
+  return clientCommand(name, passwordView)
+    .option('--password-stdin', 'read the password from standard input (default: generate one)')
+    .option(
+      '--iterations <n>',
+      'cost of salting (default: 4096)',
+      integer('--iterations', 4_096, 16_384),
+    )
 }
 
 export const passwordView: View<{ user: string; password: string | undefined }> = {
@@ -23,7 +29,7 @@ export const passwordView: View<{ user: string; password: string | undefined }> 
 export async function setPassword(
   { admin }: Client,
   { user, message }: { user: string; message: string },
-  { passwordStdin, iterations, format }: UserPasswordOptions,
+  { passwordStdin, iterations, format }: OptionsOf<typeof passwordCommand>,
 ): Promise<void> {
   const generated = passwordStdin ? undefined : newPassword()
   const password = generated ?? (await text(process.stdin)).replace(/\r?\n$/, '')

@@ -1,13 +1,10 @@
-import { exitCodes, Failure, type Format, messageOf, usageError } from '@naru/cli-kit'
-import { type ClientConfigOptions, serviceFetch } from '@naru/cli-kit/client'
+import { exitCodes, Failure, messageOf, usageError } from '@naru/cli-kit'
+import { serviceFetch } from '@naru/cli-kit/client'
+import type { OptionsOf } from '@naru/cli-kit/program'
 import type { NaruErrorName } from '@naru/model'
+import type { workerCommand } from './worker-command.ts'
 
-export interface ServiceCallOptions extends ClientConfigOptions {
-  /** May include `user:password@`. */
-  readonly url: string
-  readonly timeout: number
-  readonly format: Format
-}
+export type ServiceCallOptions = OptionsOf<typeof workerCommand>
 
 export interface ServiceRequest {
   readonly method?: string

@@ -1,6 +1,7 @@
 /** Loads the configuration of a service. Precedence: flags, then environment, then file. */
+
 import { isIPv6 } from 'node:net'
-import { flagSetting, readProperties, type StartOptions } from '@naru/cli-kit'
+import { flagSetting, readProperties } from '@naru/cli-kit'
 import { bootstrapOf, clientConfig } from '@naru/cli-kit/client'
 import type { Setting } from '@naru/model'
 import {
@@ -9,12 +10,7 @@ import {
   resolveConfig,
   type ServiceDefinition,
 } from '@naru/service-kit'
-
-export interface ServiceStartOptions extends StartOptions {
-  readonly bootstrap?: string
-  readonly host?: string
-  readonly port?: number
-}
+import type { ServiceStartOptions } from './service-options.ts'
 
 export function readServiceConfig(
   definition: ServiceDefinition,

@@ -5,20 +5,18 @@ import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import { SqlError } from '@naru/sql/errors'
 import type { LoadProgress } from '@naru/sql-batch'
-import {
-  connectRegistry,
-  hasRegistry,
-  type RegistryOptions,
-} from '../schemas/registry-connection.ts'
+import { connectRegistry, hasRegistry } from '../schemas/registry-connection.ts'
+import type { RegistryOptions } from '../schemas/registry-options.ts'
 import type { ResultPrinter, SqlEngine } from './engine.ts'
 import { rejection } from './server-connection.ts'
 
-export interface BatchEngineOptions extends ConnectionOptions, RegistryOptions {
-  /** In MiB. */
-  readonly memory: number
-  /** Receives the result of the last statement. */
-  readonly output?: string
-}
+export type BatchEngineOptions = ConnectionOptions &
+  RegistryOptions & {
+    /** In MiB. */
+    readonly memory: number
+    /** Receives the result of the last statement. */
+    readonly output: string | undefined
+  }
 
 /** Runs `use` with an engine that executes statements on DuckDB, in this process. */
 export async function withBatchEngine(

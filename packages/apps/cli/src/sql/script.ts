@@ -4,13 +4,11 @@ import { exitCodes, interruptSignal, messageOf, resolveUserPath, usageError } fr
 import type { SqlEngine } from './engine.ts'
 import { scriptStatements } from './statements.ts'
 
-export interface ScriptOptions {
-  readonly execute?: string
-  readonly file?: string
-}
-
 /** Undefined if the statements come from a terminal. */
-export async function readScript({ execute, file }: ScriptOptions): Promise<string | undefined> {
+export async function readScript(
+  execute: string | undefined,
+  file: string | undefined,
+): Promise<string | undefined> {
   if (execute !== undefined) return execute
   if (file === undefined) return process.stdin.isTTY ? undefined : text(process.stdin)
   return readFile(resolveUserPath(file), 'utf8').catch((error: unknown) => {

@@ -1,16 +1,13 @@
 import { pluralize } from '@naru/base'
 import { Failure, parts, successLine, type View } from '@naru/cli-kit'
+import { examples, integer, type OptionsOf } from '@naru/cli-kit/program'
 import { Bank, type BankAudit } from '../bank/bank.ts'
 import { type Fault, injectFaults } from '../bank/fault-round.ts'
 import { accountCount } from '../bank/ledger.ts'
+import { demoCommand } from '../demo-command.ts'
 import { connectToDemoCluster } from '../demo-context.ts'
 import { printReport } from '../demo-report.ts'
-import { type DemoOptions, withDemoCluster } from '../run-demo.ts'
-
-export interface ExactlyOnceOptions extends DemoOptions {
-  readonly rounds: number
-  readonly transactions: boolean
-}
+import { withDemoCluster } from '../run-demo.ts'
 
 const faultView: View<Fault> = {
   kind: 'Faults',
@@ -22,7 +19,7 @@ const faultView: View<Fault> = {
   ],
 }
 
-export const view: View<BankAudit & { readonly faults: readonly Fault[] }> = {
+const view: View<BankAudit & { readonly faults: readonly Fault[] }> = {
   kind: 'ExactlyOnceReport',
   name: ({ transfers }) => String(transfers),
   parts: parts('faults', faultView, ({ faults }) => faults),
@@ -33,8 +30,22 @@ export const view: View<BankAudit & { readonly faults: readonly Fault[] }> = {
   ],
 }
 
+const command = demoCommand('exactly-once', view)
+  .description('transfer money while killing processors and brokers; fails on a wrong balance')
+  .option('--rounds <n>', 'number of rounds of three kills', integer('--rounds', 1, 10_000), 3)
+  .option('--no-transactions', 'process at least once instead, to see the audit fail')
+  .addHelpText(
+    'after',
+    examples('naru demo exactly-once', 'naru demo exactly-once --rounds 1 --no-transactions'),
+  )
+
+/** `executable` is the path of the `naru` script, which runs the temporary brokers. */
+export function withExecutable(executable: string) {
+  return command.action((options) => run({ ...options, executable }))
+}
+
 /** Transfers money while processors and brokers are killed. Fails if any balance is wrong. */
-export function run(options: ExactlyOnceOptions): Promise<void> {
+function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const { rounds, transactions: isTransactional, format } = options
   return withDemoCluster(options, async ({ cluster, printProgress, untilInterrupted }) => {
     await using client = await connectToDemoCluster(cluster)

@@ -1,4 +1,13 @@
 import { usageError } from '@naru/cli-kit'
+import {
+  commandConfigOption,
+  examples,
+  integer,
+  Option,
+  type OptionsOf,
+  profileOption,
+} from '@naru/cli-kit/program'
+import { demoCommand, secureOption } from '../demo-command.ts'
 import { finishReport, formatAudit, tableLine } from '../demo-report.ts'
 import {
   failoverView,
@@ -8,19 +17,43 @@ import {
   timelineLines,
 } from '../failover-report.ts'
 import { type FailoverRound, runFailoverRound } from '../failover-round.ts'
-import type { FailoverFault, FailoverTarget } from '../failover-target.ts'
-import { type DemoOptions, runDemo } from '../run-demo.ts'
+import { failoverFaults, failoverTargets } from '../failover-target.ts'
+import { runDemo } from '../run-demo.ts'
 
-export interface FailoverOptions extends DemoOptions {
-  readonly rounds: number
-  readonly target: FailoverTarget
-  readonly fault: FailoverFault
+const command = demoCommand('failover', failoverView)
+  .description('kill or pause brokers under load; fails when an acknowledged record is lost')
+  .option('--rounds <n>', 'number of failovers', integer('--rounds', 1, 10_000), 1)
+  .addOption(
+    new Option('--target <role>', 'broker to fail').choices(failoverTargets).default('leader'),
+  )
+  .addOption(
+    new Option('--fault <kind>', 'SIGKILL, or SIGSTOP to imitate a dead host')
+      .choices(failoverFaults)
+      .default('kill'),
+  )
+  .addOption(commandConfigOption())
+  .addOption(profileOption())
+  .addOption(secureOption().conflicts(['bootstrap', 'compose']))
+  .addHelpText(
+    'after',
+    examples(
+      'naru demo failover',
+      'naru demo failover --fault pause',
+      'naru demo failover --secure',
+      'naru demo failover --rounds 20 --target both',
+      'naru demo failover -b localhost:9092 --format json',
+    ),
+  )
+
+/** `executable` is the path of the `naru` script, which runs the temporary brokers. */
+export function withExecutable(executable: string) {
+  return command.action((options) => run({ ...options, executable }))
 }
 
-export const view = failoverView
-
 /** Injects faults under load. Fails if an acknowledged record is lost, duplicated or reordered. */
-export async function run(options: FailoverOptions): Promise<void> {
+async function run(
+  options: OptionsOf<typeof command> & { readonly executable: string },
+): Promise<void> {
   const { rounds: count, target, fault, format, bootstrap, compose } = options
   if (target === 'all' && fault === 'pause') {
     throw usageError(
@@ -48,6 +81,6 @@ export async function run(options: FailoverOptions): Promise<void> {
     }
     const report = { rounds, records: await context.audit() }
     printProgress(`${stallSummary(rounds)}${formatAudit(report.records)}`)
-    await finishReport(format, report, view)
+    await finishReport(format, report, failoverView)
   })
 }

@@ -1,12 +1,14 @@
 import { pluralize } from '@naru/base'
 import { Failure, successLine, table, type View } from '@naru/cli-kit'
+import { examples, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
 import { launchTemporaryCluster } from '@naru/launcher'
+import { demoFormats } from '../demo-command.ts'
 import { printReport } from '../demo-report.ts'
 import { countFlights, type StateRow } from '../pipeline/audit.ts'
 import { type PipelineReport, runPipeline } from '../pipeline/scenario.ts'
-import { type DemoOptions, withCluster } from '../run-demo.ts'
+import { withCluster } from '../run-demo.ts'
 
-export const view: View<PipelineReport> = {
+const view: View<PipelineReport> = {
   kind: 'PipelineReport',
   name: ({ results }) => String(countFlights(results)),
   fields: [
@@ -29,8 +31,17 @@ const stateView: View<StateRow> = {
   ],
 }
 
+const command = resultCommand('pipeline', view, demoFormats)
+  .description('run flights through HTTP, SQL and Connect, and kill a broker; fails on a wrong row')
+  .addHelpText('after', examples('naru demo pipeline'))
+
+/** `executable` is the path of the `naru` script, which runs the temporary brokers. */
+export function withExecutable(executable: string) {
+  return command.action((options) => run({ ...options, executable }))
+}
+
 /** Runs flights through HTTP, SQL and Connect while a broker is killed. Fails on a wrong row. */
-export function run(options: Pick<DemoOptions, 'executable' | 'format'>): Promise<void> {
+function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const startedAt = performance.now()
   const open = () => launchTemporaryCluster({ executable: options.executable, brokers: 3 })
   return withCluster(open, options, async ({ cluster, printProgress, untilInterrupted }) => {

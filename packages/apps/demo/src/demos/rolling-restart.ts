@@ -1,5 +1,7 @@
 import { parts, type View } from '@naru/cli-kit'
+import { commandConfigOption, examples, type OptionsOf, profileOption } from '@naru/cli-kit/program'
 import { type BrokerRestart, restartBroker, restartOrder } from '../broker-restart.ts'
+import { demoCommand, secureOption } from '../demo-command.ts'
 import {
   type DemoReport,
   finishReport,
@@ -7,7 +9,7 @@ import {
   recordFields,
   tableLine,
 } from '../demo-report.ts'
-import { type DemoOptions, runDemo } from '../run-demo.ts'
+import { runDemo } from '../run-demo.ts'
 
 interface RestartReport extends DemoReport {
   readonly restarts: readonly BrokerRestart[]
@@ -24,15 +26,29 @@ const restartView: View<BrokerRestart> = {
   ],
 }
 
-export const view: View<RestartReport> = {
+const view: View<RestartReport> = {
   kind: 'RollingRestartReport',
   name: ({ restarts }) => String(restarts.length),
   parts: parts('restarts', restartView, ({ restarts }) => restarts),
   fields: recordFields,
 }
 
+const command = demoCommand('rolling-restart', view)
+  .description('restart the brokers one at a time under load; fails on any client error')
+  .addOption(commandConfigOption())
+  .addOption(profileOption())
+  .addOption(secureOption().conflicts(['bootstrap', 'compose']))
+  .addHelpText('after', examples('naru demo rolling-restart'))
+
+/** `executable` is the path of the `naru` script, which runs the temporary brokers. */
+export function withExecutable(executable: string) {
+  return command.action((options) => run({ ...options, executable }))
+}
+
 /** Performs a rolling restart under load. Fails on any client error or lost record. */
-export async function run(options: DemoOptions): Promise<void> {
+async function run(
+  options: OptionsOf<typeof command> & { readonly executable: string },
+): Promise<void> {
   const { format } = options
   return runDemo(options, async (context, printProgress) => {
     const restarts: BrokerRestart[] = []

@@ -1,6 +1,8 @@
 import { parts, table, type View } from '@naru/cli-kit'
+import { examples, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
+import { demoFormats, secureOption } from '../demo-command.ts'
 import { type DemoReport, finishReport, formatAudit, recordFields } from '../demo-report.ts'
-import { type DemoOptions, runDemo } from '../run-demo.ts'
+import { runDemo } from '../run-demo.ts'
 import { type ScalingStep, scaleIn, scaleOut } from '../scaling-steps.ts'
 
 interface ScaleOutReport extends DemoReport {
@@ -19,7 +21,7 @@ const stepView: View<ScalingStep> = {
   ],
 }
 
-export const view: View<ScaleOutReport> = {
+const view: View<ScaleOutReport> = {
   kind: 'ScaleOutReport',
   name: ({ steps }) => String(steps.length),
   parts: parts('steps', stepView, ({ steps }) => steps),
@@ -31,8 +33,19 @@ const spareIds = [4, 5]
 /** Two of the original brokers, so that their votes have to be handed over. */
 const leavingIds = [1, 2]
 
+const command = resultCommand('scale-out', view, demoFormats)
+  .description('go from 3 to 5 to 3 temporary brokers under load; fails on a lost record')
+  .option('--kill', 'also kill a broker (SIGKILL) during each round of moves')
+  .addOption(secureOption())
+  .addHelpText('after', examples('naru demo scale-out', 'naru demo scale-out --kill'))
+
+/** `executable` is the path of the `naru` script, which runs the temporary brokers. */
+export function withExecutable(executable: string) {
+  return command.action((options) => run({ ...options, executable }))
+}
+
 /** Goes from 3 to 5 to 3 brokers under load. Fails on any client error or lost record. */
-export function run(options: DemoOptions & { readonly kill?: boolean }): Promise<void> {
+function run(options: OptionsOf<typeof command> & { readonly executable: string }): Promise<void> {
   const { format, kill: isKilling = false } = options
   return runDemo({ ...options, spareIds, shape }, async (context, print) => {
     const grown = await scaleOut(context, { nodeIds: spareIds, isKilling, print })

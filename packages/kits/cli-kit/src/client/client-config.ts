@@ -1,4 +1,5 @@
 /** The client properties that `--command-config` or `--profile` selects. */
+
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { NaruError, type SecurityOptions, secureFetch, securityOptions } from '@naru/client'
@@ -6,12 +7,11 @@ import { isSecurityProperty } from '@naru/client/internal'
 import type { Setting } from '@naru/model'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, usageError } from '../failure.ts'
+import type { commandConfigOption, OptionsOf, profileOption } from '../program/options.ts'
 import { readProperties } from '../settings.ts'
 
-export interface ClientConfigOptions {
-  readonly commandConfig?: string | undefined
-  readonly profile?: string | undefined
-}
+type Declared = OptionsOf<typeof commandConfigOption> & OptionsOf<typeof profileOption>
+export type ClientConfigOptions = { [Name in keyof Declared]: Declared[Name] | undefined }
 
 export interface ClientConfig {
   readonly file: string | undefined

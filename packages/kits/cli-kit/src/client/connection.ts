@@ -2,27 +2,20 @@ import { type Client, connect, type TopicView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { keepAlive } from '@naru/platform'
-import type { Format } from '../output/output.ts'
+import type { OptionsOf } from '../program/options.ts'
+import type { clientCommand } from '../program/result-command.ts'
 import { suggestion } from '../suggestion.ts'
+import type { ConfirmationOptions } from '../terminal/confirmation.ts'
 import { type ClientConfigOptions, clientConfig } from './client-config.ts'
 import { type Bootstrap, clientFailure } from './client-failure.ts'
 
-export interface ConnectionOptions extends ClientConfigOptions {
-  readonly bootstrap?: string
-  readonly bootstrapServer?: string
-  readonly timeout: number
+export interface ConnectionOptions extends OptionsOf<typeof clientCommand> {
   /** Total retry time per call. Defaults to half of `timeout`. */
   readonly retryMs?: number
-  readonly format: Format
 }
 
 /** Options of mutating commands. */
-export interface ChangeOptions extends ConnectionOptions {
-  /** Skip the confirmation prompt. */
-  readonly yes?: boolean
-  /** Print the planned changes without applying them. */
-  readonly dryRun?: boolean
-}
+export type ChangeOptions = ConnectionOptions & ConfirmationOptions
 
 /**
  * Runs a command with a connected client. Errors are reported as "Cannot `operation`"; the command

@@ -1,7 +1,9 @@
 import { createInterface } from 'node:readline'
-import type { ChangeOptions } from '../client/connection.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure } from '../failure.ts'
+import type { dryRunOption, OptionsOf, yesOption } from '../program/options.ts'
+
+export type ConfirmationOptions = OptionsOf<typeof yesOption> & OptionsOf<typeof dryRunOption>
 
 export interface Confirmation {
   /** The input that confirms the action. */
@@ -14,7 +16,7 @@ export interface Confirmation {
  * stdin is not a terminal.
  */
 export async function confirm(
-  { yes = false, dryRun = false }: Pick<ChangeOptions, 'yes' | 'dryRun'>,
+  { yes, dryRun }: ConfirmationOptions,
   plan: string,
   { expectedInput, prompt }: Confirmation,
 ): Promise<void> {

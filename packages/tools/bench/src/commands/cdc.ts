@@ -1,10 +1,12 @@
 /** Compares PostgresSource with Debezium, each in its own Connect worker, on a temporary broker. */
 
-import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { examples, integer, Option, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
 import { type Client, connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
 import pg from 'pg'
 import { measureBacklog } from '../backlog.ts'
+import { benchFormats } from '../bench-commands.ts'
 import {
   type Cluster,
   type Config,
@@ -15,22 +17,12 @@ import {
 import { executable } from '../executable.ts'
 import type { Measurement } from '../streams/measure.ts'
 
-interface Options {
-  readonly postgres: string
-  readonly workload: readonly string[]
-  readonly rows: number
-  readonly schemas?: boolean
-  readonly debeziumLibs?: string
-  readonly javaFlags?: string
-  readonly format: Format
-}
-
 type Row = Measurement & { readonly workload: string; readonly connector: string }
 type StartWorker = (cluster: Cluster, config: Config) => Promise<Worker>
 
 const rowsPerTransaction = 1000
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'CdcBenchReport',
   name: ({ connector }) => connector,
   fields: [
@@ -44,7 +36,26 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = resultCommand('cdc', view, benchFormats)
+  .description('measure the PostgreSQL source on a temporary broker, optionally beside Debezium')
+  .requiredOption('--postgres <url>', 'a superuser on a server with wal_level=logical')
+  .addOption(
+    new Option('--workload <name...>', 'phases to measure')
+      .choices(['snapshot', 'streaming'])
+      .default(['snapshot', 'streaming']),
+  )
+  .option('--rows <n>', 'rows in the table', integer('--rows', 1, 1e9), 1_000_000)
+  .option('--schemas', 'embed the schema in each JSON record')
+  .option('--debezium-libs <directory>', 'also run Debezium from its and connect-runtime jars')
+  .option('--java-flags <flags>', 'flags for the JVM')
+  .addHelpText(
+    'after',
+    examples('npm run bench -- cdc --postgres postgresql://user:secret@localhost/postgres'),
+  )
+
+type Options = OptionsOf<typeof command>
+
+command.action(async (options) => {
   const signal = interruptSignal()
   const { debeziumLibs, javaFlags = '' } = options
   const workers = new Map<string, StartWorker>([['naru', startNaruWorker]])
@@ -78,7 +89,7 @@ export async function run(options: Options): Promise<void> {
     }
   }
   await printRows(view, rows, options)
-}
+})
 
 /** Returns the URL of a new database. Dropping it also drops its slots. */
 async function createDatabase(resources: AsyncDisposableStack, server: string): Promise<URL> {
@@ -115,7 +126,8 @@ async function populate(
   }
 }
 
-function connectorConfig(url: URL, { schemas = false }: Options): Config {
+function connectorConfig(url: URL, options: Options): Config {
+  const schemas = options.schemas ?? false
   const converter = 'org.apache.kafka.connect.json.JsonConverter'
   return {
     name: 'bench',

@@ -1,27 +1,23 @@
 /** Compares client libraries. Each measurement has its own process, with Node's default flags. */
+
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, integer } from '@naru/cli-kit/program'
+import { benchFormats, partitionsOption, replicasOption } from '../bench-commands.ts'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
 import { benchTarget } from '../bench-options.ts'
 import { median } from '../bench-stats.ts'
 import { clientNames, type Measurement, operations, type Workload } from '../clients/driver.ts'
-
-interface Options
-  extends ConnectionOptions,
-    Pick<Workload, 'partitions' | 'records' | 'batch' | 'size'> {
-  readonly replicas?: number
-  readonly rounds: number
-}
 
 type Case = Pick<Workload, 'client' | 'operation'>
 type Row = Case & { readonly rounds: Measurement[] }
 
 const worker = fileURLToPath(new URL('../clients/main.ts', import.meta.url))
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'ClientBenchReport',
   name: ({ client }) => client,
   fields: [
@@ -35,7 +31,20 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = clientCommand('clients', view, benchFormats)
+  .description('compare @naru/client, kafkajs and @platformatic/kafka with equal settings')
+  .option('--records <n>', 'records per measurement', integer('--records', 1, 1e9), 1_000_000)
+  .option('--batch <n>', 'records per send', integer('--batch', 1, 1_000_000), 1000)
+  .option('--size <bytes>', 'record value size', integer('--size', 1, 1 << 20), 100)
+  .option('--rounds <n>', 'number of rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  .addOption(partitionsOption(6))
+  .addOption(replicasOption())
+  .addHelpText(
+    'after',
+    examples('npm run bench -- clients', 'npm run bench -- clients --batch 1 --records 20000'),
+  )
+
+command.action(async (options) => {
   const signal = interruptSignal()
   const rows = operations.flatMap((operation) =>
     clientNames.map((client): Row => ({ operation, client, rounds: [] })),
@@ -77,4 +86,4 @@ export async function run(options: Options): Promise<void> {
     })
   })
   await printRows(view, rows, { format: options.format })
-}
+})

@@ -1,25 +1,17 @@
 /** Compares mirror workers with MirrorMaker 2, copying a backlog between two temporary brokers. */
 
-import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { examples, integer, Option, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
 import { type Client, connect } from '@naru/client'
-import { batchApi } from '@naru/client/internal'
 import { launchTemporaryCluster } from '@naru/launcher'
-import { type CompressionType, encodeBatch } from '@naru/records'
 import { serviceFlags } from '@naru/runtime/v8-flags'
 import { measureBacklog } from '../backlog.ts'
+import { benchFormats } from '../bench-commands.ts'
 import { executable } from '../executable.ts'
 import { startJava } from '../java-process.ts'
+import { populate, topic } from '../mirror-backlog.ts'
 import { startServer } from '../server-process.ts'
 import type { Measurement } from '../streams/measure.ts'
-
-interface Options {
-  readonly mode: readonly string[]
-  readonly records: number
-  readonly compression: CompressionType
-  readonly mm2Libs?: string
-  readonly javaFlags?: string
-  readonly format: Format
-}
 
 interface Route {
   readonly source: string
@@ -29,12 +21,7 @@ interface Route {
 
 type Row = Measurement & { readonly worker: string }
 
-const topic = 'orders'
-const partitions = 6
-/** About 16 KB before compression, the default batch size of the Java producer. */
-const recordsPerBatch = 100
-
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'MirrorBenchReport',
   name: ({ worker }) => worker,
   fields: [
@@ -47,7 +34,26 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = resultCommand('mirror', view, benchFormats)
+  .description('measure a mirror between temporary brokers, optionally beside MirrorMaker 2')
+  .addOption(
+    new Option('--mode <name...>', 'modes to measure')
+      .choices(['preserve', 'prefixed'])
+      .default(['preserve', 'prefixed']),
+  )
+  .option('--records <n>', 'records in the backlog', integer('--records', 1, 1e9), 6_000_000)
+  .addOption(
+    new Option('--compression <codec>', 'of the records')
+      .choices(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
+      .default('zstd'),
+  )
+  .option('--mm2-libs <directory>', 'also run MirrorMaker 2 from the jars of connect-mirror')
+  .option('--java-flags <flags>', 'flags for the JVM')
+  .addHelpText('after', examples('npm run bench -- mirror --mm2-libs /opt/kafka/libs'))
+
+type Options = OptionsOf<typeof command>
+
+command.action(async (options) => {
   const signal = interruptSignal()
   await using source = await launchTemporaryCluster({ executable, brokers: 1 })
   await using sourceClient = await connect(source.bootstrap)
@@ -66,42 +72,7 @@ export async function run(options: Options): Promise<void> {
     rows.push({ worker, ...(await measureBacklog(server.pid, backlog, signal)) })
   }
   await printRows(view, rows, options)
-}
-
-/** Returns the number of records, rounded up to whole batches. */
-async function populate(client: Client, options: Options, signal: AbortSignal): Promise<number> {
-  await client.admin.createTopic(topic, { partitions })
-  const batches = Array.from({ length: 10 * partitions }, () =>
-    encodeBatch(Array.from({ length: recordsPerBatch }, order), options),
-  )
-  let count = 0
-  for (; count < options.records; count += batches.length * recordsPerBatch) {
-    signal.throwIfAborted()
-    await Promise.all(
-      batches.map((records, i) =>
-        client[batchApi].writeBatch({ topic, partition: i % partitions }, { records }),
-      ),
-    )
-  }
-  return count
-}
-
-function order() {
-  const id = crypto.randomUUID()
-  const amounts = {
-    customer: Math.floor(Math.random() * 1e6),
-    total: (Math.random() * 500).toFixed(2),
-  }
-  const value = JSON.stringify({
-    id,
-    ...amounts,
-    currency: 'EUR',
-    status: 'shipped',
-    at: new Date(),
-  })
-  const timestamp = BigInt(Date.now())
-  return { key: Buffer.from(id.slice(0, 8)), value: Buffer.from(value), headers: [], timestamp }
-}
+})
 
 async function endOffsetSum({ admin }: Client, name: string): Promise<number> {
   const metadata = await admin.findTopic(name)

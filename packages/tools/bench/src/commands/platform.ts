@@ -5,16 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Failure, type Format, printRows, quantile, type View } from '@naru/cli-kit'
+import { Failure, printRows, quantile, type View } from '@naru/cli-kit'
+import { examples, integer, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
+import { benchFormats, durationOption } from '../bench-commands.ts'
 import { executable } from '../executable.ts'
-
-interface PlatformOptions {
-  readonly port: number
-  readonly rounds: number
-  /** In milliseconds. */
-  readonly idle: number
-  readonly format: Format
-}
 
 interface Measurement {
   readonly setup: string
@@ -26,7 +20,7 @@ interface Measurement {
 
 const setups = { brokers: ['--no-console'], all: ['--with=all'] }
 
-export const view: View<Measurement & { readonly readyRatio: number }> = {
+const view: View<Measurement & { readonly readyRatio: number }> = {
   kind: 'PlatformBenchmark',
   name: ({ setup }) => setup,
   fields: [
@@ -39,8 +33,17 @@ export const view: View<Measurement & { readonly readyRatio: number }> = {
   ],
 }
 
+export const command = resultCommand('platform', view, benchFormats)
+  .description('measure the start time and idle memory of naru dev, with and without --with all')
+  .option('--port <n>', 'Kafka port of broker 1', integer('--port', 2048, 65_000), 29_092)
+  .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  .addOption(durationOption('--idle <time>', 'time before the memory is measured', '15s'))
+  .addHelpText('after', examples('npm run bench -- platform'))
+
+type PlatformOptions = OptionsOf<typeof command>
+
 /** Starts `naru dev` in an empty directory, alternately with and without the services. */
-export async function run(options: PlatformOptions): Promise<void> {
+command.action(async (options) => {
   // Installs the optional packages and fills the compile cache.
   await measure('all', { ...options, idle: 0 })
   const runs: Measurement[] = []
@@ -60,7 +63,7 @@ export async function run(options: PlatformOptions): Promise<void> {
     pssMb: median(setup, 'pssMb'),
   }))
   await printRows(view, rows, options)
-}
+})
 
 async function measure(
   setup: keyof typeof setups,

@@ -2,18 +2,14 @@ import { randomUUID } from 'node:crypto'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { scheduler } from 'node:timers/promises'
-import { type Format, printRows, quantile, type View } from '@naru/cli-kit'
+import { printRows, quantile, type View } from '@naru/cli-kit'
+import { examples, integer, type OptionsOf, resultCommand } from '@naru/cli-kit/program'
 import { connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
 import { serviceFlags } from '@naru/runtime/v8-flags'
+import { benchFormats, durationOption } from '../bench-commands.ts'
 import { executable } from '../executable.ts'
 import { startServer } from '../server-process.ts'
-
-interface RestOptions {
-  readonly rate: number
-  readonly duration: number
-  readonly format: Format
-}
 
 interface Row {
   readonly api: string
@@ -26,7 +22,7 @@ interface Row {
 const latencyAt = (fraction: number) => (row: Row) =>
   Number((quantile(row.latenciesMs, fraction) ?? Number.NaN).toFixed(1))
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'RestReport',
   name: ({ api }) => api,
   fields: [
@@ -42,7 +38,15 @@ export const view: View<Row> = {
 const agent = new Agent({ keepAlive: true, maxSockets: 256 })
 const data = Buffer.alloc(100).toString('base64')
 
-export async function run(options: RestOptions): Promise<void> {
+export const command = resultCommand('rest', view, benchFormats)
+  .description('measure produce latency through a temporary REST proxy and three replicas')
+  .option('--rate <n>', 'requests per second', integer('--rate', 1, 10_000), 500)
+  .addOption(durationOption('--duration <time>', 'length of each warm-up and measurement', '10s'))
+  .addHelpText('after', examples('npm run bench -- rest'))
+
+type RestOptions = OptionsOf<typeof command>
+
+command.action(async (options) => {
   await using cluster = await launchTemporaryCluster({ executable, brokers: 3 })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('bench', { partitions: 1, replicas: 3 })
@@ -66,7 +70,7 @@ export async function run(options: RestOptions): Promise<void> {
     rows.push({ api, idleMb: proxy.idleMb, ...(await measure(send, options)) })
   }
   await printRows(view, rows, options)
-}
+})
 
 /** An open loop: latency counts from when a request was due, even if it was sent later. */
 async function measure(send: () => Promise<string>, { rate, duration }: RestOptions) {

@@ -1,22 +1,25 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Failure } from '@naru/cli-kit'
+import { examples } from '@naru/cli-kit/program'
 import { connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
 import { serviceFlags } from '@naru/runtime/v8-flags'
 import { executable } from '../executable.ts'
-import { compareLookups, type LookupOptions } from '../lookup-comparison.ts'
+import { compareLookups, lookupCommand } from '../lookup-comparison.ts'
 import { startServer } from '../server-process.ts'
-
-export { view } from '../lookup-comparison.ts'
 
 const keys = Array.from({ length: 20_000 }, (_, index) => `user-${index}`)
 const responseEnd = ',"tea",42]}}]\n'
 const table = `CREATE SOURCE TABLE users (id STRING PRIMARY KEY, item STRING, total BIGINT)
   WITH (KAFKA_TOPIC='users', VALUE_FORMAT='JSON');`
 
+export const command = lookupCommand('sql-pull')
+  .description('compare pull queries by key on a temporary SQL server with a bare Fastify route')
+  .addHelpText('after', examples('npm run bench -- sql-pull'))
+
 /** Each request has another key in the text of its statement. */
-export async function run(options: LookupOptions): Promise<void> {
+command.action(async (options) => {
   await using cluster = await launchTemporaryCluster({ executable, brokers: 1 })
   await using client = await connect(cluster.bootstrap)
   await client.admin.createTopic('users', { partitions: 4 })
@@ -48,4 +51,4 @@ export async function run(options: LookupOptions): Promise<void> {
   )
   const sample = await post('/query', bodies[0] as string)
   await compareLookups(server, { path: '/query', bodies, responseEnd }, sample, options)
-}
+})

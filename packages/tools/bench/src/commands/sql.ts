@@ -3,20 +3,15 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Format, interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
+import { examples, integer, Option, resultCommand } from '@naru/cli-kit/program'
 import { type Client, connect } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
+import { benchFormats } from '../bench-commands.ts'
 import { median } from '../bench-stats.ts'
 import { executable } from '../executable.ts'
 import type { Auction, Bid, Person } from '../nexmark/queries.ts'
 import { measureProcess } from '../streams/measure.ts'
-
-interface Options {
-  readonly query: readonly string[]
-  readonly events: number
-  readonly rounds: number
-  readonly format: Format
-}
 
 /** Events per CPU second, for each round. */
 interface Row {
@@ -30,7 +25,7 @@ const keys = 10_000
 const partitions = 4
 const recordsPerSend = 5000
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'SqlBenchReport',
   name: ({ query }) => query,
   fields: [
@@ -48,7 +43,18 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = resultCommand('sql', view, benchFormats)
+  .description('compare Nexmark queries in SQL with hand-written topologies')
+  .addOption(
+    new Option('--query <name...>', 'queries to run')
+      .choices(['q0', 'q1', 'q2', 'q3', 'window'])
+      .default(['q0', 'q1', 'q2', 'q3', 'window']),
+  )
+  .option('--events <n>', 'events after the warm-up', integer('--events', 1, 1e8), 1_000_000)
+  .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  .addHelpText('after', examples('npm run bench -- sql --query q0 window'))
+
+command.action(async (options) => {
   const { events, rounds } = options
   const signal = interruptSignal()
   const warmUp = Math.ceil(events / 4)
@@ -84,7 +90,7 @@ export async function run(options: Options): Promise<void> {
     }
   }
   await printRows(view, rows, options)
-}
+})
 
 /** Writes one event per millisecond of event time, the persons first. */
 async function populate(client: Client, events: number): Promise<void> {

@@ -1,46 +1,26 @@
 /** Compares `@naru/streams` with Kafka Streams. Each runs one processing thread. */
-import { execFileSync } from 'node:child_process'
-import { randomBytes, randomUUID } from 'node:crypto'
+
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { interruptSignal, printHint, printRows, type View } from '@naru/cli-kit'
-import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, examples, integer, Option, type OptionsOf } from '@naru/cli-kit/program'
+import { benchFormats, partitionsOption, replicasOption } from '../bench-commands.ts'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
 import { benchTarget } from '../bench-options.ts'
 import { median } from '../bench-stats.ts'
+import { compileJava, type Library, naruLibrary } from '../streams/libraries.ts'
 import { type Measurement, measureProcess } from '../streams/measure.ts'
-
-interface Options extends ConnectionOptions {
-  readonly workload: readonly string[]
-  readonly partitions: number
-  readonly replicas?: number
-  readonly records: number
-  readonly keys: number
-  readonly size: number
-  readonly rounds: number
-  readonly exactlyOnce?: boolean
-  readonly kafkaLibs?: string
-  readonly nodeFlags?: string
-  readonly javaFlags?: string
-}
-
-interface Library {
-  readonly library: string
-  readonly command: readonly string[]
-}
 
 type Row = Library & { readonly workload: string; readonly rounds: Measurement[] }
 
-const sources = join(import.meta.dirname, '../streams')
 const warmUpShare = 0.25
 const recordsPerSend = 5000
 /** A prime, so that its multiples visit every key once per cycle, out of order. */
 const keyStride = 7_368_787
 
-const split = (flags = '') => flags.match(/\S+/g) ?? []
-
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'StreamsBenchReport',
   name: ({ library }) => library,
   fields: [
@@ -54,19 +34,41 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = clientCommand('streams', view, benchFormats)
+  .description('measure @naru/streams, optionally beside Kafka Streams')
+  .addOption(
+    new Option('--workload <name...>', 'topologies to run')
+      .choices(['filter', 'windowed-count', 'join', 'count'])
+      .default(['filter', 'windowed-count', 'join']),
+  )
+  .option('--kafka-libs <directory>', 'also run Kafka Streams from these jars; needs a JDK')
+  .option('--records <n>', 'records after the warm-up', integer('--records', 1, 1e8), 4_000_000)
+  .option('--keys <n>', 'distinct keys', integer('--keys', 1, 1e8), 10_000)
+  .option('--size <bytes>', 'record value size', integer('--size', 1, 1 << 16), 100)
+  .option('--node-flags <flags>', 'flags for Node, such as heap limits')
+  .option('--java-flags <flags>', 'flags for the JVM')
+  .option('--exactly-once', 'use transactions')
+  .option('--rounds <n>', 'rounds; medians are reported', integer('--rounds', 1, 1000), 3)
+  .addOption(partitionsOption(4))
+  .addOption(replicasOption())
+  .addHelpText(
+    'after',
+    examples(
+      'npm run bench -- streams --kafka-libs /opt/kafka/libs',
+      'npm run bench -- streams --workload count --keys 10000000 --records 8000000 --rounds 1',
+    ),
+  )
+
+type Options = OptionsOf<typeof command>
+
+command.action(async (options) => {
   const signal = interruptSignal()
   const { records, keys, kafkaLibs } = options
   const warmUp = Math.ceil(records * warmUpShare)
   using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-bench-'))
-  const libraries: Library[] = [
-    {
-      library: 'naru',
-      command: [process.execPath, ...split(options.nodeFlags), join(sources, 'main.ts')],
-    },
-  ]
+  const libraries = [naruLibrary(options.nodeFlags)]
   if (kafkaLibs !== undefined)
-    libraries.push(compileJava(kafkaLibs, directory.path, split(options.javaFlags)))
+    libraries.push(compileJava(kafkaLibs, directory.path, options.javaFlags))
   const rows = options.workload.flatMap((workload) =>
     libraries.map((library): Row => ({ ...library, workload, rounds: [] })),
   )
@@ -74,7 +76,7 @@ export async function run(options: Options): Promise<void> {
     const withTopic = <T>(action: (context: BenchContext) => Promise<T>) =>
       withNewTopic(client, benchTarget(options), options, action)
     const measure = async (row: Row, ...topics: [BenchContext, BenchContext, BenchContext]) => {
-      const applicationId = `naru-bench-${randomUUID()}`
+      const applicationId = `naru-bench-${crypto.randomUUID()}`
       const guarantee = options.exactlyOnce ? 'exactly_once' : 'at_least_once'
       const settings = [addressesOf(topics[0]).join(), applicationId, directory.path, guarantee]
       const names = topics.map(({ topic }) => topic.name)
@@ -103,21 +105,7 @@ export async function run(options: Options): Promise<void> {
     )
   })
   await printRows(view, rows, { format: options.format })
-}
-
-/** Compiles ahead, so that the compiler's memory is not measured. */
-function compileJava(libraries: string, classes: string, flags: readonly string[]): Library {
-  const classPath = ['-cp', [join(libraries, '*'), classes].join(delimiter)]
-  execFileSync('javac', [
-    ...classPath,
-    '-proc:none',
-    '-d',
-    classes,
-    join(sources, 'StreamsBench.java'),
-  ])
-  const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error'
-  return { library: 'java', command: ['java', ...flags, ...classPath, quiet, 'StreamsBench'] }
-}
+})
 
 /** Writes one record per millisecond of event time. */
 async function populate(
@@ -128,7 +116,12 @@ async function populate(
 ): Promise<void> {
   await using producer = client.producer()
   const values = Array.from({ length: 1000 }, (_, index) =>
-    Buffer.from(`${index % 2}${randomBytes(size).toString('base64')}`.slice(0, size)),
+    Buffer.from(
+      `${index % 2}${Buffer.from(crypto.getRandomValues(new Uint8Array(size))).toString('base64')}`.slice(
+        0,
+        size,
+      ),
+    ),
   )
   const recordAt = (index: number) => ({
     topic: topic.name,

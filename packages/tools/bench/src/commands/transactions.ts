@@ -1,18 +1,14 @@
 /** Measures small transactions with kafkajs, which uses the protocol before KIP-890. */
+
 import { randomBytes } from 'node:crypto'
 import { interruptSignal, printHint, printRows, quantile, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
+import { examples, integer, type OptionsOf } from '@naru/cli-kit/program'
 import kafkajs, { type Producer } from 'kafkajs'
+import { comparisonCommand, partitionsOption } from '../bench-commands.ts'
 import { addressesOf, type BenchContext, withNewTopic } from '../bench-context.ts'
-import { type BenchOptions, benchTargets, roundsOf } from '../bench-options.ts'
+import { benchTargets, roundsOf } from '../bench-options.ts'
 import { median } from '../bench-stats.ts'
-
-interface Options extends BenchOptions {
-  readonly producers: number
-  /** Records per transaction. */
-  readonly batch: number
-  readonly size: number
-}
 
 const metrics = ['transactionsPerS', 'p50Us', 'p99Us'] as const
 type Stats = Record<(typeof metrics)[number], number>
@@ -25,7 +21,7 @@ interface Row {
 /** The default backoff of 300 ms after CONCURRENT_TRANSACTIONS would dominate the result. */
 const retry = { initialRetryTime: 1, multiplier: 1.5, maxRetryTime: 1_000, retries: 50 }
 
-export const view: View<Row> = {
+const view: View<Row> = {
   kind: 'TransactionBenchReport',
   name: ({ cluster }) => cluster,
   fields: [
@@ -38,7 +34,28 @@ export const view: View<Row> = {
   ],
 }
 
-export async function run(options: Options): Promise<void> {
+export const command = comparisonCommand('transactions', view)
+  .description('measure small transactions per second with kafkajs')
+  .option('--producers <n>', 'concurrent producers', integer('--producers', 1, 1000), 1)
+  .option(
+    '--batch <n>',
+    'records per transaction, spread over the partitions',
+    integer('--batch', 1, 100_000),
+    2,
+  )
+  .option('--size <bytes>', 'record value size', integer('--size', 0, 1 << 20), 100)
+  .addOption(partitionsOption(6))
+  .addHelpText(
+    'after',
+    examples(
+      'npm run bench -- transactions --producers 16',
+      'npm run bench -- transactions --against localhost:19092 --warm-up 30s',
+    ),
+  )
+
+type Options = OptionsOf<typeof command>
+
+command.action(async (options) => {
   const signal = interruptSignal()
   const rows = benchTargets(options).map((target) => ({
     target,
@@ -58,7 +75,7 @@ export async function run(options: Options): Promise<void> {
     }
   }
   await printRows(view, rows, { format: options.format })
-}
+})
 
 async function measure(
   context: BenchContext,

@@ -1,0 +1,30 @@
+/** Separate from `registry-connection.ts`, so that declaring a command does not load the serdes. */
+
+import type { View } from '@naru/cli-kit'
+import type { ClientConfigOptions } from '@naru/cli-kit/client'
+import {
+  commandConfigOption,
+  Option,
+  type OptionsOf,
+  profileOption,
+  resultCommand,
+  timeoutOption,
+} from '@naru/cli-kit/program'
+
+export function registryOption() {
+  const description = 'comma-separated schema registry URLs (default: http://localhost:8081)'
+  return new Option('--registry <url>', description).env('SCHEMA_REGISTRY_URL')
+}
+
+export type RegistryOptions = ClientConfigOptions &
+  OptionsOf<typeof registryOption> &
+  OptionsOf<typeof timeoutOption>
+
+/** A `resultCommand` with the options that `withRegistry` needs. */
+export function schemaCommand<Row>(name: string, view: View<Row>) {
+  return resultCommand(name, view)
+    .addOption(commandConfigOption())
+    .addOption(profileOption())
+    .addOption(registryOption())
+    .addOption(timeoutOption())
+}

@@ -1,0 +1,24 @@
+export { Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings'
+export {
+  type CommandGroup,
+  type CommandSummary,
+  type CommandTable,
+  loadAllCommands,
+  loadCommands,
+  type Program,
+  summarize,
+} from './command-tree.ts'
+export { examples, listLast } from './help.ts'
+export {
+  commandConfigOption,
+  configOption,
+  dryRunOption,
+  type OptionsOf,
+  profileOption,
+  setOption,
+  timeoutOption,
+  yesOption,
+} from './options.ts'
+export { duration, integer, integerList, keyValue } from './parsers.ts'
+export { clientCommand, formatOption, jsonOption, resultCommand } from './result-command.ts'
+export { createProgram, runProgram } from './run-program.ts'
