@@ -1,0 +1,29 @@
+// Runs the guides whose examples form one program, and compares its output with their comments.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { startCluster } from '@naru/testing'
+import { expect, it } from 'vitest'
+import { run } from '../support/run.ts'
+import { programOf, scratchDirectory } from './programs.ts'
+
+async function expectOutput(program: string): Promise<void> {
+  using directory = scratchDirectory()
+  const file = join(directory.path, 'main.ts')
+  writeFileSync(file, program)
+  const output = await run(process.execPath, [file], { timeoutMs: 240_000 })
+  expect(output.trimEnd().split('\n')).toEqual(program.match(/(?<=\/\/ prints ).*/g))
+}
+
+it.each(['DATA-MODEL.md', 'TEST-CLUSTERS.md', 'WRITING-CONNECTORS.md'])(
+  'the examples of %s print what the guide says',
+  (guide) => expectOutput(programOf(`docs/guides/${guide}`)),
+)
+
+it('the examples of ADMIN.md print what the guide says', async () => {
+  const config = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  await using cluster = await startCluster({ config })
+  await expectOutput(programOf('docs/guides/ADMIN.md').replace('localhost:9092', cluster.bootstrap))
+})
