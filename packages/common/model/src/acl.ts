@@ -29,6 +29,7 @@ export const aclResourceTypes = {
 export const aclPatternTypes = { LITERAL: 3, PREFIXED: 4 } as const
 export const aclPermissions = { DENY: 2, ALLOW: 3 } as const
 
+/** An operation that an ACL can allow or deny, such as `READ` or `ALTER_CONFIGS`. */
 export type AclOperation = keyof typeof aclOperations
 export type AclResourceType = keyof typeof aclResourceTypes
 export type AclPatternType = keyof typeof aclPatternTypes
@@ -39,6 +40,7 @@ export const aclWildcard = '*'
 export const wildcardPrincipal = 'User:*'
 export const clusterResourceName = 'kafka-cluster'
 
+/** An access control entry: allows or denies an operation of a principal on resources (KIP-140). */
 export interface Acl {
   readonly resourceType: AclResourceType
   readonly resourceName: string

@@ -15,6 +15,7 @@ export interface QuotaEntity {
   readonly clientId?: string | null | undefined
 }
 
+/** The quotas of one user, client id or pair of both. Byte rates are per second and broker. */
 export interface ClientQuota {
   readonly entity: QuotaEntity
   readonly values: Readonly<Partial<Record<ClientQuotaKey, number>>>

@@ -18,7 +18,7 @@ export interface RecordError {
 
 /**
  * An expected failure, identified by its Kafka error code. It is an immutable value without a stack
- * trace: returned in a `Result`, never thrown. Derive one from {@link kafkaErrors}.
+ * trace: returned in a `Result`, never thrown. Derive one from `kafkaErrors`.
  */
 export class KafkaError {
   readonly code: number

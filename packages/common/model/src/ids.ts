@@ -6,6 +6,7 @@ export type TopicId = string
 
 export const zeroTopicId: TopicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
+/** A partition of a topic. Partitions are numbered from 0. */
 export interface TopicPartition {
   readonly topic: string
   readonly partition: number

@@ -1,4 +1,5 @@
 export const schemaTypes = ['AVRO', 'JSON', 'PROTOBUF'] as const
+/** The format of a schema, as the registry names it. */
 export type SchemaType = (typeof schemaTypes)[number]
 
 export const compatibilityLevels = [
@@ -23,6 +24,7 @@ export interface ResolvedReference {
   readonly references?: readonly ResolvedReference[] | undefined
 }
 
+/** A schema's text, with the texts of the schemas that it refers to. */
 export interface SchemaSource {
   /** Defaults to `AVRO`. */
   readonly schemaType?: SchemaType | undefined

@@ -29,6 +29,17 @@ import type { TopicView } from './topic-view.ts'
  * A client of one cluster, created by `connect`. `await using` closes it. Calls fail with a
  * `NaruError`; retriable errors are first retried for `retryTimeoutMs`, unless a method says
  * otherwise.
+ *
+ * @example
+ * ```ts
+ * import { connect, serdes } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
+ * for await (const { partition, offset, value } of client.consume('orders', options)) {
+ *   console.log(partition, offset, value)
+ * }
+ * ```
  */
 export class Client implements AsyncDisposable {
   readonly #cluster: Cluster
@@ -44,6 +55,7 @@ export class Client implements AsyncDisposable {
     this.#cluster = cluster
   }
 
+  /** The admin API. It shares the client's connections, and need not be closed. */
   get admin(): Admin {
     this.#admin ??= new Admin(this.#cluster)
     return this.#admin
@@ -179,6 +191,7 @@ export class Client implements AsyncDisposable {
     return this.#cluster.close()
   }
 
+  /** Calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

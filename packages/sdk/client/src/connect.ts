@@ -10,9 +10,11 @@ import type { SecurityOptions } from './security/security-options.ts'
 
 const defaultPorts = { kafka: 9092, grpc: 9192 } as const
 
+/** The options of `connect`. They apply to every producer and consumer of the client. */
 export interface ConnectOptions extends InstrumentationOptions, SecurityOptions {
   /** The transport. `grpc` needs only the gRPC ports of Naru brokers. Default: `kafka`. */
   readonly protocol?: 'kafka' | 'grpc'
+  /** Identifies the application in broker logs and quotas (`client.id`). Default: `naru`. */
   readonly clientId?: string
   /** Timeout of a single request (`request.timeout.ms`). Default: 10 s. */
   readonly requestTimeoutMs?: number
@@ -22,7 +24,9 @@ export interface ConnectOptions extends InstrumentationOptions, SecurityOptions 
   readonly unknownTopicTimeoutMs?: number
   /** Age at which topic metadata is refreshed (`metadata.max.age.ms`). Default: 60 s. */
   readonly metadataMaxAgeMs?: number
+  /** Replaces the system's clock and timers, for tests. */
   readonly clock?: Clock
+  /** Replaces the system's source of randomness, for tests. */
   readonly random?: Random
   /** Replaces TCP and TLS. */
   readonly transport?: Pick<ByteTransport, 'connect'>
@@ -35,6 +39,17 @@ export interface ConnectOptions extends InstrumentationOptions, SecurityOptions 
  * Rejects with a `NaruError`: NARU_INVALID for a malformed address, NARU_UNREACHABLE if no server
  * is reachable, NARU_NOT_KAFKA if a server speaks another protocol, and NARU_AUTHENTICATION if TLS
  * or the login fails.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('kafka-1:9093,kafka-2:9093', {
+ *   clientId: 'shop',
+ *   ssl: true,
+ *   sasl: { mechanism: 'SCRAM-SHA-512', username: 'shop', password: 'secret' },
+ * })
+ * ```
  */
 export async function connect(bootstrap: string, options: ConnectOptions = {}): Promise<Client> {
   const port = defaultPorts[options.protocol ?? 'kafka']

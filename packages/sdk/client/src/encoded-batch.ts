@@ -1,6 +1,10 @@
 import type { Address } from '@naru/base'
 import type { TopicPartition } from './partition-views.ts'
 
+/**
+ * When a write is acknowledged: once all in-sync replicas have it, or once the leader has. With
+ * `leader`, a failover can lose acknowledged records.
+ */
 export type Acks = 'all' | 'leader'
 
 export interface EncodedBatch {

@@ -8,6 +8,18 @@ import {
   naruErrors,
 } from '@naru/model'
 
+/**
+ * The kind of a `NaruError`:
+ * - `NARU_INVALID`: an argument or option is invalid, or the call is not allowed in this state;
+ * - `NARU_UNREACHABLE`: a broker cannot be reached, or its connection was lost;
+ * - `NARU_NOT_KAFKA`: the server speaks another protocol;
+ * - `NARU_AUTHENTICATION`: TLS or the login failed;
+ * - `NARU_TIMEOUT`: no response arrived in time;
+ * - `NARU_CLOSED`: the client, producer, consumer or transaction has ended;
+ * - `NARU_UNSUPPORTED`: the broker lacks the API, or has no gRPC listener;
+ * - `NARU_BROKER`: the broker rejected the request with the error `kafka`;
+ * - `NARU_OVERLOADED`: the producer's buffer is full.
+ */
 export type NaruErrorCode =
   | 'NARU_INVALID'
   | 'NARU_UNREACHABLE'
@@ -19,9 +31,24 @@ export type NaruErrorCode =
   | 'NARU_BROKER'
   | 'NARU_OVERLOADED'
 
-/** Thrown by every failed call. Match on `code`, and on `kafka` for broker errors. */
+/**
+ * Thrown by every failed call. Match on `code`, and on `kafka` for broker errors.
+ *
+ * @example
+ * ```ts
+ * import { connect, NaruError } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * try {
+ *   await client.admin.createTopic('orders')
+ * } catch (error) {
+ *   if (!NaruError.is(error) || error.kafka?.name !== 'TOPIC_ALREADY_EXISTS') throw error
+ * }
+ * ```
+ */
 export class NaruError extends Error {
   override readonly name = 'NaruError'
+  /** The kind of failure. */
   readonly code: NaruErrorCode
   /** The Kafka error that the broker returned, if any. */
   readonly kafka: KafkaError | undefined
@@ -33,6 +60,7 @@ export class NaruError extends Error {
   readonly address: Address | undefined
   /** Whether the operation took effect. */
   readonly outcome: 'applied' | 'not-applied' | 'unknown'
+  /** A suggested remedy, if one is known. */
   readonly hint: string | undefined
 
   constructor(

@@ -1,3 +1,23 @@
+/**
+ * A client for Naru and Apache Kafka: producers, consumers and an admin API.
+ *
+ * Start with {@link connect}, which returns a {@link Client}. Failed calls reject with a {@link
+ * NaruError}. Offsets and record timestamps are bigints.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.producer().send({ topic: 'greetings', value: 'hello' })
+ * for await (const record of client.consume('greetings', { from: 'earliest', untilEnd: true })) {
+ *   console.log(record.offset, String(record.value))
+ * }
+ * ```
+ *
+ * @packageDocumentation
+ */
+
 export type {
   AccessRequest,
   Acl,
@@ -6,11 +26,9 @@ export type {
   ClientQuota,
   QuotaEntity,
 } from '@naru/model'
-export { type AccessDecision, type AclAdmin } from './admin/acl-admin.ts'
-export type { TopicConfigEntry } from './admin/admin.ts'
-export { type Admin } from './admin/admin.ts'
-export type { FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
-export { type ClusterAdmin } from './admin/cluster-admin.ts'
+export type { AccessDecision, AclAdmin } from './admin/acl-admin.ts'
+export type { Admin, TopicConfigEntry } from './admin/admin.ts'
+export type { ClusterAdmin, FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
 export type {
   BrokerView,
   ClusterView,
@@ -20,18 +38,16 @@ export type {
   QuorumReplica,
   QuorumView,
 } from './admin/cluster-views.ts'
-export type { ConfigResource, ConfigView } from './admin/config-admin.ts'
-export { type ConfigAdmin } from './admin/config-admin.ts'
+export type { ConfigAdmin, ConfigResource, ConfigView } from './admin/config-admin.ts'
 export type { CreateTopicOptions, TopicSize } from './admin/create-topic.ts'
-export type { OffsetReset, PartitionLag, TopicSelection } from './admin/group-admin.ts'
-export { type GroupAdmin } from './admin/group-admin.ts'
+export type { GroupAdmin, OffsetReset, PartitionLag, TopicSelection } from './admin/group-admin.ts'
 export type { GroupListing, GroupMemberView, GroupView } from './admin/group-views.ts'
-export {
-  type DrainOptions,
-  type LogDirectoryAdmin,
-  type ReplicaMove,
+export type {
+  DrainOptions,
+  LogDirectoryAdmin,
+  ReplicaMove,
 } from './admin/log-directory-admin.ts'
-export { type PartitionAdmin } from './admin/partition-admin.ts'
+export type { PartitionAdmin } from './admin/partition-admin.ts'
 export type {
   LastElection,
   LastIsrChange,
@@ -39,7 +55,7 @@ export type {
   ReplicaExplanation,
 } from './admin/partition-explanation.ts'
 export type { PartitionProgress } from './admin/partition-progress.ts'
-export { type QuotaAdmin } from './admin/quota-admin.ts'
+export type { QuotaAdmin } from './admin/quota-admin.ts'
 export type { ReassignmentView } from './admin/reassignments.ts'
 export type {
   ProducerView,
@@ -49,7 +65,7 @@ export type {
   TransactionView,
 } from './admin/transaction-admin.ts'
 export type { PasswordOptions, UserAdmin, UserView } from './admin/user-admin.ts'
-export { type Client } from './client.ts'
+export type { Client } from './client.ts'
 export type { ConnectOptions } from './connect.ts'
 export { connect } from './connect.ts'
 export type { PartitionPosition } from './consumer/assignment.ts'
@@ -61,11 +77,11 @@ export {
   LogTruncationError,
 } from './consumer/consumed.ts'
 export type { ConsumeOptions } from './consumer/consumer.ts'
-export {
-  type PartitionConsumer,
-  type PartitionConsumerOptions,
-  type PartitionStart,
-  type PollOptions,
+export type {
+  PartitionConsumer,
+  PartitionConsumerOptions,
+  PartitionStart,
+  PollOptions,
 } from './consumer/partition-consumer.ts'
 export type { Deserializers, FetchOptions, ResetOptions } from './consumer/read-options.ts'
 export type { FetchedRecords, FetchFrom, FetchLimits } from './consumer/single-fetch.ts'
@@ -77,9 +93,9 @@ export type { EventsRequest } from './events/event-watch.ts'
 export type { ConsumerGroupMetadata } from './group-metadata.ts'
 export type { AssignorName, Subscriber } from './groups/assignors.ts'
 export type { CommittedOffset, OffsetToCommit } from './groups/committed-offsets.ts'
-export { type GroupConsumer } from './groups/group-consumer.ts'
+export type { GroupConsumer } from './groups/group-consumer.ts'
 export type { AssignedPartition, GroupConsumerOptions } from './groups/group-member.ts'
-export { type GroupMembership, type GroupMembershipOptions } from './groups/group-membership.ts'
+export type { GroupMembership, GroupMembershipOptions } from './groups/group-membership.ts'
 export type {
   AssignedGeneration,
   Generation,
@@ -100,7 +116,7 @@ export type { IsolationLevel, Position } from './offsets.ts'
 export type { PartitionOutcome, PartitionView, TopicPartition } from './partition-views.ts'
 export { formatPartition } from './partition-views.ts'
 export { type Partitioner, partitionForKey } from './producer/partitioner.ts'
-export { type Producer } from './producer/producer.ts'
+export type { Producer } from './producer/producer.ts'
 export type { ProducerOptions } from './producer/producer-options.ts'
 export type { ProducerRecord, RecordContent, RecordMetadata } from './producer/producer-record.ts'
 export type { RecordSink } from './producer/record-intake.ts'

@@ -10,6 +10,7 @@ import { invalidValue } from './validation.ts'
 const latestTimestamp = -1n
 const earliestTimestamp = -2n
 
+/** Whether a consumer hides the records of open and aborted transactions (`isolation.level`). */
 export type IsolationLevel = 'read_committed' | 'read_uncommitted'
 
 export interface TopicPartitions {

@@ -5,6 +5,7 @@ import type { TopicView } from './topic-view.ts'
 
 export type { TopicPartition }
 
+/** The leader and the replicas of a partition. Replicas are listed by node id. */
 export interface PartitionView extends TopicPartition {
   /** -1 if the partition has no leader. */
   readonly leader: number

@@ -1,5 +1,6 @@
 import type { RecordHeader } from '@naru/records'
 
+/** Describes the record whose key or value is being converted. */
 export interface SerdeContext {
   readonly topic: string
   readonly isKey: boolean
@@ -8,21 +9,30 @@ export interface SerdeContext {
 
 /** Encodes keys or values. A null key or value bypasses it. */
 export interface Serializer<T> {
-  /** Return a promise only when necessary, such as on a schema cache miss. */
+  /**
+   * Returns the bytes of a value. An error fails the record's send. Return a promise only when
+   * necessary, such as on a schema cache miss.
+   */
   serialize(value: T, context: SerdeContext): Buffer | Promise<Buffer>
 }
 
 /** Decodes keys or values. A null key or value bypasses it. */
 export interface Deserializer<T> {
-  /** Return a promise only when necessary, such as on a schema cache miss. */
+  /**
+   * Returns the value of `data`, which is a view of a fetch response. A consumer wraps an error in
+   * a `DeserializationError`. Return a promise only when necessary, such as on a schema cache miss.
+   */
   deserialize(data: Buffer, context: SerdeContext): T | Promise<T>
 }
 
+/** A serializer and a deserializer of the same type. */
 export type Serde<T> = Serializer<T> & Deserializer<T>
 
 /** A serde that never returns a promise and needs no context. */
 export interface SyncSerde<T> {
+  /** Returns the bytes of a value, or throws if it cannot be encoded. */
   serialize(value: T): Buffer
+  /** Returns the value of `data`, or throws if it is malformed. */
   deserialize(data: Buffer): T
 }
 
@@ -55,6 +65,16 @@ const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (da
 /**
  * Built-in serdes with the Java client's encodings: UTF-8 text and big-endian numbers. The numeric
  * serdes throw a `RangeError` for data of the wrong length, or an integer that does not fit.
+ *
+ * @example
+ * ```ts
+ * import { connect, serdes } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const valueSerializer = serdes.json<{ total: number }>()
+ * const producer = client.producer({ keySerializer: serdes.int64, valueSerializer })
+ * await producer.send({ topic: 'orders', key: 7n, value: { total: 5 } })
+ * ```
  */
 export const serdes = {
   string,

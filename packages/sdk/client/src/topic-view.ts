@@ -2,6 +2,7 @@ import { kafkaErrors, zeroTopicId } from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 import { NaruError } from './errors.ts'
 
+/** The metadata of a topic, as one broker knew it. */
 export interface TopicView {
   readonly name: string
   readonly topicId: string

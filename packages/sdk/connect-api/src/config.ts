@@ -7,6 +7,7 @@ import {
   type Setting,
 } from '@naru/model'
 
+/** The type, default, limits and documentation of a config key. */
 export interface ConnectorKey extends Omit<ConfigKey, 'name' | 'effect' | 'type' | 'default'> {
   /** A `password` is a string that is redacted from responses, statuses and logs. */
   readonly type: ConfigKey['type'] | 'password'
@@ -16,11 +17,13 @@ export interface ConnectorKey extends Omit<ConfigKey, 'name' | 'effect' | 'type'
   readonly aliases?: readonly string[]
 }
 
+/** The config keys of a connector, by name. */
 export type ConfigKeys = Readonly<Record<string, ConnectorKey>>
 
 /** The validated values of `Keys`, with defaults applied and secrets resolved. */
 export type ConfigOf<Keys> = ConfigValuesOf<Keys>
 
+/** Why the value of a config key is rejected. */
 export interface ConfigProblem {
   readonly key: string
   readonly message: string

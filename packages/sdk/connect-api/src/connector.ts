@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '@naru/base'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from './config.ts'
 
+/** The name and the config keys, which sources and sinks both have. */
 export interface ConnectorBase<Keys extends ConfigKeys> {
   /** The value of `connector.class`, such as `PostgresSource`. */
   readonly name: string
@@ -8,12 +9,16 @@ export interface ConnectorBase<Keys extends ConfigKeys> {
   readonly aliases?: readonly string[]
   /** Any other key that the worker does not define is rejected by name. */
   readonly keys: Keys
-  /** Checks what the keys cannot express, without I/O. */
+  /**
+   * Checks what the keys cannot express, without I/O. Returns the problems, or none if the config
+   * is valid.
+   */
   validate?(config: ConfigOf<Keys>): readonly ConfigProblem[]
   /** Limits `tasks.max`. */
   readonly maxTasks?: number
 }
 
+/** What the worker provides to a task, for as long as the task runs. */
 export interface TaskContext<Keys> {
   readonly connectorName: string
   /** From 0 to `taskCount - 1`. The tasks of a source divide the work by this id. */

@@ -1,3 +1,24 @@
+/**
+ * The interfaces that a Naru Connect connector implements.
+ *
+ * A connector package exports `connectors`, an array of {@link defineSource} and {@link defineSink}
+ * results. The class of an error decides whether a task fails, restarts or skips a record.
+ *
+ * @example
+ * ```ts
+ * import { defineSink } from '@naru/connect-api'
+ *
+ * const printer = defineSink({
+ *   name: 'Printer',
+ *   keys: {},
+ *   start: async () => ({ put: async (records) => console.log(records.length) }),
+ * })
+ * export const connectors = [printer]
+ * ```
+ *
+ * @packageDocumentation
+ */
+
 export { abortable, type RetryOptions, retry } from '@naru/async'
 export { type BackoffPolicy, type Clock, type Logger, sleep } from '@naru/base'
 export type { TopicPartition } from '@naru/model'

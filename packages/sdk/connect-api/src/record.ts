@@ -1,9 +1,11 @@
 import type { SchemaAndValue } from '@naru/data'
 
+/** A record header, whose value is typed like a record's. */
 export interface ConnectHeader extends SchemaAndValue {
   readonly key: string
 }
 
+/** A record in the data model of `@naru/data`. An absent key is `nullData`. */
 export interface ConnectRecord {
   readonly topic: string
   readonly partition?: number | undefined
@@ -15,6 +17,7 @@ export interface ConnectRecord {
   readonly headers?: readonly ConnectHeader[] | undefined
 }
 
+/** A record that a sink receives, with its position in Kafka. */
 export interface SinkRecord extends ConnectRecord {
   readonly partition: number
   readonly offset: bigint

@@ -4,6 +4,7 @@ import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
 
+/** A position in a partition that a sink consumes. */
 export interface PartitionOffset extends TopicPartition {
   /** The offset of the next record to consume. */
   readonly offset: bigint
@@ -24,6 +25,7 @@ export interface SinkTask {
   close?(partitions: readonly TopicPartition[]): Promise<void>
 }
 
+/** What the worker provides to a sink task. */
 export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
   /**
    * Skips a record, and sends it to the dead-letter topic if there is one (KIP-610).
@@ -32,12 +34,34 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
   reportError(record: SinkRecord, error: DataError): Promise<void>
 }
 
+/** A connector that writes records to another system. Created by `defineSink`. */
 export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorBase<Keys> {
   readonly type: 'sink'
+  /**
+   * Starts one task. A `RetriableError`, from here or from a method of the task, restarts the task
+   * from its committed offsets; any other error fails it.
+   */
   start(context: SinkTaskContext<Keys>): Promise<SinkTask>
 }
 
-/** Infers the types of the config values from `keys`. */
+/**
+ * Returns a sink connector, and infers the types of its config values from `keys`.
+ *
+ * @example
+ * ```ts
+ * import { defineSink } from '@naru/connect-api'
+ *
+ * export const printer = defineSink({
+ *   name: 'Printer',
+ *   keys: { prefix: { type: 'string', default: '>', documentation: 'Precedes each value.' } },
+ *   start: async ({ config }) => ({
+ *     async put(records) {
+ *       for (const { value } of records) console.log(config.prefix, value.value)
+ *     },
+ *   }),
+ * })
+ * ```
+ */
 export function defineSink<const Keys extends ConfigKeys>(
   connector: Omit<SinkConnector<Keys>, 'type'>,
 ): SinkConnector<Keys> {

@@ -9,12 +9,14 @@ import type { ConnectRecord } from './record.ts'
  */
 export type SourcePosition = Readonly<Record<string, string | number | bigint | boolean | null>>
 
+/** The position of a source in one of its source partitions. */
 export interface SourceOffset {
   readonly partition: SourcePosition
   /** Null deletes the stored offset. */
   readonly offset: SourcePosition | null
 }
 
+/** Records that a source task has read, and the offsets that follow them. */
 export interface SourceBatch {
   readonly records: readonly ConnectRecord[]
   /**
@@ -30,6 +32,7 @@ export interface SourceBatch {
   onCommit?(this: void): void | Promise<void>
 }
 
+/** What the worker provides to a source task. */
 export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   /** Whether records are published only if their offsets are committed too. */
   readonly exactlyOnce: boolean
@@ -41,18 +44,38 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   reportError(error: DataError): void
 }
 
+/** A connector that reads records from another system. Created by `defineSource`. */
 export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorBase<Keys> {
   readonly type: 'source'
   /** Whether resuming from an offset never repeats a record (KIP-618). Default: false. */
   supportsExactlyOnce?(config: ConfigOf<Keys>): boolean
   /**
    * Runs one task. The worker requests the next batch only when its producer has capacity. If the
-   * iteration ends by itself, the source is exhausted.
+   * iteration ends by itself, the source is exhausted. A `RetriableError` restarts the task from
+   * its committed offsets; any other error fails it.
    */
   read(context: SourceTaskContext<Keys>): AsyncIterable<SourceBatch>
 }
 
-/** Infers the types of the config values from `keys`. */
+/**
+ * Returns a source connector, and infers the types of its config values from `keys`.
+ *
+ * @example
+ * ```ts
+ * import { defineSource } from '@naru/connect-api'
+ * import { nullData } from '@naru/data'
+ *
+ * export const greeter = defineSource({
+ *   name: 'Greeter',
+ *   keys: { topic: { type: 'string', documentation: 'The topic to write.' } },
+ *   async *read({ config: { topic }, offset }) {
+ *     if ((await offset({ topic })) !== undefined) return
+ *     const records = [{ topic, key: nullData, value: { schema: null, value: 'hello' } }]
+ *     yield { records, offsets: [{ partition: { topic }, offset: { greeted: true } }] }
+ *   },
+ * })
+ * ```
+ */
 export function defineSource<const Keys extends ConfigKeys>(
   connector: Omit<SourceConnector<Keys>, 'type'>,
 ): SourceConnector<Keys> {

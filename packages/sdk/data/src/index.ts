@@ -1,3 +1,22 @@
+/**
+ * The data model of Connect and SQL: Kafka Connect's types, and their mapping to JSON, Avro, JSON
+ * Schema and Protobuf.
+ *
+ * A {@link DataSchema} describes a value, and a {@link Converter} turns both into bytes. Invalid
+ * values fail with `SerializationError`, and unusable schemas with `SchemaError`.
+ *
+ * @example
+ * ```ts
+ * import { jsonConverter, type StructSchema } from '@naru/data'
+ *
+ * const fields = [{ name: 'id', schema: { type: 'int64' } }] as const
+ * const schema: StructSchema = { type: 'struct', fields }
+ * const bytes = jsonConverter().serialize('orders', { schema, value: { id: 7n } })
+ * ```
+ *
+ * @packageDocumentation
+ */
+
 export {
   Decimal,
   parseJson,

@@ -1,5 +1,7 @@
+import type { Value } from '@naru/serdes'
+
 /**
- * Kafka Connect's type system. Values are the `Value`s of `@naru/serdes`:
+ * A type of Kafka Connect's type system. Values are the `Value`s of `@naru/serdes`:
  *
  * | Type | Value |
  * | --- | --- |
@@ -14,10 +16,9 @@
  *
  * Schemas are immutable. Reuse them: whatever is derived from a schema is cached by its identity.
  */
-import type { Value } from '@naru/serdes'
-
 export type DataSchema = PrimitiveSchema | DecimalSchema | ArraySchema | MapSchema | StructSchema
 
+/** The attributes that a schema of any type may have. */
 export interface SchemaAttributes {
   /** Whether the value may be null. */
   readonly optional?: boolean | undefined
@@ -29,6 +30,7 @@ export interface SchemaAttributes {
   readonly parameters?: Readonly<Record<string, string>> | undefined
 }
 
+/** The types that have no parameters. */
 export type PrimitiveType =
   | 'boolean'
   | 'int8'
@@ -43,32 +45,40 @@ export type PrimitiveType =
   | 'time'
   | 'timestamp'
 
+/** The schema of a boolean, number, string, byte array, date or time. */
 export interface PrimitiveSchema extends SchemaAttributes {
   readonly type: PrimitiveType
 }
 
+/** The schema of a `Decimal` with `scale` fraction digits. */
 export interface DecimalSchema extends SchemaAttributes {
   readonly type: 'decimal'
   readonly scale: number
   readonly precision?: number | undefined
 }
 
+/** The schema of an array whose items have one schema. */
 export interface ArraySchema extends SchemaAttributes {
   readonly type: 'array'
   readonly items: DataSchema
 }
 
+/**
+ * The schema of a map: an object if its keys are strings, otherwise an array of `{ key, value }`.
+ */
 export interface MapSchema extends SchemaAttributes {
   readonly type: 'map'
   readonly keys: DataSchema
   readonly values: DataSchema
 }
 
+/** The schema of an object with named fields, whose order matters. */
 export interface StructSchema extends SchemaAttributes {
   readonly type: 'struct'
   readonly fields: readonly Field[]
 }
 
+/** A field of a struct. */
 export interface Field {
   readonly name: string
   readonly schema: DataSchema

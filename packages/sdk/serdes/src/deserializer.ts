@@ -7,16 +7,33 @@ import { LoadingCache } from './registry/loading-cache.ts'
 import type { Schema } from './registry/types.ts'
 import type { Value } from './values/value.ts'
 
+/** The options of a `SchemaDeserializer`. */
 export interface DeserializerOptions {
   /** Reads every record with this schema, by the evolution rules of its format. */
   readonly readerSchema?: Schema | undefined
 }
 
-/** Decodes records of any format. Synchronous once a record's schema is cached. */
+/**
+ * Decodes records of any format. Synchronous once a record's schema is cached.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ * import { SchemaDeserializer, SchemaRegistryClient } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const valueDeserializer = new SchemaDeserializer(registry)
+ * await using client = await connect('localhost:9092')
+ * for await (const { value } of client.consume('orders', { from: 'earliest', valueDeserializer })) {
+ *   console.log(value)
+ * }
+ * ```
+ */
 export class SchemaDeserializer<T = Value> implements Deserializer<T> {
   readonly #registry: SchemaRegistryClient
   readonly #reader: () => CompiledSchema | Promise<CompiledSchema> | undefined
 
+  /** Makes no request. An invalid `readerSchema` fails `deserialize`. */
   constructor(registry: SchemaRegistryClient, { readerSchema }: DeserializerOptions = {}) {
     const cache = new LoadingCache<CompiledSchema>(registry.clock, 1)
     this.#registry = registry

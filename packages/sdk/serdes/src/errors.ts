@@ -5,6 +5,7 @@ export class SerializationError extends Error {
   override readonly name = 'SerializationError'
   /** The field names, map keys and array indexes that lead to the invalid value. */
   readonly path: readonly (string | number)[]
+  /** The message without the path. */
   readonly reason: string
 
   constructor(reason: string, path: readonly (string | number)[] = [], options?: ErrorOptions) {

@@ -1,3 +1,23 @@
+/**
+ * Avro, JSON Schema and Protobuf serdes in Confluent's wire format, and a schema registry client.
+ *
+ * Create a {@link SchemaRegistryClient}, and pass a {@link schemaSerde} to a producer or consumer
+ * of `@naru/client`. Null keys and values bypass serdes.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ * import { SchemaRegistryClient, schemaSerde } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const valueSerializer = schemaSerde<bigint>(registry, { schema: { schema: '"long"' } })
+ * await using client = await connect('localhost:9092')
+ * await client.producer({ valueSerializer }).send({ topic: 'counts', value: 7n })
+ * ```
+ *
+ * @packageDocumentation
+ */
+
 export type { SchemaSource, SchemaType } from '@naru/schemas'
 export { Temporal } from 'temporal-polyfill'
 export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
@@ -14,7 +34,7 @@ export type {
 } from './registry/types.ts'
 export { schemaSerde } from './serde.ts'
 export { SchemaSerializer, type SerializerOptions } from './serializer.ts'
-export { type SubjectNameStrategy } from './subject-name.ts'
+export type { SubjectNameStrategy } from './subject-name.ts'
 export { Decimal } from './values/decimal.ts'
 export { parseJson, stringifyJson } from './values/json.ts'
 export type { Value } from './values/value.ts'

@@ -7,6 +7,14 @@ import type { Value } from './values/value.ts'
 /**
  * A `SchemaSerializer` and a `SchemaDeserializer` in one object, with their errors. `T` is not
  * checked against the schema.
+ *
+ * @example
+ * ```ts
+ * import { SchemaRegistryClient, schemaSerde } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const orders = schemaSerde<{ id: bigint }>(registry, { useLatestVersion: true })
+ * ```
  */
 export function schemaSerde<T = Value>(
   registry: SchemaRegistryClient,

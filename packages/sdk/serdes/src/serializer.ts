@@ -5,6 +5,7 @@ import { LoadingCache } from './registry/loading-cache.ts'
 import type { Schema } from './registry/types.ts'
 import { type SubjectNameStrategy, subjectName } from './subject-name.ts'
 
+/** Selects the schema with which a `SchemaSerializer` writes. */
 export interface SerializerOptions {
   /** The writer schema. With `useLatestVersion`, it only supplies the record name. */
   readonly schema?: Schema | undefined
@@ -24,7 +25,19 @@ export interface SerializerOptions {
   readonly messageName?: string | undefined
 }
 
-/** Validates and encodes values. Synchronous once the schema for a topic has been resolved. */
+/**
+ * Validates and encodes values. Synchronous once the schema for a topic has been resolved.
+ *
+ * @example
+ * ```ts
+ * import { SchemaRegistryClient, SchemaSerializer } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const schema = { schemaType: 'JSON', schema: '{"type":"object"}' } as const
+ * const serializer = new SchemaSerializer(registry, { schema })
+ * const bytes = await serializer.serialize({ id: 7 }, { topic: 'orders', isKey: false })
+ * ```
+ */
 export class SchemaSerializer<T = unknown> implements Serializer<T> {
   readonly #registry: SchemaRegistryClient
   readonly #options: SerializerOptions

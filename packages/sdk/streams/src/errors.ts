@@ -13,20 +13,26 @@ export class StoreUnavailableError extends Error {
   override readonly name = 'StoreUnavailableError'
 }
 
+/** Where an input record is stored. */
 export interface RecordPosition {
   readonly topic: string
   readonly partition: number
   readonly offset: bigint
 }
 
+/** The step at which a record failed. */
 export type ProcessingStage = 'deserialize' | 'process' | 'serialize'
 
 /** A record failed. `cause` is what the serde or the operator threw. */
 export class ProcessingError extends Error implements RecordPosition {
   override readonly name = 'ProcessingError'
+  /** The step that threw. */
   readonly stage: ProcessingStage
+  /** The topic of the input record. */
   readonly topic: string
+  /** The partition of the input record. */
   readonly partition: number
+  /** The offset of the input record. */
   readonly offset: bigint
 
   constructor(stage: ProcessingStage, position: RecordPosition, cause: unknown) {

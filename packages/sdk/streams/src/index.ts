@@ -1,3 +1,22 @@
+/**
+ * Stateful stream processing with the names and semantics of Kafka Streams.
+ *
+ * Describe a computation with a {@link StreamsBuilder} or a {@link Topology}, test it with a {@link
+ * TopologyTestDriver}, and run it with {@link KafkaStreams}. Timestamps are epoch milliseconds.
+ *
+ * @example
+ * ```ts
+ * import { KafkaStreams, StreamsBuilder } from '@naru/streams'
+ *
+ * const builder = new StreamsBuilder()
+ * builder.stream('clicks').groupByKey().count().toStream().to('click-counts')
+ * const options = { applicationId: 'click-counter', bootstrap: 'localhost:9092' }
+ * await new KafkaStreams(builder.build(), options).start()
+ * ```
+ *
+ * @packageDocumentation
+ */
+
 export type { GlobalKTable, KGroupedStream, KGroupedTable, KStream, KTable } from './dsl/fluent.ts'
 export type {
   Aggregated,

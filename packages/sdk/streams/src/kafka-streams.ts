@@ -23,6 +23,7 @@ import type { Topology } from './topology/topology.ts'
 
 const recoveryDelayMs = 1000
 
+/** The state of an instance. `closed` and `failed` are final. */
 export type StreamsState =
   | 'created'
   | 'rebalancing'
@@ -32,6 +33,7 @@ export type StreamsState =
   | 'closed'
   | 'failed'
 
+/** The events of `KafkaStreams`, with the arguments of their listeners. */
 export interface StreamsEvents {
   state: [state: StreamsState]
   restore: [progress: RestoreProgress]
@@ -41,7 +43,24 @@ export interface StreamsEvents {
   error: [error: unknown]
 }
 
-/** One instance of an application. Instances with the same `applicationId` share its tasks. */
+/**
+ * One instance of an application. Instances with the same `applicationId` share its tasks.
+ *
+ * @example
+ * ```ts
+ * import { KafkaStreams, StreamsBuilder } from '@naru/streams'
+ *
+ * const builder = new StreamsBuilder()
+ * builder.stream('clicks').groupByKey().count({ store: 'counts' })
+ * const streams = new KafkaStreams(builder.build(), {
+ *   applicationId: 'click-counter',
+ *   bootstrap: 'localhost:9092',
+ *   processingGuarantee: 'exactly_once',
+ * })
+ * streams.on('error', (error) => console.error(error))
+ * await streams.start()
+ * ```
+ */
 export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDisposable {
   readonly #plan: TopologyPlan
   readonly #config: StreamsConfig
@@ -64,6 +83,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     this.#plan = topology.plan(options.applicationId)
   }
 
+  /** The current state. A `state` event reports each change. */
   get state(): StreamsState {
     return this.#state
   }
@@ -111,6 +131,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
     await this.#running
   }
 
+  /** Calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -12,6 +12,7 @@ import type { TopologyPlan } from './topology/plan.ts'
 import type { StreamRecord } from './topology/processor-api.ts'
 import type { Topology } from './topology/topology.ts'
 
+/** The options of a `TopologyTestDriver`. */
 export interface TestDriverOptions extends ProcessingOptions {
   /** Default: `test`. */
   readonly applicationId?: string
@@ -25,6 +26,7 @@ export interface TestSerdes<K, V> {
   readonly valueSerde?: Serde<V>
 }
 
+/** An input record of a test. An omitted key is null. */
 export interface TestRecord<K, V> {
   readonly key?: K | null
   readonly value: V | null
@@ -33,6 +35,7 @@ export interface TestRecord<K, V> {
   readonly headers?: StreamRecord['headers']
 }
 
+/** Writes records to a topic that the tested topology reads. */
 export interface TestInputTopic<K, V> {
   /**
    * Processes and commits each record in turn, with everything that it causes, so caching hides no
@@ -41,14 +44,32 @@ export interface TestInputTopic<K, V> {
   pipe(...records: TestRecord<K, V>[]): Promise<void>
 }
 
+/** Reads the records that the tested topology has written to a topic. */
 export interface TestOutputTopic<K, V> {
-  /** Removes and returns the records written so far. */
+  /**
+   * Removes and returns the records written so far, in order. Null keys and values bypass the
+   * serdes.
+   */
   read(): Promise<StreamRecord<K | null, V | null>[]>
 }
 
 const cacheBytes = 16 << 20
 
-/** Runs a topology in memory, with one partition per topic and a manual wall clock. */
+/**
+ * Runs a topology in memory, with one partition per topic and a manual wall clock.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder, TopologyTestDriver } from '@naru/streams'
+ *
+ * const builder = new StreamsBuilder()
+ * builder.stream<string, number>('numbers').mapValues((n) => n * 2).to('doubled')
+ * using driver = new TopologyTestDriver(builder.build())
+ * await driver.input('numbers').pipe({ key: 'a', value: 21 })
+ * const [record] = await driver.output('doubled').read()
+ * console.log(record?.value) // 42
+ * ```
+ */
 export class TopologyTestDriver implements Disposable {
   readonly #plan: TopologyPlan
   readonly #stores = new Map<string, StateStore>()
@@ -60,6 +81,11 @@ export class TopologyTestDriver implements Disposable {
   #ready = Promise.withResolvers<void>()
   readonly #actions = new SerialQueue({ stopsOnFailure: true })
 
+  /**
+   * Creates the tasks and their stores, which start empty.
+   *
+   * @throws TopologyError if the topology is invalid.
+   */
   constructor(topology: Topology, options: TestDriverOptions = {}) {
     this.#plan = topology.plan(options.applicationId ?? 'test')
     this.#now = options.initialWallClockTime ?? 0
@@ -182,6 +208,7 @@ export class TopologyTestDriver implements Disposable {
     for (const store of this.#stores.values()) store.close()
   }
 
+  /** Calls `close`. */
   [Symbol.dispose](): void {
     this.close()
   }

@@ -7,6 +7,7 @@ export interface Window {
   readonly end: number
 }
 
+/** The key of a windowed aggregate: the record's key and its window. */
 export interface Windowed<K> {
   readonly key: K
   readonly window: Window

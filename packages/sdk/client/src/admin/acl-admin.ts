@@ -29,7 +29,20 @@ type WireAcl = Omit<
   'errorCode' | 'errorMessage'
 >
 
-/** Manages ACLs (KIP-140). Without an authorizer, changes and listings fail: SECURITY_DISABLED. */
+/**
+ * Manages ACLs (KIP-140). Without an authorizer, changes and listings fail: SECURITY_DISABLED.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const orders = { resourceType: 'TOPIC', resourceName: 'orders', patternType: 'LITERAL' } as const
+ * await client.admin.acls.create([
+ *   { ...orders, principal: 'User:ada', host: '*', operation: 'READ', permission: 'ALLOW' },
+ * ])
+ * ```
+ */
 export class AclAdmin {
   readonly #cluster: Cluster
 

@@ -16,6 +16,7 @@ import { QuotaAdmin } from './quota-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { UserAdmin } from './user-admin.ts'
 
+/** A config of a topic. Its value is null if it is unset or sensitive. */
 export interface TopicConfigEntry {
   readonly name: string
   readonly value: string | null
@@ -28,17 +29,37 @@ export interface TopicConfigEntry {
  * A broker's rejection is a NARU_BROKER error, whose `kafka` is the error that the method names. If
  * a change fails with the `outcome` `unknown`, it may still have been applied. With `validateOnly`,
  * a request is checked and nothing is changed.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.admin.createTopic('orders', { partitions: 6, replicas: 3 })
+ * for (const { name, partitions } of await client.admin.listTopics()) {
+ *   console.log(name, partitions.length)
+ * }
+ * ```
  */
 export class Admin {
   readonly #cluster: Cluster
+  /** Brokers, the metadata quorum, feature levels and cluster events. */
   readonly cluster: ClusterAdmin
+  /** Leader elections and reassignments. */
   readonly partitions: PartitionAdmin
+  /** Moves between the log directories of a broker. */
   readonly logDirectories: LogDirectoryAdmin
+  /** Consumer groups, their offsets and their lag. */
   readonly groups: GroupAdmin
+  /** Topic and broker configs. */
   readonly configs: ConfigAdmin
+  /** Transactions and the producers of partitions. */
   readonly transactions: TransactionAdmin
+  /** Access control lists. */
   readonly acls: AclAdmin
+  /** Quotas of users and client ids. */
   readonly quotas: QuotaAdmin
+  /** SCRAM credentials. */
   readonly users: UserAdmin
 
   /** @internal */
@@ -135,7 +156,10 @@ export class Admin {
     return dryRunDeleteRecords(this.#cluster, { topic: name, policy }, offsets)
   }
 
-  /** Returns all configs of a topic, including defaults. See `configs.describe`. */
+  /**
+   * Returns all configs of a topic, including defaults. Rejects with UNKNOWN_TOPIC_OR_PARTITION if
+   * the topic is missing. `configs.describe` has more details.
+   */
   async describeTopicConfigs(topic: string): Promise<TopicConfigEntry[]> {
     const configs = await this.configs.describe({ kind: 'topic', name: topic })
     return configs.map(({ name, value, source }) => {
@@ -144,7 +168,10 @@ export class Admin {
     })
   }
 
-  /** Changes the given configs of a topic, where undefined resets one. See `configs.alter`. */
+  /**
+   * Changes the given configs of a topic, where undefined resets one. If a change is invalid, the
+   * call rejects and none is applied.
+   */
   alterTopicConfigs(
     topic: string,
     changes: Readonly<Record<string, string | undefined>>,

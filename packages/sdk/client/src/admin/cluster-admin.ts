@@ -20,11 +20,13 @@ import {
 const brokerEndpointType = 1
 const quorumTopic = '__cluster_metadata'
 
+/** Identifies a replica of the metadata quorum. Both ids are in `ClusterAdmin.quorum` (KIP-853). */
 export interface VoterKey {
   readonly nodeId: number
   readonly directoryId: string
 }
 
+/** The new finalized level of a feature (KIP-584). */
 export interface FeatureUpdate {
   readonly feature: string
   /** Level 0 disables the feature. */
@@ -33,7 +35,18 @@ export interface FeatureUpdate {
   readonly kind?: keyof typeof upgradeTypes
 }
 
-/** Administers the quorum, the brokers and the features of a cluster. Changes are not retried. */
+/**
+ * Administers the quorum, the brokers and the features of a cluster. Changes are not retried.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const { brokers, controller } = await client.admin.cluster.describe()
+ * console.log(`${brokers.length} brokers, controller ${controller}`)
+ * ```
+ */
 export class ClusterAdmin {
   readonly #cluster: Cluster
 
@@ -78,7 +91,10 @@ export class ClusterAdmin {
     return (await Promise.all(probes)).flat()
   }
 
-  /** Describes the metadata quorum, retrying while it has no leader. */
+  /**
+   * Describes the metadata quorum. Retries while it has no leader, and rejects after
+   * `retryTimeoutMs`.
+   */
   quorum(): Promise<QuorumView> {
     const operation = 'describe the quorum'
     return this.#cluster.retry(async () => {
@@ -92,7 +108,11 @@ export class ClusterAdmin {
     })
   }
 
-  /** Promotes an observer to voter. Only Apache Kafka needs the controller `endpoints`. */
+  /**
+   * Promotes an observer to voter, and resolves when the change is committed. Only Apache Kafka
+   * needs the controller `endpoints`. Rejects with DUPLICATE_VOTER if it is a voter already, and
+   * with REQUEST_TIMED_OUT if it has not caught up or another change is in progress.
+   */
   async addVoter(voter: VoterKey, endpoints: readonly Endpoint[] = []): Promise<void> {
     const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.addRaftVoter, {
       clusterId: null,
@@ -105,7 +125,10 @@ export class ClusterAdmin {
     checkErrorCode(errorCode, `add voter ${voter.nodeId}`, { message: errorMessage })
   }
 
-  /** Removes a voter from the quorum. Rejects with VOTER_NOT_FOUND unless both of its ids match. */
+  /**
+   * Removes a voter from the quorum. Rejects with VOTER_NOT_FOUND unless both of its ids match, and
+   * with INVALID_REQUEST for the last voter.
+   */
   async removeVoter(voter: VoterKey): Promise<void> {
     const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.removeRaftVoter, {
       clusterId: null,
@@ -117,13 +140,17 @@ export class ClusterAdmin {
 
   /**
    * Streams cluster events in order, without duplicates, over gRPC. Fails over between voters. Ends
-   * when the caller stops iterating or the signal aborts.
+   * when the caller stops iterating or the signal aborts. The iteration throws a `NaruError` if no
+   * broker with a gRPC listener responds.
    */
   events(request: EventsRequest): AsyncGenerator<ClusterEvent> {
     return watchEvents(this.#cluster, request)
   }
 
-  /** Transfers quorum leadership. Uses gRPC, since the Kafka protocol has no such request. */
+  /**
+   * Transfers quorum leadership to a voter. Uses gRPC, since the Kafka protocol has no such
+   * request, and rejects with NARU_UNSUPPORTED if no reachable broker has a gRPC listener.
+   */
   async transferLeader(nodeId: number): Promise<void> {
     await callAnyBroker(this.#cluster, {
       service: 'naru.admin.v1.ClusterService',
@@ -142,7 +169,9 @@ export class ClusterAdmin {
     return response.results.map(logDirectoryViewOf)
   }
 
-  /** Unregisters a decommissioned broker. */
+  /**
+   * Unregisters a decommissioned broker. Rejects with BROKER_ID_NOT_REGISTERED if it is unknown.
+   */
   async unregisterBroker(nodeId: number): Promise<void> {
     const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.unregisterBroker, {
       brokerId: nodeId,
@@ -150,14 +179,20 @@ export class ClusterAdmin {
     checkErrorCode(errorCode, `unregister broker ${nodeId}`, { message: errorMessage })
   }
 
-  /** Lists the features with their supported and finalized levels, as one broker knows them. */
+  /**
+   * Lists the features by name, with their supported and finalized levels, as one broker knows
+   * them.
+   */
   async features(): Promise<FeatureView[]> {
     const response = await this.#cluster.sendToAnyBroker(apis.apiVersions, clientSoftware)
     checkErrorCode(response.errorCode, 'list features')
     return featureViewsOf(response)
   }
 
-  /** Updates feature levels atomically. */
+  /**
+   * Updates feature levels atomically. Rejects with INVALID_UPDATE_VERSION if a level is not
+   * supported, or a downgrade is not allowed.
+   */
   async updateFeatures(
     updates: readonly FeatureUpdate[],
     { validateOnly = false } = {},

@@ -8,6 +8,7 @@ import {
 } from '@naru/model'
 import type { apis, ResponseOf } from '@naru/protocol'
 
+/** A registered broker, with its advertised address. */
 export interface BrokerView {
   readonly nodeId: number
   readonly host: string
@@ -17,6 +18,7 @@ export interface BrokerView {
   readonly isFenced: boolean
 }
 
+/** The identity and the brokers of a cluster. */
 export interface ClusterView {
   readonly clusterId: string
   /** -1 if there is no active controller. Apache Kafka reports an arbitrary broker instead. */
@@ -24,6 +26,7 @@ export interface ClusterView {
   readonly brokers: readonly BrokerView[]
 }
 
+/** The progress of a voter or an observer, as the quorum leader knows it. */
 export interface QuorumReplica {
   readonly nodeId: number
   /** Undefined from brokers before Kafka 3.9. */
@@ -35,6 +38,7 @@ export interface QuorumReplica {
   readonly caughtUpMs: number | undefined
 }
 
+/** The state of the metadata quorum. */
 export interface QuorumView {
   readonly leader: number
   readonly leaderEpoch: number
@@ -46,12 +50,14 @@ export interface QuorumView {
   readonly nodes: readonly { readonly nodeId: number; readonly endpoints: readonly Endpoint[] }[]
 }
 
+/** The address of a named listener. */
 export interface Endpoint {
   readonly listener: string
   readonly host: string
   readonly port: number
 }
 
+/** The finalized and supported levels of a feature (KIP-584). */
 export interface FeatureView {
   readonly feature: string
   /** Undefined if the feature is not finalized. */
@@ -60,6 +66,7 @@ export interface FeatureView {
   readonly supported: { readonly min: number; readonly max: number } | undefined
 }
 
+/** A log directory of a broker, with the replicas that it holds. */
 export interface LogDirectoryView {
   /** Path on the broker's host. */
   readonly path: string

@@ -8,12 +8,14 @@ import { checkErrorCode } from '../errors.ts'
 const sources = [undefined, 'topic', 'broker', 'allBrokers', 'brokerFile', 'default'] as const
 const operations = { set: 0, delete: 1 } as const
 
+/** The topic or broker to which configs belong. */
 export interface ConfigResource {
   readonly kind: 'topic' | 'broker'
   /** Topic name or broker id. An empty name selects the cluster-wide broker defaults. */
   readonly name: string
 }
 
+/** A config of a topic or broker, with the source of its value. */
 export interface ConfigView {
   readonly name: string
   /** Null if the value is unset or sensitive. */
@@ -29,6 +31,19 @@ export interface ConfigView {
   readonly documentation: string | null
 }
 
+/**
+ * Describes and alters the configs of topics and brokers.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const orders = { kind: 'topic', name: 'orders' } as const
+ * await client.admin.configs.alter(orders, { 'retention.ms': '3600000' })
+ * console.log(await client.admin.configs.describe(orders, ['retention.ms']))
+ * ```
+ */
 export class ConfigAdmin {
   readonly #cluster: Cluster
 

@@ -5,8 +5,11 @@ import { checkErrorCode } from '../errors.ts'
 import { invalidValue } from '../validation.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 
+/** The layout and the configs of a new topic. */
 export interface CreateTopicOptions {
+  /** The number of partitions. Default: the broker's `num.partitions`. */
   readonly partitions?: number
+  /** The replication factor. Default: the broker's `default.replication.factor`. */
   readonly replicas?: number
   /**
    * Instead of `replicas`: this many, or one per broker in a smaller cluster. Brokers that are down
@@ -15,10 +18,13 @@ export interface CreateTopicOptions {
   readonly maxReplicas?: number
   /** The replicas of each partition, instead of `partitions` and `replicas`. */
   readonly assignments?: readonly { partition: number; replicas: readonly number[] }[]
+  /** Topic configs by name, such as `retention.ms`. */
   readonly configs?: Readonly<Record<string, string>>
+  /** Checks the request without creating the topic. Default: false. */
   readonly validateOnly?: boolean
 }
 
+/** The partition count and replication factor of a new topic; -1 from brokers before Kafka 2.4. */
 export interface TopicSize {
   readonly partitions: number
   readonly replicas: number

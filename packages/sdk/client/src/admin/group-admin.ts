@@ -47,6 +47,19 @@ export interface OffsetReset extends TopicPartition {
   readonly after: bigint
 }
 
+/**
+ * Manages consumer groups and their committed offsets.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * for (const { topic, partition, lag } of await client.admin.groups.lag('billing')) {
+ *   console.log(topic, partition, lag)
+ * }
+ * ```
+ */
 export class GroupAdmin {
   readonly #cluster: Cluster
 
@@ -82,8 +95,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Returns the committed offsets, sorted by partition. Waits for open transactions that have
-   * offsets of the group, unless `requireStable` is false.
+   * Returns the committed offsets, sorted by partition; none for an unknown group. Waits for open
+   * transactions that have offsets of the group, unless `requireStable` is false.
    */
   async offsets(groupId: string, { requireStable = true } = {}): Promise<CommittedOffset[]> {
     const offsets = await this.#withCoordinator(groupId, (connection) =>
@@ -154,7 +167,10 @@ export class GroupAdmin {
     return plan
   }
 
-  /** Commits offsets for an empty group. The coordinator rejects this if the group has members. */
+  /**
+   * Commits offsets for an empty group, without checking that they are within the log. The
+   * coordinator rejects this if the group has members.
+   */
   async commit(groupId: string, offsets: readonly CommittedOffset[]): Promise<void> {
     if (offsets.length === 0) return
     await this.#withCoordinator(groupId, (connection) =>

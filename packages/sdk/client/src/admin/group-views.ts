@@ -7,6 +7,7 @@ import {
 } from '@naru/protocol'
 import { flattenPartitions, type TopicPartition } from '../partition-views.ts'
 
+/** A group, as `GroupAdmin.list` returns it. */
 export interface GroupListing {
   readonly groupId: string
   /** `classic`, `consumer` and others. Empty from brokers before Kafka 3.8. */
@@ -19,6 +20,7 @@ export interface GroupListing {
   readonly state: string
 }
 
+/** A member of a group, with its subscription and assignment. */
 export interface GroupMemberView {
   readonly memberId: string
   /** The `group.instance.id` of a static member. */
@@ -30,6 +32,7 @@ export interface GroupMemberView {
   readonly subscribed: readonly string[]
 }
 
+/** A group of either protocol, with its members. */
 export interface GroupView {
   readonly groupId: string
   readonly type: 'classic' | 'consumer'

@@ -14,11 +14,13 @@ import { byTopic, formatPartition, type TopicPartition } from '../partition-view
 import { ClusterAdmin } from './cluster-admin.ts'
 import type { LogDirectoryView } from './cluster-views.ts'
 
+/** A replica, and the log directory of its broker to which it moves. */
 export interface ReplicaMove extends TopicPartition {
   /** The target, an entry of the broker's `log.dirs`. */
   readonly path: string
 }
 
+/** The options of `LogDirectoryAdmin.drain`. */
 export interface DrainOptions {
   /** Replaces the broker's limit for all its moves, and is removed when the drain completes. */
   readonly bytesPerSecond?: number | undefined
@@ -34,7 +36,17 @@ const maxMovesPerRequest = 200
 const replicaWeightBytes = 1n << 20n
 const configOperations = { set: 0, delete: 1, append: 2 }
 
-/** Administers the log directories of brokers. `admin.cluster.logDirectories` describes them. */
+/**
+ * Administers the log directories of brokers. `admin.cluster.logDirectories` describes them.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.admin.logDirectories.drain(1, '/disk2/naru', { bytesPerSecond: 50_000_000 })
+ * ```
+ */
 export class LogDirectoryAdmin {
   readonly #cluster: Cluster
 
@@ -108,7 +120,10 @@ export class LogDirectoryAdmin {
     if (bytesPerSecond !== undefined) await this.#throttle(nodeId, Number.POSITIVE_INFINITY)
   }
 
-  /** Uncordons a directory, cancels the unfinished moves out of it, and removes the throttle. */
+  /**
+   * Uncordons a directory, cancels the unfinished moves out of it, and removes the throttle.
+   * Rejects with LOG_DIR_NOT_FOUND if the broker has no such directory.
+   */
   async cancelDrain(nodeId: number, path: string): Promise<void> {
     const operation = `cancel the drain of ${path} of broker ${nodeId}`
     const { source, others } = await this.#describe(nodeId, path, operation)

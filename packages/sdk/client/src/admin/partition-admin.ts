@@ -27,6 +27,18 @@ const electionTypes = { preferred: 0, unclean: 1 } as const
 
 type Page = ResponseOf<typeof apis.describeTopicPartitions>
 
+/**
+ * Describes partitions, elects their leaders and reassigns their replicas.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.admin.partitions.reassign({ topic: 'orders', partition: 0 }, [2, 3, 4])
+ * console.log(await client.admin.partitions.reassignments())
+ * ```
+ */
 export class PartitionAdmin {
   readonly #cluster: Cluster
 
@@ -163,8 +175,9 @@ export class PartitionAdmin {
   }
 
   /**
-   * Describes the replicas of a partition, with its last election and ISR change. Requires Naru
-   * brokers with a gRPC listener, since the Kafka protocol has no such request.
+   * Describes the replicas of a partition, with its last election and ISR change. The Kafka
+   * protocol has no such request, so this rejects with NARU_UNSUPPORTED unless a Naru broker with a
+   * gRPC listener is reachable.
    */
   async explain(selection: TopicPartition): Promise<PartitionExplanation> {
     const { topic, partition } = selection
@@ -177,7 +190,10 @@ export class PartitionAdmin {
     return toPartitionExplanation(response)
   }
 
-  /** Returns each leader's replication progress. Partitions of unreachable brokers are omitted. */
+  /**
+   * Returns each leader's replication progress, in no particular order. Partitions of unreachable
+   * brokers are omitted. Like `explain`, it requires gRPC.
+   */
   async progress(): Promise<PartitionProgress[]> {
     const responses = await callEachBroker(this.#cluster, {
       service: 'naru.admin.v1.PartitionService',

@@ -9,6 +9,7 @@ export type ReplicaStateName =
   | 'last-known-eligible'
   | 'out-of-sync'
 
+/** The state of one replica, and the reason for it. */
 export interface ReplicaExplanation {
   readonly nodeId: number
   readonly state: ReplicaStateName | 'unknown'
@@ -18,6 +19,7 @@ export interface ReplicaExplanation {
   readonly reason: string
 }
 
+/** Why a partition has its leader and ISR. `sentences` says the same in English. */
 export interface PartitionExplanation {
   readonly topic: string
   readonly partition: number
@@ -39,6 +41,7 @@ interface Change {
   readonly cause: string
 }
 
+/** The most recent change of a partition's leader. */
 export interface LastElection extends Change {
   /** -1 if no replica was eligible. */
   readonly leader: number
@@ -47,6 +50,7 @@ export interface LastElection extends Change {
   readonly isUnclean: boolean
 }
 
+/** The most recent change of a partition's ISR, with the node ids that left and joined. */
 export interface LastIsrChange extends Change {
   readonly left: readonly number[]
   readonly joined: readonly number[]

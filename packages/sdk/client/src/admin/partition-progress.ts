@@ -3,6 +3,7 @@
 import type { GetProgressResponse } from '@naru/proto/admin'
 import type { TopicPartition } from '../partition-views.ts'
 
+/** The log end offsets of a partition's leader and followers. */
 export interface PartitionProgress extends TopicPartition {
   /** The leader's log end offset. */
   readonly logEnd: bigint

@@ -3,7 +3,18 @@ import { apis, parseQuotaEntity, quotaComponents, quotaMatchTypes } from '@naru/
 import type { Cluster } from '../cluster.ts'
 import { checkErrorCode } from '../errors.ts'
 
-/** Manages the quotas of users and client ids (KIP-546). Each broker enforces them separately. */
+/**
+ * Manages the quotas of users and client ids (KIP-546). Each broker enforces them separately.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.admin.quotas.alter({ user: 'ada' }, { producer_byte_rate: 1_048_576 })
+ * console.log(await client.admin.quotas.list({ user: 'ada' }))
+ * ```
+ */
 export class QuotaAdmin {
   readonly #cluster: Cluster
 
@@ -12,7 +23,10 @@ export class QuotaAdmin {
     this.#cluster = cluster
   }
 
-  /** Lists the quotas of the entities that have all components of `filter`. */
+  /**
+   * Lists the quotas of the entities that have all components of `filter`, in no particular order.
+   * A null component matches the default entity, and `{}` matches all.
+   */
   async list(filter: QuotaEntity = {}): Promise<ClientQuota[]> {
     const components = quotaComponents(filter).map(({ entityType, entityName: match }) => {
       const matchType = match === null ? quotaMatchTypes.default : quotaMatchTypes.exact
@@ -29,7 +43,10 @@ export class QuotaAdmin {
     })
   }
 
-  /** Lists the IP addresses that have a quota, which only Apache Kafka supports (KIP-612). */
+  /**
+   * Lists the IP addresses that have a quota, which only Apache Kafka supports (KIP-612). Null
+   * stands for the default of all addresses.
+   */
   async listAddresses(): Promise<(string | null)[]> {
     const request = { components: [], strict: false }
     const response = await this.#cluster.sendToAnyBroker(apis.describeClientQuotas, request)
@@ -38,7 +55,10 @@ export class QuotaAdmin {
     return components.filter(({ entityType }) => entityType === 'ip').map((ip) => ip.entityName)
   }
 
-  /** Null removes a quota. Byte rates are per second. */
+  /**
+   * Sets the given quotas of an entity and keeps its others; null removes one. Byte rates are per
+   * second. Rejects with INVALID_REQUEST for an invalid entity or value.
+   */
   async alter(
     entity: QuotaEntity,
     changes: Readonly<Partial<Record<ClientQuotaKey, number | null>>>,

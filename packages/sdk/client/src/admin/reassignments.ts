@@ -14,6 +14,7 @@ export interface Reassignment extends TopicPartition {
   readonly removing: readonly number[]
 }
 
+/** An ongoing reassignment, with its progress. */
 export interface ReassignmentView extends Reassignment {
   /** The size of the partition times the number of added replicas. Grows with the partition. */
   readonly totalBytes: number

@@ -9,6 +9,7 @@ import { TransactionRequests } from '../producer/transaction-requests.ts'
 import { topicViewOf } from '../topic-view.ts'
 import { listFromAllBrokers } from './all-brokers.ts'
 
+/** A transactional id, with the state of its current or last transaction. */
 export interface TransactionListing {
   readonly transactionalId: string
   /** Kafka's name, such as `Ongoing` or `CompleteCommit`. */
@@ -18,6 +19,7 @@ export interface TransactionListing {
   readonly coordinator: number
 }
 
+/** The current or last transaction of a transactional id, with its partitions. */
 export interface TransactionView extends TransactionListing, ProducerIdentity {
   readonly timeoutMs: number
   /** Epoch milliseconds; undefined if no transaction has started. */
@@ -25,6 +27,7 @@ export interface TransactionView extends TransactionListing, ProducerIdentity {
   readonly partitions: readonly TopicPartition[]
 }
 
+/** Selects transactional ids. An omitted or empty field matches all. */
 export interface TransactionFilter {
   readonly states?: readonly string[] | undefined
   readonly producerIds?: readonly bigint[] | undefined
@@ -40,7 +43,18 @@ export interface ProducerView extends ProducerIdentity {
   readonly transactionStartOffset: bigint | undefined
 }
 
-/** Inspects and ends transactions (KIP-664). */
+/**
+ * Inspects and ends transactions (KIP-664).
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const open = await client.admin.transactions.list({ states: ['Ongoing'] })
+ * console.log(open.map(({ transactionalId }) => transactionalId))
+ * ```
+ */
 export class TransactionAdmin {
   readonly #cluster: Cluster
 
@@ -110,7 +124,10 @@ export class TransactionAdmin {
     })
   }
 
-  /** Lists the idempotent and transactional producers that have recently written to a partition. */
+  /**
+   * Lists the idempotent and transactional producers that have recently written to a partition, in
+   * no particular order. Rejects with UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
+   */
   describeProducers(target: TopicPartition): Promise<ProducerView[]> {
     return this.#withLeader(target, async (connection) => {
       const response = await connection.request(apis.describeProducers, {
@@ -152,7 +169,10 @@ export class TransactionAdmin {
     })
   }
 
-  /** Fences the producers with these ids and aborts their open transactions. */
+  /**
+   * Fences the producers with these ids and aborts their open transactions. Not atomic: the call
+   * rejects with the first failure, and the other ids may still be fenced.
+   */
   async fenceProducers(transactionalIds: readonly string[]): Promise<void> {
     const settings = {
       transactionTimeoutMs: this.#cluster.requestTimeoutMs,

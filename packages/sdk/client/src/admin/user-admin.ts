@@ -14,11 +14,13 @@ import type { Cluster } from '../cluster.ts'
 import { brokerError, checkErrorCode, NaruError } from '../errors.ts'
 import { invalidValue, requireOneOf } from '../validation.ts'
 
+/** A user, with the mechanisms for which it has a password. */
 export interface UserView {
   readonly name: string
   readonly credentials: readonly { mechanism: ScramMechanism; iterations: number }[]
 }
 
+/** Selects the SCRAM credentials that are derived from a password. */
 export interface PasswordOptions {
   /** Default: both. The user's credential for another mechanism stays as it is. */
   readonly mechanisms?: readonly ScramMechanism[] | undefined
@@ -26,7 +28,17 @@ export interface PasswordOptions {
   readonly iterations?: number | undefined
 }
 
-/** Manages SCRAM users (KIP-554). Passwords are salted here and never sent. */
+/**
+ * Manages SCRAM users (KIP-554). Passwords are salted here and never sent.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await client.admin.users.setPassword('ada', 'secret', { mechanisms: ['SCRAM-SHA-512'] })
+ * ```
+ */
 export class UserAdmin {
   readonly #cluster: Cluster
 
@@ -40,7 +52,7 @@ export class UserAdmin {
     return (await this.#describe(null)).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Resolves with undefined if the user does not exist. */
+  /** Describes a user's credentials. Resolves with undefined if the user does not exist. */
   async find(name: string): Promise<UserView | undefined> {
     return (await this.#describe([{ name }]))[0]
   }

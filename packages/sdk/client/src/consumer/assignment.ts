@@ -7,6 +7,7 @@ import { Condition } from './condition.ts'
 import { LogTruncationError } from './consumed.ts'
 import type { FetchOptions, ResetOptions } from './read-options.ts'
 
+/** Where a consumer continues in a partition. */
 export interface PartitionPosition extends TopicPartition {
   /** The offset of the next record to consume. */
   readonly offset: bigint

@@ -4,6 +4,10 @@ import type { StoredRecord } from '@naru/records'
 import { NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 
+/**
+ * A consumed record. A null `value` is a tombstone. Buffers are views of a fetch response: copy
+ * those that you keep.
+ */
 export interface BatchRecord<K = Buffer, V = Buffer> extends Omit<StoredRecord, 'key' | 'value'> {
   readonly key: K | null
   readonly value: V | null
@@ -11,6 +15,7 @@ export interface BatchRecord<K = Buffer, V = Buffer> extends Omit<StoredRecord, 
   readonly raw?: StoredRecord | undefined
 }
 
+/** A consumed record, with its topic and partition. */
 export interface ConsumedRecord<K = Buffer, V = Buffer> extends BatchRecord<K, V>, TopicPartition {}
 
 /** At least one record of one partition, in offset order. */
@@ -22,12 +27,20 @@ export interface ConsumedBatch<K = Buffer, V = Buffer> extends TopicPartition {
   readonly leaderEpoch: number
 }
 
-/** The consumer's position stays at the record. Seek to `offset + 1n` to skip it. */
+/**
+ * A deserializer threw `cause`. The consumer's position stays at the record; seek to `offset + 1n`
+ * to skip it.
+ */
 export class DeserializationError extends NaruError implements TopicPartition {
+  /** The topic of the record. */
   readonly topic: string
+  /** The partition of the record. */
   readonly partition: number
+  /** The offset of the record. */
   readonly offset: bigint
+  /** Whether the key failed, rather than the value. */
   readonly isKey: boolean
+  /** The record, with its key and value as bytes. */
   readonly record: StoredRecord
 
   constructor(source: TopicPartition, record: StoredRecord, isKey: boolean, cause: unknown) {
@@ -46,7 +59,9 @@ export class DeserializationError extends NaruError implements TopicPartition {
 
 /** An unclean leader election removed records that were already consumed (KIP-320). */
 export class LogTruncationError extends NaruError implements TopicPartition {
+  /** The topic that was truncated. */
   readonly topic: string
+  /** The partition that was truncated. */
   readonly partition: number
   /** The consumer's position. */
   readonly offset: bigint

@@ -12,6 +12,7 @@ import { advance, batchOf, Reader } from './reader.ts'
 /** Maximum fetch wait on an idle topic. Detection of a hung broker is delayed by this much. */
 const defaultMaxIdleWaitMs = 4_000
 
+/** The options of `Client.consume` and `Client.consumeBatches`. */
 export interface ConsumeOptions<K = Buffer, V = Buffer> extends FetchOptions, Deserializers<K, V> {
   /**
    * One start position for all partitions, or an offset per partition. Partitions that the map

@@ -20,6 +20,7 @@ import type { ConsumedBatch } from './consumed.ts'
 import type { Deserializers, FetchOptions, ResetOptions } from './read-options.ts'
 import { type PollLimits, Reader } from './reader.ts'
 
+/** The options of `Client.partitionConsumer`. */
 export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
   extends FetchOptions,
     ResetOptions,
@@ -28,6 +29,7 @@ export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
   readonly groupId?: string | undefined
 }
 
+/** A partition to assign, and where to start in it. */
 export interface PartitionStart extends TopicPartition {
   /** Default: the committed offset of the group, or else `autoOffsetReset`. */
   readonly offset?: Position | undefined
@@ -35,6 +37,7 @@ export interface PartitionStart extends TopicPartition {
   readonly leaderEpoch?: number | undefined
 }
 
+/** Limits how long one `poll` waits, and how much it returns. */
 export interface PollOptions extends PollLimits {
   /** Maximum time to wait for records. Default: unlimited. */
   readonly timeoutMs?: number | undefined
@@ -46,6 +49,17 @@ export interface PollOptions extends PollLimits {
  * Consumes manually assigned partitions of any topics in batches. Methods may be called while a
  * `poll` is waiting. `seek`, `pause`, `resume`, `position`, `endOffset` and `lag` fail with
  * NARU_INVALID for a partition that is not assigned. Committed offsets require a `groupId`.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await using consumer = client.partitionConsumer({ groupId: 'audit' })
+ * await consumer.assign([{ topic: 'orders', partition: 0, offset: 'earliest' }])
+ * for (const { records } of await consumer.poll({ timeoutMs: 1000 })) console.log(records.length)
+ * await consumer.commit()
+ * ```
  */
 export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposable {
   readonly #cluster: Cluster
@@ -63,15 +77,20 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     this.#reader = new Reader(cluster, this.#assignment, options)
   }
 
+  /** The assigned partitions, including paused ones. */
   get assignment(): TopicPartition[] {
     return this.#assignment.cursors.map(partitionOf)
   }
 
+  /** The assigned partitions that are paused. */
   get paused(): TopicPartition[] {
     return this.#assignment.cursors.filter(({ isPaused }) => isPaused).map(partitionOf)
   }
 
-  /** For `sendOffsets`. Without membership, only the transactional id fences zombies. */
+  /**
+   * The group to pass to `Transaction.sendOffsets`. The consumer is not a member, so only the
+   * transactional id fences zombies. Throws NARU_INVALID without a `groupId`.
+   */
   get groupMetadata(): ConsumerGroupMetadata {
     if (this.#groupId !== undefined) return { ...nonMember, groupId: this.#groupId }
     throw new NaruError('NARU_INVALID', 'groupId is required to use committed offsets')
@@ -207,6 +226,7 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
     await Promise.all([this.#reader[Symbol.asyncDispose](), this.#coordinator?.close()])
   }
 
+  /** Calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -4,6 +4,7 @@ import { requireAtLeast, requireOneOf } from '../validation.ts'
 import type { DeserializationError, LogTruncationError } from './consumed.ts'
 import type { ReadBudget } from './read-budget.ts'
 
+/** The fetch limits and the isolation level, which every kind of consumer accepts. */
 export interface FetchOptions {
   /** `read_committed` hides open and aborted transactions. Default: `read_uncommitted`. */
   readonly isolationLevel?: IsolationLevel | undefined
@@ -26,13 +27,17 @@ export interface FetchOptions {
   readonly budget?: ReadBudget | undefined
 }
 
+/** How a consumer decodes records. Null keys and values bypass the deserializers. */
 export interface Deserializers<K, V> {
+  /** Decodes non-null keys. Default: keys are buffers. */
   readonly keyDeserializer?: Deserializer<K> | undefined
+  /** Decodes non-null values. Default: values are buffers. */
   readonly valueDeserializer?: Deserializer<V> | undefined
   /** Return to skip the record, or throw to stop at it. By default the error is thrown. */
   readonly onDeserializationError?: ((error: DeserializationError) => unknown) | undefined
 }
 
+/** What a consumer does if it has no valid offset. */
 export interface ResetOptions {
   /**
    * `auto.offset.reset`: used if the committed offset is missing or the position is out of range.

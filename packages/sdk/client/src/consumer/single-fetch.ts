@@ -12,10 +12,12 @@ import { fetchRequest } from './fetch-session.ts'
 import { type ReadBudget, retainedBytes, unlimitedBudget } from './read-budget.ts'
 import { type FetchOptions, validateFetchOptions } from './read-options.ts'
 
+/** The partition and the offset at which `Client.fetch` starts. */
 export interface FetchFrom extends TopicPartition {
   readonly offset: bigint
 }
 
+/** The options of `Client.fetch`. */
 export interface FetchLimits extends Pick<FetchOptions, 'isolationLevel'> {
   /** @internal */
   readonly budget?: ReadBudget | undefined
@@ -25,6 +27,7 @@ export interface FetchLimits extends Pick<FetchOptions, 'isolationLevel'> {
   readonly maxWaitMs?: number
 }
 
+/** The result of `Client.fetch`. The next fetch continues at `nextOffset`. */
 export interface FetchedRecords {
   readonly records: readonly StoredRecord[]
   readonly nextOffset: bigint

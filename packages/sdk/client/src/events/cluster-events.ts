@@ -22,6 +22,10 @@ type EventPayload = {
   [Type in EventType]: { readonly type: Type } & Details<NonNullable<admin.ClusterEvent[Type]>>
 }[EventType]
 
+/**
+ * A change of the cluster, such as a fenced broker or an elected leader. Its `type` selects the
+ * other fields.
+ */
 export type ClusterEvent = EventPayload & {
   /** Index of the metadata log entry. */
   readonly index: bigint

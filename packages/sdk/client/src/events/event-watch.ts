@@ -11,6 +11,7 @@ import { grpcAddresses, noGrpcError } from '../grpc/grpc-address.ts'
 import type { ClusterEvent } from './cluster-events.ts'
 import { EventProgress } from './event-progress.ts'
 
+/** Selects the events that `ClusterAdmin.events` streams. */
 export interface EventsRequest {
   /** Skips events older than this, measured on the broker's clock. */
   readonly maxAgeMs?: number

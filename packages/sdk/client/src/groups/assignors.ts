@@ -1,6 +1,7 @@
 /** Kafka's partition assignors for classic groups, run by the group leader. */
 import { byPartition, formatPartition, type TopicPartition } from '../partition-views.ts'
 
+/** A member of a classic group, as an assignor sees it. */
 export interface Subscriber {
   readonly memberId: string
   readonly instanceId: string | null
@@ -25,6 +26,7 @@ export const assignors = {
   'cooperative-sticky': cooperativeSticky,
 } satisfies Record<string, Assignor>
 
+/** The built-in assignors of classic groups, which have the names of the Java client's. */
 export type AssignorName = keyof typeof assignors
 
 /**

@@ -7,6 +7,7 @@ import { checkErrorCode, NaruError } from '../errors.ts'
 import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { byTopic, type TopicPartition } from '../partition-views.ts'
 
+/** The offset that a group has committed for a partition. */
 export interface CommittedOffset extends TopicPartition {
   /** Offset of the next record to consume. */
   readonly offset: bigint
@@ -15,6 +16,7 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
+/** The offset of the next record to consume, optionally with a leader epoch and metadata. */
 export type OffsetToCommit = Pick<CommittedOffset, 'topic' | 'partition' | 'offset'> &
   Partial<CommittedOffset>
 

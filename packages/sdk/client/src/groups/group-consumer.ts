@@ -21,6 +21,17 @@ import { runTransform, type Transformer, type TransformOptions } from './transfo
  * runs. Only one of these may run at a time. At other times, the remaining methods and
  * `groupMetadata` fail with NARU_INVALID, as do `seek`, `position`, `lag`, `pause` and `resume` for
  * a partition that is not assigned.
+ *
+ * @example
+ * ```ts
+ * import { connect, serdes } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const consumer = client.consumer({ groupId: 'shipping', valueDeserializer: serdes.string })
+ * for await (const record of consumer.subscribe('orders', { autoOffsetReset: 'earliest' })) {
+ *   console.log(record.value) // Counts as processed when the loop requests the next record.
+ * }
+ * ```
  */
 export class GroupConsumer<K = Buffer, V = Buffer> {
   readonly #cluster: Cluster
@@ -41,8 +52,8 @@ export class GroupConsumer<K = Buffer, V = Buffer> {
   }
 
   /**
-   * For `sendOffsets` (KIP-447). If partitions were lost since the last delivery, it names the old
-   * generation, so that the coordinator rejects their offsets.
+   * The membership to pass to `Transaction.sendOffsets` (KIP-447). If partitions were lost since
+   * the last delivery, it names the old generation, so that the coordinator rejects their offsets.
    */
   get groupMetadata(): ConsumerGroupMetadata {
     return this.#subscribed.owned.groupMetadata

@@ -11,14 +11,17 @@ import type { SubscribeOptions, Topics } from './group-record.ts'
 import { type AssignmentHandler, groupDefaults, type Membership } from './membership.ts'
 import type { PartitionAssignor } from './partition-assignor.ts'
 
+/** A partition that a member has just received. */
 export interface AssignedPartition extends TopicPartition {
   /** The offset at which consumption starts. */
   readonly offset: bigint
 }
 
+/** The options of `Client.consumer`. */
 export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   extends FetchOptions,
     Deserializers<K, V> {
+  /** The group whose members share the partitions and the committed offsets (`group.id`). */
   readonly groupId: string
   /** `group.protocol`. `consumer` (KIP-848) requires Kafka 4.0 or later. Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer'

@@ -11,7 +11,9 @@ import { CoordinatorClient } from './coordinator-client.ts'
 import type { Generation, GroupProtocol } from './group-protocol.ts'
 import { groupDefaults, type Membership } from './membership.ts'
 
+/** The identity and the timeouts of a `GroupMembership`. */
 export interface GroupMembershipOptions {
+  /** The group to join (`group.id`). */
   readonly groupId: string
   /** `group.instance.id`. A static member keeps its assignment across restarts (KIP-345). */
   readonly instanceId?: string | null | undefined
@@ -31,6 +33,24 @@ type EndReason = 'rebalance' | 'leave' | 'stalled' | KafkaError
 const { UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION, MEMBER_ID_REQUIRED } = kafkaErrors
 const { REBALANCE_IN_PROGRESS } = kafkaErrors
 
+/**
+ * A member of a classic group with an application-defined protocol, which distributes anything,
+ * such as tasks or a leader role. Created by `Client.groupMembership`.
+ *
+ * @example
+ * ```ts
+ * import { connect, type GroupProtocol } from '@naru/client'
+ *
+ * const election: GroupProtocol = {
+ *   protocolType: 'election',
+ *   protocols: () => [{ name: 'v1', metadata: Buffer.alloc(0) }],
+ *   assign: ({ leaderId }) => new Map([[leaderId, Buffer.from('primary')]]),
+ *   onAssigned: ({ assignment }) => console.log(assignment.length > 0 ? 'primary' : 'standby'),
+ * }
+ * await using client = await connect('localhost:9092')
+ * await client.groupMembership({ groupId: 'scheduler' }, election).run()
+ * ```
+ */
 export class GroupMembership implements Membership, AsyncDisposable {
   readonly #cluster: Cluster
   readonly #options: GroupMembershipOptions
@@ -92,6 +112,7 @@ export class GroupMembership implements Membership, AsyncDisposable {
     await this.run().catch(() => {})
   }
 
+  /** Calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

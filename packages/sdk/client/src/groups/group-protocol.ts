@@ -2,6 +2,7 @@
 
 type Awaitable<T> = T | Promise<T>
 
+/** A member of a generation, as the group's leader sees it. */
 export interface JoinedMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
@@ -9,6 +10,7 @@ export interface JoinedMember {
   readonly metadata: Buffer
 }
 
+/** The result of a rebalance. Each rebalance starts a generation with a higher id. */
 export interface Generation {
   readonly generationId: number
   /** The id of this member. */
@@ -18,10 +20,12 @@ export interface Generation {
   readonly protocolName: string
 }
 
+/** A generation with all its members, which only the group's leader receives. */
 export interface JoinedGroup extends Generation {
   readonly members: readonly JoinedMember[]
 }
 
+/** A generation, with the assignment of this member. */
 export interface AssignedGeneration extends Generation {
   /** Empty if the leader assigned nothing to this member. */
   readonly assignment: Buffer

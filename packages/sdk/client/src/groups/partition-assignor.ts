@@ -3,6 +3,7 @@ import type { ConsumerGroupMetadata } from '../group-metadata.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type AssignorName, assignors, ownersOf, type Subscriber } from './assignors.ts'
 
+/** The partitions of one member, and opaque data from the assignor. */
 export interface MemberAssignment {
   readonly partitions: readonly TopicPartition[]
   readonly userData?: Buffer | null

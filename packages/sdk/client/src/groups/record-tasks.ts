@@ -9,10 +9,14 @@ import { Producer } from '../producer/index.ts'
 import { requireAtLeast, requireOneOf } from '../validation.ts'
 import type { GroupRecord, SubscribeOptions } from './group-record.ts'
 
+/** The options of `GroupConsumer.process`. */
 export interface ProcessOptions extends SubscribeOptions {
   /** Maximum number of records in flight. Default: 16. */
   readonly concurrency?: number
-  /** Records of the same partition, or of the same key in it, are processed in order. */
+  /**
+   * Records of the same partition, or of the same key in it, are processed in order. Default:
+   * `partition`.
+   */
   readonly orderBy?: 'partition' | 'key'
   /** Maximum attempts per record, with exponential backoff. Default: 1. */
   readonly attempts?: number

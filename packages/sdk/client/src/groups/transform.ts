@@ -19,6 +19,10 @@ export interface TransformOptions<OutK, OutV> extends SubscribeOptions, PollLimi
   readonly maxRetries?: number
 }
 
+/**
+ * Processes one batch, and sends its results through `transaction`. A returned promise is awaited.
+ * The function is called again for the same records if the transaction aborts.
+ */
 export type Transformer<K, V, OutK, OutV> = (
   batch: ConsumedBatch<K, V>,
   transaction: Transaction<OutK, OutV>,

@@ -6,6 +6,7 @@ import type { Partitioner } from './partitioner.ts'
 import type { Bytes, Serializers } from './producer-record.ts'
 
 export interface ProducerSettings {
+  /** The codec of each batch (`compression.type`). Default: `none`. */
   readonly compression: CompressionType
   /** Default: `all`, which transactions require. */
   readonly acks: Acks
@@ -26,6 +27,7 @@ export interface ProducerSettings {
   readonly maxTransactionVersion: 1 | 2
 }
 
+/** The options of `Client.producer`. */
 export interface ProducerOptions<K = Bytes, V = Bytes>
   extends Partial<ProducerSettings>,
     Serializers<K, V> {
@@ -33,6 +35,7 @@ export interface ProducerOptions<K = Bytes, V = Bytes>
   readonly transactionalId?: string | undefined
   /** Whether a broker with `auto.create.topics.enable` may create a topic. Default: true. */
   readonly allowAutoTopicCreation?: boolean | undefined
+  /** Chooses the partition of a record that names none. Default: the Java client's choice. */
   readonly partitioner?: Partitioner<K, V> | undefined
 }
 

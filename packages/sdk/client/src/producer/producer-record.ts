@@ -17,11 +17,16 @@ export interface RecordContent<K = Bytes, V = Bytes> {
   readonly timestamp?: bigint | undefined
 }
 
+/**
+ * A record to send. Without a `partition`, the producer chooses one. Buffers are not copied, and
+ * must not be modified until the record is acknowledged.
+ */
 export interface ProducerRecord<K = Bytes, V = Bytes> extends RecordContent<K, V> {
   readonly topic: string
   readonly partition?: number | undefined
 }
 
+/** Where an acknowledged record is stored. */
 export interface RecordMetadata {
   readonly topic: string
   readonly partition: number
@@ -29,7 +34,9 @@ export interface RecordMetadata {
 }
 
 export interface Serializers<K, V> {
+  /** Encodes non-null keys. Default: keys are strings or buffers. */
   readonly keySerializer?: Serializer<K> | undefined
+  /** Encodes non-null values. Default: values are strings or buffers. */
   readonly valueSerializer?: Serializer<V> | undefined
 }
 

@@ -13,6 +13,15 @@ import { TransactionalSession } from './transactional-session.ts'
 /**
  * An idempotent producer: retries neither duplicate nor reorder records. With a `transactionalId`,
  * it runs one transaction at a time, and records are sent through that transaction.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await using producer = client.producer({ compression: 'lz4' })
+ * const { partition, offset } = await producer.send({ topic: 'orders', key: 'ada', value: 'tea' })
+ * ```
  */
 export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDisposable {
   readonly #intake: RecordIntake<K, V>
@@ -147,6 +156,7 @@ export class Producer<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDi
     await this.#session?.close()
   }
 
+  /** Calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -16,6 +16,7 @@ import {
 } from './producer-record.ts'
 import { WaitGroup } from './wait-group.ts'
 
+/** The send methods that `Producer` and `Transaction` share, for code that works with either. */
 export interface RecordSink<K, V> {
   /** Resolves when the record is acknowledged. Records of a partition are stored in call order. */
   send(record: ProducerRecord<K, V>): Promise<RecordMetadata>

@@ -11,6 +11,7 @@ import { byTopic, type TopicPartition } from '../partition-views.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { ProducerIdentity } from './producer-session.ts'
 
+/** A consumer offset to commit in a transaction. */
 export interface TransactionOffset extends TopicPartition {
   /** Offset of the next record to consume. */
   readonly offset: bigint

@@ -11,6 +11,18 @@ import { WaitGroup } from './wait-group.ts'
 /**
  * One transaction. Its sends need not be awaited: `commit` waits for them and fails if any has
  * failed, even if the caller caught the error. `await using` aborts it unless it has ended.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * await using producer = client.producer({ transactionalId: 'transfers-1' })
+ * await using transaction = await producer.beginTransaction()
+ * await transaction.send({ topic: 'debits', key: 'ada', value: '5' })
+ * await transaction.send({ topic: 'credits', key: 'bob', value: '5' })
+ * await transaction.commit()
+ * ```
  */
 export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, AsyncDisposable {
   readonly #session: TransactionalSession
@@ -90,6 +102,7 @@ export class Transaction<K = Bytes, V = Bytes> implements RecordSink<K, V>, Asyn
     return this.#end('aborted', () => this.#session.abort(() => this.#settleWrites()))
   }
 
+  /** Aborts the transaction unless it has ended. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#ending
     const { name } = this.#session.state

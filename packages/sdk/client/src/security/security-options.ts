@@ -2,9 +2,13 @@ import { type PasswordCredentials, type ScramMechanism, saslMechanisms } from '@
 import { NaruError } from '../errors.ts'
 import { invalidValue } from '../validation.ts'
 
+/** How connections are encrypted and authenticated. By default, they are neither. */
 export interface SecurityOptions {
   /** Enables TLS. `true` trusts the system's certificate authorities. */
   readonly ssl?: boolean | SslOptions | undefined
+  /**
+   * The login of each connection. Without `ssl`, a PLAIN password or a token is sent unencrypted.
+   */
   readonly sasl?: SaslOptions | undefined
 }
 
@@ -14,6 +18,7 @@ export interface SslOptions {
   readonly ca?: string | Buffer
   /** The client's certificate chain, for mutual TLS. */
   readonly cert?: string | Buffer
+  /** The private key of `cert`. */
   readonly key?: string | Buffer
   /** Decrypts `key`. */
   readonly passphrase?: string
@@ -21,6 +26,7 @@ export interface SslOptions {
   readonly checkHostname?: boolean
 }
 
+/** A SASL mechanism with its credentials. */
 export type SaslOptions =
   | (PasswordCredentials & { readonly mechanism: 'PLAIN' | ScramMechanism })
   | {

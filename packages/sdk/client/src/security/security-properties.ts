@@ -30,6 +30,14 @@ export function isSecurityProperty(name: string): boolean {
  * to options of `connect`. Reads the files that they name, and ignores other properties.
  *
  * @throws NaruError with the code NARU_INVALID
+ *
+ * @example
+ * ```ts
+ * import { connect, securityOptions } from '@naru/client'
+ *
+ * const security = securityOptions({ 'security.protocol': 'SSL', 'ssl.ca.location': 'ca.pem' })
+ * await using client = await connect('kafka:9093', security)
+ * ```
  */
 export function securityOptions(
   properties: Readonly<Record<string, string | undefined>>,

@@ -19,7 +19,20 @@ interface RunningTask {
   readonly positions: Map<PartitionLog, bigint>
 }
 
-/** Runs one sink task in the test's process, on partitions that are kept in memory. */
+/**
+ * Runs one sink task in the test's process, on partitions that are kept in memory.
+ *
+ * @example
+ * ```ts
+ * import type { SinkConnector } from '@naru/connect-api'
+ * import { SinkDriver } from '@naru/connect-api/testing'
+ *
+ * declare const fileSink: SinkConnector
+ * await using driver = new SinkDriver(fileSink, { file: 'out.txt' })
+ * await driver.put([{ value: { schema: null, value: 'hello' } }])
+ * console.log(await driver.commit()) // [{ topic: 'test', partition: 0, offset: 1n }]
+ * ```
+ */
 export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDisposable {
   /** The records that were skipped under `tolerance: 'all'`. */
   readonly errors: { readonly record: SinkRecord; readonly error: DataError }[] = []
@@ -30,7 +43,11 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
   #running: RunningTask | undefined
   #cleanup = new AsyncDisposableStack()
 
-  /** @throws ConnectError if the config is invalid. */
+  /**
+   * Validates the config. The first `put` starts the task.
+   *
+   * @throws ConnectError if the config is invalid.
+   */
   constructor(connector: SinkConnector<Keys>, config: RawConfig, options: DriverOptions = {}) {
     this.#connector = connector
     this.#config = configure(connector, config)
@@ -74,6 +91,7 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
     if (positions?.size) await task?.close?.([...positions.keys()].map(partitionOf))
   }
 
+  /** Calls `stop`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }

@@ -11,7 +11,21 @@ interface RunningTask {
   readonly resources: AsyncDisposableStack
 }
 
-/** Runs one source task in the test's process, without brokers. The first read starts it. */
+/**
+ * Runs one source task in the test's process, without brokers. The first read starts it.
+ *
+ * @example
+ * ```ts
+ * import type { SourceConnector } from '@naru/connect-api'
+ * import { SourceDriver } from '@naru/connect-api/testing'
+ *
+ * declare const fileSource: SourceConnector
+ * await using driver = new SourceDriver(fileSource, { file: 'in.txt', topic: 'lines' })
+ * const records = await driver.read(2)
+ * await driver.commit()
+ * await driver.stop() // The next read resumes from the committed offsets.
+ * ```
+ */
 export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDisposable {
   /** The input that was skipped under `tolerance: 'all'`. */
   readonly errors: DataError[] = []
@@ -23,7 +37,11 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
   #isCommitRequested = false
   #task: RunningTask | undefined
 
-  /** @throws ConnectError if the config is invalid. */
+  /**
+   * Validates the config.
+   *
+   * @throws ConnectError if the config is invalid.
+   */
   constructor(connector: SourceConnector<Keys>, config: RawConfig, options: DriverOptions = {}) {
     this.#connector = connector
     this.#config = configure(connector, config)
@@ -87,6 +105,7 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
     await task?.batches.return?.()
   }
 
+  /** Calls `stop`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }

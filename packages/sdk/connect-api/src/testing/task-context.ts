@@ -11,14 +11,19 @@ import {
 import type { ConnectorBase, TaskContext } from '../connector.ts'
 import { ConnectError } from '../errors.ts'
 
+/** What a driver reports to the task in place of a worker. */
 export interface DriverOptions {
+  /** Default: 0. */
   readonly taskId?: number
+  /** Default: 1. The driver still runs only the task `taskId`. */
   readonly taskCount?: number
   /** `errors.tolerance`. Default: `none`. */
   readonly tolerance?: 'none' | 'all'
   /** For a source. Default: false. */
   readonly exactlyOnce?: boolean
+  /** Default: the system's clock. */
   readonly clock?: Clock
+  /** Default: nothing is logged. */
   readonly logger?: Logger
 }
 

@@ -8,13 +8,17 @@ import type { SchemaAndValue } from '../schema.ts'
  * `SchemaRegistryError`.
  */
 export interface Converter {
+  /** Returns the bytes of a key or value of `topic`, or null if `data.value` is null. */
   serialize(topic: string, data: SchemaAndValue): Buffer | null | Promise<Buffer | null>
+  /** Returns the schema and the value of `bytes`. The value is null if `bytes` is null. */
   deserialize(topic: string, bytes: Buffer | null): SchemaAndValue | Promise<SchemaAndValue>
 }
 
 /** A converter that never waits, and can therefore convert headers too. */
 export interface SyncConverter extends Converter {
+  /** Like `Converter.serialize`, but never returns a promise. */
   serialize(topic: string, data: SchemaAndValue): Buffer | null
+  /** Like `Converter.deserialize`, but never returns a promise. */
   deserialize(topic: string, bytes: Buffer | null): SchemaAndValue
 }
 

@@ -9,6 +9,7 @@ import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { reporting } from '../values/paths.ts'
 import { nullData, type SyncConverter } from './converter.ts'
 
+/** The options of `jsonConverter`. */
 export interface JsonConverterOptions extends JsonOptions {
   /** Whether documents are `{"schema": ..., "payload": ...}` envelopes. Defaults to true. */
   readonly schemasEnable?: boolean | undefined
@@ -20,6 +21,14 @@ const payloadLabel = ',"payload":'
 /**
  * Kafka's `JsonConverter`. Empty bytes are read as a tombstone. With `schemasEnable`, a document
  * that is not an envelope fails with `SerializationError`; without it, values are read schemaless.
+ *
+ * @example
+ * ```ts
+ * import { jsonConverter } from '@naru/data'
+ *
+ * const converter = jsonConverter({ schemasEnable: false })
+ * const { value } = converter.deserialize('orders', Buffer.from('{"id":7}'))
+ * ```
  */
 export function jsonConverter(options: JsonConverterOptions = {}): SyncConverter {
   const { schemasEnable = true } = options

@@ -19,12 +19,14 @@ import { withInferredSchema } from '../values/infer.ts'
 import { reporting } from '../values/paths.ts'
 import { type Converter, nullData } from './converter.ts'
 
+/** The options of a `RegistryConverter`: the format, the type mapping and the choice of schema. */
 export interface RegistryConverterOptions
   extends MappingOptions,
     PreparationOptions,
     Omit<SerializerOptions, 'schema' | 'messageName'> {
   /** The format to write. All three are read. */
   readonly schemaType: SchemaType
+  /** Whether keys or values are converted, which selects the subject. */
   readonly isKey: boolean
 }
 
@@ -37,6 +39,16 @@ interface Writer {
 /**
  * Confluent's Avro, Protobuf and JSON Schema converters. A schemaless value is written with an
  * inferred schema.
+ *
+ * @example
+ * ```ts
+ * import { RegistryConverter } from '@naru/data'
+ * import { SchemaRegistryClient } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const converter = new RegistryConverter(registry, { schemaType: 'AVRO', isKey: false })
+ * const bytes = await converter.serialize('counts', { schema: { type: 'int64' }, value: 7n })
+ * ```
  */
 export class RegistryConverter implements Converter {
   readonly #registry: SchemaRegistryClient
@@ -44,6 +56,7 @@ export class RegistryConverter implements Converter {
   readonly #byId: LoadingCache<DataCodec>
   readonly #byTopic: LoadingCache<DataCodec>
 
+  /** Makes no request. Invalid options fail the first `serialize`. */
   constructor(registry: SchemaRegistryClient, options: RegistryConverterOptions) {
     const ttlMs = options.useLatestVersion ? (options.latestCacheTtlMs ?? 60_000) : Infinity
     this.#registry = registry
@@ -86,7 +99,10 @@ export class RegistryConverter implements Converter {
     return codec instanceof Promise ? codec.then((loaded) => loaded.read(bytes)) : codec.read(bytes)
   }
 
-  /** The codec of a registered schema; a promise only on a cache miss. */
+  /**
+   * Returns the codec of a registered schema; a promise only on a cache miss. Rejects with
+   * `SchemaRegistryError` if the schema cannot be fetched, and `SchemaError` if it is unusable.
+   */
   codec(schemaId: number): DataCodec | Promise<DataCodec> {
     return this.#byId.get(schemaId, async () => {
       const source = await this.#registry.resolve(await this.#registry.getSchema(schemaId))

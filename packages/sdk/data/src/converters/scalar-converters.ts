@@ -5,9 +5,10 @@ import { reporting } from '../values/paths.ts'
 import { hasType, typeMismatch } from '../values/validate.ts'
 import type { SyncConverter } from './converter.ts'
 
+/** The character encodings of `stringConverter`. */
 export type TextEncoding = 'utf8' | 'latin1' | 'utf16le'
 
-/** Writes any value as its `displayText`, and reads strings. Malformed text is not rejected. */
+/** Writes any value as text, and reads strings. Malformed text is not rejected. */
 export function stringConverter(encoding: TextEncoding = 'utf8'): SyncConverter {
   const schema: DataSchema = { type: 'string', optional: true }
   const display = reporting(displayText)

@@ -5,6 +5,7 @@ import { reporting } from '../values/paths.ts'
 import type { Binding } from './binding.ts'
 import type { MappingOptions } from './options.ts'
 
+/** The options of `compileDataCodec`. */
 export interface DataCodecOptions extends MappingOptions {
   /** Selects Confluent's wire format. Without it, the bytes have no header. */
   readonly schemaId?: number | undefined
@@ -17,9 +18,16 @@ export interface DataCodec {
   readonly schema: DataSchema
   /** The length of the schema's text and its references. */
   readonly size: number
+  /**
+   * Validates and encodes a value of `schema`. Throws `SerializationError` if it does not match.
+   */
   encode(value: Value): Buffer
+  /** Decodes a value. Throws `SerializationError` if the bytes are malformed. */
   decode(bytes: Buffer): Value
-  /** Also returns the schema, because a record may hold any message of a Protobuf file. */
+  /**
+   * Like `decode`, but also returns the schema, because a record may hold any message of a Protobuf
+   * file.
+   */
   read(bytes: Buffer): SchemaAndValue
 }
 
@@ -36,6 +44,15 @@ const utf8 = new TextDecoder('utf-8', { fatal: true })
 /**
  * Compiles an Avro, JSON or Protobuf schema, and derives its `DataSchema`. Rejects with
  * `SchemaError` if the schema is invalid, recursive or too large.
+ *
+ * @example
+ * ```ts
+ * import { compileDataCodec, toFormatSchema } from '@naru/data'
+ *
+ * const fields = [{ name: 'id', schema: { type: 'int64' } }] as const
+ * const codec = await compileDataCodec(toFormatSchema('AVRO', { type: 'struct', fields }))
+ * console.log(codec.decode(codec.encode({ id: 7n }))) // { id: 7n }
+ * ```
  */
 export async function compileDataCodec(
   source: SchemaSource,

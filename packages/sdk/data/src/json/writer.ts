@@ -7,6 +7,7 @@ import { convertAt, errorAt, reporting } from '../values/paths.ts'
 import { timeCounts } from '../values/time.ts'
 import { hasType, typeMismatch } from '../values/validate.ts'
 
+/** How decimals and defaults are represented in JSON. */
 export interface JsonOptions {
   /** Defaults to `base64`, which encodes the unscaled value. */
   readonly decimalFormat?: 'base64' | 'numeric' | undefined

@@ -9,9 +9,11 @@ import { resolveReferences } from './references.ts'
 import { Transport, type TransportOptions } from './transport.ts'
 import type { RegistryConfig, RegistryMode, Schema, SubjectVersion } from './types.ts'
 
+/** The options of a `SchemaRegistryClient`. */
 export interface SchemaRegistryOptions extends TransportOptions {
   /** The maximum number of compiled schemas to cache. Defaults to 1,000. */
   readonly cacheCapacity?: number | undefined
+  /** Replaces the system's clock and timers, for tests. */
   readonly clock?: Clock | undefined
 }
 
@@ -22,9 +24,20 @@ type Flags<Name extends string> = { readonly [name in Name]?: boolean | undefine
  * then reject with `SchemaRegistryError`; its `status` is 404 for an unknown subject, version or
  * id. A subject that is empty, `.` or `..` rejects with `SchemaError`. Only `codec` is cached,
  * because only the schema of an id is immutable.
+ *
+ * @example
+ * ```ts
+ * import { SchemaRegistryClient } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: ['http://sr-1:8081', 'http://sr-2:8081'] })
+ * const id = await registry.register('counts-value', { schema: '"long"' })
+ * const { version } = await registry.getVersion('counts-value')
+ * ```
  */
 export class SchemaRegistryClient {
+  /** The clock that times retries and cache entries, also for the serdes of this client. */
   readonly clock: Clock
+  /** The maximum number of entries in each cache of this client and its serdes. */
   readonly cacheCapacity: number
   readonly #transport: Transport
   readonly #codecs: LoadingCache<RecordCodec>
@@ -43,7 +56,8 @@ export class SchemaRegistryClient {
 
   /**
    * The codec of a schema id; a promise only on a cache miss. `messageName` is the full name of the
-   * Protobuf message to write, by default the first in the file.
+   * Protobuf message to write, by default the first in the file. Fails as `getSchema` and `compile`
+   * do.
    */
   codec(id: number, messageName?: string): RecordCodec | Promise<RecordCodec> {
     return this.#codecs.get(
@@ -140,7 +154,10 @@ export class SchemaRegistryClient {
     return { isCompatible: verdict.is_compatible, messages: verdict.messages ?? [] }
   }
 
-  /** Returns the deleted versions. A permanent delete must follow a soft delete. */
+  /**
+   * Deletes all versions of a subject, and resolves with their numbers. A permanent delete must
+   * follow a soft delete.
+   */
   async deleteSubject(subject: string, { permanent }: Flags<'permanent'> = {}): Promise<number[]> {
     return this.#transport.request('DELETE', pathOf(['subjects', subject], { permanent }))
   }

@@ -58,10 +58,20 @@ type AnyJoiner = Joiner<never, never, never, unknown>
  * throws, its record fails (see `ProcessingOptions`). They receive null keys and values, and their
  * undefined results become null. Stateless operators keep order, timestamps and headers. After an
  * operator that may change the key, the next aggregation or join by key repartitions.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const lines = new StreamsBuilder().stream<string, string>('lines')
+ * lines.flatMapValues((line) => line.split(' ')).to('words')
+ * ```
  */
 export class KStream<K, V> {
+  /** @internal */
   readonly [flow]: StreamFlow
 
+  /** @internal */
   constructor(stream: StreamFlow) {
     this[flow] = stream
   }
@@ -261,10 +271,20 @@ export class KStream<K, V> {
 /**
  * The latest value of each key. A null value deletes its key, and bypasses predicates and mappers.
  * Predicates, mappers and joiners can run again, so they must be pure. Errors are as in `KStream`.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const stock = new StreamsBuilder().table<string, number>('stock')
+ * stock.filter((_product, units) => units < 10).toStream().to('low-stock')
+ * ```
  */
 export class KTable<K, V> {
+  /** @internal */
   readonly [flow]: TableFlow
 
+  /** @internal */
   constructor(table: TableFlow) {
     this[flow] = table
   }
@@ -363,15 +383,30 @@ export class KTable<K, V> {
   }
 }
 
-/** A table that every instance holds in full, so that joins need no repartitioning. */
+/**
+ * A table that every instance holds in full, so that joins need no repartitioning.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const builder = new StreamsBuilder()
+ * const prices = builder.globalTable<string, number>('prices')
+ * builder.stream<string, number>('sales').join(prices, (units, price) => units * price).to('totals')
+ * ```
+ */
 export class GlobalKTable<K, V> {
+  /** Carries the types of the rows for the compiler. It has no value. */
   declare readonly [rowType]: Pair<K, V>
+  /** @internal */
   readonly [flow]: GlobalFlow
 
+  /** @internal */
   constructor(table: GlobalFlow) {
     this[flow] = table
   }
 
+  /** The name of the table's store, for interactive queries. */
   get queryableStoreName(): string {
     return this[flow].store
   }
@@ -382,10 +417,19 @@ export class GlobalKTable<K, V> {
  * kept in a store, by default with a changelog, and unless `caching` is false may emit only the
  * last update of a key per commit. Records with a null key are dropped. So are null values, except
  * in tumbling, hopping, session and unlimited windows, which aggregate them as in Kafka Streams.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const clicks = new StreamsBuilder().stream('clicks').groupByKey()
+ * clicks.windowedBy({ type: 'tumbling', sizeMs: 60_000 }).count({ store: 'clicks-per-minute' })
+ * ```
  */
 export class KGroupedStream<K, V, RowKey = K> {
   readonly #grouping: Grouping
 
+  /** @internal */
   constructor(grouping: Grouping) {
     this.#grouping = grouping
   }
@@ -431,10 +475,21 @@ export class KGroupedStream<K, V, RowKey = K> {
   }
 }
 
-/** A regrouped table. An update subtracts a row's old value, then adds its new one. */
+/**
+ * A regrouped table. An update subtracts a row's old value, then adds its new one.
+ *
+ * @example
+ * ```ts
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const cities = new StreamsBuilder().table<string, string>('city-by-user')
+ * cities.groupBy((user, city) => [city, user]).count({ store: 'users-per-city' })
+ * ```
+ */
 export class KGroupedTable<K, V> {
   readonly #aggregate: TableGrouping
 
+  /** @internal */
   constructor(grouping: TableGrouping) {
     this.#aggregate = grouping
   }

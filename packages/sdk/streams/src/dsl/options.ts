@@ -12,6 +12,7 @@ export type Reducer<V> = (aggregate: V, value: V) => V
 export type Pair<K, V> = readonly [key: K, value: V]
 export type JoinType = 'inner' | 'left' | 'outer'
 
+/** The option that every operator accepts. */
 export interface Named {
   /** Names the operator and its stores and internal topics. Default: numbered per operator kind. */
   readonly name?: string | undefined
@@ -23,16 +24,19 @@ export interface Serdes<K = unknown, V = unknown> {
   readonly valueSerde?: Serde<NonNullable<V>> | undefined
 }
 
+/** How a source reads its topics. */
 export interface Consumed<K, V> extends Named, Serdes<K, V> {
   readonly timestampExtractor?: SourceOptions<K, V>['timestampExtractor']
   /** Goes first among equal timestamps. Default: true for a table, false for a stream. */
   readonly hasPriority?: boolean
 }
 
+/** How a sink writes its topic. */
 export interface Produced<K, V> extends Named, Serdes<K, V> {
   readonly partitioner?: StreamPartitioner<K, V> | undefined
 }
 
+/** The options of `KStream.repartition`. */
 export interface Repartitioned<K, V> extends Produced<K, V> {
   /** Default: that of a topic it is joined with, otherwise the highest upstream count. */
   readonly partitions?: number | undefined
@@ -42,8 +46,10 @@ export interface Repartitioned<K, V> extends Produced<K, V> {
   readonly hasPriority?: boolean
 }
 
+/** The name and the serdes of the repartition topic that a grouping or join may need. */
 export type Grouped<K, V> = Named & Serdes<K, V>
 
+/** How a table is stored. */
 export interface Materialized<K = unknown, V = unknown>
   extends Named,
     Serdes<K, V>,
@@ -56,6 +62,7 @@ export interface Materialized<K = unknown, V = unknown>
   readonly indexed?: boolean
 }
 
+/** The options of `KGroupedStream.aggregate`. */
 export interface Aggregated<K, A> extends Materialized<K, A> {
   /** Combines the aggregates of two sessions. Required for session windows. */
   readonly merger?: Aggregator<K, A, A>
@@ -66,6 +73,7 @@ export interface Connected extends Named {
   readonly stores?: readonly (StoreDefinition | string)[]
 }
 
+/** The options of `KStream.mapAsync`. */
 export interface AsyncOptions extends Named {
   /** The maximum number of calls in flight per task. Default: 16. */
   readonly concurrency?: number
@@ -79,6 +87,7 @@ export type JoinWindow = { readonly graceMs?: number } & (
   | { readonly beforeMs: number; readonly afterMs: number }
 )
 
+/** The options of a join of two streams. */
 export interface StreamJoined<K, V, Other> extends Grouped<K, V>, StorageOptions {
   readonly window: JoinWindow
   /**
@@ -89,11 +98,13 @@ export interface StreamJoined<K, V, Other> extends Grouped<K, V>, StorageOptions
   readonly otherValueSerde?: Serde<NonNullable<Other>>
 }
 
+/** The options of a join with a global table by a key that is computed from the record. */
 export interface GlobalJoined<K, V, TableKey> extends Named {
   /** Returns the key to look up. */
   readonly key: KeyValueMapper<K, V, TableKey | null | undefined>
 }
 
+/** The options of a join of two tables by a foreign key (KIP-213). */
 export interface ForeignKeyJoined<K, V, ForeignKey, R> extends Materialized<K, R> {
   /** Returns the key of the other table's row. */
   readonly foreignKey: ValueMapper<K, V, ForeignKey | null | undefined>
@@ -105,6 +116,7 @@ export type Windows =
   | { readonly type: 'session'; readonly gapMs: number }
   | { readonly type: 'unlimited'; readonly startMs?: number }
 
+/** The kind and size of the windows of an aggregation, in milliseconds of event time. */
 export type WindowOptions = Windows & {
   /** How long after its end a window accepts records. Default: 0. */
   readonly graceMs?: number
@@ -114,6 +126,9 @@ export type WindowOptions = Windows & {
   readonly emit?: 'onUpdate' | 'onWindowClose'
 }
 
+/**
+ * When `KTable.suppress` emits a key's last update: as its window closes, or after a time limit.
+ */
 export type Suppressed = Named &
   Pick<StorageOptions, 'storage' | 'logging'> &
   (

@@ -8,10 +8,21 @@ import { keyValueStoreOf, tableOf } from './tables.ts'
 /**
  * The entry point of the DSL. Types are inferred from the serdes, or given as type arguments.
  * Methods throw `TopologyError` for an invalid topic name, or a name that is already in use.
+ *
+ * @example
+ * ```ts
+ * import { serdes } from '@naru/client'
+ * import { StreamsBuilder } from '@naru/streams'
+ *
+ * const builder = new StreamsBuilder({ defaultValueSerde: serdes.string })
+ * builder.stream<string, string>('lines').mapValues((line) => line.trim()).to('trimmed')
+ * const topology = builder.build()
+ * ```
  */
 export class StreamsBuilder {
   readonly #graph: GraphBuilder
 
+  /** Starts an empty topology. By default, keys are strings and values are JSON. */
   constructor(defaults: DefaultSerdes = {}) {
     this.#graph = new GraphBuilder(defaults)
   }

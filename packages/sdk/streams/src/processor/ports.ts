@@ -48,6 +48,7 @@ export interface TaskOffset {
   readonly metadata: string
 }
 
+/** The record counts of a task. */
 export interface TaskMetrics {
   processedRecords: number
   /** Records dropped because their window had closed, counted once per window. */
@@ -58,6 +59,7 @@ export interface TaskMetrics {
   failedRecords: number
 }
 
+/** How tasks handle failed records and cache updates, in an instance or a test driver. */
 export interface ProcessingOptions {
   /** Receives the records that fail. Without it or `onError`, a failure stops the task. */
   readonly deadLetterTopic?: string | undefined

@@ -13,6 +13,7 @@ import { queryRemote } from './query-server.ts'
 const retryDelayMs = 100
 const requestTimeoutMs = 5000
 
+/** The options of `KafkaStreams.store`. */
 export interface QueryOptions<K> {
   /** How long to retry a partition that is moving or restoring. Default: 30 s. */
   readonly timeoutMs?: number
@@ -36,12 +37,23 @@ export interface StoreRouting {
  *
  * Queries fail with `StoreUnavailableError` at the timeout, if a partition is lost during its scan,
  * or if this instance has not started or has stopped.
+ *
+ * @example
+ * ```ts
+ * import type { KafkaStreams } from '@naru/streams'
+ *
+ * declare const streams: KafkaStreams
+ * const counts = streams.store<string, number>('counts')
+ * console.log((await counts.get('ada')) ?? 0)
+ * for await (const { key, value } of counts.range('a', 'c')) console.log(key, value)
+ * ```
  */
 export class DistributedStore<K = unknown, V = unknown> {
   readonly #routing: StoreRouting
   readonly #definition: PlannedStore
   readonly #options: QueryOptions<K>
 
+  /** @internal */
   constructor(routing: StoreRouting, options: QueryOptions<K>) {
     this.#routing = routing
     this.#definition = routing.definition

@@ -25,6 +25,7 @@ const agent = new Agent({ ...pskOnly, keepAlive: true, maxCachedSessions: 0 })
 
 const keyOf = ({ token }: QueryEndpoint) => hash('sha256', token, 'buffer')
 
+/** The listener at which other instances query the stores of this one. */
 export interface QueryServerOptions {
   /** The address to listen on. */
   readonly host: string

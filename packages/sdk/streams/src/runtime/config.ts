@@ -34,11 +34,15 @@ interface Settings {
   readonly stateCleanupDelayMs: number
   /** Starts even if the topology no longer uses some of its internal topics. Default: false. */
   readonly allowOrphanedState: boolean
+  /** Default: nothing is logged. */
   readonly logger: Logger
+  /** Replaces the system's clock and timers, for tests. */
   readonly clock: Clock
+  /** Replaces the system's source of randomness, for tests. */
   readonly random: Random
 }
 
+/** The options of a `KafkaStreams` instance. */
 export interface StreamsOptions extends ProcessingOptions, Partial<Settings> {
   /** Names the group and prefixes the internal topics. */
   readonly applicationId: string
@@ -46,8 +50,11 @@ export interface StreamsOptions extends ProcessingOptions, Partial<Settings> {
   readonly bootstrap: string
   /** Lets other instances query the stores of this one. */
   readonly queryServer?: QueryServerOptions
+  /** Options of the connection, such as `ssl` and `sasl`. Default `clientId`: `applicationId`. */
   readonly client?: Omit<ConnectOptions, keyof Settings>
+  /** Fetch limits of the consumer that reads inputs and changelogs. */
   readonly consumer?: Omit<FetchOptions, 'isolationLevel' | 'budget'>
+  /** Options of the producer that writes outputs and changelogs. */
   readonly producer?: Pick<
     ProducerOptions,
     'allowAutoTopicCreation' | 'compression' | 'lingerMs' | 'batchSize' | 'bufferMemory'

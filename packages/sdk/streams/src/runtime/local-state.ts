@@ -13,6 +13,7 @@ import type { PlannedStore } from '../state/store-definition.ts'
 import type { Deployment } from './deployment.ts'
 import type { StateDirectory } from './state-directory.ts'
 
+/** How far a store has been restored from its changelog partition. */
 export interface RestoreProgress extends TopicPartition {
   readonly store: string
   /** Where the local state ended. */

@@ -1,15 +1,18 @@
-import { type Client, type OffsetReset, type Position } from '@naru/client'
+import type { Client, OffsetReset, Position } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { ignoring } from './failures.ts'
 import { manifestTopicOf, readManifest } from './manifest.ts'
 
+/** The options of `resetApplication`. */
 export interface ResetOptions {
   /** Where to resume in the input topics. Default: `earliest`. */
   readonly to?: Position
+  /** Returns the result without changing anything. Default: false. */
   readonly dryRun?: boolean
 }
 
+/** What `resetApplication` has changed, or would change in a dry run. */
 export interface ApplicationReset {
   readonly offsets: readonly OffsetReset[]
   readonly deletedTopics: readonly string[]
@@ -20,6 +23,15 @@ export interface ApplicationReset {
  * their local state when they next start. An interrupted reset must be repeated.
  *
  * @throws NaruError with NON_EMPTY_GROUP if an instance is running, or GROUP_ID_NOT_FOUND.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ * import { resetApplication } from '@naru/streams'
+ *
+ * await using client = await connect('localhost:9092')
+ * const { deletedTopics } = await resetApplication(client, 'click-counter', { dryRun: true })
+ * ```
  */
 export async function resetApplication(
   client: Client,

@@ -20,6 +20,7 @@ const maxBufferedRecords = 1000
 const timeSliceMs = 10
 const stepsPerCheck = 64
 
+/** The state and the progress of one task of an instance. */
 export interface TaskStatus {
   /** `<sub-topology>_<partition>`. */
   readonly id: string

@@ -8,13 +8,21 @@ import type { StoreEntry, Timestamped, TypedStore } from './typed-store.ts'
 /** A lazy scan. The store may be written while it is open. */
 export type StoreIterator<K, V> = IteratorObject<StoreEntry<K, V>>
 
+/**
+ * A store with one value per key, for processors. Bounds are inclusive, and keys sort by their
+ * serialized bytes. Writing to a global store throws.
+ */
 export interface KeyValueStore<K, V> {
-  /** Null if the key has no value. */
+  /** Returns the value of `key`, or null if it has none. */
   get(key: K): V | null
   /** Like `get`, with the timestamp of the write. */
   getTimestamped(key: K): Timestamped<V> | null
-  /** Null deletes. `timestamp` defaults to that of the input record or punctuation. */
+  /**
+   * Replaces the value of `key`; null deletes it. `timestamp` defaults to that of the input record
+   * or punctuation.
+   */
   put(key: K, value: V | null, timestamp?: number): void
+  /** Deletes the value of `key`, if it has one. */
   delete(key: K): void
   /**
    * The entries from `from` to `to`, in key order. An undefined bound is open. Like every scan by
@@ -23,15 +31,24 @@ export interface KeyValueStore<K, V> {
   range(from?: K, to?: K): StoreIterator<K, V>
   /** The entries whose serialized key starts with the serialized `prefix`. */
   prefixScan(prefix: K): StoreIterator<K, V>
+  /** All entries, in key order. Throws if the store has `keyIndex: false`. */
   all(): StoreIterator<K, V>
 }
 
+/**
+ * A store with a value per key and window start, for processors. Bounds are inclusive, and times
+ * are epoch milliseconds.
+ */
 export interface WindowStore<K, V> {
   /**
-   * Null if the window has no value or has expired. With `retainDuplicates`, use `fetch` instead.
+   * Returns the value of a window, or null if it has none or has expired. With `retainDuplicates`,
+   * use `fetch` instead.
    */
   get(key: K, windowStart: number): V | null
-  /** Null deletes, except with `retainDuplicates`. A write to an expired window counts as late. */
+  /**
+   * Writes the value of a window. Null deletes it, except with `retainDuplicates`. A write to an
+   * expired window counts as late.
+   */
   put(key: K, value: V | null, windowStart: number): void
   /** The windows of `key` that start in `[from, to]`, by start. */
   fetch(key: K, from?: number, to?: number): StoreIterator<Windowed<K>, V>
@@ -39,8 +56,14 @@ export interface WindowStore<K, V> {
   fetchAll(from?: number, to?: number): StoreIterator<Windowed<K>, V>
 }
 
+/**
+ * A store with a value per key and session, for processors. Bounds are inclusive, and times are
+ * epoch milliseconds.
+ */
 export interface SessionStore<K, V> {
-  /** Null deletes. A write to an expired session counts as late. */
+  /**
+   * Writes the value of a session; null deletes it. A write to an expired session counts as late.
+   */
   put(session: Windowed<K>, value: V | null): void
   /** The sessions of `key` that overlap `[from, to]`, by end. */
   findSessions(key: K, from?: number, to?: number): StoreIterator<Windowed<K>, V>

@@ -3,6 +3,7 @@ import { checkInteger } from '../errors.ts'
 
 export type StoreKind = 'keyValue' | 'window' | 'session'
 
+/** Where a store keeps its data, and whether it has a changelog. */
 export interface StorageOptions {
   /** Default: `persistent`. A `memory` store is rebuilt from its changelog on every start. */
   readonly storage?: 'persistent' | 'memory'
@@ -12,13 +13,17 @@ export interface StorageOptions {
   readonly immutableValues?: boolean
 }
 
+/** The options of `stores.keyValue`. */
 export interface StoreOptions<K, V> extends StorageOptions {
+  /** Encodes keys, in the store and in its changelog. Scans are ordered by these bytes. */
   readonly keySerde: Serde<K>
+  /** Encodes values, in the store and in its changelog. */
   readonly valueSerde: Serde<V>
   /** Whether processors can scan by key. False saves the upkeep of an index. Default: true. */
   readonly keyIndex?: boolean
 }
 
+/** The options of `stores.session`. */
 export interface SessionStoreOptions<K, V> extends StoreOptions<K, V> {
   /** How long entries are kept, measured from the latest window start or session end. */
   readonly retentionMs: number
@@ -26,12 +31,15 @@ export interface SessionStoreOptions<K, V> extends StoreOptions<K, V> {
   readonly timeIndex?: boolean
 }
 
+/** The options of `stores.window`. */
 export interface WindowStoreOptions<K, V> extends SessionStoreOptions<K, V> {
+  /** The length of each window. At most `retentionMs`. */
   readonly windowSizeMs: number
   /** Whether `put` appends to the values of a window instead of replacing them. */
   readonly retainDuplicates?: boolean
 }
 
+/** Describes a store, of which each task has its own instance. Created by `stores`. */
 export interface StoreDefinition<K = unknown, V = unknown, Kind extends StoreKind = StoreKind>
   extends StoreOptions<K, V>,
     Partial<Omit<WindowStoreOptions<K, V>, keyof StoreOptions<K, V>>> {
@@ -47,7 +55,27 @@ export interface PlannedStore extends StoreDefinition {
   readonly changelogConfig: Readonly<Record<string, string>> | undefined
 }
 
-/** Defines stores for the Processor API. */
+/**
+ * Defines stores for the Processor API.
+ *
+ * @example
+ * ```ts
+ * import { serdes } from '@naru/client'
+ * import { StreamsBuilder, stores } from '@naru/streams'
+ *
+ * const seen = stores.keyValue('seen', { keySerde: serdes.string, valueSerde: serdes.int32 })
+ * const firstPerKey = new StreamsBuilder().stream('events').processValues(
+ *   (context) => ({
+ *     process(record) {
+ *       const store = context.getStore(seen)
+ *       if (store.get(record.key) === null) context.forward(record)
+ *       store.put(record.key, 1)
+ *     },
+ *   }),
+ *   { stores: [seen] },
+ * )
+ * ```
+ */
 export const stores = {
   /** Defines a store with one value per key. */
   keyValue<K, V>(name: string, options: StoreOptions<K, V>): StoreDefinition<K, V, 'keyValue'> {

@@ -10,12 +10,24 @@ import { type StoreEntry, windowOfId } from './typed-store.ts'
  * while the task is processing; a scan is not a snapshot. Bounds are inclusive, and times are epoch
  * milliseconds. `fetch` and `fetchAll` are for window and session stores, and the other methods for
  * key-value stores; the wrong kind fails with a `TypeError`.
+ *
+ * @example
+ * ```ts
+ * import type { TopologyTestDriver } from '@naru/streams'
+ *
+ * declare const driver: TopologyTestDriver
+ * const entries = await Array.fromAsync(driver.store<string, number>('counts').range())
+ * ```
  */
 export class StoreView<K = unknown, V = unknown> {
   readonly #store: StateStore
   readonly #serdes: StoreOptions<K, V>
 
-  /** @param serdes Replaces the store's serdes, for example to relay bytes to another instance. */
+  /**
+   * @param serdes Replaces the store's serdes, for example to relay bytes to another instance.
+   *
+   * @internal
+   */
   constructor(store: StateStore, serdes?: Pick<StoreOptions<K, V>, 'keySerde' | 'valueSerde'>) {
     this.#store = store
     this.#serdes = serdes ?? (store.definition as StoreOptions<K, V>)

@@ -5,11 +5,13 @@ import { keyValueId, parseTimedId } from './key-layout.ts'
 import type { Entry, StateStore } from './state-store.ts'
 import type { StoreDefinition } from './store-definition.ts'
 
+/** A value of a store, with the timestamp of its write in epoch milliseconds. */
 export interface Timestamped<V> {
   readonly value: V
   readonly timestamp: number
 }
 
+/** A key of a store, with its value and the timestamp of its write. */
 export interface StoreEntry<K, V> extends Timestamped<V> {
   readonly key: K
 }

@@ -3,9 +3,13 @@ import { TopologyError } from '../errors.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
 import type { ProcessorSupplier, StreamRecord } from './processor-api.ts'
 
+/** The options of `Topology.addSource`. */
 export interface SourceOptions<K = unknown, V = unknown> {
+  /** The topics to read; at least one. */
   readonly topics: readonly string[]
+  /** Decodes non-null keys. */
   readonly keySerde: Deserializer<K>
+  /** Decodes non-null values. */
   readonly valueSerde: Deserializer<V>
   /** Returns the event time in epoch milliseconds. Default: the record's timestamp. */
   readonly timestampExtractor?:
@@ -15,13 +19,20 @@ export interface SourceOptions<K = unknown, V = unknown> {
   readonly hasPriority?: boolean
 }
 
+/** Returns the partition of a record, from 0 to `partitionCount - 1`. */
 export type StreamPartitioner<K, V> = (key: K, value: V, partitionCount: number) => number
 
+/** The options of `Topology.addSink`. */
 export interface SinkOptions<K = unknown, V = unknown> {
+  /** The names of the nodes whose output is written. */
   readonly parents: readonly string[]
+  /** The topic to write, or a function that chooses it for each record. */
   readonly topic: string | ((record: StreamRecord<K, V>) => string)
+  /** Encodes non-null keys. */
   readonly keySerde: Serializer<K>
+  /** Encodes non-null values. */
   readonly valueSerde: Serializer<V>
+  /** Chooses the partition of each record. Default: the hash of its key. */
   readonly partitioner?: StreamPartitioner<K, V> | undefined
 }
 

@@ -3,6 +3,7 @@ import type { RecordPosition } from '../errors.ts'
 import type { StoresByKind } from '../state/processor-stores.ts'
 import type { StoreDefinition, StoreKind } from '../state/store-definition.ts'
 
+/** A record inside a topology. Its key and value may be null if the topic's are. */
 export interface StreamRecord<K = unknown, V = unknown> {
   readonly key: K
   readonly value: V
@@ -11,12 +12,14 @@ export interface StreamRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 }
 
+/** How often a punctuator runs, and by which clock. */
 export interface Schedule {
   readonly intervalMs: number
   /** Stream time advances only with input. Missed intervals are skipped. */
   readonly type: 'streamTime' | 'wallClock'
 }
 
+/** Gives a processor access to its children, its stores and the time of its task. */
 export interface ProcessorContext<K = unknown, V = unknown> {
   readonly applicationId: string
   /** `<sub-topology>_<partition>`. */
@@ -53,6 +56,7 @@ export interface ProcessorContext<K = unknown, V = unknown> {
   commit(): void
 }
 
+/** Handles the records of one task, one at a time. Created by a `ProcessorSupplier`. */
 export interface Processor<K = unknown, V = unknown> {
   /** Runs once before the first record. Unlike the supplier, it may read and write stores. */
   init?(): void
@@ -61,6 +65,7 @@ export interface Processor<K = unknown, V = unknown> {
    * discarded, and the record fails (see `ProcessingOptions`).
    */
   process(record: StreamRecord<K, V>): void
+  /** Runs once when the task closes, to release the processor's resources. */
   close?(): void
 }
 

@@ -12,13 +12,33 @@ import {
 import { planOf, type TopologyPlan } from './plan.ts'
 import type { ProcessorSupplier } from './processor-api.ts'
 
+/** The options of `Topology.addProcessor`. */
 export interface ProcessorOptions {
+  /** The names of the nodes whose output the processor receives; at least one. */
   readonly parents: readonly string[]
   /** Definitions, or the names of stores that the topology already has. */
   readonly stores?: readonly (StoreDefinition | string)[]
 }
 
-/** A graph of sources, processors and sinks. Methods throw `TopologyError` on invalid input. */
+/**
+ * A graph of sources, processors and sinks. The methods that change it return the topology itself,
+ * and throw `TopologyError` on invalid input.
+ *
+ * @example
+ * ```ts
+ * import { serdes } from '@naru/client'
+ * import { type ProcessorSupplier, Topology } from '@naru/streams'
+ *
+ * const text = { keySerde: serdes.string, valueSerde: serdes.string }
+ * const trim: ProcessorSupplier<string, string> = (context) => ({
+ *   process: (record) => context.forward({ ...record, value: record.value.trim() }),
+ * })
+ * const topology = new Topology()
+ *   .addSource('lines', { topics: ['lines'], ...text })
+ *   .addProcessor('trim', trim, { parents: ['lines'] })
+ *   .addSink('trimmed', { topic: 'trimmed', parents: ['trim'], ...text })
+ * ```
+ */
 export class Topology {
   readonly #graph: Graph = {
     nodes: new Map(),
@@ -92,7 +112,11 @@ export class Topology {
     return format === 'text' ? describeAsText(this.#graph) : describeAsMermaid(this.#graph)
   }
 
-  /** Splits the graph into sub-topologies and names its internal topics. */
+  /**
+   * Splits the graph into sub-topologies and names its internal topics.
+   *
+   * @internal
+   */
   plan(applicationId: string): TopologyPlan {
     return planOf(this.#graph, applicationId)
   }
