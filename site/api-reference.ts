@@ -107,7 +107,7 @@ export async function generateApiReference(): Promise<DefaultTheme.SidebarItem[]
   app.validate(project)
   for (const gap of documentationGaps(project)) app.logger.warn(gap)
   await app.generateOutputs(project)
-  if ((app.logger.hasErrors() || app.logger.hasWarnings()) && !process.env['LAX']) {
+  if (app.logger.hasErrors() || app.logger.hasWarnings()) {
     throw new Error('The API documentation is incomplete; see the messages above')
   }
   const navigation: NavigationItem[] = JSON.parse(readFileSync(navigationFile, 'utf8'))

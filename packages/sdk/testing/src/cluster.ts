@@ -10,6 +10,7 @@ import {
 /** Broker configs by name, as in `server.properties`. */
 export type BrokerConfig = Readonly<Record<string, string | number | boolean>>
 
+/** The options of `startCluster`. */
 export interface ClusterOptions {
   /** Node ids start at 1, and the first three brokers are the quorum voters. Default: 1. */
   readonly brokers?: number
@@ -19,13 +20,18 @@ export interface ClusterOptions {
   readonly startupTimeoutMs?: number
 }
 
+/** A broker of a test cluster. Its addresses are `host:port`, and stay the same across restarts. */
 export type Broker = TemporaryBroker
+/** A running service of a test cluster, with its `url` and `logFile`. */
 export type Service = TemporaryService
 
 /** Service configs by name, as in the service's properties file. */
 export type ServiceConfig = BrokerConfig
 
-/** Methods that take a node id fail with a `RangeError` if there is no such broker. */
+/**
+ * A running test cluster, which `await using` closes. Methods that take a node id fail with a
+ * `RangeError` if there is no such broker.
+ */
 export interface Cluster extends AsyncDisposable {
   /** The value for `bootstrap.servers`: the Kafka addresses of all brokers, comma-separated. */
   readonly bootstrap: string
@@ -42,11 +48,15 @@ export interface Cluster extends AsyncDisposable {
   /**
    * Starts the broker with its previous data and ports, after stopping it if it is running.
    * Resolves when it serves requests, which requires a quorum; it may not be back in the ISR yet.
+   * Rejects with the end of the broker's log if it exits or times out, and if the cluster is
+   * closed.
    */
   restart(nodeId: number): Promise<void>
   /**
    * Starts a service of `naru dev --with`, such as `registry`, `rest`, `connect` or `sql`, on a
-   * free port. It is configured with the URLs of the services that are already running.
+   * free port. It is configured with the URLs of the services that are already running. Resolves
+   * when it serves requests. Rejects with a `RangeError` for an unknown name, and with the end of
+   * its log if it exits.
    */
   startService(name: string, config?: ServiceConfig): Promise<Service>
   /** Kills all brokers and services, and deletes the directory. Idempotent. */
@@ -74,6 +84,15 @@ const maxTimerMs = 2 ** 31 - 1
  * close the cluster. If a broker exits or times out, rejects with the end of its log and leaves
  * nothing behind. Rejects with a `RangeError` for an option that is out of range, or a config that
  * the cluster assigns itself, such as `listeners`.
+ *
+ * @example
+ * ```ts
+ * import { startCluster } from '@naru/testing'
+ *
+ * await using cluster = await startCluster({ brokers: 3, config: { 'min.insync.replicas': 2 } })
+ * await cluster.kill(1)
+ * await cluster.restart(1)
+ * ```
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const { brokers: count = 1, config = {}, startupTimeoutMs = 60_000 } = options

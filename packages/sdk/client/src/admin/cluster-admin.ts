@@ -170,7 +170,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Unregisters a decommissioned broker. Rejects with BROKER_ID_NOT_REGISTERED if it is unknown.
+   * Unregisters a decommissioned broker. Rejects with BROKER_ID_NOT_REGISTERED if it is unknown,
+   * and on Naru with INVALID_REQUEST if it is still active.
    */
   async unregisterBroker(nodeId: number): Promise<void> {
     const { errorCode, errorMessage } = await this.#cluster.sendToAnyBroker(apis.unregisterBroker, {

@@ -25,7 +25,10 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly groupId: string
   /** `group.protocol`. `consumer` (KIP-848) requires Kafka 4.0 or later. Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer'
-  /** `partition.assignment.strategy`, in order of preference. Classic protocol only. */
+  /**
+   * `partition.assignment.strategy`, in order of preference. Classic protocol only. Default:
+   * `range`, then `cooperative-sticky`.
+   */
   readonly strategies?: readonly (AssignorName | PartitionAssignor)[]
   /** `group.remote.assignor`: `uniform` or `range`. Consumer protocol only. */
   readonly serverAssignor?: string
