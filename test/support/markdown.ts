@@ -7,7 +7,12 @@ const proseOf = (page: string) => read(page).replace(/^```[\s\S]*?^```/gm, '')
 
 /** All documentation pages, relative to the repository root. */
 export function markdownPages(): string[] {
-  const patterns = ['*.md', 'docs/**/*.md', '{examples,examples/*,packages/*/*,site}/*.md']
+  const patterns = [
+    '*.md',
+    'docs/**/*.md',
+    '{examples,examples/*,packages/*/*}/*.md',
+    'site/README.md',
+  ]
   return globSync(patterns, { cwd: root })
 }
 

@@ -76,8 +76,8 @@ function filesIn(directory: string): SourceFile[] {
   })
 }
 
-/** The import specifiers in a source text. */
+/** The import specifiers in a source text, except those in the examples of comments. */
 export function importsOf(text: string): string[] {
-  const matches = text.matchAll(/^(?:import|export)\b[^'"]*?from '([^']+)'|import\('([^']+)'\)/gm)
+  const matches = text.matchAll(/^(?:import|export)\b[^'"/]*?from '([^']+)'|import\('([^']+)'\)/gm)
   return [...matches].map((match) => (match[1] ?? match[2]) as string)
 }

@@ -13,7 +13,7 @@ import type { RegistryConfig, RegistryMode, Schema, SubjectVersion } from './typ
 export interface SchemaRegistryOptions extends TransportOptions {
   /** The maximum number of compiled schemas to cache. Defaults to 1,000. */
   readonly cacheCapacity?: number | undefined
-  /** Replaces the system's clock and timers, for tests. */
+  /** Replaces the clock that expires cache entries, for tests. */
   readonly clock?: Clock | undefined
 }
 
@@ -35,7 +35,7 @@ type Flags<Name extends string> = { readonly [name in Name]?: boolean | undefine
  * ```
  */
 export class SchemaRegistryClient {
-  /** The clock that times retries and cache entries, also for the serdes of this client. */
+  /** The clock that expires cache entries, also for the serdes of this client. */
   readonly clock: Clock
   /** The maximum number of entries in each cache of this client and its serdes. */
   readonly cacheCapacity: number
