@@ -37,11 +37,11 @@ export function webConsole(supervisor?: Supervisor) {
         async onListening(url) {
           guard = browserGuard([URL.parse(url)?.hostname ?? '', ...hostNames])
         },
-        beforeAuthentication({ method, headers, routeOptions }) {
+        async beforeAuthentication({ method, headers, routeOptions }) {
           guard(routeOptions.url, headers)
           // A cookie must not renew itself beyond `session.timeout.ms`.
           if (method === 'POST' && routeOptions.url === '/api/session') return
-          const authorization = headers.authorization ?? cookie.open(headers.cookie)
+          const authorization = headers.authorization ?? (await cookie.open(headers.cookie))
           if (authorization !== undefined) headers.authorization = authorization
         },
       }

@@ -24,7 +24,7 @@ export interface HttpServerOptions {
   readonly logger: Logger
   readonly isReady: () => boolean
   readonly access: AccessOptions
-  readonly beforeAuthentication?: (request: HttpRequest) => void
+  readonly beforeAuthentication?: (request: HttpRequest) => void | Promise<void>
   /** The PEM key and certificate chain. Undefined for plain HTTP. */
   readonly tls?: { readonly key?: string; readonly cert?: string } | undefined
 }
@@ -72,8 +72,9 @@ export async function createHttpServer(
     route.schema = { ...route.schema, response }
   })
   app.addHook('onRequest', (request, _, done) => {
-    options.beforeAuthentication?.(request)
-    done()
+    const pending = options.beforeAuthentication?.(request)
+    if (pending instanceof Promise) pending.then(() => done(), done)
+    else done()
   })
   enforceAccess(app, options.access)
   limitRequests(app, config, clock)

@@ -61,7 +61,7 @@ export interface ServiceHooks {
   /** Completes startup. `url` is the advertised address. */
   onListening?(url: string): Promise<void>
   /** Runs first for every request. May reject it, or set its Authorization header. */
-  beforeAuthentication?(request: HttpRequest): void
+  beforeAuthentication?(request: HttpRequest): void | Promise<void>
   /** Reported at `/healthz/ready`. */
   isReady?(): boolean
 }

@@ -1,16 +1,17 @@
-import { createCipheriv, createDecipheriv, hash, randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import type { Clock } from '@naru/base'
+import { compactDecrypt } from 'jose/jwe/compact/decrypt'
+import { CompactEncrypt } from 'jose/jwe/compact/encrypt'
 
 interface CookieConfig {
   readonly 'session.secret': string
   readonly 'session.timeout.ms': number
 }
 
-const cipher = 'aes-256-gcm'
-const nonceBytes = 12
-const authTagLength = 16
+const alg = 'dir'
+const enc = 'A256GCM'
 
-/** Holds the user's Authorization header in encrypted form, so that the console has no state. */
+/** Holds the user's Authorization header as a JWE (RFC 7516), so that the console has no state. */
 export class SessionCookie {
   readonly #name: string
   readonly #key: Buffer
@@ -26,13 +27,12 @@ export class SessionCookie {
   }
 
   /** Returns a Set-Cookie header. */
-  seal(authorization: string, isHttps: boolean): string {
-    const nonce = randomBytes(nonceBytes)
-    const encryption = createCipheriv(cipher, this.#key, nonce, { authTagLength })
+  async seal(authorization: string, isHttps: boolean): Promise<string> {
     const content = JSON.stringify([this.#clock.now() + this.#timeoutMs, authorization])
-    const encrypted = [encryption.update(content), encryption.final()]
-    const value = Buffer.concat([nonce, encryption.getAuthTag(), ...encrypted])
-    return this.#header(value.toString('base64url')) + (isHttps ? '; Secure' : '')
+    const value = await new CompactEncrypt(Buffer.from(content))
+      .setProtectedHeader({ alg, enc })
+      .encrypt(this.#key)
+    return this.#header(value) + (isHttps ? '; Secure' : '')
   }
 
   /** Returns a Set-Cookie header. */
@@ -41,19 +41,15 @@ export class SessionCookie {
   }
 
   /** Returns the Authorization header, unless the cookie is absent, forged or expired. */
-  open(cookies = ''): string | undefined {
-    const text = new RegExp(`(?:^|; *)${this.#name}=([\\w-]+)`).exec(cookies)?.[1]
+  async open(cookies = ''): Promise<string | undefined> {
+    const text = new RegExp(`(?:^|; *)${this.#name}=([\\w.-]+)`).exec(cookies)?.[1]
     if (text === undefined) return undefined
-    const value = Buffer.from(text, 'base64url')
     try {
-      const nonce = value.subarray(0, nonceBytes)
-      const decryption = createDecipheriv(cipher, this.#key, nonce, { authTagLength })
-      decryption.setAuthTag(value.subarray(nonceBytes, nonceBytes + authTagLength))
-      const parts = [
-        decryption.update(value.subarray(nonceBytes + authTagLength)),
-        decryption.final(),
-      ]
-      const [expiresAtMs, authorization] = JSON.parse(Buffer.concat(parts).toString())
+      const { plaintext } = await compactDecrypt(text, this.#key, {
+        keyManagementAlgorithms: [alg],
+        contentEncryptionAlgorithms: [enc],
+      })
+      const [expiresAtMs, authorization] = JSON.parse(Buffer.from(plaintext).toString())
       return this.#clock.now() < expiresAtMs ? authorization : undefined
     } catch {
       return undefined

@@ -15,11 +15,11 @@ export function addSessionRoutes({ app, config }: ConsoleContext, cookie: Sessio
   )
 
   // Exchanges the request's Authorization header, which the cluster has accepted, for a cookie.
-  app.post('/api/session', options, ({ caller, headers, protocol }, reply) => {
+  app.post('/api/session', options, async ({ caller, headers, protocol }, reply) => {
     const { authorization } = caller.headers
     if (authorization !== undefined) {
       const isHttps = protocol === 'https' || headers.origin?.startsWith('https:') === true
-      void reply.header('set-cookie', cookie.seal(authorization, isHttps))
+      void reply.header('set-cookie', await cookie.seal(authorization, isHttps))
     }
     return {}
   })
