@@ -1,26 +1,23 @@
 import type { Clock } from '@naru/base'
+import { LRUCache } from 'lru-cache'
 
 const maxEntries = 10_000
 const maxAgeMs = 300_000
 
-/** Keeps the most recently added values for five minutes. */
-export class ExpiringCache<V> {
-  readonly #clock: Pick<Clock, 'monotonic'>
-  readonly #entries = new Map<string, { readonly value: V; readonly expiresAtMs: number }>()
+export type ExpiringCache<V extends NonNullable<unknown>> = Pick<LRUCache<string, V>, 'get' | 'set'>
 
-  constructor(clock: Pick<Clock, 'monotonic'>) {
-    this.#clock = clock
-  }
-
-  get(key: string): V | undefined {
-    const entry = this.#entries.get(key)
-    return entry && entry.expiresAtMs > this.#clock.monotonic() ? entry.value : undefined
-  }
-
-  set(key: string, value: V): void {
-    this.#entries.delete(key)
-    this.#entries.set(key, { value, expiresAtMs: this.#clock.monotonic() + maxAgeMs })
-    if (this.#entries.size > maxEntries)
-      this.#entries.delete(this.#entries.keys().next().value ?? '')
-  }
+/** Returns an LRU cache whose values expire five minutes after they were set. */
+export function expiringCache<V extends NonNullable<unknown>>(
+  clock: Pick<Clock, 'monotonic'>,
+): ExpiringCache<V> {
+  return new LRUCache<string, V>({
+    // Unlike `max`, `maxSize` allocates no memory in advance.
+    maxSize: maxEntries,
+    sizeCalculation: () => 1,
+    ttl: maxAgeMs,
+    // A value set at time 0 would never expire.
+    perf: { now: () => clock.monotonic() + 1 },
+    // Any other resolution starts a real timer.
+    ttlResolution: 0,
+  })
 }

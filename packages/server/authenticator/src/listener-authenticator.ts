@@ -11,7 +11,7 @@ import {
   type Principal,
 } from '@naru/pipeline'
 import { authenticationFailed, type SaslMechanism } from '@naru/sasl'
-import { ExpiringCache } from './expiring-cache.ts'
+import { type ExpiringCache, expiringCache } from './expiring-cache.ts'
 import type { NameMapper } from './mapping-rules.ts'
 import { startExchange, type User, type Verifiers, verifyHeader } from './mechanisms.ts'
 
@@ -55,7 +55,7 @@ export class ListenerAuthenticator implements Authenticator {
     this.#options = options
     this.mechanisms = options.mechanisms
     this.limits = options.limits
-    this.#audited = new ExpiringCache(options.clock)
+    this.#audited = expiringCache(options.clock)
   }
 
   identifyConnection({ clientAddress, certificateSubject }: Credentials): Result<Identity> {

@@ -10,7 +10,7 @@ import {
   scramCredential,
   scramMechanismNames,
 } from '@naru/sasl'
-import { ExpiringCache } from './expiring-cache.ts'
+import { type ExpiringCache, expiringCache } from './expiring-cache.ts'
 import type { FairQueue } from './fair-queue.ts'
 
 export interface ScramUsersOptions {
@@ -57,7 +57,7 @@ export class PasswordVerifier {
 
   constructor(options: PasswordVerifierOptions) {
     this.#options = options
-    this.#verified = new ExpiringCache(options.clock)
+    this.#verified = expiringCache(options.clock)
   }
 
   async verify(

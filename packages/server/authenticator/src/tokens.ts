@@ -3,7 +3,7 @@ import type { Clock, Cryptography, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { authenticationFailed } from '@naru/sasl'
 import type { FetchImplementation, JWTVerifyGetKey } from 'jose'
-import { ExpiringCache } from './expiring-cache.ts'
+import { expiringCache } from './expiring-cache.ts'
 import type { FairQueue } from './fair-queue.ts'
 
 /** The `sasl.oauthbearer.*` settings (KIP-768). */
@@ -41,7 +41,7 @@ export async function createTokenVerifier(options: TokenVerifierOptions): Promis
   const { clock, cryptography, queue, issuer, audience, subjectClaim, clockSkewSeconds } = options
   const { jwtVerify } = await import('jose')
   const keys = await keySet(options)
-  const verified = new ExpiringCache<VerifiedToken>(clock)
+  const verified = expiringCache<VerifiedToken>(clock)
   const checks = { issuer, audience, clockTolerance: clockSkewSeconds, requiredClaims: ['exp'] }
 
   async function verify(token: string): Promise<Result<VerifiedToken>> {
