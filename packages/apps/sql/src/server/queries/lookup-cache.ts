@@ -1,4 +1,8 @@
-/** Plans of pull queries that end in `key = literal`, so that another key needs no parsing. */
+/**
+ * Plans of pull queries that end in `key = literal`, by the text before the literal. A lookup of
+ * another key then needs neither parsing nor planning, which take about 25 µs each. A cache by the
+ * whole text would miss for every new key.
+ */
 import type { Catalog } from '../../catalog/catalog.ts'
 import { keyColumns, systemColumns } from '../../catalog/source.ts'
 import type { RowQuery } from '../../engine/row-query.ts'
