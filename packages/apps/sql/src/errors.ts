@@ -1,3 +1,5 @@
+import { distance as levenshtein } from 'fastest-levenshtein'
+
 /** Why a statement was rejected. Codes are stable; the wording of messages is not. */
 export type ErrorCode =
   | 'SYNTAX'
@@ -120,19 +122,12 @@ export function didYouMean(name: string, candidates: Iterable<string>): string |
   return best === undefined ? undefined : `Did you mean ${best}?`
 }
 
-/** Optimal string alignment distance: a transposition counts as one edit. */
+/** The Levenshtein distance, except that one swap of adjacent letters counts as a single edit. */
 function editDistance(a: string, b: string): number {
-  const rows: number[][] = []
-  const at = (i: number, j: number) => rows[i]?.[j] ?? Number.POSITIVE_INFINITY
-  for (let i = 0; i <= a.length; i++) {
-    const row = [i]
-    rows.push(row)
-    for (let j = 1; j <= b.length; j++) {
-      const substitution = at(i - 1, j - 1) + (a[i - 1] === b[j - 1] ? 0 : 1)
-      const isSwap = a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
-      const swap = isSwap ? at(i - 2, j - 2) + 1 : substitution
-      row.push(Math.min(at(i - 1, j) + 1, at(i, j - 1) + 1, substitution, swap))
-    }
+  let distance = levenshtein(a, b)
+  for (let i = 1; i < a.length; i++) {
+    const swapped = a.slice(0, i - 1) + a.charAt(i) + a.charAt(i - 1) + a.slice(i + 1)
+    distance = Math.min(distance, 1 + levenshtein(swapped, b))
   }
-  return at(a.length, b.length)
+  return distance
 }

@@ -1,3 +1,4 @@
+import { distance as editDistance } from 'fastest-levenshtein'
 import { maxStringBytes } from './protocol-constants.ts'
 import { parseDuration, parseSize } from './units.ts'
 
@@ -149,18 +150,4 @@ export function nearestName(
     }
   }
   return nearest
-}
-
-/** Levenshtein distance, one row at a time. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, index) => index)
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i]
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = (row[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1)
-      next.push(Math.min(replaced, (row[j] as number) + 1, (next[j - 1] as number) + 1))
-    }
-    row = next
-  }
-  return row[b.length] as number
 }
