@@ -3,7 +3,7 @@
 import * as grpc from '@grpc/grpc-js'
 import { type Client, connect } from '@naru/client'
 import { httpRoutes } from '@naru/http-api'
-import { kafkaErrors, standardAuthorizer, zeroTopicId } from '@naru/model'
+import { kafkaErrors, mirrorStateConfig, standardAuthorizer, zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type protobuf from 'protobufjs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -25,7 +25,7 @@ let root: Client
 let channel: grpc.Client
 
 beforeAll(async () => {
-  const users = ['guest', 'owner', 'viewer', 'reader', 'limited']
+  const users = ['guest', 'owner', 'viewer', 'reader', 'limited', 'operator']
   broker = resources.use(
     await startAclBroker(users, { 'group.consumer.assignment.interval.ms': '0' }),
   )
@@ -269,6 +269,80 @@ it('audits denials and changes, without config values', async () => {
     }),
   )
   expect(lines.join()).not.toMatch(/987654321|-secret/)
+})
+
+describe('a gRPC change by a user who has no permission on the cluster', () => {
+  const denied = 'PERMISSION_DENIED'
+  const scope = 'CONFIG_SCOPE_TOPIC'
+  const replaceAll = { configs: { 'retention.ms': '5' }, updateMask: { paths: ['configs'] } }
+  beforeAll(async () => {
+    await root.admin.acls.create([
+      allow('operator', 'ALL', 'TOPIC', '*'),
+      { ...allow('operator', 'DESCRIBE_CONFIGS', 'TOPIC', 'opaque'), permission: 'DENY' },
+    ])
+    await root.admin.createTopic('copy', { configs: { [mirrorStateConfig]: 'mirroring' } })
+  })
+
+  it('cannot promote a mirror topic', async () => {
+    const promotions = [
+      ['UpdateConfigs', { scope, configs: { [mirrorStateConfig]: 'promoting' } }],
+      ['UpdateConfigs', { scope, updateMask: { paths: [mirrorStateConfig] } }],
+      ['UpdateTopic', { configs: { [mirrorStateConfig]: 'promoting' } }],
+      ['UpdateTopic', { updateMask: { paths: [`configs.${mirrorStateConfig}`] } }],
+      ['UpdateTopic', replaceAll],
+    ] as const
+    for (const [method, request] of promotions)
+      expect(await statusOf('operator', method, { name: 'copy', ...request }), method).toBe(denied)
+    const { configs } = replaceAll
+    expect(await statusOf('operator', 'UpdateTopic', { name: 'copy', configs })).toBe('OK')
+  })
+
+  it('needs DESCRIBE_CONFIGS to learn the size of a new topic, or to replace all configs', async () => {
+    const create = async (name: string) =>
+      JSON.parse(await call('operator', 'CreateTopic', { name, partitions: 2 }).first)
+    expect(await create('clear')).toEqual({ partitions: 2, replicationFactor: 1 })
+    expect(await create('opaque')).toEqual({ partitions: -1, replicationFactor: -1 })
+    expect(await statusOf('operator', 'UpdateTopic', { name: 'clear', ...replaceAll })).toBe('OK')
+    expect(await statusOf('operator', 'UpdateTopic', { name: 'opaque', ...replaceAll })).toBe(
+      denied,
+    )
+  })
+
+  it('cannot store a value that is too long for the Kafka protocol', async () => {
+    const configs = { 'retention.ms': '5'.padStart(32_768) }
+    const requests = [
+      ['CreateTopic', { name: 'long', configs }],
+      ['UpdateTopic', { name: 'open', configs }],
+      ['UpdateConfigs', { name: 'open', scope, configs }],
+      ['DeleteTopic', { name: 'x'.repeat(32_768) }],
+    ] as const
+    for (const [method, request] of requests)
+      expect(await statusOf('operator', method, request), method).toBe('INVALID_ARGUMENT')
+  })
+
+  it('is audited with its config names and its error, unless it is a dry run', async () => {
+    const name = 'ledger'
+    await statusOf('operator', 'CreateTopic', { name, validateOnly: true })
+    await statusOf('operator', 'CreateTopic', { name })
+    await statusOf('operator', 'CreateTopic', { name })
+    await statusOf('operator', 'UpdateTopic', { name, partitions: 9, configs: { 'flush.ms': '7' } })
+    await statusOf('operator', 'DeleteTopic', { name })
+    const changes = () =>
+      broker.process.log
+        .split('\n')
+        .slice(0, -1)
+        .filter((line) => line.includes('admin-change') && line.includes(name))
+        .map((line) => JSON.parse(line))
+        .filter(({ api, principal }) => !api.startsWith('/') && principal === 'User:operator')
+        .map(({ api, change, outcome }) => [api, change, outcome])
+    await expect.poll(changes).toEqual([
+      ['CreateTopics', name, 'completed'],
+      ['CreateTopics', name, 'TOPIC_ALREADY_EXISTS'],
+      ['IncrementalAlterConfigs', `${name}: flush.ms`, 'completed'],
+      ['CreatePartitions', name, 'completed'],
+      ['DeleteTopics', name, 'completed'],
+    ])
+  })
 })
 
 describe('quotas', () => {
