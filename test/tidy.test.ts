@@ -41,7 +41,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
     'sql',
     'sql-batch',
   ],
-  broker: ['client'],
+  // Forwards calls to the partition leaders and coordinators on other brokers.
   'grpc-api': ['client'],
   // It spawns the executable of `cli`, but imports none of its code.
   testing: ['launcher'],

@@ -358,6 +358,16 @@ describe('ConfigService', () => {
     expect(await describeOne(all, key)).toBeUndefined()
   })
 
+  it("reports a broker's configs alike from that broker and from another", async () => {
+    const broker = { scope: 'CONFIG_SCOPE_BROKER', name: '3' }
+    const local = clientOf('ConfigService', 2)
+    const key = 'leader.replication.throttled.rate'
+    await local.call('UpdateConfigs', { ...broker, configs: { [key]: '2000000' } })
+    expect(await describeOne(broker, key)).toMatchObject({ value: '2000000' })
+    const forwarded = await configs.call('DescribeConfigs', broker)
+    expect(await local.call('DescribeConfigs', broker)).toEqual(forwarded)
+  })
+
   it('rejects invalid requests', async () => {
     const topic = { scope: 'CONFIG_SCOPE_TOPIC', name: 'orders' }
     const broker = { scope: 'CONFIG_SCOPE_BROKER' }
@@ -477,6 +487,9 @@ describe('BrokerService', () => {
     expect(broker).toEqual((listed as object[])[2])
     const path = cluster.broker(3).dataDirectory
     expect(logDirectories).toMatchObject([{ path, failure: '', totalBytes: expect.any(String) }])
+    const local = await clientOf('BrokerService', 2).call('GetBroker', { nodeId: 3 })
+    const { sizeBytes, totalBytes } = Object(logDirectories)[0]
+    expect(local['logDirectories']).toMatchObject([{ path, failure: '', sizeBytes, totalBytes }])
   })
 
   it('checks whether a broker is safe to stop and unregisters a dead broker', async () => {

@@ -23,7 +23,15 @@ const denials: Partial<Record<AclResourceType, KafkaError>> = {
   TRANSACTIONAL_ID: kafkaErrors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 }
 
-const changes: ReadonlySet<AclOperation> = new Set(['CREATE', 'DELETE', 'ALTER', 'ALTER_CONFIGS'])
+/** The audit log would suppress further ones. */
+const maxAuditedChanges = 1_000
+
+const changeOperations: ReadonlySet<AclOperation> = new Set([
+  'CREATE',
+  'DELETE',
+  'ALTER',
+  'ALTER_CONFIGS',
+])
 
 /** Enforces an authorizer's decisions, and audits denials. A broker without ACLs has none. */
 export class AccessControl {
@@ -47,14 +55,28 @@ export class AccessControl {
       this.#openStreams.add(request)
       exchange.onComplete(() => this.#openStreams.delete(request))
     }
-    // Kafka routes audit their changes in more detail.
-    const change = protocol !== 'kafka' && actions.find(({ operation }) => changes.has(operation))
+    // A Kafka request is audited by its route, with `auditChanges`.
+    const change =
+      protocol !== 'kafka' && actions.find(({ operation }) => changeOperations.has(operation))
     if (change) {
       exchange.onComplete(({ status: outcome }) =>
         this.#audit.record('admin-change', context, { api, change: change.resourceName, outcome }),
       )
     }
     return undefined
+  }
+
+  /**
+   * Audits each change of an operation, which is named by its Kafka API. `changes` must not contain
+   * config values, which may be secrets.
+   */
+  auditChanges(
+    context: RequestContext,
+    { api, changes, errors }: { api: string; changes: readonly string[]; errors: KafkaError[] },
+  ): void {
+    const outcome = [...new Set(errors.map(({ name }) => name))].join(', ') || 'completed'
+    for (const change of changes.slice(0, maxAuditedChanges))
+      this.#audit.record('admin-change', context, { api, outcome, change })
   }
 
   /** Ends the open streams that are no longer allowed. Called when ACLs change. */

@@ -1,4 +1,9 @@
-import { type AclOperation, type AclResourceType, clusterResourceName } from '@naru/model'
+import {
+  type AclOperation,
+  type AclResourceType,
+  clusterResourceName,
+  mirrorStateConfig,
+} from '@naru/model'
 
 /** An operation on a resource, in the terms of Kafka's authorizer (KIP-504). */
 export interface Action {
@@ -41,6 +46,14 @@ export function onTopicCreation(name: string): Action {
 
 export function onTopicDeletion(name: string): Action {
   return either(onTopic('DELETE', name), onCluster('DELETE'))
+}
+
+/**
+ * What a change of these topic configs needs besides ALTER_CONFIGS on the topic. Only an
+ * administrator may promote or demote a mirror topic.
+ */
+export function onTopicConfigKeys(configs: readonly { readonly name: string }[]): Action[] {
+  return configs.some(({ name }) => name === mirrorStateConfig) ? [onCluster('ALTER')] : []
 }
 
 /** Whoever may write to a topic may obtain a producer id (KIP-679). */

@@ -8,6 +8,7 @@ export {
   onEach,
   onGroup,
   onTopic,
+  onTopicConfigKeys,
   onTopicCreation,
   onTopicDeletion,
   onTransactionalId,

@@ -1,6 +1,6 @@
 /** The composition root: wires up the broker's components and shuts them down in reverse order. */
 
-import { BrokerHealth, PartitionHistory } from '@naru/admin'
+import { BrokerConfigs, BrokerHealth, PartitionHistory } from '@naru/admin'
 import type { Address } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { BrokerMetrics } from '@naru/metrics'
@@ -81,7 +81,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
     clock: options.clock,
     peers: { callPeer: async (peer, request) => components.metadata?.callPeer(peer, request) },
   })
-  const shared = { memory, pipeline, audit, policy, health, metrics, operations }
+  const shared = { memory, pipeline, policy, health, metrics, operations }
   return startBroker({ ...options, ...resources, ...shared }, components)
 }
 
@@ -187,9 +187,19 @@ async function startClientListeners(
   }: { gate: RequestGate; http: BoundAddresses['http']; disposables: AsyncDisposableStack },
 ): Promise<BoundAddresses> {
   let bound: BoundAddresses | undefined
-  const dispatcher = createDispatcher(options, gate, services, () => options.config.describe(bound))
+  const brokerConfigs = new BrokerConfigs({
+    nodeId: options.config.nodeId,
+    metadata: services.metadata,
+    cordons: services.logDirs.cordons,
+    describeStatic: () => options.config.describe(bound),
+  })
+  const dispatcher = createDispatcher(options, gate, { ...services, brokerConfigs })
   const listeners = await startKafkaListeners(options, dispatcher, disposables)
-  const grpc = await startGrpcListener(options, { ...services, listeners, dispatcher }, disposables)
+  const grpc = await startGrpcListener(
+    options,
+    { ...services, brokerConfigs, gate, listeners, dispatcher },
+    disposables,
+  )
   bound = { listeners, grpc, http }
   return bound
 }

@@ -11,7 +11,7 @@ import type {
 import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
-import type { AuditLog, PipelineOptions, RequestPipeline } from '@naru/pipeline'
+import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -48,7 +48,6 @@ export interface BrokerOptions extends PipelineOptions {
 export interface BrokerContext extends BrokerOptions, Resources {
   readonly memory: MemoryPool
   readonly pipeline: RequestPipeline
-  readonly audit: AuditLog
   readonly policy: ClientPolicy
   readonly health: BrokerHealth
   readonly metrics: BrokerMetrics

@@ -1,10 +1,13 @@
 import {
   type BrokerHealth,
   Cluster,
+  type DescribedLogDir,
+  describeLogDirs,
   EventWatches,
   MetadataWatches,
   PartitionAdmin,
   type PartitionHistory,
+  Topics,
 } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
 import { ReplicaLogEnds } from '@naru/replicas'
@@ -21,24 +24,29 @@ interface Dependencies extends PartitionComponents {
   readonly history: PartitionHistory
 }
 
-/** The protocol-independent services behind the Kafka and gRPC APIs. */
+/** The protocol-independent components behind the Kafka and gRPC APIs. */
 export interface Services extends Dependencies {
   readonly cluster: Cluster
+  readonly topics: Topics
   readonly logEnds: ReplicaLogEnds
   readonly partitionAdmin: PartitionAdmin
   readonly events: EventWatches
   readonly watches: MetadataWatches
+  readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
 
 export function createServices(
-  { config, clock, operations }: BrokerContext,
+  { config, clock, random, fileSystem, operations }: BrokerContext,
   dependencies: Dependencies,
 ): Services {
-  const { metadata, partitions, history, topicConfigs } = dependencies
+  const { metadata, partitions, history, topicConfigs, markers, logDirs, storage } = dependencies
   const logEnds = new ReplicaLogEnds({ metadata, operations, partitions })
+  const directories = [...dependencies.directories.values()]
+  const { failedPaths } = storage
   return {
     ...dependencies,
     cluster: new Cluster(metadata),
+    topics: new Topics({ metadata, markers, clock, random }),
     logEnds,
     partitionAdmin: new PartitionAdmin({
       metadata,
@@ -49,5 +57,6 @@ export function createServices(
     }),
     events: new EventWatches({ nodeId: config.nodeId, metadata, clock }),
     watches: new MetadataWatches(metadata.image, clock),
+    describeLogDirs: () => describeLogDirs({ ...logDirs, directories, failedPaths, fileSystem }),
   }
 }

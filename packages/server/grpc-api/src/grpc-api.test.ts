@@ -101,6 +101,7 @@ async function serve(
     acceptKafka: () => {},
     localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
+    localAdmin: {} as AdminPorts['localAdmin'],
     ...overrides,
   })
   resources.push(api)
@@ -637,6 +638,7 @@ describe('the server', () => {
       acceptKafka: () => {},
       localMetadata: {} as LocalMetadata,
       health: {} as AdminPorts['health'],
+      localAdmin: {} as AdminPorts['localAdmin'],
     })
     await expect(conflicting).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })
   })

@@ -1,5 +1,5 @@
 /** The ACL operations and resources of each Kafka API, following Kafka's authorization rules. */
-import { mirrorStateConfig, mirrorTransactionalId, resourceTypes, type TopicId } from '@naru/model'
+import { mirrorTransactionalId, resourceTypes, type TopicId } from '@naru/model'
 import {
   type AclOperation,
   type Action,
@@ -9,6 +9,7 @@ import {
   onEach,
   onGroup,
   onTopic,
+  onTopicConfigKeys,
   onTopicCreation,
   onTransactionalId,
 } from '@naru/pipeline'
@@ -200,11 +201,9 @@ const clusterActions = {
 
 function onConfigResources(operation: AclOperation) {
   return ({ resources }: { resources: ConfigResource[] }) =>
-    resources.flatMap(({ resourceType, resourceName, configs }) => {
-      if (resourceType === resourceTypes.topic) {
-        const isPromotion = configs?.some(({ name }) => name === mirrorStateConfig)
-        return [onTopic(operation, resourceName), ...(isPromotion ? [onCluster('ALTER')] : [])]
-      }
+    resources.flatMap(({ resourceType, resourceName, configs = [] }) => {
+      if (resourceType === resourceTypes.topic)
+        return [onTopic(operation, resourceName), ...onTopicConfigKeys(configs)]
       if (resourceType === resourceTypes.group) return onGroup(operation, resourceName)
       return onCluster(operation)
     })

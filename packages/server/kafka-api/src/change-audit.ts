@@ -1,13 +1,10 @@
 /** Audits the requests that change the cluster. */
-import { formatAcl, isError, kafkaErrorByCode } from '@naru/model'
+import { formatAcl, isError, type KafkaError, kafkaErrorByCode } from '@naru/model'
 import type { Route } from '@naru/network'
-import type { AuditLog } from '@naru/pipeline'
+import type { AccessControl } from '@naru/pipeline'
 import { type apis, parseAcl, parseAclFilter, type RequestOf } from '@naru/protocol'
 
 type ApiName = keyof typeof apis
-
-/** The audit log would suppress further ones. */
-const maxAuditedChanges = 1_000
 
 const topicNames = ({ topics }: { topics: readonly { name: string }[] }) =>
   topics.map(({ name }) => name)
@@ -51,7 +48,7 @@ const changes: { readonly [A in ApiName]?: (request: RequestOf<(typeof apis)[A]>
   alterClientQuotas: ({ entries }) => entries.map((entry) => JSON.stringify(entry)),
 }
 
-export function withChangeAudit(name: ApiName, route: Route, audit: AuditLog): Route {
+export function withChangeAudit(name: ApiName, route: Route, access: AccessControl): Route {
   const describe = changes[name]
   if (describe === undefined) return route
   return {
@@ -59,17 +56,18 @@ export function withChangeAudit(name: ApiName, route: Route, audit: AuditLog): R
     async handle(request, context) {
       const response = await route.handle(request, context)
       if ((request as { validateOnly?: boolean }).validateOnly) return response
-      const details = { api: route.api.name, outcome: outcomeOf(response) }
-      for (const change of describe(request as never).slice(0, maxAuditedChanges)) {
-        audit.record('admin-change', context, { ...details, change })
-      }
+      access.auditChanges(context, {
+        api: route.api.name,
+        changes: describe(request as never),
+        errors: errorsOf(response),
+      })
       return response
     },
   }
 }
 
-/** `completed`, or the errors that the response reports for any of its items. */
-function outcomeOf(response: unknown): string {
+/** The errors that the response reports for any of its items. */
+function errorsOf(response: unknown): KafkaError[] {
   const codes = new Set<number>()
   const visit = (value: unknown) => {
     if (typeof value !== 'object' || value === null) return
@@ -78,5 +76,5 @@ function outcomeOf(response: unknown): string {
     for (const field of Object.values(value)) visit(field)
   }
   visit(response)
-  return [...codes].map((code) => kafkaErrorByCode(code).name).join(', ') || 'completed'
+  return [...codes].map(kafkaErrorByCode)
 }

@@ -1,6 +1,7 @@
 import type {
   BrokerConfigs,
   ClusterAdmin,
+  DescribedLogDir,
   GroupConfigs,
   PartitionAdmin,
   ScramUserAdmin,
@@ -9,11 +10,9 @@ import type {
 import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators, ProducerIds, TransactionCoordinators } from '@naru/coordinators'
-import type { LogDirectory } from '@naru/log'
 import type { NodeId } from '@naru/model'
-import type { AccessControl, AuditLog, RequestContext } from '@naru/pipeline'
+import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type {
-  DirectoryCordons,
   FetchSessions,
   Partitions,
   ReplicaMoves,
@@ -54,13 +53,8 @@ export interface Ports {
     TransactionCoordinators,
     'find' | 'initProducer' | 'addPartitions' | 'endTransaction' | 'describe' | 'list'
   >
-  readonly directories: readonly LogDirectory[]
-  /** Paths of the log directories that could not be opened at startup. */
-  readonly failedLogDirs: readonly string[]
-  readonly moves: Pick<ReplicaMoves, 'alter' | 'describe'>
-  readonly cordons: Pick<DirectoryCordons, 'isCordoned'>
-  /** Total and usable bytes of the disk that holds a directory. */
-  readonly diskSpace: (path: string) => Promise<{ totalBytes: number; usableBytes: number }>
+  readonly describeLogDirs: () => Promise<DescribedLogDir[]>
+  readonly moves: Pick<ReplicaMoves, 'alter'>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly groupConfigs: Pick<GroupConfigs, 'names' | 'describe' | 'alter'>
   readonly scramUsers: Pick<ScramUserAdmin, 'names' | 'describe' | 'alter'>
@@ -71,7 +65,6 @@ export interface Ports {
   readonly limits: ResponseLimits
   /** Undefined without an authorizer. */
   readonly access?: AccessControl | undefined
-  readonly audit: AuditLog
   /** The most bytes that the caller's quota allows in a fetch response now. */
   readonly fetchAllowance?: (context: RequestContext) => number
 }

@@ -9,7 +9,7 @@ import { responseSkeletons } from './response-skeletons.ts'
 
 /** Joins the handler, actions and error response of each API. A missing one is a compile error. */
 export function createRoutes(ports: Ports): Route[] {
-  const { access, audit } = ports
+  const { access } = ports
   const handlers = createHandlers(ports)
   const actions = declareActions(ports)
   return (Object.keys(handlers) as (keyof typeof apis)[]).map((name) => {
@@ -24,6 +24,6 @@ export function createRoutes(ports: Ports): Route[] {
       },
     }
     if (access === undefined) return route
-    return withPartialDenials(name, withChangeAudit(name, route, audit), access)
+    return withPartialDenials(name, withChangeAudit(name, route, access), access)
   })
 }

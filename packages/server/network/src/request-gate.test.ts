@@ -32,3 +32,13 @@ it('a held request is dropped when its connection closes', async () => {
   gate.open()
   expect(handled).toEqual([])
 })
+
+it('a wait ends when its signal aborts or the gate opens', async () => {
+  const { gate } = setUp()
+  const [cancelled, patient] = [new AbortController(), new AbortController()]
+  const waits = [cancelled, patient].map(({ signal }) => gate.wait(signal).then(() => gate.isOpen))
+  cancelled.abort()
+  expect(await waits[0]).toBe(false)
+  gate.open()
+  expect(await waits[1]).toBe(true)
+})

@@ -9,6 +9,24 @@ export class RequestGate {
   readonly #held = new Set<() => void>()
   #isOpen = false
 
+  get isOpen(): boolean {
+    return this.#isOpen
+  }
+
+  /** Holds a request of another transport. Resolves when the gate opens or `signal` aborts. */
+  wait(signal: AbortSignal): Promise<void> {
+    if (this.#isOpen || signal.aborted) return Promise.resolve()
+    return new Promise((resolve) => {
+      const release = () => {
+        this.#held.delete(release)
+        signal.removeEventListener('abort', release)
+        resolve()
+      }
+      this.#held.add(release)
+      signal.addEventListener('abort', release)
+    })
+  }
+
   /** Wraps a handler so that it runs only after `open`. */
   guard<H extends Handler>(handler: H): H {
     return {

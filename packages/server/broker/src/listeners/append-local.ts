@@ -1,4 +1,4 @@
-import type { LocalAppend } from '@naru/client/internal'
+import type { LocalAppend } from '@naru/grpc-api'
 import { onTopic, type RequestContext } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
 import {

@@ -1,34 +1,22 @@
-import type {
-  BrokerHealth,
-  ClusterAdmin,
-  EventWatcher,
-  MetadataWatcher,
-  PartitionAdmin,
-} from '@naru/admin'
+import type { BrokerConfigs } from '@naru/admin'
 import { createGrpcApi, grpcListener } from '@naru/grpc-api'
-import type { MetadataImage } from '@naru/metadata'
-import type { Dispatcher } from '@naru/network'
-import type { Partitions } from '@naru/replicas'
+import type { Dispatcher, RequestGate } from '@naru/network'
 import type { ListenAddress } from '../config/addresses.ts'
 import type { Endpoint } from '../config/endpoints.ts'
 import { grpcListenerName } from '../config/listener-security.ts'
 import type { BrokerContext } from '../context.ts'
+import type { Services } from '../services.ts'
 import { connectToCluster, listenInProcess } from './cluster-connection.ts'
 import { addressesOf } from './listen-addresses.ts'
 
 /** Starts the gRPC listener, if configured, and returns its bound address. */
 export async function startGrpcListener(
   options: BrokerContext,
-  services: {
-    readonly cluster: ClusterAdmin
-    readonly events: EventWatcher
-    readonly partitionAdmin: PartitionAdmin
-    readonly metadata: { readonly image: MetadataImage }
-    readonly watches: MetadataWatcher
-    readonly health: BrokerHealth
+  services: Services & {
+    readonly brokerConfigs: BrokerConfigs
+    readonly gate: RequestGate
     readonly listeners: readonly Endpoint[]
     readonly dispatcher: Dispatcher
-    readonly partitions: Partitions
   },
   disposables: AsyncDisposableStack,
 ): Promise<ListenAddress | undefined> {
@@ -60,6 +48,7 @@ export async function startGrpcListener(
       health: services.health,
       events: services.events,
       partitions: services.partitionAdmin,
+      localAdmin: { ...services, clock, random, localMetadata },
       cluster,
       acceptKafka,
       pipeline: options.pipeline,

@@ -1,6 +1,6 @@
 /** Parses the settings of a secured listener that have a syntax of their own. */
 import { parseMappingRules } from '@naru/authenticator'
-import type { SaslOptions } from '@naru/client'
+import { type ForwardingLogin, loadLoginParser } from '@naru/grpc-api'
 import { listOf } from '@naru/model'
 import { jaasFormat, parseJaas } from '@naru/sasl'
 import { invalidSetting } from '../config/addresses.ts'
@@ -34,7 +34,7 @@ export function jaasOf({ setting }: SecuredListener, mechanism: string): Map<str
 }
 
 /** Only gRPC calls are forwarded, so a broker without them or without peers needs no login. */
-export async function interBrokerLogin(config: BrokerConfig): Promise<SaslOptions | undefined> {
+export async function interBrokerLogin(config: BrokerConfig): Promise<ForwardingLogin | undefined> {
   const listener = config.security.listeners.get(config.interBrokerListener)
   if (!listener?.mechanisms.length || config.internal === undefined) return undefined
   const selected = listener.setting('sasl.mechanism.inter.broker.protocol')
@@ -46,14 +46,13 @@ export async function interBrokerLogin(config: BrokerConfig): Promise<SaslOption
   }
   const jaas = listener.setting('sasl.jaas.config', mechanism)
   const endpoint = 'sasl.oauthbearer.token.endpoint.url'
-  const { securityOptions } = await import('@naru/client')
+  const parseLogin = await loadLoginParser()
   try {
-    return securityOptions({
-      'security.protocol': 'SASL_PLAINTEXT',
+    return parseLogin({
       'sasl.mechanism': mechanism,
       'sasl.jaas.config': jaas.text,
       [endpoint]: listener.setting(endpoint, mechanism).text,
-    }).sasl
+    })
   } catch (error) {
     if (config.grpc === undefined) return undefined
     const key = `listener.name.${listener.name}.${mechanism}.sasl.jaas.config`.toLowerCase()

@@ -1,9 +1,10 @@
 /** Builds the TLS contexts and authenticators. Imported only if a listener is secured. */
 
 import { FairQueue, ListenerAuthenticator, ListenerTls, ScramUsers } from '@naru/authenticator'
-import type { SaslOptions } from '@naru/client'
+import type { ForwardingLogin } from '@naru/grpc-api'
 import { type MetadataImage, scramCredentialKey } from '@naru/metadata'
 import type { BrokerKeyName } from '@naru/model'
+import type { AuditLog } from '@naru/pipeline'
 import { systemCryptography as cryptography } from '@naru/platform'
 import { KeyMaterialError } from '@naru/platform/tls'
 import { scramMechanisms } from '@naru/sasl'
@@ -18,7 +19,9 @@ import { interBrokerLogin, mappingRulesOf, tlsVersionsOf } from './listener-sett
 import type { BrokerSecurity, ListenerSecurity } from './security.ts'
 import { createVerifiers, type VerifierPorts } from './verifiers.ts'
 
-type Options = Pick<BrokerContext, 'config' | 'clock' | 'random' | 'logger' | 'audit'>
+type Options = Pick<BrokerContext, 'config' | 'clock' | 'random' | 'logger'> & {
+  readonly audit: AuditLog
+}
 
 /** Within a connection's allowance, so that a client cannot hold pool memory before its login. */
 const maxLoginBytes = 64 << 10
@@ -100,7 +103,7 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
 async function createAuthenticator(
   ports: Options & VerifierPorts,
   listener: SecuredListener,
-  own: { tls: ListenerTls | undefined; interBrokerSasl: SaslOptions | undefined },
+  own: { tls: ListenerTls | undefined; interBrokerSasl: ForwardingLogin | undefined },
 ): Promise<ListenerAuthenticator | undefined> {
   const { config } = ports
   const { name, mechanisms, clientAuth, setting } = listener

@@ -1,5 +1,5 @@
 import type { ListenerTls } from '@naru/authenticator'
-import type { SaslOptions } from '@naru/client'
+import type { ForwardingLogin } from '@naru/grpc-api'
 import type { MetadataImage } from '@naru/metadata'
 import type { Authenticator } from '@naru/pipeline'
 
@@ -14,7 +14,7 @@ export interface BrokerSecurity extends Disposable {
   /** By the listener's name in `listener.security.protocol.map`. */
   of(listener: string): ListenerSecurity
   /** The login with which this broker forwards requests to the others. */
-  readonly interBrokerSasl: SaslOptions | undefined
+  readonly interBrokerSasl: ForwardingLogin | undefined
   /** Until this is called, there are no SCRAM users. */
   useCredentialsOf(image: MetadataImage): void
 }

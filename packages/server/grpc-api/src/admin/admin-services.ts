@@ -5,25 +5,28 @@ import type { AnyService } from '../calls/service.ts'
 import { brokerService } from './broker-service.ts'
 import { type ClusterServices, clusterService } from './cluster-service.ts'
 import { configService } from './config-service.ts'
+import { type AdminFor, LocalAdmin, type LocalAdminPorts } from './local-admin.ts'
 import { operationService } from './operation-service.ts'
 import { type PartitionExplainer, partitionService } from './partition-service.ts'
 import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
   readonly localMetadata: LocalMetadata
+  readonly localAdmin: LocalAdminPorts
   readonly partitions: PartitionExplainer
   readonly health: Pick<BrokerHealth, 'checkSafeToStop'>
 }
 
 export function adminServices(ports: AdminPorts): AnyService[] {
   const { admin, events, partitions, localMetadata, health } = ports
-  const { image } = localMetadata
+  const { nodeId, image } = localMetadata
+  const adminFor: AdminFor = (call) => new LocalAdmin(ports.localAdmin, call)
   return [
     clusterService({ admin, events }, localMetadata),
-    topicService(image),
-    configService(image),
-    brokerService({ image, health }),
-    partitionService({ partitions, image }),
-    operationService(localMetadata),
+    topicService({ image, adminFor }),
+    configService({ nodeId, image, adminFor }),
+    brokerService({ nodeId, image, health, adminFor }),
+    partitionService({ partitions, image, adminFor }),
+    operationService(localMetadata, adminFor),
   ]
 }

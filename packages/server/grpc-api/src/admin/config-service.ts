@@ -1,6 +1,13 @@
-import type { Client, ConfigResource, ConfigView } from '@naru/client'
+import { type ResourceConfig, visibleValue } from '@naru/admin'
 import type { MetadataImage } from '@naru/metadata'
-import { dynamicBrokerConfigKey, isError, type Result, topicConfigKey } from '@naru/model'
+import {
+  configSources,
+  dynamicBrokerConfigKey,
+  isError,
+  type NodeId,
+  type Result,
+  topicConfigKey,
+} from '@naru/model'
 import type {
   ConfigEntry,
   ConfigSource,
@@ -11,29 +18,28 @@ import { lookupBroker, lookupTopic } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
-import { resolveConfigChanges } from './config-changes.ts'
+import { type ConfigResource, resolveConfigChanges } from './config-changes.ts'
+import type { AdminFor } from './local-admin.ts'
 
 type ResourceRequest = Pick<DescribeConfigsRequest, 'scope' | 'name'>
-type ConfigAdmin = Client['admin']['configs']
 
-export function configService(image: MetadataImage): Service<'naru.admin.v1.ConfigService'> {
-  const withResource =
-    <Q extends ResourceRequest, R>(
-      handle: (configs: ConfigAdmin, resource: ConfigResource, request: Q) => Promise<R>,
-    ) =>
-    async (request: Q, { caller, signal }: CallContext) => {
-      const resource = resolveResource(image, request)
-      if (isError(resource)) return resource
-      return handle(caller.client.withSignal(signal).admin.configs, resource, request)
-    }
+export interface ConfigPorts {
+  /** The local broker. */
+  readonly nodeId: NodeId
+  readonly image: MetadataImage
+  readonly adminFor: AdminFor
+}
+
+export function configService(ports: ConfigPorts): Service<'naru.admin.v1.ConfigService'> {
   return {
     name: 'naru.admin.v1.ConfigService',
     unary: {
-      DescribeConfigs: withResource(async (admin, resource, { keys }) => {
-        const configs = await admin.describe(resource, keys.length > 0 ? keys : null)
-        return { entries: configs.map(entryMessage).sort((a, b) => (a.key < b.key ? -1 : 1)) }
-      }),
-      UpdateConfigs: withResource(updateConfigs),
+      DescribeConfigs: async (request, call) => {
+        const entries = await describeConfigs(ports, request, call)
+        if (isError(entries)) return entries
+        return { entries: entries.sort((a, b) => (a.key < b.key ? -1 : 1)) }
+      },
+      UpdateConfigs: async (request, call) => (await updateConfigs(ports, request, call)) ?? {},
     },
   }
 }
@@ -59,35 +65,79 @@ function resolveResource(
   return isError(broker) ? broker : { kind: 'broker', name: String(broker.nodeId) }
 }
 
-const sources: Readonly<Record<NonNullable<ConfigView['source']>, ConfigSource>> = {
+/** Only a broker itself knows its static configs, and the directories that it can cordon. */
+function isOtherBroker({ kind, name }: ConfigResource, nodeId: NodeId): boolean {
+  return kind === 'broker' && name !== '' && name !== String(nodeId)
+}
+
+const sources: Readonly<Record<number, ConfigSource>> = {
+  [configSources.dynamicTopic]: 'CONFIG_SOURCE_TOPIC',
+  [configSources.dynamicBroker]: 'CONFIG_SOURCE_BROKER',
+  [configSources.dynamicAllBrokers]: 'CONFIG_SOURCE_DEFAULT_BROKER',
+  [configSources.staticBroker]: 'CONFIG_SOURCE_STATIC_BROKER',
+  [configSources.default]: 'CONFIG_SOURCE_DEFAULT',
+}
+
+/** By the client's name of the source. */
+const forwardedSources = {
   topic: 'CONFIG_SOURCE_TOPIC',
   broker: 'CONFIG_SOURCE_BROKER',
   allBrokers: 'CONFIG_SOURCE_DEFAULT_BROKER',
   brokerFile: 'CONFIG_SOURCE_STATIC_BROKER',
   default: 'CONFIG_SOURCE_DEFAULT',
-}
+} as const
 
-function entryMessage({ name, value, source, isReadOnly, documentation }: ConfigView): ConfigEntry {
-  return {
+async function describeConfigs(
+  { nodeId, image, adminFor }: ConfigPorts,
+  request: DescribeConfigsRequest,
+  call: CallContext,
+): Promise<Result<ConfigEntry[]>> {
+  const { keys } = request
+  const resource = resolveResource(image, request)
+  if (isError(resource)) return resource
+  if (!isOtherBroker(resource, nodeId)) {
+    const configs = await adminFor(call).describeConfigs(resource, keys)
+    return isError(configs) ? configs : configs.map(entryMessage)
+  }
+  const { admin } = call.caller.client.withSignal(call.signal)
+  const configs = await admin.configs.describe(resource, keys.length > 0 ? keys : null)
+  return configs.map(({ name, value, source, isReadOnly, documentation }) => ({
     key: name,
     isReadOnly,
     documentation: documentation ?? '',
     value: value ?? undefined,
-    source: source ? sources[source] : 'CONFIG_SOURCE_UNSPECIFIED',
+    source: source ? forwardedSources[source] : 'CONFIG_SOURCE_UNSPECIFIED',
+  }))
+}
+
+function entryMessage(config: ResourceConfig): ConfigEntry {
+  const { name, source, isReadOnly = false, documentation } = config
+  return {
+    key: name,
+    isReadOnly,
+    documentation,
+    value: visibleValue(config) ?? undefined,
+    source: sources[source] ?? 'CONFIG_SOURCE_UNSPECIFIED',
   }
 }
 
 async function updateConfigs(
-  admin: ConfigAdmin,
-  resource: ConfigResource,
-  { configs, updateMask, validateOnly }: UpdateConfigsRequest,
-) {
+  { nodeId, image, adminFor }: ConfigPorts,
+  request: UpdateConfigsRequest,
+  call: CallContext,
+): Promise<Result<undefined>> {
+  const { configs, updateMask, validateOnly } = request
+  const resource = resolveResource(image, request)
+  if (isError(resource)) return resource
   const names = updateMask?.paths.length ? updateMask.paths : Object.keys(configs)
   if (names.length === 0)
     return invalidField('update_mask', 'Nothing to update: set configs or update_mask')
   const keyOf = resource.kind === 'topic' ? topicConfigKey : dynamicBrokerConfigKey
   const changes = resolveConfigChanges(configs, names, (name) => keyOf(name) !== undefined)
   if (isError(changes)) return changes
-  await admin.alter(resource, changes, { validateOnly })
-  return {}
+  if (!isOtherBroker(resource, nodeId))
+    return adminFor(call).alterConfigs(resource, changes, validateOnly)
+  const { admin } = call.caller.client.withSignal(call.signal)
+  await admin.configs.alter(resource, changes, { validateOnly })
+  return undefined
 }

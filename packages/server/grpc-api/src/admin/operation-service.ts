@@ -1,13 +1,14 @@
-import type { TopicPartition } from '@naru/client'
-import { isError, type Result } from '@naru/model'
+import { isError, type Result, type TopicPartition } from '@naru/model'
 import type { WatchOperationResponse } from '@naru/proto/admin'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { paginate } from '../calls/page.ts'
 import type { Service } from '../calls/service.ts'
+import type { AdminFor } from './local-admin.ts'
 import { findOperation, listOperations, parseOperationName } from './operation.ts'
 
 export function operationService(
   localMetadata: LocalMetadata,
+  adminFor: AdminFor,
 ): Service<'naru.admin.v1.OperationService'> {
   const { image } = localMetadata
   return {
@@ -25,11 +26,10 @@ export function operationService(
           : findOperation(image, topicPartition)
         return isError(operation) ? operation : { operation }
       },
-      CancelOperation: async ({ name }, { caller, signal }) => {
+      CancelOperation: async ({ name }, call) => {
         const topicPartition = parseOperationName(name)
         if (isError(topicPartition)) return topicPartition
-        await caller.client.withSignal(signal).admin.partitions.reassign(topicPartition, undefined)
-        return {}
+        return (await adminFor(call).reassign(topicPartition, null)) ?? {}
       },
     },
     streams: {

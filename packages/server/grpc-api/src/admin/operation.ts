@@ -3,9 +3,8 @@
  * from the current partition state.
  */
 
-import type { TopicPartition } from '@naru/client'
 import type { MetadataImage, PartitionImage } from '@naru/metadata'
-import { isError, type KafkaError, type Result } from '@naru/model'
+import { isError, type KafkaError, type Result, type TopicPartition } from '@naru/model'
 import type { Operation } from '@naru/proto/admin'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'

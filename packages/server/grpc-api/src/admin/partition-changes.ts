@@ -1,9 +1,8 @@
 /** `ElectLeaders` and `MovePartition`. */
 
-import type { PartitionAdmin } from '@naru/admin'
-import type { Client, PartitionOutcome } from '@naru/client'
+import type { PartitionAdmin, PartitionOutcome } from '@naru/admin'
 import type { MetadataImage } from '@naru/metadata'
-import { isError, type KafkaError, kafkaErrorByCode, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type {
   ElectionType,
   ElectLeadersRequest,
@@ -12,16 +11,15 @@ import type {
 } from '@naru/proto/admin'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
+import type { LocalAdmin } from './local-admin.ts'
 import { findOperation } from './operation.ts'
 
 export interface ChangePorts {
   readonly image: MetadataImage
-  readonly client: Client
+  readonly admin: Pick<LocalAdmin, 'electLeaders' | 'reassign'>
   /** Computes the outcome of a change without applying it. */
   readonly dryRun: PartitionAdmin['dryRun']
 }
-
-type DryRunResult = Awaited<ReturnType<ChangePorts['dryRun']['elect']>>
 
 const kinds: Readonly<Record<ElectionType, 'preferred' | 'unclean'>> = {
   ELECTION_TYPE_UNSPECIFIED: 'preferred',
@@ -33,7 +31,7 @@ const kinds: Readonly<Record<ElectionType, 'preferred' | 'unclean'>> = {
 const dryRunTimeoutMs = () => 10_000
 
 export async function electLeaders(
-  { image, client, dryRun }: ChangePorts,
+  { image, admin, dryRun }: ChangePorts,
   request: ElectLeadersRequest,
 ) {
   const kind = kinds[request.kind]
@@ -45,22 +43,13 @@ export async function electLeaders(
   const selected = selectPartitions(image, request)
   if (isError(selected)) return selected
   const outcomes = request.validateOnly
-    ? toPartitionOutcomes(await dryRun.elect(kind, selected, dryRunTimeoutMs))
-    : await client.admin.partitions.elect(kind, selected)
+    ? await dryRun.elect(kind, selected, dryRunTimeoutMs)
+    : await admin.electLeaders(kind, selected)
   if (isError(outcomes)) return outcomes
-  const needed = outcomes.filter(
-    ({ errorCode }) => errorCode !== kafkaErrors.ELECTION_NOT_NEEDED.code,
-  )
+  const needed = outcomes
+    .filter(({ rejection }) => !isError(rejection, kafkaErrors.ELECTION_NOT_NEEDED))
+    .sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
   return { outcomes: needed.map(outcomeMessage) }
-}
-
-/** Converts a dry-run result to the shape of the controller's response. */
-function toPartitionOutcomes(outcomes: DryRunResult): Result<PartitionOutcome[]> {
-  if (isError(outcomes)) return outcomes
-  return outcomes.map(({ topic, partition, rejection }) => {
-    const { code } = rejection ?? kafkaErrors.NONE
-    return { topic, partition, errorCode: code, errorMessage: rejection?.message ?? null }
-  })
 }
 
 /** Returns null to select all partitions of the cluster. */
@@ -76,14 +65,12 @@ function selectPartitions(
   return indexes.map((partition) => ({ topic: name, partition }))
 }
 
-function outcomeMessage({ topic, partition, errorCode, errorMessage }: PartitionOutcome) {
-  const error = errorCode === 0 ? undefined : kafkaErrorByCode(errorCode)
-  const message = errorMessage ?? error?.message ?? ''
-  return { topic, partition, reason: error?.name ?? '', message }
+function outcomeMessage({ topic, partition, rejection }: PartitionOutcome) {
+  return { topic, partition, reason: rejection?.name ?? '', message: rejection?.message ?? '' }
 }
 
 export async function movePartition(
-  { image, client, dryRun }: ChangePorts,
+  { image, admin, dryRun }: ChangePorts,
   { topic, partition, replicaIds, validateOnly }: MovePartitionRequest,
 ): Promise<Result<MovePartitionResponse>> {
   if (topic === '') return invalidField('topic', 'topic is required')
@@ -99,7 +86,7 @@ export async function movePartition(
     const rejection = isError(outcomes) ? outcomes : outcomes[0]?.rejection
     return rejection === undefined ? {} : rejection
   }
-  await client.admin.partitions.reassign({ topic, partition }, replicaIds)
-  const operation = findOperation(image, { topic, partition })
+  const rejection = await admin.reassign({ topic, partition }, replicaIds)
+  const operation = rejection ?? findOperation(image, { topic, partition })
   return isError(operation) ? operation : { operation }
 }

@@ -12,6 +12,7 @@ import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
 import { nodeIdOf } from '../data/topic-message.ts'
+import type { AdminFor } from './local-admin.ts'
 import { electLeaders, movePartition } from './partition-changes.ts'
 
 export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | 'dryRun'>
@@ -19,14 +20,16 @@ export type PartitionExplainer = Pick<PartitionAdmin, 'explain' | 'progress' | '
 export interface PartitionPorts {
   readonly partitions: PartitionExplainer
   readonly image: MetadataImage
+  readonly adminFor: AdminFor
 }
 
 export function partitionService({
   partitions,
   image,
+  adminFor,
 }: PartitionPorts): Service<'naru.admin.v1.PartitionService'> {
-  const portsOf = ({ caller, signal }: CallContext) => {
-    return { image, client: caller.client.withSignal(signal), dryRun: partitions.dryRun }
+  const portsOf = (call: CallContext) => {
+    return { image, admin: adminFor(call), dryRun: partitions.dryRun }
   }
   return {
     name: 'naru.admin.v1.PartitionService',

@@ -1,4 +1,3 @@
-import type { Client } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { CreateTopicRequest, TrimTopicRequest } from '@naru/proto/admin'
@@ -6,37 +5,46 @@ import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Service } from '../calls/service.ts'
 import type { CallContext } from '../calls/unary-call.ts'
+import type { AdminFor, LocalAdmin } from './local-admin.ts'
 import { updateTopic } from './update-topic.ts'
 
-type Admin = Client['admin']
+export interface TopicPorts {
+  readonly image: MetadataImage
+  readonly adminFor: AdminFor
+}
 
 /** The replication factor is an int16 in the Kafka protocol. */
 const maxReplicationFactor = 32_767
 
-export function topicService(image: MetadataImage): Service<'naru.admin.v1.TopicService'> {
+export function topicService({
+  image,
+  adminFor,
+}: TopicPorts): Service<'naru.admin.v1.TopicService'> {
   const withTopic =
-    <Q extends { readonly name: string }, R>(handle: (admin: Admin, request: Q) => Promise<R>) =>
-    async (request: Q, { caller, signal }: CallContext) => {
+    <Q extends { readonly name: string }, R>(
+      handle: (request: Q, call: CallContext) => Promise<R>,
+    ) =>
+    async (request: Q, call: CallContext) => {
       if (request.name === '') return invalidField('name', 'name is required')
-      return handle(caller.client.withSignal(signal).admin, request)
+      return handle(request, call)
     }
   return {
     name: 'naru.admin.v1.TopicService',
     unary: {
-      CreateTopic: withTopic(createTopic),
-      UpdateTopic: withTopic(updateTopic),
-      DeleteTopic: withTopic(async (admin, { name, validateOnly }) => {
+      CreateTopic: withTopic((request, call) => createTopic(adminFor(call), request)),
+      UpdateTopic: withTopic((request, call) => updateTopic(adminFor(call), request)),
+      DeleteTopic: withTopic(async ({ name, validateOnly }, call) => {
         const topic = validateOnly
           ? lookupTopic(image, name, 'name')
-          : await admin.deleteTopic(name)
+          : await adminFor(call).deleteTopic(name)
         return isError(topic) ? topic : {}
       }),
-      TrimTopic: withTopic((admin, request) => trimTopic(image, admin, request)),
+      TrimTopic: withTopic((request, call) => trimTopic(image, request, call)),
     },
   }
 }
 
-async function createTopic(admin: Admin, request: CreateTopicRequest) {
+async function createTopic(admin: LocalAdmin, request: CreateTopicRequest) {
   const { name, partitions, replicationFactor, configs, validateOnly } = request
   if (partitions < 0)
     return invalidField('partitions', `partitions must be >= 0, got ${partitions}`)
@@ -46,16 +54,21 @@ async function createTopic(admin: Admin, request: CreateTopicRequest) {
       `replication_factor must be between 0 and ${maxReplicationFactor}, got ${replicationFactor}`,
     )
   }
-  const created = await admin.createTopic(name, {
-    configs,
-    validateOnly,
-    ...(partitions > 0 && { partitions }),
-    ...(replicationFactor > 0 && { replicas: replicationFactor }),
-  })
-  return { partitions: created.partitions, replicationFactor: created.replicas }
+  const topic = {
+    name,
+    // -1 selects the cluster default.
+    partitions: partitions || -1,
+    replicationFactor: replicationFactor || -1,
+    assignments: [],
+    configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
+  }
+  const created = await admin.createTopic(topic, validateOnly)
+  if (isError(created)) return created
+  return { partitions: created.partitions, replicationFactor: created.replicationFactor }
 }
 
-async function trimTopic(image: MetadataImage, admin: Admin, request: TrimTopicRequest) {
+/** Forwarded, because the leaders of the partitions delete the records. */
+async function trimTopic(image: MetadataImage, request: TrimTopicRequest, call: CallContext) {
   const { name, partitions, validateOnly } = request
   const topic = lookupTopic(image, name, 'name')
   if (isError(topic)) return topic
@@ -70,6 +83,7 @@ async function trimTopic(image: MetadataImage, admin: Admin, request: TrimTopicR
       `before_offset must be >= -1, got ${offsets.find((offset) => offset < -1n)}`,
     )
   }
+  const { admin } = call.caller.client.withSignal(call.signal)
   const logStartOffsets = await admin.deleteRecords(
     name,
     new Map(indexes.map((partition, index) => [partition, offsets[index] as bigint])),

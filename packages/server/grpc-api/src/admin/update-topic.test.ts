@@ -1,30 +1,23 @@
-// The admin requests that UpdateTopic sends, and their order.
+// The operations that UpdateTopic performs, and their order.
 
-import type { Client } from '@naru/client'
-import { isError, type KafkaError } from '@naru/model'
+import { configSources, isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { updateTopic } from './update-topic.ts'
 
 let requests: unknown[]
 let createPartitionsFails: boolean
 
-const admin = {
-  describeTopicConfigs: async () => [
-    { name: 'retention.ms', value: '1', source: 'topic' },
-    { name: 'segment.bytes', value: '2', source: 'broker' },
+const setting = { value: '1', type: 'long', documentation: '', synonyms: [] }
+const admin: Parameters<typeof updateTopic>[0] = {
+  currentTopicConfigs: async () => [
+    { ...setting, name: 'retention.ms', source: configSources.dynamicTopic },
+    { ...setting, name: 'segment.bytes', source: configSources.dynamicBroker },
   ],
-  alterTopicConfigs: async (
-    _: string,
-    changes: object,
-    { validateOnly }: { validateOnly: boolean },
-  ) => void requests.push([validateOnly ? 'validate' : 'apply', changes]),
-  createPartitions: async (
-    _: string,
-    partitions: number,
-    { validateOnly }: { validateOnly: boolean },
-  ) => {
+  alterConfigs: async (_, changes, validateOnly) =>
+    void requests.push([validateOnly ? 'validate' : 'apply', changes]),
+  createPartitions: async (_, partitions, validateOnly) => {
     requests.push([validateOnly ? 'validate' : 'apply', partitions])
-    if (createPartitionsFails) throw new Error('no')
+    return createPartitionsFails ? kafkaErrors.INVALID_PARTITIONS : undefined
   },
 }
 
@@ -35,7 +28,7 @@ beforeEach(() => {
 
 function update(fields: object): Promise<object> {
   const request = { name: 'a', partitions: 0, configs: {}, validateOnly: false }
-  return updateTopic(admin as unknown as Client['admin'], { ...request, ...fields })
+  return updateTopic(admin, { ...request, ...fields })
 }
 
 const paths = (...names: string[]) => ({ updateMask: { paths: names } })
@@ -51,7 +44,7 @@ it('validates both changes before applying either, configs before partitions', a
   ])
   requests = []
   createPartitionsFails = true
-  await expect(update({ partitions: 3, configs: changes })).rejects.toThrow('no')
+  expect(await update({ partitions: 3, configs: changes })).toBe(kafkaErrors.INVALID_PARTITIONS)
   expect(requests).toEqual([
     ['validate', changes],
     ['validate', 3],

@@ -1,12 +1,12 @@
 /** `UpdateTopic`: changes configs and the partition count, as selected by a field mask. */
 
-import type { Client } from '@naru/client'
-import { isError, topicConfigKey } from '@naru/model'
+import { configSources, isError, topicConfigKey } from '@naru/model'
 import type { UpdateTopicRequest } from '@naru/proto/admin'
 import { invalidField } from '../calls/rejection.ts'
 import { resolveConfigChanges } from './config-changes.ts'
+import type { LocalAdmin } from './local-admin.ts'
 
-type Admin = Client['admin']
+type Admin = Pick<LocalAdmin, 'currentTopicConfigs' | 'alterConfigs' | 'createPartitions'>
 
 const configsPrefix = 'configs.'
 
@@ -20,14 +20,16 @@ export async function updateTopic(admin: Admin, request: UpdateTopicRequest) {
   if (isError(paths)) return paths
   const changes = await configChanges(admin, request, paths)
   if (isError(changes)) return changes
-  const change = async (options: { readonly validateOnly: boolean }) => {
-    if (paths.some((path) => path !== 'partitions'))
-      await admin.alterTopicConfigs(name, changes, options)
-    if (paths.includes('partitions')) await admin.createPartitions(name, partitions, options)
+  const change = async (isDryRun: boolean) => {
+    const rejection = paths.some((path) => path !== 'partitions')
+      ? await admin.alterConfigs({ kind: 'topic', name }, changes, isDryRun)
+      : undefined
+    if (rejection !== undefined || !paths.includes('partitions')) return rejection
+    return admin.createPartitions(name, partitions, isDryRun)
   }
-  await change({ validateOnly: true })
-  if (!validateOnly) await change({ validateOnly: false })
-  return {}
+  const rejection = await change(true)
+  if (rejection !== undefined || validateOnly) return rejection ?? {}
+  return (await change(false)) ?? {}
 }
 
 /** Without a mask, selects the fields that are set in the request. */
@@ -55,8 +57,10 @@ async function configChanges(
   const configPaths = paths.filter((path) => path.startsWith(configsPrefix))
   const names = new Set(configPaths.map((path) => path.slice(configsPrefix.length)))
   if (paths.includes('configs')) {
-    const settings = await admin.describeTopicConfigs(name)
-    for (const setting of settings) if (setting.source === 'topic') names.add(setting.name)
+    const settings = await admin.currentTopicConfigs(name)
+    if (isError(settings)) return settings
+    for (const setting of settings)
+      if (setting.source === configSources.dynamicTopic) names.add(setting.name)
     for (const key of Object.keys(configs)) names.add(key)
   }
   return resolveConfigChanges(configs, [...names], (key) => topicConfigKey(key) !== undefined)

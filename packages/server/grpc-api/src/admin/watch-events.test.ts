@@ -49,6 +49,7 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     acceptKafka: () => {},
     localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
+    localAdmin: {} as AdminPorts['localAdmin'],
     events,
   })
   cleanups.push(() => api[Symbol.asyncDispose]())

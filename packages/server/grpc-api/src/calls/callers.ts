@@ -9,6 +9,8 @@ const callerLimits = { maxActive: 8_192, maxActivePerAddress: 256, maxIdle: 256 
 /** Metadata requests to the local broker are cheap, and its metadata is only briefly stale. */
 const metadataOptions = { unknownTopicTimeoutMs: 2_000, metadataMaxAgeMs: 1_000 }
 
+type ClientRole = 'requests' | 'reads' | 'writes'
+
 export interface CallerPorts {
   readonly clock: Clock
   readonly random: Random
@@ -23,38 +25,59 @@ export interface CallerPorts {
 }
 
 /**
- * The Kafka clients that forward the requests of one principal, address and client id. They are
- * separate so that neither small requests nor reads queue behind record data.
+ * One principal, address and client id, and the Kafka clients that forward its requests. They are
+ * separate so that neither small requests nor reads queue behind record data. Each is created on
+ * first use, so a caller whose calls are all served locally has none.
  */
 export class Caller {
   readonly context: RequestContext
-  readonly client: ForwardingClient
-  readonly reader: ForwardingClient
-  readonly writer: ForwardingClient
+  readonly #ports: CallerPorts
+  readonly #security: Security | undefined
+  readonly #clients: Partial<Record<ClientRole, ForwardingClient>> = {}
+  #isClosed = false
 
-  constructor(
-    context: RequestContext,
-    { cluster, clock, random }: CallerPorts,
-    security?: Security,
-  ) {
-    const options = {
+  constructor(context: RequestContext, ports: CallerPorts, security?: Security) {
+    this.context = context
+    this.#ports = ports
+    this.#security = security
+  }
+
+  get client(): ForwardingClient {
+    return this.#clientFor('requests')
+  }
+
+  get reader(): ForwardingClient {
+    return this.#clientFor('reads')
+  }
+
+  get writer(): ForwardingClient {
+    return this.#clientFor('writes')
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.all(Object.values(this.#clients).map((client) => client.destroy()))
+  }
+
+  #clientFor(role: ClientRole): ForwardingClient {
+    const existing = this.#clients[role]
+    if (existing !== undefined) return existing
+    const { cluster, clock, random } = this.#ports
+    const { context } = this
+    const client = new ForwardingClient(cluster.address, {
       ...metadataOptions,
       clock,
       random,
       transport: cluster.transport,
-      security,
+      security: this.#security,
       clientId: context.clientId,
       forwardedFor: context,
       appendLocal: cluster.appendLocal?.(context),
-    }
-    this.context = context
-    this.client = new ForwardingClient(cluster.address, options)
-    this.reader = new ForwardingClient(cluster.address, options)
-    this.writer = new ForwardingClient(cluster.address, options)
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([this.client, this.reader, this.writer].map((client) => client.destroy()))
+    })
+    this.#clients[role] = client
+    // A handler can outlive its cancelled call, and must not open connections that nothing closes.
+    if (this.#isClosed) void client.destroy()
+    return client
   }
 }
 

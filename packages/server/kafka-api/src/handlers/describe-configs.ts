@@ -1,8 +1,7 @@
-import type { DescribedBrokerConfig } from '@naru/admin'
-import { isError, kafkaErrors, type Result, resourceTypes, validateTopicName } from '@naru/model'
+import { describeTopicConfigs, type ResourceConfig, visibleValue } from '@naru/admin'
+import { isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import type { DescribedConfig } from '@naru/replicas'
 import type { Ports } from '../ports.ts'
 
 type Request = RequestOf<typeof apis.describeConfigs>
@@ -11,7 +10,6 @@ type ResourceResult = ResponseOf<typeof apis.describeConfigs>['results'][number]
 
 /** Indexed by the wire value of ConfigType. */
 const configTypes = 'unknown boolean string int short long double list class password'.split(' ')
-const sensitive = { value: null, isSensitive: true }
 
 type DescribePorts = Pick<
   Ports,
@@ -48,7 +46,7 @@ function describe(ports: DescribePorts, request: Request, resource: Resource): R
     return { errorCode, errorMessage: message, resourceType, resourceName, configs: [] }
   }
   const keys = new Set(resource.configurationKeys)
-  const configs = result.configs
+  const configs = result
     .filter(({ name }) => keys.size === 0 || keys.has(name))
     .map((config) => wireConfig(config, request))
   return {
@@ -60,53 +58,36 @@ function describe(ports: DescribePorts, request: Request, resource: Resource): R
   }
 }
 
-type ConfigEntry = DescribedConfig &
-  Partial<Pick<DescribedBrokerConfig, 'isReadOnly' | 'isSensitive'>>
-type LookupResult = Result<{ configs: readonly ConfigEntry[] }>
-
-function configsOf(ports: DescribePorts, { resourceType, resourceName }: Resource): LookupResult {
-  if (resourceType === resourceTypes.topic) return topicConfigsOf(ports, resourceName)
+function configsOf(
+  ports: DescribePorts,
+  { resourceType, resourceName }: Resource,
+): Result<readonly ResourceConfig[]> {
+  if (resourceType === resourceTypes.topic)
+    return describeTopicConfigs(ports.metadata.image, ports.topicConfigs, resourceName)
   const isNameEmpty = resourceName === ''
   const isBroker = resourceType === resourceTypes.broker
   // An empty name selects the cluster-wide broker defaults.
-  if (isBroker && isNameEmpty) return { configs: ports.brokerConfigs.describeClusterDefaults() }
+  if (isBroker && isNameEmpty) return ports.brokerConfigs.describeClusterDefaults()
   if (isNameEmpty) return kafkaErrors.INVALID_REQUEST.withMessage('Resource name must not be empty')
   if (isBroker || resourceType === resourceTypes.brokerLogger) {
     if (resourceName !== String(ports.nodeId)) {
       const message = `Broker id must be ${ports.nodeId}, got ${resourceName}`
       return kafkaErrors.INVALID_REQUEST.withMessage(message)
     }
-    return isBroker ? { configs: ports.brokerConfigs.describe() } : noConfigs
+    return isBroker ? ports.brokerConfigs.describe() : []
   }
-  return resourceType === resourceTypes.group
-    ? { configs: ports.groupConfigs.describe(resourceName) }
-    : noConfigs
+  return resourceType === resourceTypes.group ? ports.groupConfigs.describe(resourceName) : []
 }
 
-const noConfigs: LookupResult = { configs: [] }
-
-function topicConfigsOf({ metadata, topicConfigs }: DescribePorts, name: string): LookupResult {
-  const invalid = validateTopicName(name)
-  if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
-  if (metadata.image.topics.has(name)) {
-    return { configs: topicConfigs.describe(name) }
-  }
-  return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(`Topic ${name} does not exist`)
-}
-
-function wireConfig(config: ConfigEntry, request: Request): ResourceResult['configs'][number] {
+function wireConfig(config: ResourceConfig, request: Request): ResourceResult['configs'][number] {
   return {
     name: config.name,
     readOnly: config.isReadOnly ?? false,
     configSource: config.source,
-    ...(config.isSensitive === true ? sensitive : { value: wireValue(config), isSensitive: false }),
+    value: visibleValue(config),
+    isSensitive: config.isSensitive ?? false,
     synonyms: request.includeSynonyms ? [...config.synonyms] : [],
     configType: Math.max(0, configTypes.indexOf(config.type)),
     documentation: request.includeDocumentation ? config.documentation : null,
   }
-}
-
-/** Unset values are null, except for strings and lists, which may be empty. */
-function wireValue({ value, type }: DescribedConfig): string | null {
-  return value === '' && type !== 'string' && type !== 'list' ? null : value
 }
