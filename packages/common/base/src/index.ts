@@ -1,5 +1,5 @@
 export { AdaptiveTimeout } from './adaptive-timeout.ts'
-export { AssertionError, assert, crashOnAssertion } from './assert.ts'
+export { AssertionError, assert, crashOnAssertion, isAssertionFailure } from './assert.ts'
 export { type BackoffPolicy, backoffMs } from './backoff.ts'
 export { clamp, max, min } from './bigints.ts'
 export { firstIndexWhere } from './binary-search.ts'
