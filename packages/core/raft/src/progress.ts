@@ -28,8 +28,12 @@ interface SnapshotTransfer {
 export class Progress {
   readonly #window: Window
   #state: ProgressState = 'probe'
-  /** The last index known to be replicated and durable on the peer. */
+  /** The last index known to be replicated and durable on the peer. Only lost entries lower it. */
   matchIndex = 0n
+  /**
+   * The first index of the next append. Invariant: `matchIndex < nextIndex`, so an acknowledged
+   * entry is never sent again.
+   */
   nextIndex: bigint
   /** The highest commit index sent to the peer. */
   sentCommitIndex = 0n
@@ -84,6 +88,10 @@ export class Progress {
 
   /** Records that entries up to `lastIndex` were sent. */
   onSent(lastIndex: bigint, bytes: number): void {
+    assert(
+      this.matchIndex < this.nextIndex,
+      () => `matchIndex must be below nextIndex ${this.nextIndex}, got ${this.matchIndex}`,
+    )
     if (this.#state === 'probe') {
       this.isProbeInFlight = true
       return
