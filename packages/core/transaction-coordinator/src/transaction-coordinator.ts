@@ -2,7 +2,9 @@
  * The coordinator state machine for one partition of `__transaction_state`. Transitions apply
  * immediately; responses and markers are released only once the preceding records are committed.
  */
+import { assert } from '@naru/base'
 import { errorOf, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { assertTransition, assertUsableEpoch } from './assertions.ts'
 import { Deadlines } from './deadlines.ts'
 import type { TransactionRecord } from './record-codec.ts'
 import {
@@ -158,7 +160,11 @@ export class TransactionCoordinator {
 
   /** Completes a transaction that was passed to `writeMarkers`. */
   onMarkersWritten(prepared: Transaction, time: Time): void {
-    const { transactionalId } = prepared
+    const { transactionalId, state } = prepared
+    assert(
+      isPrepared(prepared),
+      () => `Markers of ${transactionalId} were written in state ${state}`,
+    )
     if (this.#transactions.get(transactionalId) !== prepared) return
     this.#write(completed(prepared), time)
     this.#maybeRetire(completed(prepared), time)
@@ -196,7 +202,11 @@ export class TransactionCoordinator {
   expire(time: Time): void {
     const { nowMs } = time
     for (const transactionalId of this.#timeouts.takeExpired(nowMs)) {
-      const ongoing = this.#transactions.get(transactionalId) as Transaction
+      const ongoing = this.#transactions.get(transactionalId)
+      assert(
+        ongoing?.state === 'Ongoing',
+        () => `Transaction ${transactionalId} timed out in state ${ongoing?.state}, not Ongoing`,
+      )
       this.#write(preparedWithBump(ongoing, 'PrepareAbort'), time)
     }
     for (const prepared of this.#uncommitted.takeExpired(nowMs))
@@ -224,15 +234,21 @@ export class TransactionCoordinator {
     const stored = this.#transactions.get(operation.transactionalId)
     const current = stored && completed(stored)
     const next = operation.transition(current, time)
-    if (isError(next) || next === current) this.#respond(operation.respond, next)
+    if (isError(next)) this.#respond(operation.respond, next)
+    else if (next === current) this.#acknowledge(operation, next)
     else if (stored !== current) this.#wait(operation, time)
     else if (!this.#hasCapacity(current, next)) {
       this.#respond(operation.respond, kafkaErrors.COORDINATOR_NOT_AVAILABLE)
     } else {
       this.#write(next, time)
       if (operation.awaitsAbort && isPrepared(next)) this.#wait(operation, time)
-      else this.#respond(operation.respond, completed(next))
+      else this.#acknowledge(operation, completed(next))
     }
+  }
+
+  #acknowledge(operation: Operation, transaction: Transaction): void {
+    assertUsableEpoch(transaction)
+    this.#respond(operation.respond, transaction)
   }
 
   #maybeRetire(transaction: Transaction, time: Time): void {
@@ -258,6 +274,7 @@ export class TransactionCoordinator {
   #write(next: Transaction, time: Time): void {
     const { transactionalId } = next
     const previous = this.#transactions.get(transactionalId)
+    assertTransition(previous, next)
     const transaction = { ...next, updateTimestampMs: time.timestampMs }
     this.#append({ transactionalId, transaction })
     if (previous?.state !== next.state) this.#onStateEntered(transaction, time)
