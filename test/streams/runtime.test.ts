@@ -11,7 +11,8 @@ import {
   StreamsBuilder,
   type StreamsOptions,
 } from '@naru/streams'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { StateStore } from '../../packages/sdk/streams/src/state/state-store.ts'
 import { naru } from '../support/naru.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
 import { root } from '../support/sources.ts'
@@ -129,6 +130,32 @@ describeOnNaruAndKafka((broker) => {
     const wiped = await app.start(count, { ...exactlyOnce, stateDir: temporaryDirectory() })
     expect(await countsOf(wiped)).toEqual(keys.map((key) => [key, 3]))
     expect(new Set(app.restores.map((at) => at.startOffset))).toEqual(new Set([0n]))
+  })
+
+  it('stops at a failed assertion without a commit, whatever its error policy', async () => {
+    const app = await application()
+    const policy = { onError: () => 'continue' as const }
+    const broken = await app.start(count, { ...exactlyOnce, ...policy })
+    const [failure, onRecovery] = [once(broken, 'error'), vi.fn()]
+    broken.on('recovery', onRecovery)
+    const losesWrites = vi.spyOn(StateStore.prototype, 'drainChangelog')
+    onTestFinished(() => losesWrites.mockRestore())
+    losesWrites.mockImplementation(function* () {})
+    await app.send()
+    expect(await failure).toMatchObject([
+      {
+        name: 'AssertionError',
+        message: expect.stringContaining('must log every write to counts'),
+      },
+    ])
+    expect(broken.state).toBe('failed')
+    expect(onRecovery).not.toHaveBeenCalled()
+    losesWrites.mockRestore()
+    // Had the offsets been committed, the counts would be lost with the local state.
+    await expectCounts(
+      await app.start(count, { ...exactlyOnce, stateDir: temporaryDirectory() }),
+      1,
+    )
   })
 
   it('scales out after a warm-up, routes queries, and fails over to standbys', async () => {

@@ -137,9 +137,14 @@ export class StreamTask {
     const { options, watermarks } = this.#scope
     const { partition } = options
     this.#checkOpen()
+    assert(
+      this.#state === 'running',
+      `Task ${this.id} must be running to be flushed, got ${this.#state}`,
+    )
     this.#state = 'committing'
     while (!this.#drain()) await this.#awaitProgress()
     await this.#sendChangelogs()
+    this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
     return this.#queues.flatMap(({ topic, nextOffset: offset, partitionTime }) =>
@@ -155,7 +160,10 @@ export class StreamTask {
    * changelog, or undefined if none was sent.
    */
   async checkpoint(endOffsetOf: (changelogTopic: string) => bigint | undefined): Promise<void> {
-    assert(this.#state === 'committing', `Task ${this.id} must be flushed before a checkpoint`)
+    assert(
+      this.#state === 'committing',
+      `Task ${this.id} must be flushed before a checkpoint, got state ${this.#state}`,
+    )
     await Promise.all(
       this.#stores.map((store) => {
         const endOffset = endOffsetOf(store.definition.topic)
@@ -229,6 +237,22 @@ export class StreamTask {
         collector.send({ topic, partition, key, value, timestamp, headers: noHeaders })
         if (collector.isFull) await this.#awaitProgress()
       }
+    }
+  }
+
+  /** The offsets of a commit may cover only records whose every effect is in that commit. */
+  #assertFlushed(): void {
+    const { runner, asyncStages, updateBuffers } = this.#scope
+    const busy = [...asyncStages, ...updateBuffers].filter(({ isEmpty }) => !isEmpty).length
+    assert(
+      busy === 0 && !runner.isWaiting,
+      `Task ${this.id} must be idle after a flush, got ${busy} busy operators, isWaiting=${runner.isWaiting}`,
+    )
+    for (const { definition, unloggedCount } of this.#stores) {
+      assert(
+        unloggedCount === 0,
+        `Task ${this.id} must log every write to ${definition.name} before it commits, got ${unloggedCount} unlogged`,
+      )
     }
   }
 

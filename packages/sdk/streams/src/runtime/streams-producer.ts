@@ -1,4 +1,5 @@
 import { SerialQueue } from '@naru/async'
+import { assert } from '@naru/base'
 import {
   type Client,
   type ConsumerGroupMetadata,
@@ -89,9 +90,18 @@ export class StreamsProducer implements RecordCollector {
    * @returns A lookup of the offset after the last record that this commit wrote to a partition.
    */
   async commit(offsets: readonly TaskOffset[], member: ConsumerGroupMetadata) {
+    const { groupId, generationId } = member
+    assert(
+      offsets.length > 0 && generationId >= 0,
+      `A commit of ${groupId} needs offsets and a generation to be fenced, got ${offsets.length} offsets in generation ${generationId}`,
+    )
     await this.drain()
     const transaction = await this.#currentTransaction()
     await Promise.all([transaction?.sendOffsets(offsets, member), this.#flush()])
+    assert(
+      this.#collected.length === 0,
+      `A commit of ${groupId} must include all output, got ${this.#collected.length} unsent records`,
+    )
     await (transaction?.commit() ?? this.#consumer.commit(offsets, member))
     const endOffsets = new Map(this.#endOffsets)
     this.#endOffsets.clear()

@@ -1,3 +1,4 @@
+import { assert } from '@naru/base'
 import {
   type CommittedOffset,
   type ConsumedBatch,
@@ -193,7 +194,7 @@ export class TaskSet {
   async commit(member: ConsumerGroupMetadata): Promise<TaskOffset[]> {
     const { producer, state } = this.#options
     const changed = this.#running().filter(({ task }) => task.hasUncommittedWork)
-    const offsets = (await Promise.all(changed.map(({ task }) => task.flush()))).flat()
+    const offsets = (await Promise.all(changed.map(({ spec, task }) => flush(spec, task)))).flat()
     const endOffsetOf = changed.length > 0 ? await producer.commit(offsets, member) : undefined
     const checkpoints = changed.map(({ spec: { partition }, task }) =>
       task.checkpoint((topic) => endOffsetOf?.({ topic, partition })),
@@ -284,8 +285,23 @@ export class TaskSet {
     const { phase } = local
     local.phase = { state: 'standby' }
     if (phase.state !== 'running') return
+    // The stores stay open, and the standby's next checkpoint would persist uncommitted writes.
+    assert(
+      !phase.task.hasUncommittedWork,
+      `Task ${local.spec.id} must commit before it becomes a standby`,
+    )
     phase.task.close()
     this.#options.consumer.unassign(local.spec.inputs)
     await this.#options.state.follow(local.replicas)
   }
+}
+
+/** An input without an offset would be processed again after its output was committed. */
+async function flush({ id, inputs }: TaskSpec, task: StreamTask): Promise<TaskOffset[]> {
+  const offsets = await task.flush()
+  assert(
+    offsets.length === inputs.length,
+    `Task ${id} must commit an offset for each of its ${inputs.length} inputs, got ${offsets.length}`,
+  )
+  return offsets
 }

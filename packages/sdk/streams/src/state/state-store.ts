@@ -133,6 +133,14 @@ export class StateStore {
     return this.#cache.budget.isFull
   }
 
+  /** The number of written keys that `drainChangelog` has yet to yield. */
+  get unloggedCount(): number {
+    if (this.definition.changelogConfig === undefined) return 0
+    let count = 0
+    for (const item of this.#cache.dirty) if (item instanceof Entry && item.needsLogging) count++
+    return count
+  }
+
   /** The latest window start or session end, or -1. */
   get maxTime(): number {
     return this.#state.maxTime

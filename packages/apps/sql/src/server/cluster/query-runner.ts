@@ -1,5 +1,5 @@
 import { Backoff } from '@naru/async'
-import { sleep } from '@naru/base'
+import { isAssertionFailure, sleep } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import type { KafkaStreams } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
@@ -22,7 +22,7 @@ const maxErrors = 10
 const startTimeoutMs = 30_000
 const startPollMs = 20
 
-/** Runs this server's share of a persistent query, and restarts it after a failure. */
+/** Runs this server's share of a persistent query, and restarts it unless an assertion failed. */
 export class QueryRunner {
   readonly applicationId: string
   /** The latest failures. */
@@ -97,6 +97,7 @@ export class QueryRunner {
     const backoff = new Backoff(clock, restartBackoff)
     while (!signal.aborted) {
       const startedAt = clock.monotonic()
+      let isBroken = false
       try {
         await this.#runOnce()
       } catch (err) {
@@ -104,8 +105,10 @@ export class QueryRunner {
         this.#hasFailed = true
         this.errors.push({ errorMessage: (err as Error).message, timestamp: clock.now() })
         if (this.errors.length > maxErrors) this.errors.shift()
+        isBroken = isAssertionFailure(err)
       }
       this.running = undefined
+      if (isBroken) return
       if (clock.monotonic() - startedAt > restartBackoff.maxMs) backoff.reset()
       await backoff.wait(signal)
     }
