@@ -1,5 +1,7 @@
 /** Keeps the source tasks of an older generation from committing (KIP-618). */
+
 import { once } from 'node:events'
+import { assert } from '@naru/base'
 import { RetriableError } from '@naru/connect-api'
 import type { WorkerContext } from '../config/worker-keys.ts'
 import { type ConfigState, configRecords, type StoredConnector } from '../storage/config-state.ts'
@@ -29,6 +31,12 @@ export async function fenceZombies(
       return [configRecords.fencing(name, taskCount)]
     }, signal)
   }
+  // The next generation fences only the transactional ids below the recorded task count.
+  const { taskCount } = currentConnector(state, spec)
+  assert(
+    spec.id < taskCount,
+    `Generation ${spec.version} of connector ${spec.connector} has ${taskCount} tasks, got task ${spec.id}`,
+  )
 }
 
 /** Aborts the open transactions of a connector's tasks, and fences their producers. */

@@ -1,5 +1,5 @@
 import { SerialQueue } from '@naru/async'
-import { sleep } from '@naru/base'
+import { assert, sleep } from '@naru/base'
 import {
   type AssignedPartition,
   type ConsumedRecord,
@@ -51,6 +51,7 @@ class SinkRunner {
   /** The undecoded records of the current `put`. */
   #delivering: readonly ConsumedRecord[] = []
   #task: SinkTask | undefined
+  #isPutting = false
   #lastPutMs = 0
 
   constructor(run: SinkRun) {
@@ -173,7 +174,13 @@ class SinkRunner {
     for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
       this.#delivering = all.slice(start, start + maxRecords)
       const { records, consumed, error } = await this.#pipeline.decode(this.#delivering)
+      assert(
+        consumed.length === this.#delivering.length || error !== undefined,
+        `A sink must account for all ${this.#delivering.length} records of a put, got ${consumed.length}`,
+      )
+      this.#isPutting = true
       await task.put(records)
+      this.#isPutting = false
       this.#lastPutMs = clock.monotonic()
       for (const run of partitionRuns(consumed)) {
         this.#consumed.set(formatPartition(run.next), run.next)
@@ -190,6 +197,11 @@ class SinkRunner {
 
   async #commit(task: SinkTask): Promise<void> {
     const consumed = [...this.#consumed.values()]
+    // A task that is in the middle of a put, or has failed one, cannot say what it has stored.
+    assert(
+      !this.#isPutting,
+      `A sink must not commit ${consumed.length} offsets during an unfinished put`,
+    )
     if (consumed.length === 0) return
     const allowed = (await task.preCommit?.(consumed)) ?? consumed
     const offsets = allowed.filter(

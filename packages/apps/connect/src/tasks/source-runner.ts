@@ -1,4 +1,5 @@
 import { abortable } from '@naru/async'
+import { isAssertionFailure } from '@naru/base'
 import type { Producer, ProducerRecord } from '@naru/client'
 import type { SourceBatch } from '@naru/connect-api'
 import type { SourcePlan } from '../config/planner.ts'
@@ -84,13 +85,14 @@ class SourceRunner {
     const batches = this.#read(AbortSignal.any([this.#run.signal, ended.signal]))
     try {
       await this.#forward(batches)
-      await this.#commit()
+      await this.#writer.commit({ isExhausted: true })
     } catch (error) {
       // What was written before a stop or a failure need not be repeated.
-      if (this.#writer.canCommit) {
-        await this.#commit().catch(
-          (err) => err !== error && logger.warn('last-commit-failed', { err }),
-        )
+      if (this.#writer.canCommit && !isAssertionFailure(error)) {
+        await this.#commit().catch((err) => {
+          if (isAssertionFailure(err)) throw err
+          if (err !== error) logger.warn('last-commit-failed', { err })
+        })
       }
       throw error
     } finally {

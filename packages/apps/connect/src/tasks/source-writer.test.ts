@@ -76,6 +76,16 @@ describe('source writer', () => {
     await expect(write(2)).rejects.toThrow(message)
   })
 
+  it('commits nothing once a write has overlapped a commit', async () => {
+    const { events, acknowledgement, writer, write } = setUp(false)
+    await write(1)
+    const committed = writer.commit()
+    await expect(write(2)).rejects.toThrow('must be idle before writing, got committing')
+    acknowledgement.resolve()
+    await expect(committed).rejects.toMatchObject({ name: 'AssertionError' })
+    expect(events).toEqual(['data 1'])
+  })
+
   it('ends a transaction only at an offset', async () => {
     const { writer, write } = setUp(true)
     await write(1)

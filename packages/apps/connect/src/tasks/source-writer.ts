@@ -1,5 +1,5 @@
 import { SerialQueue } from '@naru/async'
-import type { Clock } from '@naru/base'
+import { assert, type Clock } from '@naru/base'
 import type { Producer, ProducerRecord, Transaction } from '@naru/client'
 import { ConnectError, type SourceBatch, type SourceOffset } from '@naru/connect-api'
 import { stringifyPositions } from '@naru/connect-api/internal'
@@ -29,6 +29,7 @@ export class SourceWriter {
   #transactionStartMs = 0
   readonly #sends = new SerialQueue()
   #failed: { readonly cause: unknown } | undefined
+  #state: 'idle' | 'writing' | 'committing' = 'idle'
   #isDirty = false
   /** False while there are records that no offset covers. */
   #isAtOffset = true
@@ -51,7 +52,7 @@ export class SourceWriter {
   /** Resolves when the producer has capacity for more. `records` are those of `batch`, encoded. */
   async write(records: readonly ProducerRecord[], batch: SourceBatch): Promise<void> {
     const { offsets = [], onCommit } = batch
-    await this.#guard(async () => {
+    await this.#guard('writing', async () => {
       if (this.#transactions !== undefined && this.#transaction === undefined) {
         this.#transactionStartMs = this.#transactions.clock.monotonic()
         this.#transaction = await this.#producer.beginTransaction()
@@ -70,9 +71,13 @@ export class SourceWriter {
     })
   }
 
-  /** Makes everything that was written durable, and then calls the `onCommit` of its batches. */
-  async commit(): Promise<void> {
-    await this.#guard(async () => {
+  /**
+   * Makes everything that was written durable, and then calls the `onCommit` of its batches. Only
+   * the last commit of an exhausted source may end a transaction between two offsets.
+   */
+  async commit({ isExhausted = false } = {}): Promise<void> {
+    await this.#guard('committing', async () => {
+      if (this.#transactions !== undefined) this.#assertAtomic(isExhausted)
       const offsets = [...this.#offsets.values()]
       const records = this.#store.records(offsets)
       if (this.#transaction === undefined) {
@@ -93,10 +98,29 @@ export class SourceWriter {
     })
   }
 
-  async #guard(operation: () => Promise<void>): Promise<void> {
+  #assertAtomic(isExhausted: boolean): void {
+    const { size } = this.#offsets
+    assert(
+      this.#isAtOffset || isExhausted,
+      `A source transaction must end at an offset, got records after its ${size} offsets`,
+    )
+    assert(
+      this.#transaction !== undefined || size === 0,
+      `Source offsets must be in the transaction of their records, got ${size} without one`,
+    )
+  }
+
+  async #guard(state: 'writing' | 'committing', operation: () => Promise<void>): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed.cause
     try {
+      // A commit that overlapped a write would store the offsets of records that it does not cover.
+      assert(
+        this.#state === 'idle',
+        `The source writer must be idle before ${state}, got ${this.#state}`,
+      )
+      this.#state = state
       await operation()
+      this.#state = 'idle'
     } catch (cause) {
       throw this.#fail(cause)
     }

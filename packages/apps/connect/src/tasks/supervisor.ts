@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { backoffMs, type Logger, sleep } from '@naru/base'
+import { backoffMs, isAssertionFailure, type Logger, sleep } from '@naru/base'
 import { confine } from '../config/allowed-paths.ts'
 import type { CommonSettings } from '../config/connector-keys.ts'
 import type { ConnectorPlan } from '../config/planner.ts'
@@ -19,6 +19,7 @@ export function restartDelayMs(
   error: unknown,
   attempt: number,
 ): number | undefined {
+  if (isAssertionFailure(error)) return undefined
   const policy = settings['errors.task.restart.policy']
   const maxAttempts = settings['errors.task.restart.max.attempts']
   const isEligible = policy === 'always' || (policy === 'retriable' && isTransient(error))
@@ -73,7 +74,7 @@ export class Supervisor {
         plan = await planner.plan(this.#spec.config)
         if ((await this.#runOnce(plan)) === 'ended') return
       } catch (error) {
-        if (signal.aborted) return
+        if (signal.aborted && !isAssertionFailure(error)) return
         if (clock.monotonic() - startMs > stableRunMs) attempt = 0
         const delayMs = plan && restartDelayMs(plan.settings, error, attempt)
         const trace = traceOf(error, plan?.redact ?? String)
@@ -123,7 +124,7 @@ export class Supervisor {
     try {
       await (plan.type === 'source' ? runSource({ ...run, plan }) : runSink({ ...run, plan }))
     } catch (error) {
-      if (!signal.aborted) throw error
+      if (!signal.aborted || isAssertionFailure(error)) throw error
     }
     logger.info(signal.aborted ? 'task-stopped' : 'source-exhausted')
     return reload.signal.aborted ? 'reloaded' : 'ended'
