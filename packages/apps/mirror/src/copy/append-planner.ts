@@ -1,5 +1,5 @@
 /** Turns the batches of a source log into appends with contiguous offsets. */
-import { min } from '@naru/base'
+import { assert, min } from '@naru/base'
 import { mirrorAppendLimits } from '@naru/model'
 import {
   assignOffset,
@@ -108,7 +108,12 @@ export class AppendPlanner {
   }
 
   #advance(bytes: Buffer, nextOffset: bigint): PlannedBatch {
-    const baseOffset = this.#endOffset
+    const baseOffset = bytes.readBigInt64BE(0)
+    assert(
+      baseOffset === this.#endOffset,
+      () =>
+        `A planned batch must begin at the target's log end ${this.#endOffset}, got ${baseOffset}`,
+    )
     this.#endOffset = nextOffset
     return { bytes, baseOffset, nextOffset }
   }

@@ -1,6 +1,6 @@
 /** Copies one worker's share of a mirror's partitions. A failure affects only its partition. */
 
-import { backoffMs, sleep } from '@naru/base'
+import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
 import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
@@ -24,6 +24,10 @@ interface Task extends MirroredPartition, TopicPartition {
   /** When a running task started, or a waiting one is due. Infinite while it resumes. */
   sinceMs: number
   failures: number
+  /** The source offset up to which `copy` has been given batches. */
+  position: bigint
+  /** The message of a failed assertion. This worker does not resume the task after one. */
+  haltReason?: string
 }
 
 export class Copier {
@@ -118,6 +122,13 @@ export class Copier {
     try {
       if (topicId !== task.link.topicId)
         throw new Error(`The id of topic ${task.topic} has changed`)
+      for (const { nextOffset } of batches) {
+        assert(
+          nextOffset > task.position,
+          `A fetch of ${formatPartition(task)} must advance beyond offset ${task.position}, got ${nextOffset}`,
+        )
+        task.position = nextOffset
+      }
       await copy.write(batches)
       for (const { bytes } of batches) this.copiedBytes += bytes.length
     } catch (error) {
@@ -139,6 +150,7 @@ export class Copier {
           copy: undefined,
           sinceMs: 0,
           failures: 0,
+          position: 0n,
         }
         this.#tasks.set(key, task)
         if (task.link.targetTopicId === link.targetTopicId) owned.add(task)
@@ -157,6 +169,10 @@ export class Copier {
       if (this.#resuming === maxResuming || this.#mirror.signal.aborted) return
       if (task.copy !== undefined || task.sinceMs > nowMs) continue
       if (this.#storedFailure(task)?.isPermanent) continue
+      if (task.haltReason !== undefined) {
+        this.#reportHalt(task, task.haltReason)
+        continue
+      }
       this.#resuming++
       task.sinceMs = Infinity
       void this.#resume(task, source)
@@ -187,6 +203,7 @@ export class Copier {
     if (!this.#isCurrent(task)) return
     if (copy.skippedOffsets > 0n) this.#reportSkipped(task, copy)
     task.copy = copy
+    task.position = offset
     task.sinceMs = clock.monotonic()
     this.#consumer?.assign({ topic, partition, offset, leaderEpoch })
   }
@@ -201,7 +218,30 @@ export class Copier {
     })
   }
 
+  /** Not a permanent failure: the copy is intact, so a restarted worker may resume it. */
+  #halt(task: Task, err: unknown): void {
+    const { mirror } = task.link
+    const partition = formatPartition(task)
+    this.#mirror.context.logger.error('mirror-partition-halted', { mirror, partition, err })
+    if (!this.#isCurrent(task)) return
+    this.#consumer?.unassign(task)
+    task.copy = undefined
+    task.sinceMs = 0
+    task.haltReason = `Internal error, stopped until the worker restarts: ${messageOf(err)}`
+  }
+
+  #reportHalt(task: Task, message: string): void {
+    task.sinceMs = this.#mirror.context.clock.monotonic() + maxBackoffMs
+    if (this.#storedFailure(task)?.message !== message)
+      this.#report(task, { message, isPermanent: false })
+  }
+
   #fail(task: Task, cause: unknown): void {
+    if (isAssertionFailure(cause)) this.#halt(task, cause)
+    else this.#retryOrStop(task, cause)
+  }
+
+  #retryOrStop(task: Task, cause: unknown): void {
     if (!this.#isCurrent(task)) return
     const { clock, random, logger } = this.#mirror.context
     const error =

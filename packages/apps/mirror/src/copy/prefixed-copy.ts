@@ -1,5 +1,5 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
-import { max } from '@naru/base'
+import { assert, isAssertionFailure, max } from '@naru/base'
 import type { Client, Producer, TopicConfigEntry, Transaction } from '@naru/client'
 import type { FetchedBatches } from '@naru/client/internal'
 import {
@@ -40,7 +40,9 @@ class ShardWriter {
   readonly producer: Producer
   readonly compression: CompressionType
   readonly ready: Promise<void>
+  readonly #transactionalId: string
   failure: { readonly error: unknown } | undefined
+  #isCommitting = false
   #next: { readonly writes: Write[]; readonly done: Promise<void> } | undefined
 
   constructor(target: Client, transactionalId: string, compression: CompressionType) {
@@ -52,6 +54,7 @@ class ShardWriter {
       // Admits any record. Each partition has only one batch in the buffer at a time.
       bufferMemory: 2 * maxDecompressedBytes,
     })
+    this.#transactionalId = transactionalId
     this.producer = producer
     this.compression = compression
     this.ready = this.#guard(() => producer.initTransactions())
@@ -70,10 +73,20 @@ class ShardWriter {
   #commit(writes: readonly Write[]): Promise<void> {
     this.#next = undefined
     return this.#guard(async () => {
+      // The second transaction would build on checkpoints that the first may yet abort.
+      assert(!this.#isCommitting, `${this.#transactionalId} must have one transaction at a time`)
+      this.#isCommitting = true
       await this.producer.transaction((transaction) =>
-        Promise.all(writes.map((write) => write(transaction))),
+        Promise.all(writes.map((write) => write(transaction).catch(this.#onWriteFailed))),
       )
+      this.#isCommitting = false
     })
+  }
+
+  /** The transaction may reject with another of its errors, which must not hide an assertion. */
+  readonly #onWriteFailed = (error: unknown): never => {
+    if (isAssertionFailure(error)) this.failure = { error }
+    throw error
   }
 
   async #guard(step: () => Promise<void>): Promise<void> {
@@ -81,9 +94,9 @@ class ShardWriter {
     try {
       await step()
     } catch (error) {
-      this.failure = { error }
+      this.failure ??= { error }
       this.producer.close().catch(() => {})
-      throw error
+      throw this.failure.error
     }
   }
 }
@@ -147,6 +160,11 @@ export class PrefixedCopy implements CopyStrategy {
       // One batch at a time, because decoded records take many times the memory of a fetch.
       for (const batch of batchesOfRecords(batches.records())) {
         const { records, bytes } = batch
+        const { offset: first } = records[0] as StoredRecord
+        assert(
+          first >= checkpoint.offset,
+          `${link.topic}-${partition} must be copied from its checkpoint ${checkpoint.offset} on, got offset ${first}`,
+        )
         if (bytes > maxUncompressedBytes && writer.compression === 'none') {
           // A producer has one codec. The partition resumes with a new writer.
           this.#compression = 'zstd'

@@ -1,6 +1,6 @@
 /** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
 
-import { max } from '@naru/base'
+import { assert, max } from '@naru/base'
 import type { Client, ProducerView, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { recordsOf } from '@naru/records'
@@ -43,7 +43,14 @@ export class PreservingCopy implements CopyStrategy {
       leaderEpoch,
       skippedOffsets: end === 0n ? 0n : max(0n, sourceStart - end),
       write: async (fetched) => {
-        for (const { bytes } of fetched) await this.#append(at, planner.copy(bytes))
+        for (const { bytes, nextOffset } of fetched) {
+          await this.#append(at, planner.copy(bytes))
+          // The next append would fill the difference with a gap, and lose its records.
+          assert(
+            planner.endOffset >= nextOffset,
+            `The copy of ${topic}-${partition} must reach the fetched offset ${nextOffset}, got ${planner.endOffset}`,
+          )
+        }
       },
     }
   }
