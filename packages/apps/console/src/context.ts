@@ -22,7 +22,10 @@ export interface Supervisor {
 
 /** Has no client, so that no route can use the console's own permissions by accident. */
 export interface ConsoleContext
-  extends Pick<ServiceContext<typeof consoleKeys>, 'app' | 'config' | 'clock' | 'resources'> {
+  extends Pick<
+    ServiceContext<typeof consoleKeys>,
+    'anonymousFetch' | 'app' | 'config' | 'clock' | 'resources'
+  > {
   readonly monitors: Monitors
   readonly streams: EventStreams
   readonly supervisor: Supervisor | undefined

@@ -18,7 +18,7 @@ export function webConsole(supervisor?: Supervisor) {
     keys: consoleKeys,
     // A page reports a failure sooner than an application would, and then tries again.
     clientOptions: { retryTimeoutMs: 10_000, unknownTopicTimeoutMs: 2000 },
-    async start({ app, config, client, clock, signal, resources }) {
+    async start({ anonymousFetch, app, config, client, clock, signal, resources }) {
       const { clusterId } = await client.admin.cluster.describe()
       const cookie = new SessionCookie(clusterId, config, clock)
       const hostNames = config['allowed.hosts'].split(',')
@@ -31,7 +31,8 @@ export function webConsole(supervisor?: Supervisor) {
         api.setErrorHandler((error) => {
           throw toConsoleError(error)
         })
-        addApi({ app: api, config, clock, resources, monitors, streams, supervisor }, cookie)
+        const service = { anonymousFetch, app: api, config, clock, resources }
+        addApi({ ...service, monitors, streams, supervisor }, cookie)
       })
       return {
         async onListening(url) {

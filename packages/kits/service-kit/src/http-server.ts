@@ -15,7 +15,7 @@ import {
   type TypeBoxProvider,
 } from './routes.ts'
 import { type AccessOptions, enforceAccess } from './security/access.ts'
-import { challenge } from './security/service-fetch.ts'
+import { challenge } from './security/challenge.ts'
 
 export interface HttpServerOptions {
   readonly title: string

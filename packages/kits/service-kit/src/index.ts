@@ -11,9 +11,9 @@ export {
   anonymousCaller,
   type Caller,
   clusterSecurity,
-  fetchWith,
   forbidden,
   topicOfSubject,
+  withCredentials,
 } from './security/index.ts'
 export type { RunningService, ServiceContext, ServiceDefinition, ServiceHooks } from './service.ts'
 export { defineService, listenerPort, startService } from './service.ts'

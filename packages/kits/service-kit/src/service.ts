@@ -4,6 +4,7 @@ import type { Server as TlsServer } from 'node:tls'
 import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
 import { type Client, type ConnectOptions, connect } from '@naru/client'
 import { systemClock, systemRandom } from '@naru/platform'
+import type { Fetch } from '@naru/platform/http'
 import type { Registry } from 'prom-client'
 import {
   type ConfigDefinition,
@@ -17,11 +18,10 @@ import {
   type AccessRules,
   anonymousCaller,
   clusterSecurity,
-  fetchWith,
   formatAuthorization,
   ListenerTls,
-  type ServiceFetch,
   Sessions,
+  withCredentials,
 } from './security/index.ts'
 
 export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
@@ -43,10 +43,10 @@ export interface ServiceContext<Keys = unknown> {
   readonly client: Client
   /** Opens another client with the same settings, which the caller must close. */
   openClient(clientId: string): Promise<Client>
-  /** Identify the service itself in a request to another instance. */
-  ownHeaders(): Promise<Record<string, string>>
   /** Calls another service as this one. Suits the `fetch` option of `SchemaRegistryClient`. */
-  readonly fetch: ServiceFetch
+  readonly fetch: Fetch
+  /** Like `fetch`, it trusts the listener's truststore, but it adds no credentials. */
+  readonly anonymousFetch: Fetch
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -127,8 +127,8 @@ export async function startService<Keys extends ServiceKeys>(
   const hooks: ServiceHooks = await definition.start({
     ...context,
     openClient,
-    ownHeaders,
-    fetch: fetchWith(ownHeaders),
+    fetch: withCredentials(tls.fetch, ownHeaders),
+    anonymousFetch: tls.fetch,
   })
   const url = await listen(app, config)
   if (tls.identity) void tls.watch(app.server as unknown as TlsServer, context)

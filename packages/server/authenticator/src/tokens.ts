@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import type { Clock, Cryptography, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
+import { readResponse } from '@naru/platform/http'
 import { authenticationFailed } from '@naru/sasl'
 import type { FetchImplementation, JWTVerifyGetKey } from 'jose'
 import { expiringCache } from './expiring-cache.ts'
@@ -34,6 +35,7 @@ const keysUnavailable = kafkaErrors.BROKER_NOT_AVAILABLE.withMessage(
   'The token cannot be verified, because the JWKS is not available',
 )
 /** Keeps forged tokens from turning into requests to a failing identity provider. */
+const maxJwksBytes = 1 << 20
 const retryBackoffMs = 5_000
 
 /** Accepts only JWTs that are signed with a public key of the set, and that expire. */
@@ -79,7 +81,7 @@ async function keySet(options: TokenVerifierOptions): Promise<JWTVerifyGetKey> {
       const isFile = jwksUrl.protocol === 'file:'
       const response = isFile ? new Response(await readFile(jwksUrl)) : await fetch(url, request)
       if (!response.ok) throw new Error(`The JWKS endpoint returned HTTP ${response.status}`)
-      const keys = (await response.json()) as { keys?: unknown }
+      const keys = (await readResponse(response, maxJwksBytes)).json<{ keys?: unknown }>()
       if (!Array.isArray(keys.keys)) throw new Error('The JWKS must have an array of keys')
       return Response.json(keys)
     } catch (error) {

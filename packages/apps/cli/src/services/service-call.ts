@@ -1,7 +1,13 @@
-import { exitCodes, Failure, messageOf, usageError } from '@naru/cli-kit'
+import { exitCodes, Failure, usageError } from '@naru/cli-kit'
 import { serviceFetch } from '@naru/cli-kit/client'
 import type { OptionsOf } from '@naru/cli-kit/program'
 import type { NaruErrorName } from '@naru/model'
+import {
+  type HttpRequestError,
+  parseBaseUrl,
+  sendRequest,
+  type TextResponse,
+} from '@naru/platform/http'
 import type { workerCommand } from './worker-command.ts'
 
 export type ServiceCallOptions = OptionsOf<typeof workerCommand>
@@ -22,37 +28,26 @@ export function serviceCaller(
     operation: string,
     { method = 'GET', path, body }: ServiceRequest,
   ): Promise<T> => {
-    const url = URL.parse(options.url)
-    if (url === null || !/^https?:$/.test(url.protocol)) {
-      throw usageError('--url must have the form http://host:port')
-    }
-    const credentials = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`))
-    const send = serviceFetch(url, options)
-    let response: Response
-    let content: unknown
+    const base = parseBaseUrl(options.url)
+    if (base === undefined) throw usageError('--url must have the form http://host:port')
+    const send = serviceFetch(base, options)
+    const request = { method, headers: base.headers, body, timeoutMs: options.timeout }
+    let response: TextResponse
+    let content: T
     try {
-      response = await send(url.origin + url.pathname.replace(/\/$/, '') + path, {
-        method,
-        headers: {
-          ...(body !== undefined && { 'content-type': 'application/json' }),
-          ...(url.username !== '' && { authorization: `Basic ${credentials.toString('base64')}` }),
-        },
-        body: body === undefined ? null : JSON.stringify(body),
-        signal: AbortSignal.timeout(options.timeout),
-      })
-      content = JSON.parse((await response.text()) || '{}')
+      response = await sendRequest(send, base.url + path, request)
+      content = response.json()
     } catch (cause) {
-      const { cause: reason = cause } = cause as Error
-      const exitCode =
-        (reason as Error).name === 'TimeoutError' ? exitCodes.timedOut : exitCodes.unreachable
-      throw new Failure(
-        unavailable,
-        `Cannot ${operation}: ${messageOf(reason) || 'connection failed'}`,
-        { cause, exitCode, where: url.origin },
-      )
+      const { message, isTimeout } = cause as HttpRequestError
+      const exitCode = isTimeout ? exitCodes.timedOut : exitCodes.unreachable
+      throw new Failure(unavailable, `Cannot ${operation}: ${message}`, {
+        cause,
+        exitCode,
+        where: base.origin,
+      })
     }
-    if (response.ok) return content as T
-    const { message = response.statusText } = content as { message?: string }
+    if (response.ok) return content
+    const { message = response.statusText } = response.fields()
     throw new Failure(rejected(response.status), `Cannot ${operation}: ${message}`)
   }
 }

@@ -1,19 +1,27 @@
-/** ksqlDB's REST API. The global `fetch` would time out an idle push query. */
-import { exitCodes, Failure, messageOf, usageError } from '@naru/cli-kit'
+/** ksqlDB's REST API. */
+
+import { exitCodes, Failure, usageError } from '@naru/cli-kit'
 import { type ClientConfigOptions, serviceFetch } from '@naru/cli-kit/client'
+import {
+  type BaseUrl,
+  type Fetch,
+  HttpRequestError,
+  parseBaseUrl,
+  readResponse,
+} from '@naru/platform/http'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
 export class ServerConnection {
-  readonly #url: URL
-  readonly #fetch: ReturnType<typeof serviceFetch>
+  readonly #base: BaseUrl
+  readonly #fetch: Fetch
 
   /** The URL may include a user name and a password. */
   constructor(url: string, options: ClientConfigOptions) {
-    const parsed = URL.parse(url)
-    if (parsed === null || !/^https?:$/.test(parsed.protocol))
+    const parsed = parseBaseUrl(url)
+    if (parsed === undefined)
       throw usageError('--server must be an http or https URL, such as http://localhost:8088')
-    this.#url = parsed
+    this.#base = parsed
     this.#fetch = serviceFetch(parsed, options)
   }
 
@@ -34,10 +42,10 @@ export class ServerConnection {
       if (partial !== '') yield [partial]
     } catch (cause) {
       if (cause instanceof Failure || signal.aborted) throw cause
-      const reason = messageOf(cause) || (cause as NodeJS.ErrnoException).code
+      const reason = new HttpRequestError(cause).message
       throw new Failure('SQL_SERVER_UNAVAILABLE', `Request to the SQL server failed: ${reason}`, {
         cause,
-        where: this.#url.origin,
+        where: this.#base.origin,
         exitCode: exitCodes.unreachable,
       })
     }
@@ -48,13 +56,12 @@ export class ServerConnection {
     body: object,
     signal: AbortSignal,
   ): Promise<AsyncIterable<string> | []> {
-    const url = new URL(this.#url)
-    url.pathname = url.pathname.replace(/\/$/, '') + path
-    const headers = { 'content-type': 'application/json' }
+    const headers = { ...this.#base.headers, 'content-type': 'application/json' }
     const request = { method: 'POST', headers, signal, body: JSON.stringify(body) }
-    const response = await this.#fetch(url.href, request)
+    const response = await this.#fetch(this.#base.url + path, request)
     if (response.status === 200) return response.body?.pipeThrough(new TextDecoderStream()) ?? []
-    throw rejection(errorMessage(response.status, await response.text()))
+    const { message = `HTTP status ${response.status}` } = (await readResponse(response)).fields()
+    throw rejection(message)
   }
 }
 
@@ -64,14 +71,6 @@ export function rejection(description: string, cause?: unknown): Failure {
   if (index < 0) return new Failure('SQL_REJECTED', description, { cause })
   const hint = description.slice(index + '\nHint: '.length)
   return new Failure('SQL_REJECTED', description.slice(0, index), { cause, hint })
-}
-
-function errorMessage(status: number, body: string): string {
-  try {
-    return JSON.parse(body).message ?? `HTTP status ${status}`
-  } catch {
-    return `HTTP status ${status}`
-  }
 }
 
 /** Parses JSON, and keeps the text of every number. */

@@ -1,4 +1,4 @@
-import { type ConfigKeys, type ConfigProblem, type RawConfig } from '@naru/connect-api'
+import type { ConfigKeys, ConfigProblem, RawConfig } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
 import type { Converter } from '@naru/data'
 import { converters } from '../plugins/converters.ts'
@@ -14,7 +14,9 @@ export interface ConverterConfig {
   readonly keys: ConfigKeys
   readonly problems: readonly ConfigProblem[]
   /** Undefined if the class is unknown. */
-  readonly create: ((asWorker?: WorkerContext['fetch']) => Converter) | undefined
+  readonly create:
+    | ((host?: Pick<WorkerContext, 'fetch' | 'anonymousFetch'>) => Converter)
+    | undefined
 }
 
 /** As in Kafka, a connector that names a converter does not inherit the worker's options for it. */
@@ -43,11 +45,11 @@ export function parseConverter(
   })
   // The worker's credentials go only to its own registry, and not to any URL in a connector.
   const isOwnRegistry = config[`${prefix}schema.registry.url`] === worker['schema.registry.url']
-  const create: ConverterConfig['create'] = (asWorker) =>
+  const create: ConverterConfig['create'] = (host) =>
     plugin.create(
       entriesUnder(prefix, config),
       part === 'key',
-      isOwnRegistry ? asWorker : undefined,
+      isOwnRegistry ? host?.fetch : host?.anonymousFetch,
     )
   return { className: plugin.aliases[0] ?? plugin.name, keys, problems, create }
 }

@@ -83,8 +83,9 @@ describe('planner', () => {
       'value.converter': 'AvroConverter',
       'value.converter.schema.registry.url': url,
     })
-    const asWorker = vi.fn(async () => new Response('{}', { status: 404 }))
-    const converter = converters.value.create?.(asWorker)
+    const anonymousFetch = async () => new Response('{}', { status: 404 })
+    const asWorker = vi.fn(anonymousFetch)
+    const converter = converters.value.create?.({ fetch: asWorker, anonymousFetch })
     await expect(converter?.deserialize('t', Buffer.of(0, 0, 0, 0, 1))).rejects.toThrow()
     expect(asWorker).toHaveBeenCalledTimes(calls)
   })

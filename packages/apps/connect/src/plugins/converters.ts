@@ -9,8 +9,8 @@ export interface ConverterPlugin<Keys extends ConfigKeys = ConfigKeys> {
   readonly name: string
   readonly aliases: readonly string[]
   readonly keys: Keys
-  /** @param asWorker Calls the registry with the worker's own credentials. */
-  create(config: ConfigOf<Keys>, isKey: boolean, asWorker?: WorkerContext['fetch']): data.Converter
+  /** @param fetch Calls the schema registry. */
+  create(config: ConfigOf<Keys>, isKey: boolean, fetch?: WorkerContext['fetch']): data.Converter
 }
 
 const define = <const Keys extends ConfigKeys>(plugin: ConverterPlugin<Keys>) =>
@@ -65,16 +65,16 @@ function registryConverter<const Keys extends ConfigKeys>(
     name: className.slice(className.lastIndexOf('.') + 1),
     aliases: [className],
     keys: { ...registryKeys, ...keys },
-    create(untyped, isKey, asWorker) {
+    create(untyped, isKey, fetch) {
       const config = untyped as ConfigOf<typeof registryKeys>
       const userInfo = Buffer.from(config['basic.auth.user.info']).toString('base64')
       const registry = new SchemaRegistryClient({
         urls: config['schema.registry.url'],
         // Further retries are up to errors.retry.timeout.
         retries: 1,
-        ...(userInfo === ''
-          ? { fetch: asWorker }
-          : { headers: { authorization: `Basic ${userInfo}` } }),
+        fetch,
+        // The worker's own credentials never replace this header.
+        ...(userInfo !== '' && { headers: { authorization: `Basic ${userInfo}` } }),
       })
       const strategyName = config[`${isKey ? 'key' : 'value'}.subject.name.strategy`]
         .split('.')

@@ -28,7 +28,7 @@ export class RecordPipeline {
   constructor(run: TaskRun, errors: ErrorHandler) {
     const stageOf = (part: RecordPart, name: Stage['name']) => {
       const { className, create } = run.plan.converters[part]
-      return { name, className, converter: create?.(run.host.fetch) as Converter }
+      return { name, className, converter: create?.(run.host) as Converter }
     }
     this.#run = run
     this.#errors = errors

@@ -22,7 +22,10 @@ export interface TaskStatus {
 }
 
 export interface TaskHost
-  extends Pick<WorkerContext, 'clock' | 'logger' | 'config' | 'openClient' | 'fetch'> {
+  extends Pick<
+    WorkerContext,
+    'clock' | 'logger' | 'config' | 'openClient' | 'fetch' | 'anonymousFetch'
+  > {
   readonly planner: Planner
   readonly offsets: OffsetStore
   /** Resolves when no task of another generation can commit. Rejects if this one is outdated. */

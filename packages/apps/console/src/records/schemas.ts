@@ -1,9 +1,10 @@
 import type { Clock } from '@naru/base'
+import type { Fetch } from '@naru/platform/http'
 import { serviceFlags } from '@naru/runtime/v8-flags'
 import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { LoadingCache } from '@naru/serdes/internal'
 import { type Codec, CodecCompiler } from '@naru/serdes/internal/isolated'
-import { type Caller, fetchWith, HttpError } from '@naru/service-kit'
+import { type Caller, HttpError, withCredentials } from '@naru/service-kit'
 import { serviceUnavailable } from '../http/errors.ts'
 
 const cacheCapacity = 200
@@ -11,12 +12,14 @@ const cacheCapacity = 200
 /** Reads schemas as the caller, and shares only the compiled codecs between callers. */
 export class Schemas implements Disposable {
   readonly #url: string
+  readonly #send: Fetch
   readonly #clock: Clock
   readonly #codecs: LoadingCache<Codec>
   readonly #compiler: CodecCompiler
 
-  constructor(url: string, clock: Clock) {
+  constructor(url: string, send: Fetch, clock: Clock) {
     this.#url = url
+    this.#send = send
     this.#clock = clock
     this.#codecs = new LoadingCache(clock, cacheCapacity)
     this.#compiler = new CodecCompiler(clock, serviceFlags)
@@ -51,7 +54,7 @@ export class Schemas implements Disposable {
 
   #registry({ headers }: Caller): SchemaRegistryClient {
     if (this.#url === '') throw serviceUnavailable('The console has no schema.registry.url')
-    const fetch = fetchWith(async () => headers)
+    const fetch = withCredentials(this.#send, async () => headers)
     return new SchemaRegistryClient({ urls: this.#url, clock: this.#clock, fetch, retries: 1 })
   }
 }

@@ -30,8 +30,9 @@ const newRecord = Type.Object({
   headers: Type.Optional(Type.Record(Type.String(), Type.String())),
 })
 
-export function addRecordRoutes({ app, config, clock, resources, streams }: ConsoleContext): void {
-  const schemas = resources.use(new Schemas(config['schema.registry.url'], clock))
+export function addRecordRoutes(context: ConsoleContext): void {
+  const { anonymousFetch, app, config, clock, resources, streams } = context
+  const schemas = resources.use(new Schemas(config['schema.registry.url'], anonymousFetch, clock))
   const decoderFor = (caller: Caller) =>
     new PayloadDecoder((id) => schemas.codec(caller, id), clock)
   const memory = new RecordMemory(clock)

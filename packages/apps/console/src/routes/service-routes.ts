@@ -2,7 +2,8 @@
  * Forwards a fixed set of routes to the configured services, as the caller. A request chooses
  * neither the host nor the shape of the path.
  */
-import { fetchWith, HttpError, type HttpRequest } from '@naru/service-kit'
+import { readResponse } from '@naru/platform/http'
+import { HttpError, type HttpRequest, withCredentials } from '@naru/service-kit'
 import type { ServiceName } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
 import { serviceUnavailable } from '../http/errors.ts'
@@ -35,12 +36,14 @@ const routes: Readonly<Record<ServiceName, readonly string[]>> = {
 }
 
 const timeoutMs = 60_000
+const maxErrorBytes = 1 << 20
 
 export function configuredServices(config: ConsoleContext['config']): ServiceName[] {
   return (Object.keys(urlKeys) as ServiceName[]).filter((name) => config[urlKeys[name]] !== '')
 }
 
-export function addServiceRoutes({ app, config, streams }: ConsoleContext): void {
+export function addServiceRoutes(context: ConsoleContext): void {
+  const { app, streams } = context
   for (const [service, lines] of Object.entries(routes) as [ServiceName, string[]][]) {
     for (const line of lines) {
       const [method, path] = line.split(' ') as [string, string]
@@ -50,7 +53,7 @@ export function addServiceRoutes({ app, config, streams }: ConsoleContext): void
         config: requires.user,
         handler: async (request, reply) => {
           const response = await forward(
-            config,
+            context,
             { service, path },
             request,
             AbortSignal.timeout(timeoutMs),
@@ -65,7 +68,7 @@ export function addServiceRoutes({ app, config, streams }: ConsoleContext): void
   app.post('/api/sql/query-stream', { config: requires.user }, (request, reply) =>
     streams.serve(reply, async function* (signal) {
       const { body } = await forward(
-        config,
+        context,
         { service: 'sql', path: '/query-stream' },
         request,
         signal,
@@ -76,7 +79,7 @@ export function addServiceRoutes({ app, config, streams }: ConsoleContext): void
 }
 
 async function forward(
-  config: ConsoleContext['config'],
+  { config, anonymousFetch }: ConsoleContext,
   { service, path }: { readonly service: ServiceName; readonly path: string },
   { method, params, url: requested, body, caller }: HttpRequest,
   signal: AbortSignal,
@@ -91,14 +94,18 @@ async function forward(
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),
   }
-  const fetch = fetchWith(async () => caller.headers)
-  const response = await fetch(url, { method, signal, redirect: 'error', ...content }).catch(() => {
+  const send = withCredentials(anonymousFetch, async () => caller.headers)
+  const unavailable = () => {
     throw serviceUnavailable(`No response from ${base}`)
-  })
-  if (response.ok) return response
-  const { message = response.statusText } = (await response.json().catch(() => ({}))) as {
-    message?: string
   }
+  const response = await send(url, { method, signal, redirect: 'manual', ...content }).catch(
+    unavailable,
+  )
+  if (response.ok) return response
+  const { fields } = await readResponse(response, maxErrorBytes).catch(unavailable)
+  // A redirect is neither followed nor passed on to the browser.
+  if (response.status < 400) unavailable()
+  const { message = response.statusText } = fields()
   // Status 401 would mean that the console's own login has expired.
   throw new HttpError(response.status === 401 ? 403 : response.status, message)
 }

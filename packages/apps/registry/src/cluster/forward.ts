@@ -1,6 +1,4 @@
-import http, { type IncomingMessage } from 'node:http'
-import https from 'node:https'
-import { json } from 'node:stream/consumers'
+import { type Fetch, type HttpRequestError, sendRequest } from '@naru/platform/http'
 import { type Caller, compileParser, errorResponse, HttpError } from '@naru/service-kit'
 import { errors } from '../core/errors.ts'
 
@@ -21,29 +19,22 @@ const parseError = compileParser(errorResponse)
 /** Repeats a request on the leader, as its caller. Returns the body, or throws the error. */
 export async function forward(
   leaderUrl: string,
-  { method, url, rawBody, caller }: RawRequest,
-  signal: AbortSignal,
+  { method, url, rawBody: body, caller }: RawRequest,
+  { send, ...limits }: { send: Fetch; timeoutMs: number; signal: AbortSignal },
 ): Promise<unknown> {
-  const { request } = leaderUrl.startsWith('https:') ? https : http
-  const headers = {
-    ...caller.headers,
-    'content-type': 'application/json',
-    'content-length': Buffer.byteLength(rawBody),
-    [forwardedHeader]: 'true',
-  }
+  // On a pooled connection, a leader that was already down would look like an unknown outcome.
+  const headers = { ...caller.headers, connection: 'close', [forwardedHeader]: 'true' }
+  // A request target may be an absolute URL (RFC 9112 §3.2.2), whose host must not be used.
+  const path = url.replace(/^https?:\/\/[^/]*/i, '')
   try {
-    // On a pooled connection, a leader that was already down would look like an unknown outcome.
-    const options = { method, path: url, headers, signal, agent: false }
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(leaderUrl, options, resolve).on('error', reject).end(rawBody)
-    })
-    const body = await json(response)
-    if (response.statusCode === 200) return body
-    const { error_code, message } = parseError(body)
+    const request = { method, headers, body, redirect: 'manual', ...limits } as const
+    const response = await sendRequest(send, leaderUrl + path, request)
+    if (response.status === 200) return JSON.parse(response.text)
+    const { error_code, message } = parseError(response.json())
     throw new HttpError(error_code, message)
   } catch (error) {
     if (error instanceof HttpError) throw error
-    const { code, message } = error as NodeJS.ErrnoException
+    const { code, message } = error as HttpRequestError
     const create = code === 'ECONNREFUSED' ? errors.unknownLeader : errors.forwarding
     throw create(`Cannot forward the request to the leader ${leaderUrl}: ${message}`)
   }

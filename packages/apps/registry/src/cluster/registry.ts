@@ -19,7 +19,7 @@ interface Dependencies {
   readonly sandbox: SchemaSandbox
 }
 
-type Context = Pick<RegistryContext, 'clock' | 'config'>
+type Context = Pick<RegistryContext, 'anonymousFetch' | 'clock' | 'config'>
 
 const retryBackoffMs = 50
 const requestOverheadBytes = 16_384
@@ -139,7 +139,11 @@ export class Registry {
       if (!codec.leaderUrls.has(leader.url))
         throw errors.unknownLeader(`The leader ${leader.url} has not written to the store`)
     }
-    const result = await forward(leader.url, request, AbortSignal.any([deadline, leader.signal]))
+    const result = await forward(leader.url, request, {
+      send: this.#context.anonymousFetch,
+      timeoutMs: this.#context.config['kafkastore.timeout.ms'],
+      signal: AbortSignal.any([deadline, leader.signal]),
+    })
     await topic.catchUp(deadline)
     return result as T
   }

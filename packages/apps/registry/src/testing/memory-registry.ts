@@ -42,7 +42,7 @@ export async function memoryRegistry(
   }
   replay()
   const registry = new Registry(
-    { clock, config },
+    { anonymousFetch: fetch, clock, config },
     {
       state,
       codec,

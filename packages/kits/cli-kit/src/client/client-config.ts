@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { NaruError, type SecurityOptions, secureFetch, securityOptions } from '@naru/client'
 import { isSecurityProperty } from '@naru/client/internal'
 import type { Setting } from '@naru/model'
+import type { BaseUrl, Fetch } from '@naru/platform/http'
 import { exitCodes } from '../exit-codes.ts'
 import { Failure, usageError } from '../failure.ts'
 import type { commandConfigOption, OptionsOf, profileOption } from '../program/options.ts'
@@ -48,9 +49,11 @@ export function clientConfig(options: ClientConfigOptions): ClientConfig {
 }
 
 /** A `fetch` for the service at `url`, whose own credentials replace those of the properties. */
-export function serviceFetch(url: URL, options: ClientConfigOptions) {
+export function serviceFetch({ headers }: BaseUrl, options: ClientConfigOptions): Fetch {
   const security = clientConfig(options).security()
-  return secureFetch(url.username === '' ? security : { ...security, sasl: undefined })
+  return secureFetch(
+    headers.authorization === undefined ? security : { ...security, sasl: undefined },
+  )
 }
 
 function fileOf({ commandConfig, profile }: ClientConfigOptions): string | undefined {

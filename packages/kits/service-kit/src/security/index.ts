@@ -1,7 +1,7 @@
 export { type AccessOptions, type AccessRules, topicOfSubject } from './access.ts'
 export { anonymousCaller, type Caller, forbidden } from './caller.ts'
+export { challenge, withCredentials } from './challenge.ts'
 export { type ClusterSecurity, clusterSecurity } from './cluster-security.ts'
 export { formatAuthorization } from './credentials.ts'
 export { ListenerTls } from './listener-tls.ts'
-export { challenge, fetchWith, type ServiceFetch } from './service-fetch.ts'
 export { Sessions } from './sessions.ts'

@@ -1,5 +1,6 @@
-import { getCACertificates, type Server, setDefaultCACertificates } from 'node:tls'
+import { createSecureContext, getCACertificates, type Server } from 'node:tls'
 import { type Clock, type Logger, sleep } from '@naru/base'
+import { createFetch, type Fetch } from '@naru/platform/http'
 import { type KeyMaterial, keyMaterialVersion, readKeyMaterial } from '@naru/platform/key-material'
 import type { ServiceConfig } from '../config.ts'
 import { invalid } from './cluster-security.ts'
@@ -11,10 +12,11 @@ const reloadIntervalMs = 5_000
 export class ListenerTls {
   /** Undefined for an HTTP listener. */
   readonly identity: KeyMaterial | undefined
+  /** Trusts the truststore, which no other connection of the process does. */
+  readonly fetch: Fetch
   readonly #get: (name: string) => string | undefined
   #version: string
 
-  /** Adds the truststore to the authorities of the process: `fetch` has no option for them. */
   constructor(config: ServiceConfig) {
     this.#get = (name) =>
       config[(listenerPrefix + name) as keyof ServiceConfig]?.toString() || undefined
@@ -27,7 +29,12 @@ export class ListenerTls {
       )
     }
     this.identity = isHttps ? identity : undefined
-    if (ca !== undefined) setDefaultCACertificates([...getCACertificates(), ca])
+    // An explicit list replaces Node's authorities, and the truststore only adds to them.
+    this.fetch = createFetch(async () =>
+      ca === undefined
+        ? undefined
+        : { secureContext: createSecureContext({ ca: [...getCACertificates(), ca] }) },
+    )
   }
 
   /** Applies a replaced keystore to new connections, until `signal` aborts. */

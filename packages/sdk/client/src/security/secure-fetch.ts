@@ -1,9 +1,7 @@
-import { Readable } from 'node:stream'
 import { systemRandom } from '@naru/platform'
+import { createFetch, type Fetch } from '@naru/platform/http'
 import { Security } from './security.ts'
 import type { SecurityOptions } from './security-options.ts'
-
-type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
 const loopbackHosts = ['localhost', '127.0.0.1', '[::1]']
 
@@ -14,36 +12,24 @@ const loopbackHosts = ['localhost', '127.0.0.1', '[::1]']
  */
 export function secureFetch(options: SecurityOptions): Fetch {
   const security = new Security(options, systemRandom)
-  return async (target, { method, body, signal, headers: given } = {}) => {
-    const url = new URL(target)
-    const isHttps = url.protocol === 'https:'
-    const headers = new Headers(given)
+  const send = createFetch(async () => {
+    const tls = await security.tls()
+    const anyHost = { checkServerIdentity: () => undefined }
+    return (
+      tls && {
+        secureContext: tls.context,
+        rejectUnauthorized: true,
+        ...(!tls.checkHostname && anyHost),
+      }
+    )
+  })
+  return async (url, init = {}) => {
+    const { protocol, hostname } = new URL(url)
+    const headers = new Headers(init.headers)
     if (security.sasl !== undefined && !headers.has('authorization')) {
-      const isEncrypted = isHttps || loopbackHosts.includes(url.hostname)
+      const isEncrypted = protocol === 'https:' || loopbackHosts.includes(hostname)
       headers.set('authorization', await security.sasl.authorization({ isEncrypted }))
     }
-    const { request } = await (isHttps ? import('node:https') : import('node:http'))
-    const { verificationOptions } = await import('@naru/platform/tls')
-    const tls = await security.tls()
-    const requestOptions = {
-      ...(tls && verificationOptions(url.hostname.replace(/^\[|\]$/g, ''), tls)),
-      method,
-      headers: Object.fromEntries(headers),
-      ...(signal && { signal }),
-      // The shared agent would mix connections with different client certificates.
-      agent: false,
-    }
-    return new Promise((resolve, reject) => {
-      const outgoing = request(url, requestOptions, (response) => {
-        const { statusCode: status = 0, headersDistinct } = response
-        if (status < 200 || status > 599) return void outgoing.destroy(new Error(`HTTP ${status}`))
-        const isEmpty = [204, 205, 304].includes(status)
-        if (isEmpty) response.resume()
-        const content = isEmpty ? null : (Readable.toWeb(response) as ReadableStream)
-        const entries = Object.entries(headersDistinct).map(([name, values]) => [name, `${values}`])
-        resolve(new Response(content, { status, headers: Object.fromEntries(entries) }))
-      })
-      outgoing.on('error', reject).end(body ?? undefined)
-    })
+    return send(url, { ...init, headers, redirect: 'manual' })
   }
 }

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { Clock } from '@naru/base'
+import { sendRequest } from '@naru/platform/http'
 import { NaruError } from '../errors.ts'
 
 export interface TokenEndpoint {
@@ -11,6 +12,7 @@ export interface TokenEndpoint {
 }
 
 const timeoutMs = 10_000
+const maxResponseBytes = 1 << 20
 /** Kafka's `sasl.login.refresh.window.factor`. */
 const refreshFactor = 0.8
 
@@ -40,18 +42,20 @@ export function tokenProvider(endpoint: TokenEndpoint, clock: Clock): () => Prom
 }
 
 async function requestToken({ url, clientId, clientSecret, scope }: TokenEndpoint) {
-  const response = await fetch(url, {
+  const response = await sendRequest(fetch, url.href, {
     method: 'POST',
     headers: {
       authorization: `Basic ${Buffer.from(`${clientId}:${clientSecret}`).toString('base64')}`,
+      'content-type': 'application/x-www-form-urlencoded',
     },
-    body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) }),
-    signal: AbortSignal.timeout(timeoutMs),
+    body: String(
+      new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) }),
+    ),
+    timeoutMs,
+    maxResponseBytes,
   })
-  const body = (await response.json().catch(() => ({}))) as Record<string, unknown> | null
-  if (response.ok && typeof body?.['access_token'] === 'string') {
-    return body as { access_token: string; expires_in?: unknown }
-  }
+  const { access_token: token, expires_in } = response.fields()
+  if (response.ok && typeof token === 'string') return { access_token: token, expires_in }
   const message = `${url.origin} did not issue a token: HTTP status ${response.status}`
   if (response.status >= 500 || response.status === 429) throw new Error(message)
   throw new NaruError('NARU_AUTHENTICATION', message, { reason: 'AUTHENTICATION_FAILED' })

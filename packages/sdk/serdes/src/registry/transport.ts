@@ -1,5 +1,6 @@
 import { scheduler } from 'node:timers/promises'
 import { backoffMs } from '@naru/base'
+import { type BaseUrl, parseBaseUrl, sendRequest, type TextResponse } from '@naru/platform/http'
 import { messageOf, SchemaRegistryError } from '../errors.ts'
 
 export interface TransportOptions {
@@ -17,12 +18,6 @@ export interface TransportOptions {
   readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined
 }
 
-interface Instance {
-  /** Has no credentials, so it is safe to print. */
-  readonly baseUrl: string
-  readonly headers: Headers
-}
-
 const contentType = 'application/vnd.schemaregistry.v1+json'
 const maxResponseBytes = 32 << 20
 const maxBackoffMs = 5000
@@ -30,15 +25,18 @@ const maxBackoffMs = 5000
 /** Sends JSON requests to the instance that last worked, and fails over to the others. */
 export class Transport {
   readonly #options: TransportOptions
-  readonly #instances: readonly Instance[]
+  readonly #instances: readonly BaseUrl[]
+  /** With lowercase names, so that the transport's own headers replace them. */
+  readonly #headers: Readonly<Record<string, string>>
   #preferred = 0
 
   constructor(options: TransportOptions) {
-    const { urls, headers } = options
+    const { urls } = options
     const list = typeof urls === 'string' ? urls.split(',') : urls
     if (list.length === 0) throw new TypeError('urls must have at least one URL')
     this.#options = options
-    this.#instances = list.map((url) => parseInstance(url, new Headers(headers)))
+    this.#headers = Object.fromEntries(new Headers(options.headers))
+    this.#instances = list.map(parseInstance)
   }
 
   async request<T>(method: string, path: string, body?: object): Promise<T> {
@@ -50,7 +48,7 @@ export class Transport {
       const index = (first + attempt - 1) % length
       this.#preferred = index
       try {
-        return (await this.#send(this.#instances[index] as Instance, method, path, body)) as T
+        return (await this.#send(this.#instances[index] as BaseUrl, method, path, body)) as T
       } catch (error) {
         const canRetry = attempt < (retries + 1) * length
         if (!(error instanceof SchemaRegistryError && error.retriable && canRetry)) throw error
@@ -61,60 +59,37 @@ export class Transport {
     }
   }
 
-  async #send(
-    { baseUrl, headers }: Instance,
-    method: string,
-    path: string,
-    body?: object,
-  ): Promise<unknown> {
-    const { fetch: send = fetch, requestTimeoutMs = 10_000 } = this.#options
-    const request = {
-      method,
-      headers: new Headers(headers),
-      body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(requestTimeoutMs),
+  async #send(instance: BaseUrl, method: string, path: string, body?: object): Promise<unknown> {
+    const { fetch: send = fetch, requestTimeoutMs: timeoutMs = 10_000 } = this.#options
+    const headers = {
+      ...this.#headers,
+      ...instance.headers,
+      accept: contentType,
+      ...(body !== undefined && { 'content-type': contentType }),
     }
-    if (body !== undefined) request.headers.set('content-type', contentType)
-    let response: Response
+    const request = { method, headers, body, timeoutMs, maxResponseBytes }
+    let response: TextResponse
     try {
-      response = await send(baseUrl + path, request)
-      if (response.ok) return await readJson(response)
+      response = await sendRequest(send, instance.url + path, request)
+      // Every response of a registry has a body, so an empty one is an error.
+      if (response.ok) return JSON.parse(response.text)
     } catch (cause) {
-      const root = ((cause as Error).cause ?? cause) as NodeJS.ErrnoException
-      const reason = messageOf(root) || root.code
-      throw new SchemaRegistryError(`Schema registry ${baseUrl} is unavailable: ${reason}`, {
-        cause,
-      })
+      const message = `Schema registry ${instance.url} is unavailable: ${messageOf(cause)}`
+      throw new SchemaRegistryError(message, { cause })
     }
     const { status } = response
-    // Errors from a proxy in front of the registry are not JSON.
-    const { message, error_code: errorCode } = Object(await readJson(response).catch(() => ({})))
-    const fallback = `Schema registry ${baseUrl} returned HTTP ${status} for ${method} ${path}`
-    throw new SchemaRegistryError(message ?? fallback, { status, errorCode })
+    const { message, error_code: errorCode } = response.fields()
+    const fallback = `Schema registry ${instance.url} returned HTTP ${status} for ${method} ${path}`
+    throw new SchemaRegistryError(message ?? fallback, {
+      status,
+      errorCode: errorCode as number | undefined,
+    })
   }
 }
 
-function parseInstance(text: string, headers: Headers): Instance {
-  const url = URL.parse(text)
-  if (url === null || !/^https?:$/.test(url.protocol)) {
-    const redacted = text.slice(text.lastIndexOf('@') + 1)
-    throw new TypeError(`Schema registry URL must be an http or https URL, got "${redacted}"`)
-  }
-  headers.set('accept', contentType)
-  if (url.username !== '') {
-    const credentials = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`))
-    headers.set('authorization', `Basic ${credentials.toString('base64')}`)
-  }
-  return { baseUrl: url.origin + url.pathname.replace(/\/$/, ''), headers }
-}
-
-async function readJson({ body }: Response): Promise<unknown> {
-  const chunks: Uint8Array[] = []
-  let size = 0
-  for await (const chunk of body ?? []) {
-    size += chunk.length
-    if (size > maxResponseBytes) throw new RangeError(`response exceeds ${maxResponseBytes} bytes`)
-    chunks.push(chunk)
-  }
-  return JSON.parse(Buffer.concat(chunks).toString())
+function parseInstance(text: string): BaseUrl {
+  const instance = parseBaseUrl(text)
+  if (instance !== undefined) return instance
+  const redacted = text.slice(text.lastIndexOf('@') + 1)
+  throw new TypeError(`Schema registry URL must be an http or https URL, got "${redacted}"`)
 }

@@ -1,7 +1,7 @@
 /** Statements that change the catalog: validate, create what they need, log, and then delete. */
 import { NaruError, replicationFactorOf } from '@naru/client'
 import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
-import { fetchWith } from '@naru/service-kit'
+import { withCredentials } from '@naru/service-kit'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Environment, StatementPlan } from '../../engine/plan.ts'
 import { type CatalogStatement, planStatement } from '../../engine/plan-statement.ts'
@@ -26,7 +26,7 @@ export function environmentOf(backend: Backend, { caller, properties }: Session)
       ? new SchemaRegistryClient({
           urls: context.config['ksql.schema.registry.url'],
           clock: context.clock,
-          fetch: fetchWith(async () => caller.headers),
+          fetch: withCredentials(context.anonymousFetch, async () => caller.headers),
         })
       : backend.registry
   const describeTopic = async (name: string) => {

@@ -1,4 +1,5 @@
 /** The connector statements, as calls of Connect's REST API. */
+import { type Fetch, sendRequest } from '@naru/platform/http'
 import { HttpError } from '@naru/service-kit'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
@@ -24,11 +25,13 @@ interface Plugin {
 const timeoutMs = 60_000
 
 export class Connectors {
+  readonly #send: Fetch
   readonly #url: string
   readonly #headers: Readonly<Record<string, string>>
 
   /** @param headers The caller's credentials. */
-  constructor(url: string, headers: Readonly<Record<string, string>>) {
+  constructor(send: Fetch, url: string, headers: Readonly<Record<string, string>>) {
+    this.#send = send
     this.#headers = headers
     this.#url = url.replace(/\/$/, '')
   }
@@ -110,25 +113,11 @@ export class Connectors {
         hint: 'Start it with --set ksql.connect.url=http://HOST:8083.',
       })
     }
-    const content = body && {
-      headers: { ...this.#headers, 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-    }
-    const { status, result } = await fetch(this.#url + path, {
-      method,
-      headers: this.#headers,
-      signal: AbortSignal.timeout(timeoutMs),
-      ...content,
-    })
-      .then(async (response) => ({
-        status: response.status,
-        result: JSON.parse((await response.text()) || '{}'),
-      }))
-      .catch((error) => {
-        throw new HttpError(
-          50300,
-          `Cannot reach Connect at ${this.#url}: ${(error.cause ?? error).message}`,
-        )
+    const request = { method, headers: this.#headers, body, timeoutMs }
+    const { status, result } = await sendRequest(this.#send, this.#url + path, request)
+      .then(({ status, json }) => ({ status, result: json<T & { message?: string }>() }))
+      .catch(({ message }: Error) => {
+        throw new HttpError(50300, `Cannot reach Connect at ${this.#url}: ${message}`)
       })
     if (status < 400) return result
     throw new HttpError(

@@ -14,7 +14,7 @@ import type { Entity } from './entity.ts'
 const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? -1 : 1)
 
 export const connectorsOf = ({ context }: Backend, { caller }: Session) =>
-  new Connectors(context.config['ksql.connect.url'], caller.headers)
+  new Connectors(context.anonymousFetch, context.config['ksql.connect.url'], caller.headers)
 
 export async function show(
   backend: Backend,

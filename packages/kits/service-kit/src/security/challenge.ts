@@ -1,20 +1,23 @@
-export const challenge = 'Basic realm="naru", charset="UTF-8", Bearer realm="naru"'
+import type { Fetch } from '@naru/platform/http'
 
-export type ServiceFetch = (url: string, init: RequestInit) => Promise<Response>
+export const challenge = 'Basic realm="naru", charset="UTF-8", Bearer realm="naru"'
 
 /**
  * Sends the credentials only when a Naru service asks for them, so that a third party's registry
  * does not receive the cluster's password. The body must be repeatable.
  */
-export function fetchWith(credentials: () => Promise<Record<string, string>>): ServiceFetch {
-  return async (url, init) => {
-    const response = await fetch(url, init)
+export function withCredentials(
+  send: Fetch,
+  credentials: () => Promise<Record<string, string>>,
+): Fetch {
+  return async (url, init = {}) => {
+    const response = await send(url, init)
     const headers = new Headers(init.headers)
     const isChallenged = response.headers.get('www-authenticate') === challenge
     const { authorization } = isChallenged && !response.redirected ? await credentials() : {}
     if (authorization === undefined || headers.has('authorization')) return response
     await response.body?.cancel()
     headers.set('authorization', authorization)
-    return fetch(url, { ...init, headers })
+    return send(url, { ...init, headers })
   }
 }

@@ -1,0 +1,92 @@
+import type { Readable } from 'node:stream'
+import type { ConnectionOptions } from 'node:tls'
+import { abortable } from '@naru/async'
+import type { Dispatcher } from 'undici'
+
+/** The part of the global `fetch` that Naru uses. */
+export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
+
+/** The limit of the Fetch standard. */
+const maxRedirections = 20
+/** A `Response` with one of these statuses cannot have a body. */
+const emptyStatuses = [204, 205, 304]
+
+/**
+ * Returns a `fetch` with connections of its own, so that its TLS options affect no other client.
+ * `undici` and the options are loaded by the first request. Idle connections close by themselves,
+ * and do not keep the process alive.
+ *
+ * Bodies must be strings or bytes. Unlike the global `fetch`, it
+ * - never times out a response, because a push query may be silent for any time;
+ * - connects to every port, including those that browsers block;
+ * - sends `.` and `..` segments as they are, so a forwarded path keeps its meaning;
+ * - opens a new connection for a request with `Connection: close`;
+ * - returns a redirect as a response, unless `redirect` is `follow`, the default.
+ */
+export function createFetch(loadTls?: () => Promise<ConnectionOptions | undefined>): Fetch {
+  let dispatchers: ReturnType<typeof createDispatchers> | undefined
+  const send: Fetch = async (url, { method = 'GET', redirect = 'follow', ...init } = {}) => {
+    dispatchers ??= createDispatchers(loadTls)
+    const { pooled, unpooled } = await dispatchers
+    const headers = Object.fromEntries(new Headers(init.headers))
+    const request = {
+      ...splitUrl(url),
+      method,
+      headers,
+      body: (init.body ?? null) as string | Uint8Array | null,
+      signal: init.signal,
+      ...(redirect === 'follow' && { maxRedirections }),
+    }
+    const dispatcher = headers['connection'] === 'close' ? unpooled : pooled
+    return toResponse(await dispatcher.request(request))
+  }
+  // undici notices an abort only once it has a connection.
+  return (url, init) => abortable(send(url, init), init?.signal ?? undefined)
+}
+
+async function createDispatchers(loadTls?: () => Promise<ConnectionOptions | undefined>) {
+  const [{ Agent, interceptors }, tls] = await Promise.all([import('undici'), loadTls?.()])
+  const options = { connect: { ...tls } as object, headersTimeout: 0, bodyTimeout: 0 }
+  return {
+    pooled: new Agent(options).compose(interceptors.redirect()),
+    unpooled: new Agent({ ...options, pipelining: 0 }).compose(interceptors.redirect()),
+  }
+}
+
+function splitUrl(url: string): { origin: string; path: string } {
+  const { origin, pathname, search } = new URL(url)
+  // The URL parser resolves dot segments. It is needed only if the path has characters to escape.
+  const verbatim = /^[^/]+\/\/[^/?#\\]+(\/[!"$-~]*)$/.exec(url)?.[1]
+  return { origin, path: verbatim ?? pathname + search }
+}
+
+function toResponse(data: Dispatcher.ResponseData): Response {
+  const { statusCode: status, statusText, body, context } = data
+  // A failure reaches the reader of the body, if there is one.
+  body.on('error', () => {})
+  try {
+    const headers = Object.entries(data.headers).map(([name, value]) => [name, String(value)])
+    const isEmpty = emptyStatuses.includes(status)
+    if (isEmpty) body.resume()
+    const init = { status, statusText, headers: headers as [string, string][] }
+    const { history = [] } = (context ?? {}) as { history?: readonly URL[] }
+    const response = new Response(isEmpty ? null : toWebStream(body), init)
+    return Object.defineProperty(response, 'redirected', { value: history.length > 1 })
+  } catch (error) {
+    body.destroy()
+    throw error
+  }
+}
+
+/** Cancellation closes the connection, also while a read is pending. */
+function toWebStream(body: Readable): ReadableStream<Uint8Array> {
+  const chunks = body[Symbol.asyncIterator]()
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next()
+      if (done) controller.close()
+      else controller.enqueue(value)
+    },
+    cancel: () => void body.destroy(),
+  })
+}
