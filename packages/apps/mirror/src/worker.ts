@@ -1,5 +1,7 @@
 /** Runs this process's share of every mirror in the store. */
+
 import { sleep } from '@naru/base'
+import { GroupMember } from '@naru/service-kit'
 import { Copier } from './copy/copier.ts'
 import { PrefixedCopy } from './copy/prefixed-copy.ts'
 import { PreservingCopy } from './copy/preserving-copy.ts'
@@ -25,12 +27,15 @@ export class Worker implements AsyncDisposable {
   /** By mirror id. */
   readonly #running = new Map<string, RunningMirror>()
   readonly #closing = new AbortController()
-  readonly #done: Promise<unknown>
+  readonly #member: GroupMember
+  readonly #supervising: Promise<void>
   #shards: ReadonlySet<number> = new Set()
 
   constructor(context: WorkerContext, sessionTimeoutMs: number) {
     this.context = context
-    this.#done = Promise.all([this.#participate(sessionTimeoutMs), this.#supervise()])
+    this.#member = this.#createMember(sessionTimeoutMs)
+    this.#member.start()
+    this.#supervising = this.#supervise()
   }
 
   get running(): RunningMirror[] {
@@ -47,7 +52,7 @@ export class Worker implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort()
-    await this.#done
+    await Promise.all([this.#member[Symbol.asyncDispose](), this.#supervising])
   }
 
   #start(definition: Definition): RunningMirror {
@@ -77,26 +82,22 @@ export class Worker implements AsyncDisposable {
     await Promise.all([mirror[Symbol.asyncDispose](), done])
   }
 
-  async #participate(sessionTimeoutMs: number): Promise<void> {
-    const { target, clock, logger } = this.context
-    const { signal } = this.#closing
-    const protocol = shardProtocol((shards) => {
-      this.#shards = shards
-      if (shards.size > 0) this.failure = undefined
-      logger.info('mirror-shards-assigned', { shards: shards.size })
-    })
+  #createMember(sessionTimeoutMs: number): GroupMember {
+    const { target: client, clock, logger } = this.context
     const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs: sessionTimeoutMs }
-    const options = { groupId, heartbeatIntervalMs: Math.ceil(sessionTimeoutMs / 10), ...timeouts }
-    while (!signal.aborted) {
-      const membership = target.groupMembership(options, protocol)
-      const leave = () => membership.stop()
-      signal.addEventListener('abort', leave)
-      await membership.run().catch((err: unknown) => {
+    return new GroupMember({
+      client,
+      clock,
+      group: { groupId, heartbeatIntervalMs: Math.ceil(sessionTimeoutMs / 10), ...timeouts },
+      protocol: shardProtocol((shards) => {
+        this.#shards = shards
+        if (shards.size > 0) this.failure = undefined
+        logger.info('mirror-shards-assigned', { shards: shards.size })
+      }),
+      onFailure: (err) => {
         this.failure = `The worker cannot join its group: ${messageOf(err)}`
         logger.error('mirror-group-failed', { err })
-      })
-      signal.removeEventListener('abort', leave)
-      await sleep(clock, 4 * tickMs, signal)
-    }
+      },
+    })
   }
 }

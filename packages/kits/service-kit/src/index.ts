@@ -1,6 +1,7 @@
 export { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox'
 export type { ServiceConfig, ServiceKeys } from './config.ts'
 export { commonKeys, environmentSettings, resolveConfig, securityAliases } from './config.ts'
+export { GroupMember } from './group-member.ts'
 export { errorResponse, HttpError } from './http-error.ts'
 export { createHttpServer } from './http-server.ts'
 export { addCounter, addGauge } from './metrics.ts'
@@ -19,3 +20,4 @@ export type { RunningService, ServiceContext, ServiceDefinition, ServiceHooks } 
 export { defineService, listenerPort, startService } from './service.ts'
 export { CompactedTopic, type StoreRecord } from './store/compacted-topic.ts'
 export { FencedWriter } from './store/fenced-writer.ts'
+export { StreamedResponse } from './streamed-response.ts'

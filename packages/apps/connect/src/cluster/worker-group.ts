@@ -1,12 +1,6 @@
-import { sleep, type Timer } from '@naru/base'
-import {
-  type AssignedGeneration,
-  type GroupMembership,
-  type GroupProtocol,
-  type JoinedGroup,
-  NaruError,
-} from '@naru/client'
-import { compileParser, type Static, Type } from '@naru/service-kit'
+import type { Timer } from '@naru/base'
+import type { AssignedGeneration, GroupProtocol, JoinedGroup } from '@naru/client'
+import { compileParser, GroupMember, type Static, Type } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
 import { sessionOptions } from '../tasks/task.ts'
 import { assignTasks } from './assignor.ts'
@@ -46,15 +40,12 @@ export interface GroupListener {
   onLost(): void
 }
 
-const rejoinBackoffMs = 500
-
 /** A worker's membership in its cluster. */
 export class WorkerGroup {
   readonly #context: WorkerContext
   readonly #listener: GroupListener
-  readonly #closing = new AbortController()
   #workerId = ''
-  #membership: GroupMembership | undefined
+  #member: GroupMember | undefined
   #assignment: GroupAssignment | undefined
   #assignedAtMs = 0
   #owned: readonly string[] = []
@@ -83,48 +74,36 @@ export class WorkerGroup {
   /** Resolves after the first assignment. From then on, every failure is retried. */
   join(workerId: string): Promise<void> {
     this.#workerId = workerId
-    return new Promise((resolve, reject) => {
-      this.#participate(this.#protocol(resolve)).catch(reject)
+    const { client, clock, config, logger } = this.#context
+    this.#member = new GroupMember({
+      client,
+      clock,
+      group: {
+        ...sessionOptions(config),
+        groupId: config['group.id'],
+        rebalanceTimeoutMs: config['rebalance.timeout.ms'],
+      },
+      protocol: this.#protocol(),
+      onFailure: (err) => logger.warn('group-membership-failed', { err }),
     })
+    return this.#member.join()
   }
 
   /** Rebalances if tasks were added or removed since the last assignment. */
   onConfigChanged(): void {
-    if (this.#isMember && this.#isOutdated) this.#membership?.requestRejoin()
+    if (this.#isMember && this.#isOutdated) this.#member?.requestRejoin()
   }
 
   async leave(): Promise<void> {
-    this.#closing.abort()
     this.#delay?.cancel()
-    await this.#membership?.close()
+    await this.#member?.[Symbol.asyncDispose]()
   }
 
   get #isOutdated(): boolean {
     return JSON.stringify(this.#listener.tasks()) !== JSON.stringify(this.#assignment?.tasks)
   }
 
-  async #participate(protocol: GroupProtocol): Promise<void> {
-    const { client, clock, config, logger } = this.#context
-    const { signal } = this.#closing
-    const options = {
-      ...sessionOptions(config),
-      groupId: config['group.id'],
-      rebalanceTimeoutMs: config['rebalance.timeout.ms'],
-    }
-    while (!signal.aborted) {
-      this.#membership = client.groupMembership(options, protocol)
-      try {
-        await this.#membership.run()
-      } catch (error) {
-        if (this.#assignment === undefined && !(NaruError.is(error) && error.isRetriable))
-          throw error
-        logger.warn('group-membership-failed', { err: error })
-        await sleep(clock, rejoinBackoffMs, signal)
-      }
-    }
-  }
-
-  #protocol(onJoined: () => void): GroupProtocol {
+  #protocol(): GroupProtocol {
     // The coordinator rejects members with another protocol name. That keeps out the workers of
     // other config topics, and Kafka's, which cannot run these connectors.
     const name = `naru-v1:${this.#context.config['config.storage.topic']}`
@@ -132,10 +111,7 @@ export class WorkerGroup {
       protocolType: 'connect',
       protocols: () => [{ name, metadata: encode(this.#metadata()) }],
       assign: (group) => this.#assign(group),
-      onAssigned: async (generation) => {
-        await this.#onAssigned(generation)
-        onJoined()
-      },
+      onAssigned: (generation) => this.#onAssigned(generation),
       onLost: () => {
         this.#isMember = false
         this.#owned = []
@@ -191,9 +167,9 @@ export class WorkerGroup {
     logger.info('tasks-assigned', { generation, workers: workers.length, owned, delayed })
     this.#delay?.cancel()
     if (delayed.length > 0)
-      this.#delay = clock.setTimer(delayMs, () => this.#membership?.requestRejoin())
+      this.#delay = clock.setTimer(delayMs, () => this.#member?.requestRejoin())
     await this.#listener.onAssigned(owned)
-    if (hasRevoked || (memberId === leaderId && this.#isOutdated)) this.#membership?.requestRejoin()
+    if (hasRevoked || (memberId === leaderId && this.#isOutdated)) this.#member?.requestRejoin()
   }
 }
 

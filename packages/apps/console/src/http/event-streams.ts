@@ -1,6 +1,5 @@
-import { once } from 'node:events'
 import { type Clock, sleep } from '@naru/base'
-import { type Caller, HttpError, type HttpReply } from '@naru/service-kit'
+import { type Caller, HttpError, type HttpReply, StreamedResponse } from '@naru/service-kit'
 import { toConsoleError } from './errors.ts'
 
 /** Well below `idle.timeout.ms`, and the timeouts of common proxies. */
@@ -26,23 +25,29 @@ export class EventStreams {
    */
   async serve(reply: HttpReply, source: (signal: AbortSignal) => AsyncIterable<unknown>) {
     using resources = this.reserve(reply.request.caller)
-    const signal = this.#signalOf(reply, resources)
-    const { raw } = reply
+    const response = resources.use(new StreamedResponse(reply, { shutdown: this.#shutdown }))
+    const ending = resources.adopt(new AbortController(), (controller) => controller.abort())
+    const signal = AbortSignal.any([response.signal, ending.signal])
+    // Shutdown does not wait for a client that has stopped reading.
+    response.signal.addEventListener('abort', () => {
+      if (response.unsentBytes > 0) response.disconnect()
+    })
     try {
       for await (const value of source(signal)) {
-        if (!raw.headersSent) this.#begin(reply, signal)
-        if (!raw.write(`data: ${JSON.stringify(value)}\n\n`)) await once(raw, 'drain', { signal })
+        signal.throwIfAborted()
+        this.#begin(response, signal)
+        await response.write(`data: ${JSON.stringify(value)}\n\n`)
       }
-      if (!raw.headersSent) this.#begin(reply, signal)
+      this.#begin(response, signal)
       // Without the `end` event, the browser reconnects.
-      raw.end(signal.aborted ? '' : 'event: end\ndata: {}\n\n')
+      response.end(signal.aborted ? '' : 'event: end\ndata: {}\n\n')
     } catch (cause) {
-      if (signal.aborted) return void reply.hijack().raw.destroy()
-      if (!raw.headersSent) throw cause
+      if (signal.aborted) return response.disconnect()
+      if (!response.hasBegun) throw cause
       const error = toConsoleError(cause)
       const { statusCode: status, message } =
         error instanceof HttpError ? error : new HttpError(503, 'The stream was interrupted')
-      raw.end(`event: error\ndata: ${JSON.stringify({ status, message })}\n\n`)
+      response.end(`event: error\ndata: ${JSON.stringify({ status, message })}\n\n`)
     }
   }
 
@@ -60,32 +65,18 @@ export class EventStreams {
     return resources
   }
 
-  /** Aborts when the client disconnects, the console shuts down or the stream ends. */
-  #signalOf({ request: { socket } }: HttpReply, resources: DisposableStack): AbortSignal {
-    const ending = resources.adopt(new AbortController(), (controller) => controller.abort())
-    const abort = () => ending.abort()
-    socket.once('close', abort)
-    resources.defer(() => socket.off('close', abort))
-    if (socket.destroyed) abort()
-    return AbortSignal.any([ending.signal, this.#shutdown])
+  #begin(response: StreamedResponse, signal: AbortSignal): void {
+    if (response.hasBegun) return
+    response.begin('text/event-stream')
+    void this.#sendHeartbeats(response, signal)
   }
 
-  #begin(reply: HttpReply, signal: AbortSignal): void {
-    reply.hijack().raw.writeHead(200, {
-      'content-type': 'text/event-stream',
-      'cache-control': 'no-store',
-      'x-accel-buffering': 'no',
-      'x-content-type-options': 'nosniff',
-    })
-    void this.#sendHeartbeats(reply, signal)
-  }
-
-  async #sendHeartbeats({ raw }: HttpReply, signal: AbortSignal): Promise<void> {
+  async #sendHeartbeats(response: StreamedResponse, signal: AbortSignal): Promise<void> {
     for (;;) {
       await sleep(this.#clock, heartbeatMs, signal)
       if (signal.aborted) return
       // A client that has stopped reading must reach the idle timeout.
-      if (!raw.writableNeedDrain) raw.write(':\n\n')
+      if (response.unsentBytes === 0) await response.write(':\n\n')
     }
   }
 }

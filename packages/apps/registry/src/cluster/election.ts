@@ -1,6 +1,5 @@
-import { sleep } from '@naru/base'
-import { type GroupProtocol, NaruError } from '@naru/client'
-import { compileParser, type Static, Type } from '@naru/service-kit'
+import type { GroupProtocol } from '@naru/client'
+import { compileParser, GroupMember, type Static, Type } from '@naru/service-kit'
 import type { RegistryContext } from '../config.ts'
 
 export interface Leader {
@@ -22,18 +21,15 @@ const assignmentShape = Type.Union([
 const parseMember = compileParser(memberShape)
 const parseAssignment = compileParser(assignmentShape)
 
-const rejoinBackoffMs = 500
 const heartbeatsPerSession = 10
 
 /** Elects one instance through the group protocol. A leader keeps its role across rebalances. */
 export class Election implements AsyncDisposable {
   readonly #context: RegistryContext
   readonly #onElected: () => void
-  readonly #closing = new AbortController()
   #term = new AbortController()
   #leader: Leader | undefined
-  #membership: AsyncDisposable | undefined
-  #hasJoined = false
+  #member: GroupMember | undefined
 
   constructor(context: RegistryContext, onElected: () => void) {
     this.#context = context
@@ -46,40 +42,28 @@ export class Election implements AsyncDisposable {
 
   /** Resolves after the first election. From then on, every failure is retried. */
   join(url: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#participate(this.#protocol(url, resolve)).catch(reject)
+    const { client, clock, config, logger } = this.#context
+    const sessionTimeoutMs = config['kafkagroup.session.timeout.ms']
+    this.#member = new GroupMember({
+      client,
+      clock,
+      group: {
+        groupId: config['schema.registry.group.id'],
+        sessionTimeoutMs,
+        rebalanceTimeoutMs: sessionTimeoutMs,
+        heartbeatIntervalMs: sessionTimeoutMs / heartbeatsPerSession,
+      },
+      protocol: this.#protocol(url),
+      onFailure: (err) => logger.warn('election-failed', { err }),
     })
+    return this.#member.join()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort()
-    await this.#membership?.[Symbol.asyncDispose]()
+    await this.#member?.[Symbol.asyncDispose]()
   }
 
-  async #participate(protocol: GroupProtocol): Promise<void> {
-    const { client, clock, config, logger } = this.#context
-    const { signal } = this.#closing
-    const sessionTimeoutMs = config['kafkagroup.session.timeout.ms']
-    const options = {
-      groupId: config['schema.registry.group.id'],
-      sessionTimeoutMs,
-      rebalanceTimeoutMs: sessionTimeoutMs,
-      heartbeatIntervalMs: sessionTimeoutMs / heartbeatsPerSession,
-    }
-    while (!signal.aborted) {
-      const membership = client.groupMembership(options, protocol)
-      this.#membership = membership
-      try {
-        await membership.run()
-      } catch (error) {
-        if (!this.#hasJoined && !(NaruError.is(error) && error.isRetriable)) throw error
-        logger.warn('election-failed', { err: error })
-        await sleep(clock, rejoinBackoffMs, signal)
-      }
-    }
-  }
-
-  #protocol(url: string, onJoined: () => void): GroupProtocol {
+  #protocol(url: string): GroupProtocol {
     const { config } = this.#context
     // The coordinator rejects members with another protocol name. That keeps out registries of
     // other topics, and Confluent's, whose writes cannot be fenced.
@@ -103,8 +87,6 @@ export class Election implements AsyncDisposable {
       onAssigned: ({ memberId, assignment }) => {
         const leader = parseAssignment(JSON.parse(String(assignment)))
         this.#setLeader(leader && { url: leader.url, isLocal: leader.memberId === memberId })
-        this.#hasJoined = true
-        onJoined()
       },
       onLost: () => this.#setLeader(null),
     }

@@ -4,7 +4,7 @@ import { addGauge, HttpError, type Static, Type } from '@naru/service-kit'
 import { type CallerContext, forCaller, type ProxyContext } from '../context.ts'
 import { codes, errorBody, toProxyError } from '../errors.ts'
 import { formats } from '../formats.ts'
-import { ResponseStream } from '../http/response-stream.ts'
+import { MeteredResponse } from '../http/metered-response.ts'
 import { acts, int32, listOf, name, oneOf, toTimestamp } from '../http/shapes.ts'
 import { requirePartition, requireTopic } from '../topics.ts'
 import { formatEventId, maxStreamPartitions, parseEventId } from './event-id.ts'
@@ -41,7 +41,7 @@ export function addEventStream(context: ProxyContext): void {
       throw new HttpError(429, 'Too many event streams are open (max.streams)')
     streamCount++
     try {
-      using response = new ResponseStream(context, reply)
+      using response = new MeteredResponse(context, reply)
       await caller.requireTopics('READ', [params.topic])
       const topic = await requireTopic(caller.client, params.topic)
       using stream = new EventStream(forCaller(context, request), topic, query)
@@ -95,7 +95,7 @@ class EventStream implements Disposable {
     await this.#addPartitions('earliest')
   }
 
-  async sendTo(response: ResponseStream): Promise<void> {
+  async sendTo(response: MeteredResponse): Promise<void> {
     const { clock, config, logger } = this.#context
     const { signal } = response
     const send = (fields: string) =>

@@ -5,7 +5,7 @@ import { ConsumerInstances } from '../consume/consumer-instances.ts'
 import { compileTopicPattern } from '../consume/subscription.ts'
 import type { ProxyContext } from '../context.ts'
 import { codes } from '../errors.ts'
-import { ResponseStream } from '../http/response-stream.ts'
+import { MeteredResponse } from '../http/metered-response.ts'
 import { acts, bodyParser, name, noContent, toInt64, toTimestamp } from '../http/shapes.ts'
 import { requirePartitions } from '../topics.ts'
 import { instanceOptionsOf, shapes } from './consumer-shapes.ts'
@@ -160,7 +160,7 @@ function addRecordsRoute(context: ProxyContext, instances: ConsumerInstances): v
         400,
         `timeout must be <= ${maxTimeoutMs} (80% of idle.timeout.ms), got ${timeout}`,
       )
-    using response = new ResponseStream(context, reply)
+    using response = new MeteredResponse(context, reply)
     const text = await instances.use(request, async (consumer, deleted) => {
       const { format, requestTimeoutMs } = consumer.options
       const accepted = formatsIn(request.headers.accept)

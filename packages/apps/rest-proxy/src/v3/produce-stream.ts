@@ -6,7 +6,7 @@ import { stringifyJson } from '@naru/serdes'
 import { type HttpRequest, Type } from '@naru/service-kit'
 import { type ProxyContext, stages } from '../context.ts'
 import { type JsonDocument, JsonSplitter, parseDocument } from '../http/json-splitter.ts'
-import { ResponseStream } from '../http/response-stream.ts'
+import { MeteredResponse } from '../http/metered-response.ts'
 import { acts, bodyParser, int32 } from '../http/shapes.ts'
 import { idempotencyHeader, keyedRequestOf } from '../produce/key-claims.ts'
 import type { RecordWriter, RecordWriters, WrittenRecord } from '../produce/record-writer.ts'
@@ -36,7 +36,7 @@ export function addStreamingRoute(context: ProxyContext, writers: RecordWriters)
   app.post(route, { config, schema }, async (request, reply) => {
     const writer = writers.of(request)
     const { name: topic } = await writer.topic(request.params.topic_name, [])
-    using response = new ResponseStream(context, reply)
+    using response = new MeteredResponse(context, reply)
     response.begin('application/json')
     await new ProduceStream({ context, writer, topic, request, response }).run()
   })
@@ -47,7 +47,7 @@ interface StreamPorts {
   readonly writer: RecordWriter
   readonly topic: string
   readonly request: HttpRequest
-  readonly response: ResponseStream
+  readonly response: MeteredResponse
 }
 
 class ProduceStream implements MemoryHolder<MemoryKind> {
@@ -81,7 +81,7 @@ class ProduceStream implements MemoryHolder<MemoryKind> {
   }
 
   heldBytes(kind: MemoryKind): number {
-    const { isWriting } = this.#ports.response
+    const isWriting = this.#ports.response.unsentBytes > 0
     if (kind === stages.writing) return isWriting ? this.#inFlightBytes : 0
     const isHeld = kind === stages.receiving && (isWriting || this.#isAwaitingInput)
     return isHeld ? (this.#reservation?.bytes ?? 0) : 0

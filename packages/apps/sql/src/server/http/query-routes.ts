@@ -1,4 +1,11 @@
-import { type HttpApp, HttpError, type HttpReply, type Static, Type } from '@naru/service-kit'
+import {
+  type HttpApp,
+  HttpError,
+  type HttpReply,
+  type Static,
+  StreamedResponse,
+  Type,
+} from '@naru/service-kit'
 import { SqlError } from '../../errors.ts'
 import type { Statement } from '../../parser/ast.ts'
 import { parseStatement } from '../../parser/parse.ts'
@@ -6,7 +13,6 @@ import type { Backend } from '../backend.ts'
 import { startPrint } from '../queries/print.ts'
 import { startLookup, startQuery } from '../queries/start-query.ts'
 import { Session } from '../session.ts'
-import { ChunkedResponse } from './chunked-response.ts'
 import { errorBody, statusOf } from './error-body.ts'
 import { authenticated as config, ksqlRequest, queryStreamRequest } from './requests.ts'
 import { type ResultFormat, resultFormats, writeResult } from './result-writer.ts'
@@ -62,14 +68,15 @@ async function respond(
   reply: HttpReply,
 ): Promise<void> {
   const { clock, config, logger } = backend.context
-  const response = new ChunkedResponse(reply, clock, config['idle.timeout.ms'])
+  using response = new StreamedResponse(reply, {
+    stall: { clock, timeoutMs: config['idle.timeout.ms'] },
+  })
   const controller = new AbortController()
-  const { socket } = reply.request
   const end = () => controller.abort(null)
   let statement: Statement | undefined
   const describe = (error: unknown) => errorBody(error, sql, statement?.text, logger)
-  if (socket.destroyed) end()
-  socket.on('close', end)
+  if (response.signal.aborted) end()
+  response.signal.addEventListener('abort', end)
   try {
     const session = new Session(
       reply.request.caller,
@@ -100,10 +107,9 @@ async function respond(
     }
   } catch (error) {
     const body = describe(error)
-    if (response.hasStarted) response.end(`${JSON.stringify(body)}\n`)
+    if (response.hasBegun) response.end(`${JSON.stringify(body)}\n`)
     else void reply.code(statusOf(body)).type('application/json').send(body)
   } finally {
-    socket.off('close', end)
     end()
   }
 }

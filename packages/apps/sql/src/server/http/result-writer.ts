@@ -1,9 +1,10 @@
 /** Sends the rows of a query in the formats of `/query` and `/query-stream`. */
+
+import type { StreamedResponse } from '@naru/service-kit'
 import { formatColumns } from '../../catalog/source.ts'
 import { formatJson } from '../../types/json-text.ts'
 import { formatType, quoteName } from '../../types/sql-type.ts'
 import type { QueryResult, ResultRow } from '../queries/result.ts'
-import type { ChunkedResponse } from './chunked-response.ts'
 
 export interface ResultFormat {
   readonly contentType: string
@@ -53,7 +54,7 @@ const chunkLength = 16_384
 
 /** Throws if nothing has been sent yet. A later failure becomes the last element. */
 export async function writeResult(
-  response: ChunkedResponse,
+  response: StreamedResponse,
   result: QueryResult,
   format: ResultFormat,
   describeError: (error: unknown) => object,
@@ -83,7 +84,7 @@ export async function writeResult(
     }
     response.end(text + format.end(result.finalMessage(count === limit)))
   } catch (error) {
-    if (!response.hasStarted) throw error
+    if (!response.hasBegun) throw error
     response.end(text + format.error(describeError(error)))
   }
 }
