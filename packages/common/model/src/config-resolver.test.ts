@@ -68,7 +68,7 @@ it('reports every problem with its source, and gives an invalid key no value', (
   expect(values['timeout.ms']).toBeUndefined()
 })
 
-it('trims a password unless told to keep it', () => {
+it('trims a password unless keepsPasswords is set', () => {
   const settings = settingsOf('password= a ')
   expect(resolveSettings(keys, settings).values.password).toBe('a')
   expect(resolveSettings(keys, settings, { keepsPasswords: true }).values.password).toBe(' a ')

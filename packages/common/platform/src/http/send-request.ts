@@ -18,7 +18,7 @@ export interface TextResponse extends Pick<Response, 'ok' | 'status' | 'statusTe
   fields(): { readonly message?: string; readonly [name: string]: unknown }
 }
 
-/** There was no complete response. The message is the root cause, such as `connect ECONNREFUSED`. */
+/** A request got no complete response. The message is that of the root cause. */
 export class HttpRequestError extends Error {
   override readonly name = 'HttpRequestError'
   /** The code of the root cause, such as `ECONNREFUSED`. */

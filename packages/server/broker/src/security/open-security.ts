@@ -3,7 +3,6 @@
 import { FairQueue, ListenerAuthenticator, ListenerTls, ScramUsers } from '@naru/authenticator'
 import type { ForwardingLogin } from '@naru/grpc-api'
 import { type MetadataImage, scramCredentialKey } from '@naru/metadata'
-import type { BrokerKeyName } from '@naru/model'
 import type { AuditLog } from '@naru/pipeline'
 import { systemCryptography as cryptography } from '@naru/platform'
 import { KeyMaterialError } from '@naru/platform/tls'
@@ -22,6 +21,8 @@ import { createVerifiers, type VerifierPorts } from './verifiers.ts'
 type Options = Pick<BrokerContext, 'config' | 'clock' | 'random' | 'logger'> & {
   readonly audit: AuditLog
 }
+/** The reader of keystores names its keys as plain strings. */
+type ListenerKey = Parameters<SecuredListener['setting']>[0]
 
 /** Within a connection's allowance, so that a client cannot hold pool memory before its login. */
 const maxLoginBytes = 64 << 10
@@ -71,7 +72,7 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
   try {
     return new ListenerTls({
       listener: name,
-      settings: (key) => setting(key as BrokerKeyName).text || undefined,
+      settings: (key) => setting(key as ListenerKey).text || undefined,
       // Health probes have no certificate, so the HTTP listener enforces it per request.
       clientAuth: name === httpListenerName && clientAuth !== 'none' ? 'requested' : clientAuth,
       alpn: isInternal || name === grpcListenerName ? 'h2' : undefined,
@@ -94,7 +95,7 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
   } catch (error) {
     const key = error instanceof KeyMaterialError ? error.setting : 'ssl.keystore.location'
     throw invalidSetting(
-      setting(key as BrokerKeyName),
+      setting(key as ListenerKey),
       `Listener ${name}: ${(error as Error).message}`,
     )
   }
