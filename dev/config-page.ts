@@ -6,7 +6,11 @@ import {
   groupConfigKeys,
   topicConfigKeys,
 } from '@naru/model'
-import { ignoredKeys, unsupportedKeys } from './kafka-only-keys.ts'
+import {
+  ignoredKeys,
+  unsupportedKeys,
+} from '../packages/server/broker/src/config/kafka-only-keys.ts'
+import { codeList, keyTable } from './key-table.ts'
 
 /** Generates the configuration reference. */
 export function configPage(): string {
@@ -21,9 +25,11 @@ export function configPage(): string {
     'begins with `naru.` or is within two edits of a known key. Other unknown keys and variables are logged (`configs-ignored`,',
     '`variables-ignored`). Kubernetes service-link variables are ignored.',
     '',
+    'The [services](../guides/SERVICES.md#configuration), [connectors](../guides/CONNECT.md#connectors) and [transforms](CONNECT-TRANSFORMS.md) list their keys on their own pages.',
+    '',
     '## Broker',
     '',
-    ...table(brokerConfigKeys),
+    table(brokerConfigKeys),
     '',
     '## Dynamic broker configs',
     '',
@@ -31,17 +37,17 @@ export function configPage(): string {
     '`min.insync.replicas` cannot be set per broker. Altering a key that is not listed fails with INVALID_REQUEST.',
     "Alter them with Kafka's tools (`kafka-configs --entity-type brokers`, `kafka-reassign-partitions --throttle`).",
     '',
-    ...table(dynamicBrokerConfigKeys),
+    table(dynamicBrokerConfigKeys),
     '',
     '## Topic',
     '',
-    ...table(topicConfigKeys),
+    table(topicConfigKeys),
     '',
     '## Group',
     '',
     'Per-group overrides for the consumer protocol (KIP-848), within the bounds set by the brokers (`kafka-configs --entity-type groups`).',
     '',
-    ...table(groupConfigKeys),
+    table(groupConfigKeys),
     '',
     '## Accepted without effect',
     '',
@@ -67,15 +73,6 @@ export function configPage(): string {
   ].join('\n')
 }
 
-function codeList(names: readonly string[]): string {
-  return names.map((name) => `\`${name}\``).join(', ')
-}
-
-function table(keys: readonly ConfigKey[]): string[] {
-  const rows = keys.map((key) => {
-    const effect = key.effect === 'supported' ? '' : ' (accepted without effect)'
-    const choice = key.oneOf === undefined ? '' : ` One of ${key.oneOf.join(', ')}.`
-    return `| \`${key.name}\` | ${key.type} | ${key.default || '(none)'} | ${key.documentation}${choice}${effect} |`
-  })
-  return ['| Key | Type | Default | Description |', '| --- | --- | --- | --- |', ...rows]
+function table(keys: readonly ConfigKey[]): string {
+  return keyTable(Object.fromEntries(keys.map((key) => [key.name, key])))
 }

@@ -1,8 +1,8 @@
-import { configPage } from '@naru/broker'
 import { metricsPage } from '@naru/metrics'
 import { errorsPage } from '@naru/model'
 import { protocolPage } from '@naru/protocol'
 import { functionsPage } from '@naru/sql'
+import { configPage } from './config-page.ts'
 
 export function generatedPages(): Record<string, string> {
   return {

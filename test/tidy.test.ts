@@ -3,8 +3,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { commandSummaries, summariesPath } from '../dev/command-summaries.ts'
+import { configurables, pagesWithTables, tableBlock } from '../dev/config-tables.ts'
 import { descriptors } from '../dev/descriptors.ts'
 import { generatedPages } from '../dev/generated-pages.ts'
+import { descriptionOf } from '../dev/key-table.ts'
 import { protoTypes } from '../dev/proto-types.ts'
 import { components } from './components.ts'
 import { brokenReferences, markdownPages } from './support/markdown.ts'
@@ -228,7 +230,7 @@ describe('purity', () => {
 
   it('injects time, randomness and timers', () => {
     const calls =
-      /Math\.random|Date\.now|new Date\(|randomUUID|randomBytes|\bsetTimeout\(|\bsetInterval\(|(?<![.\w])setImmediate\((?!callback:)|performance\.now/
+      /Math\.random|Date\.now|new Date\(|randomUUID|randomBytes|(?<!socket\.|raw\.)\bsetTimeout\(|\bsetInterval\(|(?<![.\w])setImmediate\((?!callback:)|performance\.now/
     expect(offenders(calls, isImpure)).toEqual([])
   })
 
@@ -250,6 +252,27 @@ describe('hygiene', () => {
       .filter((file) => file.path !== 'test/tidy.test.ts')
       .filter((file) => markers.test(file.text))
     expect(matches.map((file) => file.path)).toEqual([])
+  })
+
+  it('sends HTTP requests through @naru/platform/http', () => {
+    const exceptions = [
+      // undici rejects the unsolicited `100 Continue` of a DataNode.
+      'packages/connectors/hdfs/src/web-hdfs.ts',
+      // Each request has the pre-shared TLS key of its endpoint.
+      'packages/sdk/streams/src/queries/query-server.ts',
+      // It measures the REST proxy, and must cost less than the proxy does.
+      'packages/tools/bench/src/commands/rest.ts',
+      'packages/common/platform/src/http/create-fetch.ts',
+    ]
+    const clients = /import (https?|\{[^}]*\b(request|get)\b[^}]*\}) from 'node:https?'|'undici'/
+    const matches = production.filter(({ text }) => clients.test(text))
+    expect(matches.map(({ path }) => path).sort()).toEqual(exceptions.sort())
+    expect(offenders(/setDefaultCACertificates|setGlobalDispatcher/, () => false)).toEqual([])
+  })
+
+  it('has services join groups and stream responses through service-kit', () => {
+    const isExempt = ({ group }: Workspace) => group !== 'apps'
+    expect(offenders(/\.groupMembership\(|\.hijack\(/, isExempt)).toEqual([])
   })
 
   it('has no generic names such as Manager or Helper', () => {
@@ -311,6 +334,33 @@ describe('documents', () => {
     expect(readFileSync(join(root, 'docs/reference', name), 'utf8'), 'run npm run docs').toBe(
       content,
     )
+  })
+
+  it.each(Object.entries(pagesWithTables()))(
+    'the key tables of %s are up to date',
+    (path, text) => {
+      expect(readFileSync(join(root, path), 'utf8'), 'run npm run docs').toBe(text)
+    },
+  )
+
+  it('every key of a service or plugin is in a generated table', () => {
+    const rows = Object.values(pagesWithTables()).flatMap((text) => text.split('\n'))
+    const missing = configurables.flatMap(({ name, keys }) =>
+      Object.entries(keys).flatMap(([keyName, key]) => {
+        const cells = [`| \`${keyName}\` |`, `| ${descriptionOf(key)} |`]
+        const isListed = rows.some((row) => cells.every((cell) => row.includes(cell)))
+        return isListed ? [] : `${name}: ${keyName}`
+      }),
+    )
+    expect(missing, 'add a table to dev/config-tables.ts').toEqual([])
+  })
+
+  it('has no hand-written table of config keys', () => {
+    const pages = markdownPages().filter((page) => {
+      const text = readFileSync(join(root, page), 'utf8').replace(tableBlock, '')
+      return page !== 'docs/reference/CONFIG.md' && /^\| Key\b.*\| Default \|/m.test(text)
+    })
+    expect(pages).toEqual([])
   })
 
   it('the generated protobuf types are up to date', () => {

@@ -27,7 +27,7 @@ export const consoleKeys = {
     default: '',
     format: { pattern: /^(.{32,})?$/, description: 'at least 32 characters' },
     documentation:
-      'Encrypts login cookies. Set it to share logins between instances and across restarts.',
+      'Encrypts login cookies; at least 32 characters. Default: random. Set it to share logins between instances and across restarts.',
   },
   'session.timeout.ms': {
     type: 'int',
@@ -39,6 +39,7 @@ export const consoleKeys = {
     type: 'int',
     default: '32',
     min: 1,
-    documentation: 'Open message browsers, timelines and SQL queries. Further ones get status 429.',
+    documentation:
+      'Open message browsers, timelines and SQL queries. Further ones get status 429. A user who has logged in may open half of them.',
   },
 } as const satisfies ServiceKeys

@@ -45,7 +45,8 @@ const keys = {
     type: 'int',
     default: '3',
     min: 1,
-    documentation: "Of the workers' own topics. Limited to the number of brokers.",
+    documentation:
+      "The replication factor of the workers' own topics. Limited to the number of brokers.",
   },
 } as const
 

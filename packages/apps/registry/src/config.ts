@@ -7,7 +7,8 @@ export const registryKeys = {
   'kafkastore.topic': {
     type: 'string',
     default: '_schemas',
-    documentation: 'The compacted topic that holds the state.',
+    documentation:
+      'The topic that holds the state. Created if absent; must be compacted and have one partition.',
   },
   'kafkastore.topic.replication.factor': {
     type: 'short',
@@ -24,7 +25,7 @@ export const registryKeys = {
   'schema.registry.group.id': {
     type: 'string',
     default: 'schema-registry',
-    documentation: 'The group in which the instances elect their leader.',
+    documentation: 'The group in which the instances elect their leader. Use one for each topic.',
   },
   'kafkagroup.session.timeout.ms': {
     type: 'int',
@@ -55,5 +56,10 @@ export const registryKeys = {
     min: 1,
     documentation: 'Estimated memory for the state, beyond which new schemas are rejected.',
   },
-  'max.request.bytes': { ...commonKeys['max.request.bytes'], default: '2MiB' },
+  'max.request.bytes': {
+    ...commonKeys['max.request.bytes'],
+    default: '2MiB',
+    documentation:
+      'Larger request bodies get status 413. A schema itself is limited to 1,000,000 bytes.',
+  },
 } as const satisfies ServiceKeys

@@ -5,7 +5,7 @@ export const proxyKeys = {
     type: 'string',
     default: '',
     format: { pattern: /^(https?:\/\/.+)?$/, description: 'comma-separated HTTP URLs' },
-    documentation: 'Required for the Avro, JSON Schema and Protobuf formats.',
+    documentation: 'Comma-separated URLs. Required for the Avro, JSON Schema and Protobuf formats.',
   },
   'advertised.listeners': {
     type: 'string',
@@ -23,13 +23,13 @@ export const proxyKeys = {
     type: 'int',
     default: '1s',
     min: 0,
-    documentation: 'The default time to wait for records.',
+    documentation: 'The default `timeout` of a read, which is limited to 80% of `idle.timeout.ms`.',
   },
   'consumer.request.max.bytes': {
     type: 'int',
     default: '4MiB',
     min: 1,
-    documentation: 'The maximum size of the records in a response, except for the first.',
+    documentation: 'The default and largest `max_bytes` of a read. One record always fits.',
   },
   'consumer.isolation.level': {
     type: 'string',
@@ -64,6 +64,7 @@ export const proxyKeys = {
   'idempotency.topic': {
     type: 'string',
     default: '_idempotency_keys',
-    documentation: 'The topic in which requests claim their keys. Created on first use.',
+    documentation:
+      'The topic in which requests claim their keys. Created on first use. Must be the same on all proxies.',
   },
 } as const satisfies ServiceKeys

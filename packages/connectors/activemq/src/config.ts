@@ -8,12 +8,17 @@ export const commonKeys = {
     type: 'string',
     documentation: 'The AMQP transport of the broker: `amqp://HOST:5672` or `amqps://HOST:5671`.',
   },
-  'activemq.username': { type: 'string', default: '', documentation: 'By default, anonymous.' },
+  'activemq.username': {
+    type: 'string',
+    default: '',
+    documentation: 'The user. By default, anonymous.',
+  },
   'activemq.password': { type: 'password', default: '', documentation: "The user's password." },
   'activemq.ssl.ca.location': {
     type: 'string',
     default: '',
-    documentation: "A PEM file of the authorities to trust instead of the system's.",
+    documentation:
+      "A PEM file of the authorities to trust instead of the system's. It must be inside the worker's `file.allowed.paths`.",
   },
   'jms.destination.name': { type: 'string', documentation: 'The queue or topic.' },
   'jms.destination.type': {

@@ -15,11 +15,12 @@ const keys = {
     default: 'string',
     oneOf: ['string', 'json', 'bytes'],
     isCaseInsensitive: true,
-    documentation: 'A text message of the value or of its JSON, or a bytes message.',
+    documentation:
+      'A text message of the value (`string`) or of its JSON (`json`), or a bytes message (`bytes`).',
   },
   'jms.forward.kafka.key': flag('Whether the key becomes the correlation id.'),
   'jms.forward.kafka.metadata': flag(
-    'Whether to add the topic, partition and offset as properties.',
+    'Whether to add the properties `KAFKA_TOPIC`, `KAFKA_PARTITION` and `KAFKA_OFFSET`.',
   ),
   'jms.forward.kafka.headers': flag('Whether headers become string properties.'),
   'jms.producer.delivery.mode': {

@@ -20,7 +20,7 @@ const keys = {
   'jms.subscription.name': {
     type: 'string',
     default: '',
-    documentation: 'The name of a durable subscription.',
+    documentation: 'The name of a durable subscription. Its client id is `naru-CONNECTOR`.',
   },
   'batch.size': {
     type: 'int',
@@ -33,7 +33,8 @@ const keys = {
     default: '2048',
     min: 1,
     max: 100_000,
-    documentation: 'Maximum messages that a task has received and not acknowledged.',
+    documentation:
+      'Maximum messages that a task has received and not acknowledged. Lower it for large messages.',
   },
 } as const
 

@@ -79,7 +79,7 @@ export const keys = {
   'topic.key.ignore': {
     type: 'list',
     default: '',
-    documentation: 'The topics for which key.ignore is true.',
+    documentation: 'The topics for which `key.ignore` is true.',
   },
   'external.version.header': {
     type: 'string',
@@ -94,7 +94,7 @@ export const keys = {
   'topic.schema.ignore': {
     type: 'list',
     default: '',
-    documentation: 'The topics for which schema.ignore is true.',
+    documentation: 'The topics for which `schema.ignore` is true.',
   },
   'behavior.on.null.values': {
     type: 'string',
@@ -108,12 +108,13 @@ export const keys = {
     default: 'fail',
     oneOf: ['fail', 'warn', 'ignore'],
     isCaseInsensitive: true,
-    documentation: 'Unless fail, skips documents that the index rejects, despite errors.tolerance.',
+    documentation:
+      'Unless `fail`, skips documents that the index rejects, despite `errors.tolerance`.',
   },
   'drop.invalid.message': {
     type: 'boolean',
     default: 'false',
-    documentation: 'Skips records without a valid id or document, despite errors.tolerance.',
+    documentation: 'Skips records without a valid id or document, despite `errors.tolerance`.',
   },
   'type.name': {
     type: 'string',

@@ -10,7 +10,10 @@ export const fileSink = defineSink({
   aliases: ['org.apache.kafka.connect.file.FileStreamSinkConnector'],
   maxTasks: 1,
   keys: {
-    file: { type: 'string', documentation: 'The file to which one line per record is appended.' },
+    file: {
+      type: 'string',
+      documentation: 'The file to which one line per record is appended. Its directory must exist.',
+    },
   },
 
   async start({ config, resolvePath, resources }) {

@@ -16,7 +16,10 @@ export const fileSource = defineSource({
   aliases: ['org.apache.kafka.connect.file.FileStreamSourceConnector'],
   maxTasks: 1,
   keys: {
-    file: { type: 'string', documentation: 'The UTF-8 text file to follow.' },
+    file: {
+      type: 'string',
+      documentation: 'The UTF-8 text file to follow. It need not exist yet.',
+    },
     topic: { type: 'string', documentation: 'The topic that receives one record per line.' },
     'batch.size': {
       type: 'int',

@@ -105,7 +105,7 @@ export const directoryKeys = {
     default: 'auto',
     oneOf: ['auto', 'lines', 'json', 'csv', 'binary'],
     isCaseInsensitive: true,
-    documentation: 'How a file is divided into records. auto decides by the extension.',
+    documentation: 'How a file is divided into records. `auto` decides by the extension.',
   },
   'max.record.bytes': {
     type: 'int',
@@ -145,13 +145,13 @@ export const directoryKeys = {
     type: 'string',
     default: '',
     aliases: ['ftps.finished.path'],
-    documentation: 'The directory that move moves files to.',
+    documentation: 'The directory to which the cleanup policy `move` moves files.',
   },
   'error.path': {
     type: 'string',
     default: '',
     aliases: ['ftps.error.path'],
-    documentation: 'Receives files with skipped records, unless cleanup.policy is none.',
+    documentation: 'Receives files with skipped records, unless `cleanup.policy` is `none`.',
   },
   'behavior.on.error': {
     type: 'string',
@@ -159,7 +159,7 @@ export const directoryKeys = {
     oneOf: ['fail', 'log', 'ignore'],
     isCaseInsensitive: true,
     aliases: ['ftps.behavior.on.error'],
-    documentation: 'Unless fail, skips invalid records despite errors.tolerance.',
+    documentation: 'Unless `fail`, skips invalid records despite `errors.tolerance`.',
   },
 } as const satisfies ConfigKeys
 

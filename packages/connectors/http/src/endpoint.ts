@@ -17,13 +17,14 @@ export const endpointKeys = {
       pattern: /^https?:\/\/[^/?#@$\s]+([/?]\S*)?$/,
       description: 'an http or https URL without credentials',
     },
-    documentation: 'The URL. Its path and query may contain placeholders.',
+    documentation:
+      'The URL. Its path and query may contain placeholders, whose values are percent-encoded.',
   },
   headers: {
     type: 'password',
     default: '',
     aliases: ['http.request.headers'],
-    documentation: 'Request headers, as `Name:value|Name:value`.',
+    documentation: 'Request headers, each as `Name:value`, separated by `header.separator`.',
   },
   'header.separator': { type: 'string', default: '|', documentation: 'Separates the headers.' },
   'auth.type': {
@@ -31,10 +32,15 @@ export const endpointKeys = {
     default: 'none',
     oneOf: ['none', 'basic', 'bearer'],
     isCaseInsensitive: true,
-    documentation: 'How to authenticate.',
+    documentation:
+      '`basic` uses `connection.user` and `connection.password`; `bearer` uses `bearer.token`.',
   },
   'connection.user': { type: 'string', default: '', documentation: 'The user for `basic`.' },
-  'connection.password': { type: 'password', default: '', documentation: 'Its password.' },
+  'connection.password': {
+    type: 'password',
+    default: '',
+    documentation: 'The password for `basic`.',
+  },
   'bearer.token': { type: 'password', default: '', documentation: 'The token for `bearer`.' },
   'http.request.timeout.ms': {
     type: 'int',

@@ -23,27 +23,43 @@ const keys = {
     default: 'string',
     oneOf: ['string', 'json'],
     isCaseInsensitive: true,
-    documentation: 'With `string`, strings and bytes are sent as they are. All else is JSON.',
+    documentation:
+      '`string` sends strings and bytes as they are, and all else as JSON. `json` always sends JSON.',
   },
-  'batch.max.size': { type: 'int', default: '1', min: 1, documentation: 'Records per request.' },
+  'batch.max.size': {
+    type: 'int',
+    default: '1',
+    min: 1,
+    documentation: 'Consecutive records with the same URL per request.',
+  },
   'batch.json.as.array': {
     type: 'boolean',
     default: 'true',
     documentation: 'Whether a request in the `json` format is an array.',
   },
-  'batch.prefix': { type: 'string', default: '', documentation: 'Precedes any other batch.' },
+  'batch.prefix': {
+    type: 'string',
+    default: '',
+    documentation: 'Precedes the records of a request that is not a JSON array.',
+  },
   'batch.separator': {
     type: 'string',
     default: ',',
-    documentation: 'Separates its records. `\\n` is a newline.',
+    documentation:
+      'Separates the records of a request that is not a JSON array. `\\n` is a newline.',
   },
-  'batch.suffix': { type: 'string', default: '', documentation: 'Follows it.' },
+  'batch.suffix': {
+    type: 'string',
+    default: '',
+    documentation: 'Follows the records of a request that is not a JSON array.',
+  },
   'behavior.on.null.values': {
     type: 'string',
     default: 'ignore',
     oneOf: ['ignore', 'delete', 'fail'],
     isCaseInsensitive: true,
-    documentation: 'What to do with a tombstone. `delete` sends a DELETE request.',
+    documentation:
+      'What to do with a tombstone. `delete` sends DELETE to the URL of the key; `fail` treats it as invalid.',
   },
 } as const satisfies ConfigKeys
 

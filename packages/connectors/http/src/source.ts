@@ -32,8 +32,14 @@ const keys = {
     isCaseInsensitive: true,
     documentation: 'How the offset in the URL advances.',
   },
-  'http.initial.offset': { type: 'string', default: '0', documentation: 'The first offset.' },
-  'http.response.data.json.pointer': pointer('The array of items. Default: the whole response.'),
+  'http.initial.offset': {
+    type: 'string',
+    default: '0',
+    documentation: 'The first value of the offset in the URL.',
+  },
+  'http.response.data.json.pointer': pointer(
+    'The array of items, such as `/data`. Default: the whole response.',
+  ),
   'http.offset.json.pointer': pointer('For `chaining`: the offset within an item.'),
   'http.next.page.json.pointer': pointer('For `cursor_pagination`: the cursor of the next page.'),
   'http.key.json.pointer': pointer('The key within an item. Default: a null key.'),
@@ -41,7 +47,7 @@ const keys = {
     type: 'int',
     default: '60s',
     min: 1,
-    documentation: 'The wait after the offset has stopped advancing.',
+    documentation: 'The wait after an empty or last page.',
   },
   'max.response.bytes': {
     type: 'int',

@@ -15,7 +15,8 @@ import {
 export const connectionKeys = {
   'connection.uri': {
     type: 'password',
-    documentation: 'The connection string, with credentials and options.',
+    documentation:
+      "The connection string, with credentials and options. Files that it names, such as `tlsCAFile`, must be inside the worker's `file.allowed.paths`.",
   },
 } as const
 

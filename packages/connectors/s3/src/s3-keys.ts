@@ -23,7 +23,7 @@ export const s3Keys = {
   's3.path.style.access.enabled': {
     type: 'boolean',
     default: 'true',
-    documentation: 'Whether requests to store.url have the bucket in the path, not in the host.',
+    documentation: 'Whether requests to `store.url` have the bucket in the path, not in the host.',
   },
   'aws.access.key.id': {
     type: 'string',

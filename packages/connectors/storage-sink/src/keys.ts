@@ -87,7 +87,7 @@ export const storageKeys = {
   'format.bytearray.separator': {
     type: 'string',
     default: '\\n',
-    documentation: 'Follows each record in bytes files. \\n, \\r and \\t are unescaped.',
+    documentation: 'Follows each record in bytes files. `\\n`, `\\r` and `\\t` are unescaped.',
   },
   'flush.size': {
     type: 'int',
@@ -131,7 +131,7 @@ export const storageKeys = {
   'path.format': {
     type: 'string',
     default: '',
-    documentation: "The directory of the time partitioner, such as 'day'=YYYY-MM-dd/'hour'=HH.",
+    documentation: "The directory of the time partitioner, such as `'day'=YYYY-MM-dd/'hour'=HH`.",
   },
   timezone: {
     type: 'string',
@@ -141,13 +141,13 @@ export const storageKeys = {
   locale: {
     type: 'string',
     default: '',
-    documentation: 'Has no effect, because path.format has only numeric fields.',
+    documentation: 'Has no effect, because `path.format` has only numeric fields.',
   },
   'timestamp.extractor': {
     type: 'string',
     default: 'Wallclock',
     oneOf: ['Wallclock', 'Record', 'RecordField'],
-    documentation: 'The time of a record, for time partitioners and rotate.interval.ms.',
+    documentation: 'The time of a record, for time partitioners and `rotate.interval.ms`.',
   },
   'timestamp.field': {
     type: 'string',

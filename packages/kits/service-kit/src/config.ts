@@ -62,7 +62,7 @@ export const commonKeys = {
     default: '64MiB',
     min: 1,
     documentation:
-      'Budget for the bodies of all connections. Beyond it, large ones get status 429.',
+      'Budget for the bodies of all connections. Beyond it, those over 8 KiB get status 429.',
   },
   'request.timeout.ms': {
     type: 'int',

@@ -2,7 +2,6 @@ export type { Broker } from './broker.ts'
 export { createBroker } from './broker.ts'
 export type { BrokerConfig } from './config/config.ts'
 export { resolveConfig } from './config/config.ts'
-export { configPage } from './config/config-page.ts'
 export { environmentSettings } from './config/environment.ts'
 export type { BrokerOptions } from './context.ts'
 export {

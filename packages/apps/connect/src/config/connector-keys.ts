@@ -36,25 +36,47 @@ export const commonKeys = {
     default: '',
     documentation: 'The aliases of the transforms, in order.',
   },
-  predicates: { type: 'list', default: '', documentation: 'The aliases of their predicates.' },
+  predicates: {
+    type: 'list',
+    default: '',
+    documentation: 'The aliases of the predicates of transforms.',
+  },
   'config.action.reload': choice(['restart', 'none'], 'What to do when a secret changes.'),
-  'errors.tolerance': choice(['none', 'all'], 'Whether an invalid record is skipped.'),
+  'errors.tolerance': choice(
+    ['none', 'all'],
+    'Whether an invalid record is skipped. An outage never causes a record to be skipped.',
+  ),
   'errors.log.enable': flag(false, 'Whether to log skipped records.'),
-  'errors.log.include.messages': flag(false, 'Whether that log includes the position of a record.'),
+  'errors.log.include.messages': flag(
+    false,
+    'Whether the log of a skipped record includes its position.',
+  ),
   'errors.retry.timeout': {
     type: 'long',
     default: '0',
     min: -1,
     documentation:
-      'Milliseconds to retry a transient conversion failure in place; -1 is unlimited.',
+      'Milliseconds that a conversion waits for the schema registry before the task restarts; -1 is unlimited.',
   },
-  'errors.retry.delay.max.ms': int('60s', 1, 'The longest delay between those retries.'),
+  'errors.retry.delay.max.ms': int(
+    '60s',
+    1,
+    'The longest delay between the retries of a conversion.',
+  ),
   'errors.task.restart.policy': choice(
     ['retriable', 'always', 'never'],
-    'Which failures restart a task: transient ones, all, or none.',
+    'Which failures restart a task: transient ones, all, or none. A failed assertion of the worker, which is a bug, always fails the task.',
   ),
-  'errors.task.restart.max.attempts': int('-1', -1, 'Consecutive restarts; -1 is unlimited.'),
-  'errors.task.restart.backoff.ms': int('500', 1, 'The first delay, which then doubles.'),
+  'errors.task.restart.max.attempts': int(
+    '-1',
+    -1,
+    'Restarts before the task fails; -1 is unlimited. A run of five minutes resets the count and the delay.',
+  ),
+  'errors.task.restart.backoff.ms': int(
+    '500',
+    1,
+    'The delay before the first restart, which then doubles.',
+  ),
   'errors.task.restart.backoff.max.ms': int('30s', 1, 'The longest delay before a restart.'),
 } as const satisfies ConfigKeys
 
@@ -65,10 +87,17 @@ export const sourceKeys = {
   ),
   'transaction.boundary': choice(
     ['poll', 'interval', 'connector'],
-    'With `interval`, a transaction spans several batches. Otherwise each offset ends one.',
+    '`poll` and `connector` commit at each offset that the source reports. `interval` makes fewer, larger transactions.',
   ),
-  'transaction.boundary.interval.ms': int('-1', -1, 'Default: `offset.flush.interval.ms`.'),
-  'offsets.storage.topic': text('', "A topic for this connector's offsets alone."),
+  'transaction.boundary.interval.ms': int(
+    '-1',
+    -1,
+    "The length of a transaction with the boundary `interval`; -1 is the worker's `offset.flush.interval.ms`.",
+  ),
+  'offsets.storage.topic': text(
+    '',
+    "A topic for this connector's offsets alone, so that the open transaction of another connector cannot delay its start. Default: the worker's.",
+  ),
   'producer.override.compression.type': choice(
     ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
     'The compression of record batches.',
@@ -85,17 +114,20 @@ export const sinkKeys = {
     ...text('', 'A regular expression for the topics to consume, instead of `topics`.'),
     supported: { values: 'a regular expression', test: isRegularExpression },
   },
-  'errors.deadletterqueue.topic.name': text('', 'The topic that receives invalid records.'),
+  'errors.deadletterqueue.topic.name': text(
+    '',
+    'Receives the skipped records, unchanged, before their offsets are committed.',
+  ),
   'errors.deadletterqueue.topic.replication.factor': int(
     '3',
     -1,
-    'Used to create that topic. Limited to the number of brokers.',
+    'Used to create the dead-letter topic. Limited to the number of brokers.',
   ),
   'errors.deadletterqueue.context.headers.enable': flag(
     false,
-    'Whether dead letters have `__connect.errors.*` headers.',
+    "Whether dead letters have Kafka's ten `__connect.errors.*` headers.",
   ),
-  'consumer.override.group.id': text('', 'Default: `connect-NAME`.'),
+  'consumer.override.group.id': text('', 'The consumer group. Default: `connect-NAME`.'),
   'consumer.override.auto.offset.reset': choice(
     ['earliest', 'latest', 'none'],
     'Where to start without a valid offset.',
@@ -107,7 +139,11 @@ export const sinkKeys = {
   'consumer.override.max.poll.records': int('500', 1, 'The most records that a task gets at once.'),
   'consumer.override.max.poll.interval.ms': int('5m', 1, 'A slower task loses its partitions.'),
   'consumer.override.fetch.max.bytes': int('8MiB', 1, 'The size of a fetch response.'),
-  'consumer.override.max.partition.fetch.bytes': int('1MiB', 1, 'The same, for one partition.'),
+  'consumer.override.max.partition.fetch.bytes': int(
+    '1MiB',
+    1,
+    'The bytes of one partition in a fetch response.',
+  ),
   'consumer.override.metadata.max.age.ms': int('5s', 1, 'How often to look for new topics.'),
 } as const satisfies ConfigKeys
 

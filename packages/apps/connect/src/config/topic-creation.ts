@@ -1,5 +1,5 @@
 /** The settings with which a source creates its topics (KIP-158). */
-import { type ConfigKeys, type ConfigProblem, type RawConfig } from '@naru/connect-api'
+import type { ConfigKeys, ConfigProblem, RawConfig } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
 import { listOf } from '@naru/model'
 import { entriesUnder, withPrefix } from './connector-keys.ts'
@@ -27,7 +27,6 @@ const count = {
     values: "positive, or -1 for the brokers' default",
     test: (text: string) => text !== '0',
   },
-  documentation: '',
 } as const
 const patterns = {
   type: 'list',
@@ -36,13 +35,15 @@ const patterns = {
     values: 'a list of regular expressions',
     test: (text: string) => listOf(text).every(isRegularExpression),
   },
-  documentation: '',
 } as const
-const groupKeys = {
-  partitions: count,
-  'replication.factor': count,
-  include: patterns,
-  exclude: patterns,
+export const groupKeys = {
+  partitions: { ...count, documentation: 'The partitions of a new topic.' },
+  'replication.factor': { ...count, documentation: 'The replicas of each partition.' },
+  include: { ...patterns, documentation: 'The topics of the group. Patterns match whole names.' },
+  exclude: {
+    ...patterns,
+    documentation: 'The topics that are not in the group, despite `include`.',
+  },
 } satisfies ConfigKeys
 
 export function parseTopicCreation(raw: RawConfig, isEnabled: boolean): TopicCreation {

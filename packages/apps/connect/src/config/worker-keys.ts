@@ -22,7 +22,10 @@ const schemasEnable = flag(true, 'Whether the default JSON converter uses schema
 const registryUrl = text('', 'Overrides `schema.registry.url`.')
 
 export const workerKeys = {
-  'group.id': text('connect-cluster', 'Workers with the same group and topics form a cluster.'),
+  'group.id': text(
+    'connect-cluster',
+    'Workers with the same group and topics form a cluster. Each cluster needs its own.',
+  ),
   'config.storage.topic': text('connect-configs', 'The compacted topic of connector configs.'),
   'config.storage.replication.factor': replicationFactor,
   'offset.storage.topic': text('connect-offsets', 'The compacted topic of source offsets.'),
@@ -36,12 +39,16 @@ export const workerKeys = {
     100,
     'An unresponsive worker or sink task is removed after this.',
   ),
-  'heartbeat.interval.ms': int('3s', 10, 'Limited to a third of the session timeout.'),
+  'heartbeat.interval.ms': int(
+    '3s',
+    10,
+    'The heartbeat interval of workers and sink tasks. Limited to a third of the session timeout.',
+  ),
   'rebalance.timeout.ms': int('60s', 100, 'Time for the workers to rejoin in a rebalance.'),
   'scheduled.rebalance.max.delay.ms': int(
     '5m',
     0,
-    'How long the tasks of a departed worker wait for it, or for a new worker, before they move.',
+    'How long the tasks of a departed worker wait for it, or for a new worker, before they move. 0 moves them at once.',
   ),
   'task.shutdown.graceful.timeout.ms': int(
     '5s',
@@ -54,7 +61,8 @@ export const workerKeys = {
     default: 'disabled',
     oneOf: ['disabled', 'enabled'],
     isCaseInsensitive: true,
-    documentation: 'Whether the sources that support it run in transactions (KIP-618).',
+    documentation:
+      'Whether the sources that support it run in transactions (KIP-618). Must be the same on all workers.',
   },
   'key.converter': text('JsonConverter', 'The default converter of keys.'),
   'key.converter.schemas.enable': schemasEnable,
@@ -63,7 +71,10 @@ export const workerKeys = {
   'value.converter.schemas.enable': schemasEnable,
   'value.converter.schema.registry.url': registryUrl,
   'header.converter': text('SimpleHeaderConverter', 'The default converter of headers.'),
-  'schema.registry.url': text('', 'The default registry of the converters.'),
+  'schema.registry.url': text(
+    '',
+    "The default registry of the converters. Only this registry receives the worker's own credentials.",
+  ),
   'plugin.path': list('', 'Connector packages, or directories that contain them.'),
   'file.allowed.paths': list('', 'The only directories in which connectors may open files.'),
   'config.providers': {

@@ -40,7 +40,7 @@ const strategy = {
   ]),
 }
 
-const registryKeys = {
+export const registryKeys = {
   'schema.registry.url': { type: 'string', documentation: 'The URLs of the schema registry.' },
   'basic.auth.credentials.source': choice(['user_info', 'url'], 'Where the credentials are.'),
   'basic.auth.user.info': { type: 'password', default: '', documentation: '`user:password`.' },

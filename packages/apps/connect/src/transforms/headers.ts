@@ -24,7 +24,7 @@ export const insertHeader = transformation(
   'InsertHeader',
   {
     header: { type: 'string', documentation: 'The name of the header to add.' },
-    'value.literal': { type: 'string', documentation: 'Its value.' },
+    'value.literal': { type: 'string', documentation: 'The value of the header.' },
   },
   (config) => {
     const value = simpleHeaderConverter.deserialize('', Buffer.from(config['value.literal']))

@@ -10,7 +10,11 @@ export const regexRouter = transformation(
   'RegexRouter',
   {
     regex: { type: 'string', documentation: 'A regular expression for the whole topic name.' },
-    replacement: { type: 'string', documentation: 'The new name; `$1` is the first group.' },
+    replacement: {
+      type: 'string',
+      documentation:
+        'The new name, in which `$1` is the first group. Named groups work as in Java.',
+    },
   },
   ({ regex, replacement }) => {
     const rewrite = compileRewrite(compileRegex('regex', regex), 'replacement', replacement)

@@ -18,7 +18,7 @@ export const nullDefaultKey = {
   'replace.null.with.default': {
     type: 'boolean',
     default: 'true',
-    documentation: 'Whether a null field that has a default is read as that default.',
+    documentation: 'Whether a top-level null field that has a default is read as that default.',
   },
 } as const
 

@@ -15,7 +15,7 @@ const url = { pattern: /^(https?:\/\/.+)?$/, description: 'an HTTP URL' }
 const collectLimit = { type: 'int', default: '1000', min: 1 } as const
 
 /** The keys that `SET` and a request's properties can override. */
-const queryKeys = {
+export const queryKeys = {
   'ksql.streams.auto.offset.reset': {
     type: 'string',
     default: 'latest',
@@ -27,7 +27,7 @@ const queryKeys = {
     type: 'string',
     default: 'exactly_once_v2',
     oneOf: ['at_least_once', 'exactly_once', 'exactly_once_v2'],
-    documentation: 'Of persistent queries.',
+    documentation: 'The processing guarantee of persistent queries.',
   },
   'ksql.streams.commit.interval.ms': {
     type: 'int',
@@ -70,15 +70,21 @@ const queryKeys = {
     default: '',
     oneOf: ['', 'true', 'false'],
     isCaseInsensitive: true,
-    documentation: 'The default `WRAP_SINGLE_VALUE`.',
+    documentation: 'The default `WRAP_SINGLE_VALUE`. If empty, the format decides.',
   },
   'ksql.output.topic.name.prefix': {
     type: 'string',
     default: '',
     documentation: 'Precedes the default name of a sink topic.',
   },
-  'ksql.functions.collect_list.limit': { ...collectLimit, documentation: 'Of `COLLECT_LIST`.' },
-  'ksql.functions.collect_set.limit': { ...collectLimit, documentation: 'Of `COLLECT_SET`.' },
+  'ksql.functions.collect_list.limit': {
+    ...collectLimit,
+    documentation: 'The most elements per group of `COLLECT_LIST`.',
+  },
+  'ksql.functions.collect_set.limit': {
+    ...collectLimit,
+    documentation: 'The most elements per group of `COLLECT_SET`.',
+  },
   'ksql.query.pull.table.scan.enabled': {
     type: 'boolean',
     default: 'true',
@@ -135,24 +141,25 @@ export const sqlKeys = {
     type: 'short',
     default: '3',
     min: 1,
-    documentation: 'Of the command topic. Limited to the number of brokers.',
+    documentation: 'The replication factor of the command topic. Limited to the number of brokers.',
   },
   'ksql.logging.processing.topic.name': {
     type: 'string',
     default: '',
-    documentation: 'Defaults to the service id followed by `ksql_processing_log`.',
+    documentation:
+      'The processing log. Defaults to the service id followed by `ksql_processing_log`.',
   },
   'ksql.query.persistent.active.limit': {
     type: 'int',
     default: '100',
     min: 0,
-    documentation: 'The maximum number of persistent queries.',
+    documentation: 'The maximum number of persistent queries in the cluster.',
   },
   'ksql.max.concurrent.push.queries': {
     type: 'int',
     default: '100',
     min: 0,
-    documentation: 'Per server. `PRINT` and pull queries of streams count too.',
+    documentation: 'Push queries per server. `PRINT` and pull queries of streams count too.',
   },
   'ksql.query.pull.max.concurrent.requests': {
     type: 'int',

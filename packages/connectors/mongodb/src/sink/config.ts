@@ -36,17 +36,26 @@ export const keys = {
     default: '',
     documentation: "The collection; by default the record's topic.",
   },
-  'document.id.strategy': classes(idStrategies, 'processor.id.strategy', 'Where `_id` comes from.'),
+  'document.id.strategy': classes(
+    idStrategies,
+    'processor.id.strategy',
+    'Where `_id` comes from. `KafkaMetaDataStrategy` writes `topic#partition#offset`.',
+  ),
   'document.id.strategy.overwrite.existing': {
     type: 'boolean',
     default: 'false',
     documentation: 'Whether the strategy replaces an `_id` that the value has.',
   },
-  'writemodel.strategy': classes(writeModels, 'writemodel.strategy', 'How a document is written.'),
+  'writemodel.strategy': classes(
+    writeModels,
+    'writemodel.strategy',
+    'How a document is written. The default replaces it, and `UpdateOneDefaultStrategy` keeps its other fields. With `InsertOneDefaultStrategy`, an existing `_id` is an error, also on redelivery.',
+  ),
   'delete.on.null.values': {
     type: 'boolean',
     default: 'false',
-    documentation: 'Whether a tombstone deletes the document. Otherwise it is skipped.',
+    documentation:
+      'Whether a tombstone deletes the document. Otherwise it is skipped. Needs one of the key strategies.',
   },
   'max.batch.size': {
     type: 'int',

@@ -15,14 +15,19 @@ export const keys = {
   ...connectionKeys,
   database: text('The database to follow; by default all.'),
   collection: text('The collection to follow; by default all of the database.'),
-  pipeline: text('Aggregation stages, as a JSON array, that filter or change the events.', '[]'),
+  pipeline: text(
+    'Aggregation stages, as a JSON array, that filter or change the events, including copied ones.',
+    '[]',
+  ),
   'startup.mode': {
     ...text('Where to start without a stored offset.', 'latest'),
     oneOf: ['latest', 'timestamp', 'copy_existing'],
     isCaseInsensitive: true,
   },
   'copy.existing': flag(false, 'The former spelling of `startup.mode=copy_existing`.'),
-  'startup.mode.timestamp.start.at.operation.time': text('Epoch seconds, or an ISO 8601 instant.'),
+  'startup.mode.timestamp.start.at.operation.time': text(
+    'Where the mode `timestamp` starts: epoch seconds, or an ISO 8601 instant.',
+  ),
   'startup.mode.copy.existing.namespace.regex': {
     ...text('Copies only the collections whose `database.collection` contains a match.'),
     aliases: ['copy.existing.namespace.regex'],
@@ -39,24 +44,38 @@ export const keys = {
     ...text('Whether an event has the document before the change.'),
     oneOf: ['', 'off', 'whenAvailable', 'required'],
   },
-  'change.stream.document.key.as.key': flag(true, "Whether the key is the document's key."),
-  'publish.full.document.only': flag(false, 'Whether the value is the document, not the event.'),
+  'change.stream.document.key.as.key': flag(
+    true,
+    "Whether the key is the document's key, or the event's `_id`.",
+  ),
+  'publish.full.document.only': flag(
+    false,
+    'Whether the value is the document, not the event. Events without a document are skipped.',
+  ),
   'publish.full.document.only.tombstone.on.delete': flag(false, 'Whether a delete is a tombstone.'),
-  'topic.prefix': text('The first part of topic names.'),
+  'topic.prefix': text(
+    'The first part of topic names, which are `prefix.database.collection.suffix`.',
+  ),
   'topic.suffix': text('The last part of topic names.'),
   'topic.separator': text('Joins the parts of topic names.', '.'),
   'topic.namespace.map': text(
-    'A JSON object from `database`, `database.collection` or `*` to a name.',
+    'Renames topics: a JSON object from `database`, `database.collection` or `*` (all others) to a name.',
     '{}',
   ),
-  'output.format.key': { ...text('The encoding of keys.', 'json'), oneOf: ['json', 'bson'] },
+  'output.format.key': {
+    ...text('The encoding of keys: `json` is a string, and `bson` bytes.', 'json'),
+    oneOf: ['json', 'bson'],
+  },
   'output.format.value': {
-    ...text('The encoding of values.', 'json'),
+    ...text(
+      'The encoding of values: `json` is a string, `bson` bytes, and `schema` a struct.',
+      'json',
+    ),
     oneOf: ['json', 'bson', 'schema'],
   },
   'output.schema.infer.value': flag(false, 'Must be true for the format `schema`.'),
   'output.json.formatter': {
-    ...text('How JSON represents BSON types.', 'DefaultJson'),
+    ...text('How JSON represents BSON types. `ExtendedJson` keeps every type.', 'DefaultJson'),
     oneOf: formatters.flatMap((name) => [
       name,
       `com.mongodb.kafka.connect.source.json.formatter.${name}`,

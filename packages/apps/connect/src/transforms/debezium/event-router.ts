@@ -41,7 +41,8 @@ const keys = {
     type: 'string',
     default: 'warn',
     oneOf: ['warn', 'error', 'fatal'],
-    documentation: 'Whether an update of the table is logged and skipped, or fails the task.',
+    documentation:
+      'Whether an update of the table is logged and skipped, or with `fatal` fails the task.',
   },
   'route.by.field': column('aggregatetype', 'The column from which the topic is derived.'),
   'route.topic.regex': {

@@ -43,10 +43,21 @@ const keys = {
     isCaseInsensitive: true,
     documentation: "Debezium 2's option for tombstones.",
   },
-  'add.fields': { ...metadata, documentation: 'Fields of the event to add to the row.' },
-  'add.fields.prefix': { type: 'string', default: '__', documentation: 'Precedes their names.' },
+  'add.fields': {
+    ...metadata,
+    documentation: 'Fields of the event to add to the row, such as `op,table,source.ts_ms:time`.',
+  },
+  'add.fields.prefix': {
+    type: 'string',
+    default: '__',
+    documentation: 'Precedes the added names.',
+  },
   'add.headers': { ...metadata, documentation: 'Fields of the event to add as headers.' },
-  'add.headers.prefix': { type: 'string', default: '__', documentation: 'Precedes their names.' },
+  'add.headers.prefix': {
+    type: 'string',
+    default: '__',
+    documentation: 'Precedes the added names.',
+  },
   'route.by.field': {
     type: 'string',
     default: '',
