@@ -172,6 +172,21 @@ it(
 )
 
 it.each([
+  [['micro'], { benchmark: 'append', ns: aNumber, bytes: aNumber }],
+  [['metrics', '--topics', '3', '--rounds', '1'], { lagSeries: 3, scrapeMs: aNumber }],
+  [['transaction-failover', '--rounds', '2'], { wasController: true, stallMs: aNumber }],
+])(
+  'runs %j on its own',
+  async (args, item) => {
+    const { code, stdout, stderr } = await bench(...args, '--format', 'json')
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    expect(JSON.parse(stdout).items).toContainEqual(expect.objectContaining(item))
+  },
+  maxRunMs,
+)
+
+it.each([
+  [['micro', '--against', 'no-such-commit'], '--against must be a commit'],
   [['produce', '--size', '10000000', '--batch', '1000'], 'exceed the maximum request size'],
   [['produce', '--rate', '0'], '--rate must be an integer from 1'],
   [['partitions', '-p', '10,many'], '--partitions must be an integer from 1'],

@@ -1,6 +1,1 @@
-export { type BenchContext, withNewTopic } from './bench-context.ts'
-export { benchTarget, type WriteOptions } from './bench-options.ts'
-export type { BenchStats } from './bench-stats.ts'
-export { Load } from './load.ts'
-export { cpuSeconds, residentMb } from './process-usage.ts'
-export { addProducers } from './produce-load.ts'
+export { residentMb } from './process-usage.ts'

@@ -11,6 +11,7 @@ export function program(): Program {
     failover: () => import('./commands/failover.ts'),
     clients: () => import('./commands/clients.ts'),
     transactions: () => import('./commands/transactions.ts'),
+    'transaction-failover': () => import('./commands/transaction-failover.ts'),
     registry: () => import('./commands/registry.ts'),
     'sql-pull': () => import('./commands/sql-pull.ts'),
     rest: () => import('./commands/rest.ts'),
@@ -19,6 +20,8 @@ export function program(): Program {
     cdc: () => import('./commands/cdc.ts'),
     platform: () => import('./commands/platform.ts'),
     mirror: () => import('./commands/mirror.ts'),
+    metrics: () => import('./commands/metrics.ts'),
+    micro: () => import('./commands/micro.ts'),
   }
   return { root, sections: { 'Commands:': commands } }
 }

@@ -1,4 +1,4 @@
-import { TestReplica } from '../../../packages/core/raft/src/testing/test-replica.ts'
+import { TestReplica } from '@naru/raft/testing'
 import type { Microbenchmark } from './microbenchmark.ts'
 
 /** A metadata entry from proposal to commit, on the leader of a three-voter quorum. */

@@ -4,7 +4,7 @@ import { type Log, LogDirectory, OpenFiles } from '@naru/log'
 import { zeroTopicId } from '@naru/model'
 import { nodeFileSystem, systemClock, systemRandom } from '@naru/platform'
 import { assignOffset, readBatchHeader } from '@naru/records'
-import { PartitionState } from '../../../packages/server/replicas/src/partitions/partition-state.ts'
+import { PartitionState } from '@naru/replicas'
 import { newBatch, recordsPerBatch } from './batches.ts'
 import type { Microbenchmark } from './microbenchmark.ts'
 

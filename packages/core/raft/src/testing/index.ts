@@ -1,0 +1,1 @@
+export { TestReplica } from './test-replica.ts'
