@@ -1,7 +1,6 @@
 /** Builds the TLS contexts and authenticators. Imported only if a listener is secured. */
 
 import { FairQueue, ListenerAuthenticator, ListenerTls, ScramUsers } from '@naru/authenticator'
-import type { ForwardingLogin } from '@naru/grpc-api'
 import { type MetadataImage, scramCredentialKey } from '@naru/metadata'
 import type { AuditLog } from '@naru/pipeline'
 import { systemCryptography as cryptography } from '@naru/platform'
@@ -104,7 +103,7 @@ function openTls({ config, clock, logger, audit }: Options, listener: SecuredLis
 async function createAuthenticator(
   ports: Options & VerifierPorts,
   listener: SecuredListener,
-  own: { tls: ListenerTls | undefined; interBrokerSasl: ForwardingLogin | undefined },
+  own: { tls: ListenerTls | undefined; interBrokerSasl: BrokerSecurity['interBrokerSasl'] },
 ): Promise<ListenerAuthenticator | undefined> {
   const { config } = ports
   const { name, mechanisms, clientAuth, setting } = listener

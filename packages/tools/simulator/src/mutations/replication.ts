@@ -172,8 +172,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'the Produce handler passes acks=all on to the replica',
     file: 'packages/server/kafka-api/src/handlers/produce.ts',
-    from: 'request.acks as Acks',
-    to: 'Math.abs(request.acks) as Acks',
+    from: 'const { acks, timeoutMs } = request',
+    to: 'const { timeoutMs } = request, acks = Math.abs(request.acks)',
   },
   {
     rule: 'acks=all waits for all in-sync replicas',

@@ -33,8 +33,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a transactional write is acknowledged once replicated',
     file: replicas('records/append'),
-    from: '{ ...request, acks: -1 }',
-    to: 'request',
+    from: 'prepared, { ...request, acks: -1 }',
+    to: 'prepared, request',
   },
   {
     rule: 'a marker is acknowledged once replicated',
