@@ -62,7 +62,7 @@ export interface TopicSummary {
 
 export interface Partition {
   readonly partition: number
-  /** -1 if there is none. */
+  /** The leader's node id, or -1 if there is none. */
   readonly leader: number
   readonly replicas: readonly number[]
   readonly isr: readonly number[]

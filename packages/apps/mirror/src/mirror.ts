@@ -10,9 +10,9 @@ export interface WorkerContext extends Pick<ServiceContext, 'clock' | 'random' |
   readonly target: Client
   readonly store: Store
   readonly syncIntervalMs: number
-  /** Of the topics that the workers create for themselves. */
+  /** The replication factor of the topics that the workers create for themselves. */
   readonly replicationFactor: number
-  /** Of the batches that prefixed mirrors write. */
+  /** The codec of the batches that prefixed mirrors write. */
   readonly compression: CompressionType
 }
 

@@ -98,7 +98,7 @@ export function addRoutes(app: HttpApp, worker: Worker): void {
   })
 }
 
-/** Without patterns, selects `defaults`. */
+/** Selects the links that match `patterns`, or `defaults` if there are no patterns. */
 function select(mirror: Mirror, patterns: readonly string[], defaults: Link[]): Link[] {
   const { links, definition } = mirror
   const unknown = patterns.find((pattern) => !links.some(({ topic }) => matches(pattern, topic)))

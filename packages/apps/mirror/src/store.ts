@@ -35,11 +35,11 @@ const linkShape = Type.Object({
 const promotedPartitionShape = Type.Object({
   endOffset: Type.Integer(),
   lastStableOffset: Type.Integer(),
-  /** Of the record before `endOffset`, unless compaction had removed it. */
+  /** The checksum of the record before `endOffset`, unless compaction had removed it. */
   checksum: Type.Optional(Type.Integer()),
 })
 
-/** Outlives its mirror, because a failback may come much later. */
+/** The record of a promotion. It outlives its mirror, because a failback may come much later. */
 const promotionShape = Type.Object({
   link: linkShape,
   include: resourceList,
@@ -58,9 +58,12 @@ const divergenceShape = Type.Object({
   truncateTo: Type.Integer(),
 })
 
-/** Stored before it is carried out, since the truncation destroys what it is derived from. */
+/**
+ * The plan of a demotion. It is stored first, because the truncation destroys the records that it
+ * is derived from.
+ */
 const demotionShape = Type.Object({
-  /** Of the link that will follow. */
+  /** The epoch of the link that will follow the demotion. */
   epoch: Type.Integer(),
   /** Null if there is no record to save. */
   savedTopic: Type.Union([Type.String(), Type.Null()]),
@@ -141,19 +144,19 @@ export function partitionKey({ targetTopicId }: Link, partition: number): string
 }
 
 export class Store {
-  /** By name. */
+  /** The mirrors by name. */
   readonly mirrors = mirrorTable()
-  /** By {@link linkKey}. */
+  /** The links by {@link linkKey}. */
   readonly links = linkTable()
-  /** By target topic id. */
+  /** The promotions by target topic id. */
   readonly promotions = promotionTable()
   /** By target topic id. */
   readonly demotions = new Table('demotion', demotionShape)
   /** By {@link partitionKey}. Only prefixed mirrors have checkpoints. */
   readonly checkpoints = new Table('checkpoint', checkpointShape)
-  /** By {@link partitionKey}. */
+  /** The failures of partitions, by {@link partitionKey}. */
   readonly failures = new Table('failure', failureShape)
-  /** By mirror id. */
+  /** The synchronization errors by mirror id. */
   readonly syncErrors = new Table('sync', syncErrorsShape)
   /** By `MIRROR/GROUP`: the offsets that were last copied, by {@link partitionKey}. */
   readonly copiedOffsets = new Table('group', Type.Record(Type.String(), Type.Integer()))

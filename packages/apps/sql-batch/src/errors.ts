@@ -13,7 +13,7 @@ export class BatchError extends Error {
 /** The fields of an exception under DuckDB's `errors_as_json`. */
 interface DuckDbError {
   readonly exception_message: string
-  /** In UTF-8 bytes. */
+  /** The position in the statement, in UTF-8 bytes. */
   readonly position?: string
   readonly error_subtype?: string
   readonly type?: string

@@ -45,7 +45,7 @@ export function aclView(kind: string): View<Acl> {
   return { kind, name: formatAcl, fields }
 }
 
-/** Each operation on each resource. */
+/** Returns a request for each operation on each resource. */
 export function requestsOf(options: AclOptions): AccessRequest[] {
   const { user, host = '*' } = options
   const [resources, operations] = [resourcesOf(options), operationsOf(options)]

@@ -60,7 +60,7 @@ export function textReport(directory: string, securityDirectory?: string): DevRe
       warn(`${subject} not ready yet; press Ctrl-C to stop`)
     },
     onBrokerExit(exit, running) {
-      // In these cases `naru dev` exits too and reports the cause itself.
+      // During startup, or once no broker runs, `naru dev` exits too and reports the cause itself.
       if (!areReady || running === 0) return
       if (exit.signal === 'SIGKILL' || exit.code === 0) {
         const outcome = exit.code === 0 ? 'has stopped' : 'was killed'

@@ -12,7 +12,7 @@ import { rejection } from './server-connection.ts'
 
 export type BatchEngineOptions = ConnectionOptions &
   RegistryOptions & {
-    /** In MiB. */
+    /** The memory limit, in MiB. */
     readonly memory: number
     /** Receives the result of the last statement. */
     readonly output: string | undefined

@@ -1,5 +1,5 @@
 export interface Statement {
-  /** Without the semicolon, and without leading comments. */
+  /** The statement without its semicolon and leading comments. */
   readonly text: string
   /** The index of `text` in the script. */
   readonly start: number

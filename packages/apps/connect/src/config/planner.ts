@@ -27,7 +27,7 @@ import { fullMatch, type WorkerConfig } from './worker-keys.ts'
 interface PlanBase {
   /** The values of the connector's own keys. */
   readonly config: ConfigOf<ConfigKeys>
-  /** With the placeholders replaced. */
+  /** The config with its placeholders replaced. */
   readonly resolved: RawConfig
   readonly taskCount: number
   readonly converters: Readonly<Record<RecordPart, ConverterConfig>>

@@ -1,6 +1,6 @@
 /** Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. */
 import type { Producer, ProducerRecord } from '@naru/client'
-import { type SourceOffset, type SourcePosition } from '@naru/connect-api'
+import type { SourceOffset, SourcePosition } from '@naru/connect-api'
 import { parsePositions, stringifyPositions } from '@naru/connect-api/internal'
 import { CompactedTopic, type StoreRecord } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
@@ -122,7 +122,7 @@ export class ConnectorOffsets {
     await this.#producer.sendAll(this.#records(this.#topics.slice(1), offsets))
   }
 
-  /** For a connector whose tasks have stopped. */
+  /** Stores offsets for a connector whose tasks have stopped. */
   async write(offsets: readonly SourceOffset[]): Promise<void> {
     await this.copy(offsets)
     await this.#producer.sendAll(this.records(offsets))

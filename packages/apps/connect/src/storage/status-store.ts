@@ -49,7 +49,7 @@ export class StatusStore {
     return store
   }
 
-  /** By task id. */
+  /** The statuses of a connector's tasks, by task id. */
   tasks(connector: string): ReadonlyMap<number, StoredStatus> {
     return this.#tasks.get(connector) ?? new Map()
   }

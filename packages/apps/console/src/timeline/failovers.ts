@@ -15,7 +15,7 @@ const maxElectionAgeMs = 30_000
 /** The launcher may notice an exit after the controller has. */
 const maxExitDelayMs = 1000
 
-/** Newest first. */
+/** Derives the failovers from the events, newest first. */
 export function failoversOf(
   events: readonly TimedEvent[],
   exits: readonly BrokerExit[],

@@ -47,7 +47,7 @@ export function formatName(name: string): string {
   return words.charAt(0).toUpperCase() + words.slice(1)
 }
 
-/** Such as `0, 1, 2, 3, 4 and 20 more`. */
+/** Formats a list, such as `0, 1, 2, 3, 4 and 20 more`. */
 export function formatList(items: readonly (string | number)[], maxItems = 5): string {
   const more = items.length > maxItems ? [`${formatCount(items.length - maxItems)} more`] : []
   return conjunction.format([...items.slice(0, maxItems).map(String), ...more])

@@ -20,7 +20,7 @@ export interface PageEntry {
   readonly title: string
   readonly section: string
   readonly List: FunctionComponent
-  /** Shown for `#/ID/NAME`. */
+  /** The page of one item, which is shown for `#/ID/NAME`. */
   readonly Item?: FunctionComponent<{ name: string }>
 }
 

@@ -48,7 +48,7 @@ export class Copier {
     this.#ownsShard = ownsShard
   }
 
-  /** Of the running partitions, as of their last fetch. */
+  /** The total lag of the running partitions, as of their last fetch. */
   get lag(): number {
     const running = this.#tasks.values().filter(({ copy }) => copy !== undefined)
     return running.reduce((sum, task) => sum + Number(this.#consumer?.lag(task) ?? 0n), 0)
@@ -58,7 +58,7 @@ export class Copier {
     return [...this.#tasks.values().filter((task) => this.#storedFailure(task))].length
   }
 
-  /** Of the whole mirror, in its last pass. */
+  /** The number of synchronization errors of the whole mirror, in its last pass. */
   get syncErrors(): number {
     const { definition, context } = this.#mirror
     const { mirror, topics = {} } = context.store.syncErrors.get(definition.id) ?? {}

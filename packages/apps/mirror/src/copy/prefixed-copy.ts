@@ -26,7 +26,7 @@ const maxUncompressedBytes = 32 << 20
 interface Progress {
   readonly at: MirroredPartition
   readonly checkpoint: Checkpoint
-  /** Of the target topic, when they were last read. */
+  /** The configs of the target topic, when they were last read. */
   configs: readonly TopicConfigEntry[]
 }
 
@@ -225,7 +225,7 @@ function* batchesOfRecords(chunks: Iterable<readonly StoredRecord[]>): Generator
   if (batch.length > 0) yield { records: batch, bytes: batchBytes }
 }
 
-/** Of a record without its headers, or of a header. */
+/** The estimated size of a record without its headers, or of a header. */
 function sizeOf({ key, value }: StoredRecord | RecordHeader): number {
   return 32 + (key?.length ?? 0) + (value?.length ?? 0)
 }

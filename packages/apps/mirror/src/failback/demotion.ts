@@ -26,7 +26,7 @@ import { savedTopicName, saveRecords } from './saved-topic.ts'
 export interface DemotedTopic {
   /** The link that will copy it to the former primary. */
   readonly link: Link & { readonly epoch: number }
-  /** On the former primary. */
+  /** The topic's metadata on the former primary. */
   readonly view: TopicView
   readonly promoted: readonly PromotedPartition[]
 }

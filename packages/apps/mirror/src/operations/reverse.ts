@@ -49,7 +49,10 @@ export interface Reversal {
   readonly topic: string
   /** The committed records that only this cluster had. */
   readonly savedRecords: number
-  /** Holds them at their original partitions and offsets. Null if there were none. */
+  /**
+   * The topic that holds the saved records at their original partitions and offsets. Null if there
+   * were none.
+   */
   readonly savedTopic: string | null
   /** By partition, the offset from which the mirror copies. Empty for a topic that was missing. */
   readonly resumeOffsets: readonly number[]
@@ -58,7 +61,7 @@ export interface Reversal {
 
 /** The mirror in the original direction, as the workers of the current primary have stored it. */
 interface Original {
-  /** Undefined if it was deleted. */
+  /** Undefined if the mirror was deleted. */
   readonly definition: Definition | undefined
   readonly promotions: readonly (StoredPromotion & { readonly view: TopicView })[]
 }
@@ -168,7 +171,7 @@ function reversedDefinition(
   const base = isSame ? existing : { ...blank, groups, excludedTopics }
   const names = promotions.map(({ link }) => link.topic)
   const wildcards = patterns.length > 0 ? [] : topics.filter((entry) => entry.includes('*'))
-  // Until its last topic is promoted, the original mirror still copies these.
+  // Until its last topic is promoted, the original mirror still copies the included resources.
   const isCopiedThere = (definition?.include?.length ?? 0) > 0
   const included = isCopiedThere ? [] : promotions.flatMap(({ include }) => include)
   const include = [...new Set(included)].filter(
@@ -236,7 +239,7 @@ async function startCopying(
 ): Promise<void> {
   const { store } = mirror.context
   const links = pending.map(({ link }) => link)
-  // They stem from an earlier epoch, in which this cluster was the target too.
+  // Recorded failures stem from an earlier epoch, in which this cluster was the target too.
   const keys = links.flatMap((link) => partitionsOf(link).map((p) => partitionKey(link, p)))
   for (const key of keys.filter((key) => store.failures.has(key)))
     await store.report(store.failures.record(key, null))

@@ -22,7 +22,7 @@ export interface TopicStatus {
   readonly targetTopic: string
   readonly state: 'starting' | 'mirroring' | 'failed' | 'removed' | 'promoted'
   readonly lag: number | null
-  /** Of the topic, or else of its first failed partition. */
+  /** The error of the topic, or else of its first failed partition. */
   readonly error: string | null
   readonly partitions: readonly PartitionStatus[]
 }

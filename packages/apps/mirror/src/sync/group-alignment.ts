@@ -85,7 +85,8 @@ export async function planDemotedOffsets(
       const offset = min(entry.offset, commonEnds[partition] ?? 0n)
       return { ...entry, offset, leaderEpoch: -1, key: partitionKey(link, partition) }
     })
-    // Committed even if they are unchanged, which lets the periodic copy rewind them later.
+    // Offsets are committed even if they are unchanged, which lets the periodic copy rewind them
+    // later.
     return { ...difference(groupId, current, desired), commits: desired }
   })
 }

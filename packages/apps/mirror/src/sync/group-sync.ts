@@ -23,7 +23,7 @@ export interface CopiedOffset extends CommittedOffset {
   readonly key: string
 }
 
-/** By source topic. */
+/** The progress of each source topic. */
 type Progress = ReadonlyMap<string, TopicProgress>
 
 /** Groups of these protocol types have no committed offsets. */

@@ -7,7 +7,7 @@ export interface ConfigPolicy extends Pick<Definition, 'mode'> {
   readonly isNaruTarget: boolean
 }
 
-/** These depend on a cluster's brokers and storage. */
+/** Topic configs that depend on a cluster's brokers and storage. */
 const localConfigs =
   /^(remote\.|local\.retention\.|min\.insync\.replicas$|unclean\.)|\.throttled\.replicas$/
 

@@ -103,7 +103,7 @@ export class TopicSync {
   async #originsOf(topic: string): Promise<string[] | undefined> {
     const { name, mode, topics } = this.#mirror.definition
     const { clusterId } = await this.#source.admin.cluster.describe()
-    // This ends a loop even if it passes through another tool, such as MirrorMaker.
+    // Checking the prefix ends a loop even if it passes through another tool, such as MirrorMaker.
     const hasPrefix = mode === 'prefixed' && topic.split('.').slice(0, -1).includes(name)
     if (hasPrefix && !topics.includes(topic)) return undefined
     this.#sourceLinks ??= this.#readSourceLinks()

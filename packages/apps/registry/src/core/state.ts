@@ -65,7 +65,7 @@ export class RegistryState {
     return [...this.#bySubject.keys()].sort()
   }
 
-  /** In ascending order of version. */
+  /** Returns the versions of a scope in ascending order. */
   versions(scope: Scope): readonly SchemaVersion[] {
     if (scope !== null) return this.#bySubject.get(scope)
     return this.subjects().flatMap((subject) => this.versions(subject))

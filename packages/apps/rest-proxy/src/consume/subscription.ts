@@ -29,7 +29,7 @@ export class Subscription {
     this.#running = this.#run()
   }
 
-  /** For a pattern, the topics of the assigned partitions. */
+  /** The subscribed topics; for a pattern, the topics of the assigned partitions. */
   get topics(): string[] {
     const { topics } = this.#options
     const assigned = this.#reader.positions.map(({ topic }) => topic)

@@ -43,7 +43,7 @@ export function toHeaders(headers: typeof recordHeaders.static | null | undefine
   return (headers ?? []).map(({ name, value }) => ({ key: name, value: encode(value, 'binary') }))
 }
 
-/** For bodies that the route's schema cannot validate. */
+/** Returns a parser for bodies that the route's schema cannot validate. */
 export function bodyParser<Shape extends TSchema>(shape: Shape, errorCode: number) {
   const parse = compileParser(shape)
   return (body: unknown) => {

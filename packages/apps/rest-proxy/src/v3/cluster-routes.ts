@@ -47,7 +47,7 @@ function clusterResource({ clusterId, controller }: ClusterView): Resource {
     fields: { cluster_id: clusterId },
     links: {
       controller: controller < 0 ? undefined : pathOf('brokers', controller),
-      // Not served, but generated clients require the link.
+      // The ACL routes are not served, but generated clients require the link.
       acls: '/acls',
       brokers: '/brokers',
       broker_configs: '/broker-configs',

@@ -20,7 +20,7 @@ export interface Environment {
 export interface NewTopic {
   readonly name: string
   readonly partitions: number
-  /** Undefined leaves it to the broker. */
+  /** The replication factor. Undefined selects the broker's default. */
   readonly replicas: number | undefined
   readonly configs: Readonly<Record<string, string>>
 }
@@ -32,7 +32,7 @@ export interface NewSchema {
 
 /** The effects of a statement. Create the topic and schemas, apply the command, then delete. */
 export interface StatementPlan {
-  /** For the user, such as `Stream created`. */
+  /** The message for the user, such as `Stream created`. */
   readonly message: string
   /** Undefined if `IF EXISTS` or `IF NOT EXISTS` leaves nothing to do. */
   readonly command: Command | undefined

@@ -14,7 +14,7 @@ interface Capabilities {
   /** Whether a single column can be a record with one field (true), or a bare value (false). */
   readonly wrapping: readonly boolean[]
   readonly schemaType?: 'AVRO' | 'JSON' | 'PROTOBUF'
-  /** Whether it supports a type, whatever the types within it. */
+  /** Whether the format supports a type, ignoring the types within it. */
   supports(type: types.SqlType): boolean
 }
 

@@ -17,7 +17,7 @@ export const valuesOf = (key: Key): Row => ('window' in key ? key.key : key)
 export const windowOf = (key: Key | null) =>
   key !== null && 'window' in key ? key.window : undefined
 
-/** Without columns, the bytes are ignored. */
+/** A serde for a key or value without columns, which ignores the bytes. */
 function ignoring(result: Row | null): Serde<Row> {
   return { serialize: () => Buffer.alloc(0), deserialize: () => result as Row }
 }

@@ -14,7 +14,7 @@ function evaluating<A extends unknown[], R>(action: (...args: A) => R): (...args
 
 export const timeZoneOf = evaluating(data.timeZoneOf)
 
-/** With `only`, rejects a pattern that has other fields. */
+/** Compiles a pattern. With `only`, rejects one that has other fields. */
 export function compileTimePattern(pattern: string, only?: 'date' | 'time'): data.TimePattern {
   const { format, parse } = evaluating(data.compileTimePattern)(pattern, only)
   return { format: evaluating(format), parse: evaluating(parse) }

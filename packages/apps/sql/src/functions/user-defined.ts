@@ -20,11 +20,11 @@ export interface UserFunction {
   readonly description?: string
   readonly parameters: readonly string[]
   readonly returns: string
-  /** Makes it a scalar function. It is not called if an argument is NULL. */
+  /** Defines a scalar function. It is not called if an argument is NULL. */
   readonly evaluate?: Callback
-  /** Makes it a table function. Returns an array with the value of each row. */
+  /** Defines a table function. Returns an array with the value of each row. */
   readonly rows?: Callback
-  /** Makes it an aggregate. The callbacks must not mutate a state. */
+  /** Defines an aggregate function. The callbacks must not mutate a state. */
   readonly aggregate?: {
     readonly stateType: string
     readonly initial: Callback

@@ -132,7 +132,7 @@ export type WindowType = 'TUMBLING' | 'HOPPING' | 'SESSION'
 
 export interface WindowClause {
   readonly type: WindowType
-  /** For a session, the inactivity gap. */
+  /** The window size; for a session, the inactivity gap. */
   readonly sizeMs: number
   readonly advanceMs: number | undefined
   readonly retentionMs: number | undefined

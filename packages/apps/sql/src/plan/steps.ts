@@ -74,7 +74,7 @@ export interface JoinStep extends Output {
   readonly type: Join['type']
   readonly left: Step
   readonly right: Step
-  /** For two streams. */
+  /** The window of a join of two streams. */
   readonly within: JoinWindow | undefined
   /** For two tables, the key of the right row, if that is not the key of the left row. */
   readonly foreignKey: Typed | undefined

@@ -40,7 +40,9 @@ export const sqlServer = defineService({
   },
 })
 
-/** Only a new cluster does this, so the stream can be dropped for good. */
+/**
+ * Declares the processing log. Only a new cluster does so, so the stream can be dropped for good.
+ */
 async function declareProcessingLog(backend: Backend): Promise<void> {
   if (backend.log.catalog.version > 0) return
   const { topic } = backend.processingLog

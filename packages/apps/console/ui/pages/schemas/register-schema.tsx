@@ -19,7 +19,7 @@ export function schemaText({ schemaType, schema }: SubjectVersion): string {
   return schemaType === 'PROTOBUF' ? schema : indentJson(schema)
 }
 
-/** With `base`, registers the next version of its subject. */
+/** The dialog that registers a schema; with `base`, as the next version of that subject. */
 export function RegisterSchema({ base }: { base?: SubjectVersion }) {
   const register = async (field: Fields) => {
     const body = {

@@ -29,7 +29,7 @@ const fencingErrors = [
 /** The catalog of a cluster of servers, as a fold over its command topic. */
 export class CommandLog {
   catalog: Catalog = emptyCatalog
-  /** By query id. */
+  /** The application ids by query id. */
   readonly applications = new Map<string, string>()
   /** The message of the last command with each id. */
   readonly statuses = new Map<string, string>()

@@ -11,7 +11,7 @@ import type { Row, SqlValue } from '../../types/value.ts'
 
 export interface Lookup {
   readonly statement: StatementOf<'select'>
-  /** Without its WHERE clause. */
+  /** The query without its WHERE clause. */
   readonly query: RowQuery
   readonly key: Row
 }
@@ -29,7 +29,7 @@ function parseKey(literal: string, { source }: RowQuery): SqlValue | undefined {
 }
 
 export class LookupCache {
-  /** By the text before the literal. */
+  /** The cached plans, keyed by the statement's text before its literal. */
   readonly #plans = new Map<string, Omit<Lookup, 'key'>>()
   #catalog: Catalog | undefined
 

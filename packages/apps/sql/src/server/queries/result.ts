@@ -24,7 +24,7 @@ export const finalMessage = (isLimitReached: boolean) =>
   isLimitReached ? 'Limit Reached' : 'Query Completed'
 
 export interface QueryRequest {
-  /** As in the request. */
+  /** The statement's text, as the request has it. */
   readonly sql: string
   readonly statement: StatementOf<'select'>
   readonly session: Session

@@ -4,7 +4,7 @@ import type { Materialization } from '../../topology/queries.ts'
 import type { Row } from '../../types/value.ts'
 import type { RunningQuery } from '../cluster/query-runner.ts'
 
-/** Without `keys` or `range`, all keys. Bounds are inclusive. */
+/** The rows that a query reads: all keys, unless `keys` or `range` is set. Bounds are inclusive. */
 export interface AccessPath {
   readonly keys?: readonly Row[]
   readonly range?: { readonly from: Row | undefined; readonly to: Row | undefined }

@@ -10,7 +10,7 @@ export interface TransientQuery {
 
 /** The queries that read topics for a client of this server, and the number of table lookups. */
 export class TransientQueries implements AsyncDisposable {
-  /** By id. */
+  /** The running queries by id. */
   readonly running = new Map<string, TransientQuery>()
   pullCount = 0
   totalPulls = 0
