@@ -6,7 +6,7 @@ import { SerialQueue } from './serial-queue.ts'
 const endings = fc.constantFrom('resolves', 'resolves', 'rejects', 'throws')
 type Ending = 'resolves' | 'rejects' | 'throws'
 
-/** Logs its start and its end, between which the scheduler may run anything else. */
+/** A task that logs its start and its end, between which the scheduler may run anything else. */
 function taskOf(scheduler: fc.Scheduler, log: string[], id: number, ending: Ending) {
   return () => {
     log.push(`start ${id}`)

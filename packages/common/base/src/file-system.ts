@@ -80,7 +80,7 @@ export interface File {
 }
 
 export interface DirectFile {
-  /** Durable when it resolves. */
+  /** Writes at a position. The data is durable when the promise resolves. */
   write(buffer: Uint8Array, position: number): Promise<void>
   close(): Promise<void>
 }

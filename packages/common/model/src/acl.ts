@@ -35,7 +35,7 @@ export type AclResourceType = keyof typeof aclResourceTypes
 export type AclPatternType = keyof typeof aclPatternTypes
 export type AclPermission = keyof typeof aclPermissions
 
-/** As a literal resource name or a host, matches all. */
+/** The literal resource name or host that matches all. */
 export const aclWildcard = '*'
 export const wildcardPrincipal = 'User:*'
 export const clusterResourceName = 'kafka-cluster'
@@ -72,7 +72,7 @@ const impliedOperations: Partial<Record<AclOperation, AclOperation>> = {
   ALTER_CONFIGS: 'DESCRIBE_CONFIGS',
 }
 
-/** Equal for equal ACLs. */
+/** A key that is equal for equal ACLs. */
 export function aclKey(acl: Acl): string {
   const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
   const fields = [resourceType, resourceName, patternType, principal, host, operation, permission]
@@ -101,7 +101,7 @@ function coversName({ patternType, resourceName }: Acl, name: string): boolean {
   return resourceName === name || resourceName === aclWildcard
 }
 
-/** Of the ACLs whose patterns cover the resource, the first that denies, or else allows. */
+/** Returns the first covering ACL that denies the request, or else the first that allows it. */
 export function decidingAcl(candidates: Iterable<Acl>, request: AccessRequest): Acl | undefined {
   let allowing: Acl | undefined
   for (const acl of candidates) {

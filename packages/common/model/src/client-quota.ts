@@ -21,7 +21,7 @@ export interface ClientQuota {
   readonly values: Readonly<Partial<Record<ClientQuotaKey, number>>>
 }
 
-/** Equal for equal entities. */
+/** A key that is equal for equal entities. */
 export function quotaEntityKey({ user, clientId }: QuotaEntity): string {
   return JSON.stringify({ user, clientId })
 }

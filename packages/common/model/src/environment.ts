@@ -1,4 +1,7 @@
-/** Kubernetes sets these in every pod for each service of the namespace, such as `kafka-ssl`. */
+/**
+ * Whether Kubernetes has set the variable, as it does in every pod for each service of the
+ * namespace, such as `kafka-ssl`.
+ */
 export function isServiceLink(variable: string, value: string): boolean {
   return (
     /_SERVICE_(HOST|PORT(_\w+)?)$/.test(variable) ||

@@ -428,7 +428,7 @@ export interface TopicConfig {
   readonly throttledLeaders: ThrottledReplicas
   readonly throttledFollowers: ThrottledReplicas
   readonly mirrorState: MirrorState
-  /** Unparsed, because it is as long as the topic has partitions. */
+  /** The truncations as unparsed text, whose length grows with the topic's partition count. */
   readonly mirrorTruncations: string
 }
 

@@ -18,7 +18,7 @@ const impairments = new Map([
   ['recovering', 'is recovering its metadata log and cannot vote'],
 ])
 
-/** For example, `voter 3 has not regained its vote yet`. */
+/** Describes the impairment, such as `voter 3 has not regained its vote yet`. */
 export function describeImpairedVoter({ nodeId, reason }: ImpairedVoter): string {
   return `voter ${nodeId} ${impairments.get(reason) ?? 'cannot vote'}`
 }

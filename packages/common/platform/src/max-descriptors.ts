@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-/** For systems that report no limit. */
+/** The descriptor limit of systems that report none. */
 const fallbackLimit = 1_024
 /** OPEN_MAX. macOS enforces `kern.maxfilesperproc`, by default no lower, whatever the rlimit is. */
 const darwinLimit = 10_240
@@ -23,7 +23,7 @@ function limitFromProc(): string | undefined {
   }
 }
 
-/** Portable, but slower than /proc. */
+/** Reads the limit from the diagnostic report, which is portable but slower than /proc. */
 export function limitFromReport(): number | string | undefined {
   const report: { userLimits?: Record<string, { soft: number | string }> } =
     process.report.getReport()

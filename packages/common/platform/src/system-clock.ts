@@ -19,5 +19,5 @@ function createClock(keepsProcessAlive: boolean): Clock {
 /** The machine's clocks and Node's timers. */
 export const systemClock = createClock(false)
 
-/** Unlike those of any other clock, its timers keep the process alive. */
+/** The only clock whose timers keep the process alive. */
 export const foregroundClock = createClock(true)

@@ -5,7 +5,7 @@ import { VarintCursor } from './varint-cursor.ts'
 export interface ScannedRecord {
   readonly index: number
   readonly offsetDelta: number
-  /** Exact up to 2^53. */
+  /** The timestamp delta, which is exact up to 2^53. */
   readonly timestampDelta: number
   readonly hasKey: boolean
   readonly headerCount: number

@@ -173,7 +173,7 @@ export class RecordValidator {
     }
   }
 
-  /** To be called after the scanner has ended. */
+  /** Returns the verdict. Must be called after the scanner has ended. */
   result(): Result<ValidBatch> {
     const rejection =
       rejectRecords(kafkaErrors.INVALID_RECORD, this.#missingKeys) ??

@@ -12,7 +12,7 @@ export interface Heap {
   /** Bytes in use, live or dead. `objects` excludes `buffers`. */
   usage(): { readonly objects: number; readonly buffers: number }
   collect(type: 'minor' | 'major'): void
-  /** Monotonic. */
+  /** Returns monotonic milliseconds. */
   nowMs(): number
 }
 

@@ -2,7 +2,7 @@
 import type { Cryptography, Random } from '@naru/base'
 import { type ScramMechanism, scramMechanisms } from './mechanisms.ts'
 
-/** Kafka's bounds. */
+/** Kafka's bounds on the iteration count. */
 export const scramIterations = { min: 4_096, max: 16_384 } as const
 export const saltBytes = 24
 

@@ -7,7 +7,10 @@ const load = createRequire(import.meta.url)
 export const loadProtobuf = (): typeof import('protobufjs') => load('protobufjs/minimal.js')
 export const loadRe2 = (): typeof import('re2js') => load('re2js')
 
-/** Must precede work under a timeout: an interrupted module would stay half initialized. */
+/**
+ * Loads a format's libraries. Must precede work under a timeout: an interrupted module would stay
+ * half initialized.
+ */
 export function preloadLibraries({ schemaType }: SchemaSource): void {
   if (schemaType === 'PROTOBUF') loadProtobuf()
   if (schemaType === 'JSON') loadRe2()

@@ -7,7 +7,9 @@ const list = { type: 'list', effect: 'supported' } as const
 const string = { type: 'string', effect: 'supported', default: '' } as const
 const password = { type: 'password', effect: 'supported', default: '' } as const
 
-/** These may be prefixed with `listener.name.NAME.` or `listener.name.NAME.MECHANISM.`. */
+/**
+ * Security keys that may be prefixed with `listener.name.NAME.` or `listener.name.NAME.MECHANISM.`.
+ */
 export const listenerSecurityKeys = [
   {
     name: 'ssl.keystore.location',

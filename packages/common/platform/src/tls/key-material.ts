@@ -5,7 +5,7 @@ import { pkcs12ToPem } from './pkcs12.ts'
 
 /** PEM text, as `node:tls` takes it. */
 export interface KeyMaterial {
-  /** Unencrypted. */
+  /** The private key, unencrypted. */
   readonly key?: string
   /** The certificate of `key`, followed by its chain. */
   readonly cert?: string

@@ -12,7 +12,7 @@ export interface TlsAcceptorOptions {
   /** Restricts the clients further, by the subject of their certificate. */
   readonly acceptsClient?: ((subject: string) => boolean) | undefined
   readonly onRejected: (clientAddress: string, reason: string) => void
-  /** From the connection to the end of its handshake. */
+  /** The time allowed from a connection to the end of its handshake. */
   readonly timeoutMs: number
   readonly limits?: typeof defaultLimits
 }
@@ -42,7 +42,7 @@ export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions
   readonly #limits: typeof defaultLimits
   readonly #server: tls.Server
-  /** Both are in arrival order, and keyed by {@link endpointsOf}. */
+  /** Waiting and active handshakes are in arrival order, and keyed by {@link endpointsOf}. */
   readonly #waiting = new Map<string, Handshake>()
   readonly #active = new Map<string, Handshake>()
   #wakeUp: NodeJS.Timeout | undefined

@@ -1,7 +1,7 @@
 import { type Json, type JsonNumber, printJson } from '../json.ts'
 import type { Budget } from '../limits.ts'
 
-/** Equal for values that JSON Schema considers equal, such as `1` and `1.0`. */
+/** An identity that is equal for values that JSON Schema considers equal, such as `1` and `1.0`. */
 export function identityOf(value: Json, budget: Budget): string {
   const identity = printJson(value, { sortKeys: true, number: shortestText })
   budget.spend(1 + identity.length / 4)

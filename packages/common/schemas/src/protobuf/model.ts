@@ -22,7 +22,7 @@ export interface Numbered extends Declaration {
 
 export interface Field extends Numbered {
   readonly label: string | undefined
-  /** As written. For a map, the type of its values. */
+  /** The type name as written; for a map, the type of its values. */
   readonly type: string
   readonly keyType?: string | undefined
   readonly group?: Message | undefined

@@ -34,7 +34,7 @@ export interface Member {
 export class Symbols {
   readonly #types = new Map<string, TypeSymbol>()
   readonly #extensions = new Map<string, Member & { extendee: string }>()
-  /** By message, then by key and by number. */
+  /** The members of each message, by key and by number. */
   readonly #members = new Map<string, Map<string | number, Member>>()
   /** Types that are defined more than once. The last definition wins. */
   readonly duplicates: string[] = []
