@@ -116,7 +116,7 @@ export class AmqpConnection {
     const socket = this.#socket
     if (socket === undefined || socket.closed) return
     const closed = new Promise((resolve) => socket.once('close', resolve))
-    // With an error, rhea learns of it and cancels its timers.
+    // Only a socket that is destroyed with an error makes rhea cancel its timers.
     const abort = () => socket.destroy(new Error('the task stopped'))
     const timer = this.#context.clock.setTimer(closeTimeoutMs, abort)
     // An orderly close sends the last acknowledgements first.

@@ -1,5 +1,5 @@
 export interface Frame {
-  /** With its line break. Undefined if it exceeds the limit. */
+  /** The line with its line break. Undefined if it exceeds the limit. */
   readonly bytes: Buffer | undefined
   /** The file position after it. */
   readonly end: number

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 
 const publicKey = /(?:^| )((?:ssh|ecdsa)-[\w-]+) ([A-Za-z0-9+/]+=*)(?: |$)/
 
-/** As `ssh-keygen -l` prints it. */
+/** The fingerprint of a key, as `ssh-keygen -l` prints it. */
 export function fingerprintOf(key: Buffer): string {
   return `SHA256:${createHash('sha256').update(key).digest('base64').replace(/=+$/, '')}`
 }

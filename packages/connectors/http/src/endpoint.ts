@@ -232,7 +232,7 @@ function headersOf(config: EndpointConfig): Headers {
   return headers
 }
 
-/** Stops reading once it has at least `maxBytes`. */
+/** Reads a response body, and stops once it has at least `maxBytes`. */
 async function readUpTo(response: Response, maxBytes: number): Promise<Buffer> {
   const chunks: Uint8Array[] = []
   let size = 0

@@ -26,7 +26,9 @@ describe('the commit protocol', () => {
   const recordCount = 30
   const seeds = Number(process.env['NARU_STORAGE_SEEDS'] ?? 50)
 
-  /** Tasks that all believe they own the partition, with wall clocks that jump at random. */
+  /**
+   * Simulates tasks that all believe they own the partition, with wall clocks that jump at random.
+   */
   async function simulate(seed: number): Promise<void> {
     const random = new SeededRandom(seed)
     const below = (limit: number) => random.uint32() % limit

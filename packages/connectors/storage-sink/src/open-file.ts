@@ -4,7 +4,7 @@ import type { FileEncoder } from './formats/format.ts'
 
 /** Charged for each open file, so that the memory limit also bounds their number. */
 const overheadBytes = 32 * 1024
-/** S3 allows 10,000. */
+/** The most parts of one upload. S3 allows 10,000. */
 const maxParts = 9000
 
 export interface OpenFileOptions {

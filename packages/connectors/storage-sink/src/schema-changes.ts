@@ -10,7 +10,7 @@ import { memoize } from '@naru/data/internal'
 
 export type Compatibility = 'none' | 'backward' | 'forward' | 'full'
 
-/** Equal for schemas that have the same content. */
+/** A fingerprint that is equal for schemas that have the same content. */
 export const fingerprintOf = memoize((schema: DataSchema) =>
   createHash('sha256').update(stringifyJson(schema)).digest('hex'),
 )

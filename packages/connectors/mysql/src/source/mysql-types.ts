@@ -22,7 +22,7 @@ import type { SourceConfig } from './source-config.ts'
 /** A row of `information_schema.COLUMNS`. */
 export interface ColumnDefinition {
   readonly name: string
-  /** As in `decimal(10,2) unsigned`. */
+  /** The full column type, such as `decimal(10,2) unsigned`. */
   readonly type: string
   readonly optional: number
   readonly default: string | null

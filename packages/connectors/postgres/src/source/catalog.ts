@@ -15,7 +15,7 @@ export interface TableName {
 interface CatalogColumn extends RelationColumn {
   readonly isRequired: boolean
   readonly default: string | null
-  /** In the replica identity index, or else in the primary key. */
+  /** The column's position in the replica identity index, or else in the primary key. */
   readonly keyPosition: number | null
 }
 

@@ -50,7 +50,7 @@ export function binaryType(config: CaptureConfig): ColumnType<Buffer> {
     : { schema: { type: 'string' }, convert: (bytes) => bytes.toString(mode) }
 }
 
-/** Without a `scale`, each value carries its own. */
+/** The type of a decimal column. Without a `scale`, each value carries its own. */
 export function decimalType(config: CaptureConfig, precision?: number, scale?: number): ColumnType {
   const mode = config['decimal.handling.mode']
   if (mode === 'double') return primitiveTypes.float64

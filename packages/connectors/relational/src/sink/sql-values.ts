@@ -47,7 +47,7 @@ function formatInstant(instant: Temporal.Instant): string {
     .replace(/^\+0*|Z$/g, '')
 }
 
-/** Not limited to a day, because MySQL's TIME is a duration. */
+/** Formats a time, which may exceed a day because MySQL's TIME is a duration. */
 function formatTime(nanos: bigint): string {
   const micros = (nanos < 0n ? -nanos : nanos) / 1000n
   const seconds = micros / 1_000_000n
