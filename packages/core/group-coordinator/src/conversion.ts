@@ -42,7 +42,10 @@ export function upgrade(classic: ClassicGroup, context: GroupContext): ConsumerG
   }
 }
 
-/** Undefined while there are members with the consumer protocol, or if the policy forbids it. */
+/**
+ * Converts a group to the classic protocol. Undefined while it has members with the consumer
+ * protocol, or if the policy forbids it.
+ */
 export function downgrade(group: ConsumerGroup, context: GroupContext): ClassicGroup | undefined {
   const { settings, timestampMs, outbox } = context
   const { migrationPolicy } = settings.consumer

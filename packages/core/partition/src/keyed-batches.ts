@@ -5,7 +5,10 @@
  */
 import type { ProducerEntry } from './producer-entry.ts'
 
-/** Measured on the broker's clock, because record timestamps are arbitrary. */
+/**
+ * How long a key is retained, measured on the broker's clock because record timestamps are
+ * arbitrary.
+ */
 export const keyRetentionMs = 120_000n
 /** Keys per generation. Up to two generations are retained. */
 export const keysPerGeneration = 50_000

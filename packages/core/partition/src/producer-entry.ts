@@ -13,7 +13,7 @@ export interface ProducerEntry {
   batches: AppendedBatch[]
   /** Maximum record timestamp of the latest batch. */
   lastTimestamp: bigint
-  /** Of the latest marker, or -1. */
+  /** The coordinator epoch of the latest marker, or -1. */
   coordinatorEpoch: number
   /** Undefined unless the producer has an open transaction in this partition. */
   transactionFirstOffset: bigint | undefined

@@ -17,7 +17,7 @@ const headerBytes = 6
 const entryBytes = 46
 
 export interface CompletedTransactions {
-  /** Those whose markers were not known to be below the high watermark. */
+  /** The transactions whose markers were not known to be below the high watermark. */
   readonly unreplicated: readonly TransactionRange[]
   /** The serialized index of aborted transactions. Empty if there are none. */
   readonly abortIndex: Buffer

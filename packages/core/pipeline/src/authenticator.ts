@@ -40,11 +40,11 @@ export interface Authenticator {
     /** The time in which it must do so. */
     readonly timeoutMs: number
   }
-  /** For a Kafka connection without SASL. */
+  /** Identifies the peer of a Kafka connection without SASL. */
   identifyConnection(credentials: Credentials): Result<Identity>
   /** For a Kafka connection with SASL. `mechanism` must be one of `mechanisms`. */
   startLogin(mechanism: string, clientAddress: string): Login
-  /** For a gRPC call or HTTP request. */
+  /** Identifies the caller of a gRPC call or HTTP request. */
   identifyRequest(credentials: Credentials): Promise<Result<Identity>>
   isBroker(principal: Principal): boolean
 }

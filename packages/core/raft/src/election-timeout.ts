@@ -1,7 +1,7 @@
 /** Randomized timeouts, which make split votes rare (Raft §5.2). */
 import type { Random } from '@naru/base'
 
-/** Uniform in [base, 2 * base). */
+/** Returns a timeout that is uniform in [base, 2 * base). */
 export function electionTimeoutMs(random: Random, baseMs: number): number {
   return baseMs + (random.uint32() % baseMs)
 }

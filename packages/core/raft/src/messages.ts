@@ -90,7 +90,7 @@ export type MessageBody = {
   [T in MessageType]: { readonly type: T } & MessageBodies[T]
 }[MessageType]
 
-/** Only the leader of a term sends these. */
+/** Whether a message is of a type that only the leader of a term sends. */
 export function isFromLeader(
   message: Message,
 ): message is MessageOf<'append' | 'heartbeat' | 'snapshot'> {

@@ -62,9 +62,9 @@ type Responder<T> = (result: Result<T>) => void
 /** A request for a transition. */
 interface Operation {
   readonly transactionalId: string
-  /** How long it may wait for the markers of the previous transaction. */
+  /** How long the operation may wait for the markers of the previous transaction. */
   readonly maxWaitMs: number
-  /** Applies it again after the abort that it caused, instead of responding. */
+  /** Whether to apply the operation again after the abort that it caused, instead of responding. */
   readonly awaitsAbort?: boolean
   transition(current: Transaction | undefined, time: Time): Result<Transaction>
   readonly respond: Responder<ProducerIdAndEpoch>
@@ -80,7 +80,7 @@ export class TransactionCoordinator {
   readonly #settings: TransactionSettings
   readonly #ports: TransactionPorts
   readonly #transactions = new Map<string, Transaction>()
-  /** Of ongoing transactions, by transactional id. */
+  /** The deadlines of ongoing transactions, by transactional id. */
   readonly #timeouts = new Deadlines<string>()
   /** Prepared transactions whose record is not known to be committed. */
   readonly #uncommitted = new Deadlines<Transaction>()

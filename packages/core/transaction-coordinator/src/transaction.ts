@@ -1,6 +1,6 @@
 /** The state of one transactional id. Immutable: every transition is a new record in the log. */
 
-/** In the order of their ids in the log. */
+/** The transaction states, in the order of their ids in the log. */
 export const transactionStates = [
   'Empty',
   'Ongoing',

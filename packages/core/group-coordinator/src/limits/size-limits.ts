@@ -45,7 +45,10 @@ export function isCommitTooLarge({ groupId, offsets }: CommitRequest): boolean {
   return offsets.length > maxCommitOffsets || repeated + offsetBytes > maxBytes
 }
 
-/** Includes those of a consumer group, which a downgrade puts into one record. */
+/**
+ * The classic members of a group, including those in a consumer group, which a downgrade puts into
+ * one record.
+ */
 function classicMembers(group: Group | undefined): Iterable<Member> {
   if (group?.kind !== 'consumer') return group?.members.values() ?? []
   return group.members.values().flatMap(({ memberId, subscription }) => {

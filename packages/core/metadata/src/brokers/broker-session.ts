@@ -52,7 +52,10 @@ export interface BrokerSession {
   hasStopped: boolean
   /** A command for this broker is in flight. */
   isPending: boolean
-  /** Fenced before its session timeout. If the same process returns, that was a false positive. */
+  /**
+   * The broker was fenced before its session timeout. If the same process returns, that was a false
+   * positive.
+   */
   wasFencedEarly: boolean
   /** During controlled shutdown: the log index that all other brokers must reach first. */
   shutdown: { readonly index: bigint; readonly transferable: number } | undefined

@@ -57,7 +57,7 @@ function resolve<T>(type: Type<T>): Codec<T> {
   return codec
 }
 
-/** At least one event; all have the same time and cause. */
+/** Encodes at least one event. All must have the same time and cause. */
 export function encodeTimelineEvents(events: readonly TimelineEvent[]): Buffer {
   const [first] = events
   assert(first !== undefined, 'An event batch must not be empty')

@@ -20,7 +20,7 @@ export interface ElectionRequest {
   readonly partitions: readonly {
     readonly topicId: TopicId
     readonly partition: number
-    /** For an unclean election. */
+    /** The candidates of an unclean election. */
     readonly candidates: readonly Candidate[]
   }[]
 }

@@ -45,7 +45,7 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
   return records
 }
 
-/** In the order of the deletions, the oldest first. */
+/** Returns the records of the topic deletions, oldest first. */
 function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): MetadataRecord[] {
   const older = [...deletedTopics.keys()].filter((topicId) => !deletedIds.has(topicId))
   return [...older, ...deletedIds].flatMap((topicId): MetadataRecord[] => {

@@ -180,7 +180,7 @@ export type MetadataRecord = {
 
 export type RecordOf<T extends RecordType> = Extract<MetadataRecord, { type: T }>
 
-/** By type and version. */
+/** The codecs by record type and version. */
 const codecs = types.map((type) =>
   levels[type].map((_, version) => resolve(schemas[type] as Type<unknown>, version)),
 )

@@ -12,7 +12,7 @@ export interface SupportedFeature {
 
 /** Versions Naru's own formats. */
 export const naruVersion = 'naru.version'
-/** For Kafka's clients and tools. Nothing in Naru depends on it. */
+/** A feature that only Kafka's clients and tools read. Nothing in Naru depends on it. */
 const metadataVersion = 'metadata.version'
 /** At level 2, clients that support it use the transaction protocol of KIP-890. */
 const transactionVersion = 'transaction.version'

@@ -19,7 +19,7 @@ export const healthy: PartitionRegistration = {
   isRecovering: false,
 }
 
-/** Fully flushed by default. */
+/** Returns the offsets of a log, which is fully flushed by default. */
 export function offsets(logEndOffset: bigint, flushedOffset = logEndOffset): ReplicaOffsets {
   return { logEndOffset, flushedOffset }
 }
