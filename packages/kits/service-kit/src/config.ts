@@ -13,7 +13,7 @@ import { clientSecurityKeys, securityKeys } from './security/keys.ts'
 export type ServiceKeys = Readonly<Record<string, Omit<ConfigKey, 'name' | 'effect'>>>
 
 export interface ConfigDefinition<Keys extends ServiceKeys = ServiceKeys> {
-  /** With `ECHO`, the variable `ECHO_LOG_LEVEL` sets `log.level`. */
+  /** The prefix of environment variables. With `ECHO`, `ECHO_LOG_LEVEL` sets `log.level`. */
   readonly environmentPrefix: string
   /** Added to the common keys. Repeat a common key to change its default. */
   readonly keys: Keys

@@ -17,7 +17,10 @@ export class LocalService extends ForkedServer<{ readonly url: string }> {
   }
 }
 
-/** Call it before any child process loads modules, so that none of them installs concurrently. */
+/**
+ * Installs the services' packages. Must run before any child process loads modules, so that none of
+ * them installs concurrently.
+ */
 export function installServices(entries: readonly ServiceEntry[]): void {
   if (entries.some((entry) => entry.usesOptionalPackages)) installOptionalPackages()
 }

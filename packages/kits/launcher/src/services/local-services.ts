@@ -57,7 +57,7 @@ export class LocalServices {
   readonly #entries: readonly ServiceEntry[]
   readonly #options: LocalServicesOptions
   readonly #servers = new Map<string, LocalService>()
-  /** Replace the port layout. */
+  /** The listeners that replace those of the port layout. */
   readonly #listeners = new Map<ServiceEntry, string>()
   #isStopping = false
 

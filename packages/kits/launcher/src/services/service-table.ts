@@ -9,7 +9,7 @@ export interface ServiceEntry {
   readonly defaultPort: number
   /** By service name, the config key that `naru dev` sets to the URL of that service. */
   readonly links?: Readonly<Record<string, string>>
-  /** Whether it imports packages that `npm start` does not install. */
+  /** Whether the service imports packages that `npm start` does not install. */
   readonly usesOptionalPackages?: boolean
   /** The config key that `naru dev` sets to a directory for local state. */
   readonly stateKey?: string

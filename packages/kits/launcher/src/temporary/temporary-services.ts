@@ -17,7 +17,7 @@ export class TemporaryServices implements AsyncDisposable {
   readonly #directory: string
   readonly #launch: LaunchOptions
   readonly #servers: LocalService[] = []
-  /** Of the latest ready instance of each service. */
+  /** The URL of the latest ready instance of each service. */
   readonly #urls = new Map<string, string>()
   #isClosed = false
 

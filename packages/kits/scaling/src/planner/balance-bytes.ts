@@ -7,7 +7,7 @@ import {
   type PlannedPartition,
 } from './layout.ts'
 
-/** Brokers are balanced if they differ by less than either of these. */
+/** Brokers are balanced if their sizes differ by less than either limit. */
 const maxRatio = 1.1
 const maxGapBytes = 64 * 2 ** 20
 /** Replicas that are closer in size than this are not worth swapping. */
@@ -74,7 +74,7 @@ function swapBetween(
   return swaps
 }
 
-/** In ascending order of size. */
+/** Returns the replicas that can move between two brokers, in ascending order of size. */
 function movable(from: PlannedBroker, to: PlannedBroker, canMove: MoveFilter): PlannedPartition[] {
   return [...from.partitions]
     .filter((partition) => canMove(partition, from, to))

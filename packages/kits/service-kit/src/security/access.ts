@@ -11,7 +11,7 @@ export type AccessRule = (
   name: string | undefined,
 ) => Promise<void> | undefined
 
-/** By resource type. */
+/** The access rules by resource type. */
 export type AccessRules = Readonly<Record<string, AccessRule>>
 
 const aclOperationOf = (operation: Access['operation']) =>

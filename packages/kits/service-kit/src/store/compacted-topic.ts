@@ -28,7 +28,7 @@ export interface CompactedTopicOptions {
   apply(record: StoreRecord, offset: bigint): void
 }
 
-/** By partition. */
+/** Offsets by partition. */
 type Offsets = ReadonlyMap<number, bigint>
 
 type Context = Pick<ServiceContext, 'client' | 'clock' | 'logger'>

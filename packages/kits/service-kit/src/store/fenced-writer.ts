@@ -21,7 +21,7 @@ export class FencedWriter {
   readonly #client: Client
   readonly #topic: CompactedTopic
   readonly #options: FencedWriterOptions
-  /** Set only while all of its writes are known to be applied. */
+  /** The producer is set only while all of its writes are known to be applied. */
   #producer: Producer | undefined
   readonly #queue = new SerialQueue()
 
