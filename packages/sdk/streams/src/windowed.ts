@@ -61,7 +61,7 @@ export const windowedSerdes = {
       ({ start }) => int64(start),
       (data) => windowOf(readInt64(data, 0), sizeMs),
     ),
-  /** For session windows. Stores both the end and the start. */
+  /** The serde of session windows. It stores both the end and the start. */
   session: <K>(inner: Serde<K>): WindowedSerde<K> =>
     windowedSerde(
       inner,

@@ -24,7 +24,7 @@ export interface UserView {
 export interface PasswordOptions {
   /** Default: both. The user's credential for another mechanism stays as it is. */
   readonly mechanisms?: readonly ScramMechanism[] | undefined
-  /** From 4,096, the default, to 16,384. */
+  /** The PBKDF2 iteration count, from 4,096, the default, to 16,384. */
   readonly iterations?: number | undefined
 }
 

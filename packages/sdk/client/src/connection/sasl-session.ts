@@ -13,7 +13,7 @@ interface Channel {
   abort(error: NaruError): void
 }
 
-/** As in Kafka's client. */
+/** The share of a session's lifetime after which to log in again, as in Kafka's client. */
 const reauthenticationFactor = 0.85
 
 /** The login of one connection, repeated before the broker's session expires (KIP-368). */

@@ -82,7 +82,7 @@ export class CoordinatorClient {
     return this.#orderedCalls.run(() => this.#withRetries(attempt))
   }
 
-  /** One attempt, for use within `inOrder`. */
+  /** Makes one attempt to commit, for use within `inOrder`. */
   async commit(
     connection: Connection,
     offsets: readonly OffsetToCommit[],

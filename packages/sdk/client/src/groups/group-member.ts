@@ -64,7 +64,7 @@ export interface GroupConsumerOptions<K = Buffer, V = Buffer>
   readonly onLost?: (partitions: readonly TopicPartition[]) => void | Promise<void>
 }
 
-/** For a broker, whose members outlive their gRPC streams. */
+/** Lets the members that a broker runs for gRPC clients outlive their streams. */
 export interface RejoinHook {
   /**
    * Called when the iteration ends. Return true if the member will rejoin with the same `memberId`;

@@ -141,7 +141,10 @@ export class Accumulator {
     this.#watchBlocked(queue)
   }
 
-  /** Times the oldest blocked send. The queue moves to the back, so partitions take turns. */
+  /**
+   * Times the oldest blocked send. The queue moves to the back, so freed memory is granted to
+   * partitions round-robin.
+   */
   #watchBlocked(queue: PartitionQueue): void {
     queue.blockTimeout?.cancel()
     this.#blocked.delete(queue)

@@ -8,7 +8,7 @@ import { NaruError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import { buildBatch } from './build-batch.ts'
 
-/** Never occurs in UTF-8, so no key can imitate one of another scope. */
+/** The separator never occurs in UTF-8, so no key can imitate one of another scope. */
 const separator = Buffer.of(0xff)
 
 export interface KeyedBatch {

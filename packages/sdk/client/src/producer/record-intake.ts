@@ -31,7 +31,7 @@ export interface RecordSink<K, V> {
 
 interface Submission<K, V> {
   readonly partition: number | undefined
-  /** For the partitioner. */
+  /** The key and value before serialization, for the partitioner. */
   readonly key: K | null
   readonly value: V | null
   readonly records: KafkaRecord[] | Promise<KafkaRecord[]>

@@ -87,7 +87,7 @@ export class TransactionalSession implements ProducerSession, TransactionScope {
     await this.#requests.commitOffsets(identity, offsets, group)
   }
 
-  /** All writes must have settled. */
+  /** Commits the transaction. All writes must have settled. */
   async commit(): Promise<void> {
     const isRetry = this.state.name === 'unknown-commit'
     this.state.transition('committing')

@@ -47,7 +47,7 @@ class FakePartition {
 export class FakeBrokers extends Cluster {
   readonly time: SimulatedClock
   readonly partitions = [new FakePartition(), new FakePartition()] as const
-  /** By node id. */
+  /** The injected faults by node id. */
   readonly faults = new Map<number, Fault>()
   readonly fetches: (FetchRequest & { nodeId: number; partitions: readonly FetchPartition[] })[] =
     []

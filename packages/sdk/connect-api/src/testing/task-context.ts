@@ -19,7 +19,7 @@ export interface DriverOptions {
   readonly taskCount?: number
   /** `errors.tolerance`. Default: `none`. */
   readonly tolerance?: 'none' | 'all'
-  /** For a source. Default: false. */
+  /** Whether a source runs under exactly-once. Default: false. */
   readonly exactlyOnce?: boolean
   /** Default: the system's clock. */
   readonly clock?: Clock

@@ -11,7 +11,7 @@ export type Struct = Record<string, Value>
 /** A type of a format as a `DataSchema`. An absent conversion is the identity. */
 export interface Binding {
   readonly schema: DataSchema
-  /** From a value of `@naru/serdes` to one of `schema`. */
+  /** Converts a value of `@naru/serdes` to one of `schema`. `write` is the inverse. */
   readonly read?: Convert | undefined
   readonly write?: Convert | undefined
 }

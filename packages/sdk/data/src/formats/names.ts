@@ -1,6 +1,6 @@
 import { SchemaError } from '@naru/serdes'
 
-/** Avro and Protobuf have the same rule. */
+/** Validates a name. Avro and Protobuf have the same rule for identifiers. */
 export function checkIdentifier(name: string): string {
   if (/^[A-Za-z_]\w*$/.test(name)) return name
   throw new SchemaError(

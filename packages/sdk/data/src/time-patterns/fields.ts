@@ -6,7 +6,7 @@ interface LocalTime extends CivilDate {
   /** Milliseconds and days since the epoch, as if the time were UTC. */
   readonly ms: number
   readonly days: number
-  /** Sunday is 0. */
+  /** The day of the week; Sunday is 0. */
   readonly weekday: number
   readonly msOfDay: number
 }

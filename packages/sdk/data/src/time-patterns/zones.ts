@@ -6,7 +6,7 @@ export interface TimeZone {
   offsetAt(epochMs: number): number
   /** The instant of a local time, given as if it were UTC. Gaps resolve as in java.time. */
   instantOf(localMs: number): number
-  /** Such as `PDT` or `Pacific Daylight Time`. */
+  /** The zone's name at a time, such as `PDT` or `Pacific Daylight Time`. */
   nameAt(epochMs: number, style: 'short' | 'long'): string
 }
 

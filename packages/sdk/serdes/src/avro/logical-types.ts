@@ -61,7 +61,7 @@ const fixedDuration: LogicalType = {
   },
 }
 
-/** By logical type and underlying type. */
+/** The conversions by logical type and underlying type. */
 const logicalTypes: Readonly<Record<string, LogicalType>> = {
   'date int': time(plainDate, 'day'),
   'time-millis int': time(plainTime, 'millisecond'),

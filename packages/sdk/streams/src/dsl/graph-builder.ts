@@ -41,7 +41,7 @@ export interface TableView {
 
 export interface TableFlow extends Flow {
   readonly storeName: string | undefined
-  /** How long after its end a window closes. Undefined unless the table is windowed. */
+  /** The time from a window's end until it closes. Undefined unless the table is windowed. */
   readonly closeDelayMs: number | undefined
   /** Returns whether old values will be sent. With `force`, adds a store if that is necessary. */
   requestOldValues(force: boolean): boolean

@@ -15,7 +15,7 @@ const lookahead = 4
 interface Call<K, V> {
   readonly record: StreamRecord<K, V>
   readonly origin: Step
-  /** Equal for calls that must not overlap. */
+  /** An identity that is equal for calls that must not overlap. */
   readonly identity: unknown
   /** Emits the result or throws the failure. Set once the call has settled. */
   finish?: () => void

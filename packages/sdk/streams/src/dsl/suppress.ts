@@ -49,7 +49,7 @@ class SuppressionBuffer {
   readonly #store: TypedStore<Binary, Binary>
   readonly #keys: Codec<unknown>
   readonly #values: Codec<unknown>
-  /** Exact only after `measure`. */
+  /** The number of buffered keys, which is exact only after `measure`. */
   #size = 0
 
   constructor(context: NodeContext, name: string, table: TableFlow) {

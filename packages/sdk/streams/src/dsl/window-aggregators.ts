@@ -10,9 +10,9 @@ import type { TableWriter } from './table-writer.ts'
 export interface Fold {
   initial(): unknown
   add(key: unknown, value: unknown, aggregate: unknown): unknown
-  /** For sessions. */
+  /** Combines the aggregates of two sessions. */
   merge?(key: unknown, earlier: unknown, later: unknown): unknown
-  /** For tables. */
+  /** Removes a table's old row from an aggregate. */
   subtract?(key: unknown, value: unknown, aggregate: unknown): unknown
 }
 
@@ -24,7 +24,7 @@ export interface WindowStrategy {
   readonly sizeMs: number | undefined
   /** From a window's start, or a session's end, until it closes, without grace. */
   readonly lifetimeMs: number
-  /** Without grace. */
+  /** The shortest retention that processing needs, excluding the grace period. */
   readonly minRetentionMs: number
   readonly scansByKey: boolean
   create(writer: TableWriter, fold: Fold): AddRecord

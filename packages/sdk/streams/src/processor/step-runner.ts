@@ -81,7 +81,7 @@ export class StepRunner implements Journal {
     this.#output.push(record)
     if (!(record instanceof Promise)) return
     this.#hasAsyncOutput = true
-    // After a rollback nothing awaits it.
+    // After a rollback nothing awaits the record, so its rejection must not go unhandled.
     record.catch(() => {})
   }
 

@@ -178,7 +178,7 @@ describe('a failed record', () => {
 })
 
 describe('asynchronous serdes', () => {
-  /** Misses its cache once per topic and distinct payload. */
+  /** A serde that misses its cache once per topic and distinct payload. */
   function coldSerde(): Serde<unknown> {
     const known = new Set<string>()
     const once = <T>(id: string, result: T) =>

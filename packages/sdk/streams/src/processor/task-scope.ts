@@ -27,7 +27,7 @@ export class TaskScope {
   /** Signals that asynchronous work has settled. */
   readonly wake: () => void
   readonly punctuations = { streamTime: new PunctuationQueue(), wallClock: new PunctuationQueue() }
-  /** Upstream first. */
+  /** The asynchronous stages, upstream first. */
   readonly asyncStages: AsyncStage[] = []
   /** Upstream first. */
   readonly updateBuffers: UpdateBuffer[] = []

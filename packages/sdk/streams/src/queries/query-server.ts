@@ -33,7 +33,10 @@ export interface QueryServerOptions {
   readonly port?: number
   /** How other instances reach this one. Default: `host`. */
   readonly advertisedHost?: string
-  /** The same on all instances. Without it, whoever may describe the group can query the stores. */
+  /**
+   * A secret that all instances share. Without it, whoever may describe the group can query the
+   * stores.
+   */
   readonly secret?: string | undefined
 }
 

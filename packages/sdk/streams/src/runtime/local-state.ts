@@ -59,7 +59,7 @@ export class LocalState {
   readonly cache: StateCache
   readonly #options: LocalStateOptions
   readonly #replicas = new Map<string, Replica>()
-  /** By source partition. */
+  /** The replicas by source partition. */
   readonly #followers = new Map<string, Replica>()
 
   constructor(options: LocalStateOptions) {

@@ -27,7 +27,7 @@ export interface Subtopology {
   readonly applicationId: string
   readonly nodes: readonly TopologyNode[]
   readonly sourceTopics: readonly string[]
-  /** Without the topics that are chosen per record. */
+  /** The topics that sinks write, except those that are chosen per record. */
   readonly sinkTopics: readonly string[]
   readonly stores: readonly PlannedStore[]
 }
