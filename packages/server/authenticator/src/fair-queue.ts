@@ -5,7 +5,7 @@ const overloaded = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
   'Too many logins are waiting to be verified',
 ).withDetails({ retryAfterMs: 1_000 })
 
-/** Runs one task at a time. Addresses take turns, so a flood delays mostly its own source. */
+/** Runs one task at a time, round-robin by address, so a flood delays mostly its own source. */
 export class FairQueue {
   readonly #limits: typeof defaultLimits
   /** The first address is next. */

@@ -15,7 +15,7 @@ import {
 
 export interface ListenerTlsOptions extends Omit<TlsAcceptorOptions, 'context' | 'acceptsClient'> {
   readonly listener: string
-  /** Must name a keystore. */
+  /** The listener's settings, which must name a keystore. */
   readonly settings: SettingLookup
   readonly versions: readonly SecureVersion[]
   readonly checkHostname: boolean

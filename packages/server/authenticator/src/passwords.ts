@@ -15,7 +15,7 @@ import type { FairQueue } from './fair-queue.ts'
 
 export interface ScramUsersOptions {
   readonly cryptography: Cryptography
-  /** Random, and known only to this process. */
+  /** A random secret that only this process knows. */
   readonly secret: Buffer
   find(username: string, mechanism: ScramMechanism): ScramCredential | undefined
 }

@@ -12,7 +12,7 @@ export interface TokenVerifierOptions {
   readonly jwksUrl: URL
   readonly jwksRefreshMs: number
   readonly issuer: string
-  /** A token must have one of these. */
+  /** The accepted audiences, of which a token must have one. */
   readonly audience: string[]
   readonly subjectClaim: string
   readonly clockSkewSeconds: number

@@ -20,7 +20,7 @@ export interface LogDirAdmin {
 interface Dependencies {
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
-  /** By directory id. */
+  /** The log directories by id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly storage: BrokerStorage
   readonly disposables: AsyncDisposableStack

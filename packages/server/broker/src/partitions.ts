@@ -24,7 +24,7 @@ import { createTransactions } from './transactions.ts'
 export interface PartitionComponents extends GroupComponents, TransactionComponents {
   readonly dynamicConfig: DynamicConfig
   readonly topicConfigs: TopicConfigs
-  /** By directory id. */
+  /** The log directories by id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly replication: Replication
   readonly partitions: Partitions
@@ -116,7 +116,10 @@ async function openHighWatermarks(
   return checkpoint
 }
 
-/** Only for directories that are in use: starting a reserve writes its ballast file. */
+/**
+ * Starts reserves only for directories that are in use, because starting one writes its ballast
+ * file.
+ */
 async function startDiskReserves(
   { config, diskReserves }: BrokerContext,
   directories: PartitionComponents['directories'],

@@ -14,7 +14,7 @@ export interface RouteSources {
 
 export interface Reply {
   readonly statusCode: number
-  /** Sent as JSON unless it is a Buffer. */
+  /** The response body, which is sent as JSON unless it is a Buffer. */
   readonly body: object
   readonly headers?: Readonly<Record<string, string>>
 }
@@ -28,7 +28,7 @@ export interface Route {
 const unrestricted = () => []
 const describeCluster = () => [onCluster('DESCRIBE')]
 
-/** By path. */
+/** The routes by path. */
 export const routes: Readonly<Record<string, Route>> = {
   // Any response proves that the main event loop is running. A recovering broker is live.
   '/healthz/live': {

@@ -173,7 +173,7 @@ function transactionActions(onTopics: TopicActionFactory) {
 const clusterActions = {
   saslHandshake: () => [],
   saslAuthenticate: () => [],
-  // Clients need these two to bootstrap.
+  // Clients need ApiVersions and DescribeCluster to bootstrap.
   apiVersions: () => [],
   describeCluster: () => [],
   describeConfigs: onConfigResources('DESCRIBE_CONFIGS'),

@@ -23,7 +23,7 @@ export class BatchExecutor {
     this.#slicer = new TimeSlicer(clock)
   }
 
-  /** For tasks that wait for a commit. */
+  /** Maps items with tasks that wait for a commit. */
   readonly mutate: MapItems = (items, task) => this.#map(items, task, maxConcurrentMutations)
 
   /**

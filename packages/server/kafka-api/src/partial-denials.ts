@@ -36,7 +36,7 @@ const divisibleApis: {
   incrementalAlterConfigs: ['resources', 'responses'],
 }
 
-/** Their items are nested, cached or interdependent, so their handlers check each one. */
+/** APIs whose items are nested, cached or interdependent, so that their handlers check each one. */
 const checkedByHandler: ReadonlySet<ApiName> = new Set([
   'fetch',
   'metadata',

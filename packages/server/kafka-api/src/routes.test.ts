@@ -65,7 +65,8 @@ it.each(routes)('$api.name declares its actions and reports a denial in every ve
     else if (name === 'ListTransactions')
       expect(actions).toEqual([{ operation: 'DESCRIBE', resourceType: 'TRANSACTIONAL_ID' }])
     else expect(actions[0]?.resourceName, `v${version}`).toMatch(/^(x|kafka-cluster)$/)
-    // Before v3 it has no top-level error code, and Kafka too responds with an empty list.
+    // Before v3, DescribeLogDirs has no top-level error code, and Kafka too responds with an empty
+    // list.
     const hasErrorCode = name !== 'DescribeLogDirs' || version >= 3
     expect(hasError(response, error.code), `v${version}`).toBe(hasErrorCode)
     if (version === maxVersion && !/^(DescribeQuorum|WriteTxnMarkers|Sasl\w+)$/.test(name)) {

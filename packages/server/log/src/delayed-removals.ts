@@ -82,7 +82,8 @@ export class DelayedRemovals {
     for (const name of await listLogFiles(fileSystem, path)) {
       if (name !== identityName) await this.#removeFile(join(path, name))
     }
-    // Last, because it proves to the next startup that an interrupted removal may be resumed.
+    // The identity file goes last: it proves to the next startup that an interrupted removal may be
+    // resumed.
     await this.#removeFile(join(path, identityName))
     if (!this.#isCancelled) await fileSystem.removeDirectoryIfEmpty(path)
   }

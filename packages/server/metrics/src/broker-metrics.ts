@@ -15,7 +15,7 @@ const scrapeMaxAgeMs = 1_000
 export interface BrokerMetricsOptions {
   readonly nodeId: number
   readonly clock: Clock
-  /** Per metric whose labels clients choose. */
+  /** The series limit of each metric whose labels clients choose. */
   readonly maxSeries: number
   readonly health: Pick<BrokerHealth, 'readiness'>
   readonly memory: Pick<MemoryPool, 'usedBytes'>

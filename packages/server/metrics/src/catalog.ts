@@ -106,7 +106,7 @@ const groups = {
   ),
 }
 
-/** By heading in the reference. */
+/** The metrics by their heading in the reference. */
 export const sections = {
   'Requests and traffic': requests,
   Replication: replication,

@@ -3,14 +3,14 @@ import { catalog, isCapped, type LabelsOf, type MetricName } from './catalog.ts'
 export interface Sample {
   readonly labels: Readonly<Record<string, string | number>>
   readonly value: number
-  /** For the series of a histogram. */
+  /** The name of a histogram's series, which differs from that of its metric. */
   readonly metricName?: string
 }
 
 export interface HistogramState {
   /** Upper bounds, ascending. */
   readonly bounds: readonly number[]
-  /** Per bucket, not cumulative. The last bucket is unbounded. */
+  /** The count of each bucket, not cumulative. The last bucket is unbounded. */
   readonly counts: ArrayLike<number>
   readonly sum: number
 }

@@ -65,7 +65,7 @@ interface Call {
   readonly forwardedFor: ForwardedIdentity | undefined
 }
 
-/** These hold memory for as long as the client chooses, so a connection runs one at a time. */
+/** Long polls hold memory for as long as the client chooses, so a connection runs one at a time. */
 const longPolls = new Set([apis.fetch.key, apis.joinGroup.key, apis.syncGroup.key])
 
 export class Dispatcher {

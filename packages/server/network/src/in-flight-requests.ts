@@ -34,7 +34,7 @@ export interface InFlightRequestsOptions {
 export class InFlightRequests {
   readonly #options: InFlightRequestsOptions
   readonly #waiting: Request[] = []
-  /** Either pipelined requests, or a single other one. */
+  /** The running requests: several pipelined ones, or a single request of another kind. */
   readonly #started: Request[] = []
   readonly #closeCallbacks = new TransientSet<() => void>()
   #unorderedCount = 0

@@ -1,6 +1,6 @@
 import type { ByteSocket, MemoryLease, MemoryPool } from '@naru/base'
 
-/** Beyond this a connection starts no requests until its client reads. */
+/** A connection with more unsent bytes starts no requests until its client reads. */
 const maxUnsentBytes = 4 << 20
 /** A socket reports only complete writes, so large responses are sliced to observe progress. */
 const writeWindowBytes = 2 << 20

@@ -10,7 +10,7 @@ const windowMs = 11_000
 export class ByteQuota {
   /** Bytes per second, or Infinity if unlimited. */
   #rate = Number.POSITIVE_INFINITY
-  /** In bytes. Negative when overdrawn. */
+  /** The remaining allowance in bytes. Negative when overdrawn. */
   #tokens = 0
   #refilledAtMs = 0
 

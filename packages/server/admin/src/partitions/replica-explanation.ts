@@ -17,7 +17,7 @@ export type ReplicaState = 'leader' | 'inSync' | 'eligible' | 'lastKnown' | 'out
 export interface ReplicaExplanation {
   readonly nodeId: NodeId
   readonly state: ReplicaState
-  /** Whether its broker and directory are online. */
+  /** Whether the replica's broker and directory are online. */
   readonly isAvailable: boolean
   readonly isAdding: boolean
   readonly isRemoving: boolean

@@ -9,7 +9,7 @@ import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/mo
 export interface EventsRequest {
   /** Metadata log index to start from; at least 1. */
   readonly fromIndex: bigint
-  /** Measured by this broker's clock. */
+  /** The age of the oldest event to send, measured by this broker's clock. */
   readonly maxAgeMs: number
   /** Keep streaming new events after reaching the end. */
   readonly follow: boolean

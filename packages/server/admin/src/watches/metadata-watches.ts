@@ -8,7 +8,7 @@ import { type MetadataUpdate, MetadataWatch } from './metadata-watch.ts'
 import { TopicComparison } from './topic-comparison.ts'
 
 export interface MetadataWatcher {
-  /** Watches these topics, or all. Sends an update every five seconds, even without changes. */
+  /** Watches `topics`, or all topics. Sends an update every five seconds, even without changes. */
   watch(
     topics: readonly string[] | undefined,
     signal: AbortSignal,

@@ -26,7 +26,7 @@ export interface SecuredListener {
 }
 
 export interface SecurityConfig {
-  /** By name. A PLAINTEXT listener is absent. */
+  /** The secured listeners by name. A PLAINTEXT listener is absent. */
   readonly listeners: ReadonlyMap<string, SecuredListener>
   /** The name of the internal listener. */
   readonly controller: string

@@ -3,7 +3,7 @@ import type { ConnectionPool } from '@naru/network'
 /** How the process's file descriptors are divided. See docs/guides/RESOURCES.md. */
 export interface DescriptorPlan {
   readonly segments: number
-  /** Per log directory. */
+  /** The journal's descriptors per log directory. */
   readonly journalFiles: number
   /** Indexes, snapshots, checkpoints and directories, each open for one operation. */
   readonly transientFiles: number

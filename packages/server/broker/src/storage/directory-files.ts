@@ -30,7 +30,9 @@ export interface ManifestEntry {
   /** False for a directory that holds only the metadata log. */
   readonly isLogDir: boolean
   readonly isMetadataDir?: boolean
-  /** It was cordoned and empty at the last shutdown, so it may be removed or replaced. */
+  /**
+   * The directory was cordoned and empty at the last shutdown, so it may be removed or replaced.
+   */
   readonly isDrained?: boolean
 }
 

@@ -137,7 +137,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   /** Called after records are applied, which were written to the metadata log before. */
   onMetadataRecords(records: readonly MetadataRecord[]): void {
     if (records.some(({ type }) => type === 'feature')) this.#markAllWritten()
-    // Otherwise each report would cause another.
+    // If reports of generations counted as writes, each report would cause another.
     if (records.every(({ type }) => type === 'change' || type === 'storageGenerations')) return
     this.onWrite(this.#metadataId)
   }

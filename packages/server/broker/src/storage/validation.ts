@@ -33,7 +33,7 @@ export interface Expectations {
   readonly hasPeers: boolean
   /** Directories that the operator has declared lost. */
   readonly lostIds: readonly string[]
-  /** From the metadata log, once it is open. */
+  /** The cluster id in the metadata log, once that is open. */
   readonly clusterId?: string
   /** Log directories of the last registration. Used when no directory has a manifest. */
   readonly registeredIds?: readonly string[]

@@ -109,7 +109,8 @@ export class ActiveController {
   async submit(command: Command): Promise<{ index: bigint; result: object }> {
     const image = await this.#ready
     const { node } = this.#options
-    // These take time in proportion to the partitions that they add, and clients send many at once.
+    // Creating topics and partitions takes time in proportion to the partitions added, and clients
+    // send many such commands at once.
     const isExpensive = command.type === 'createTopic' || command.type === 'createPartitions'
     if (isExpensive && this.#slicer.shouldYield()) {
       await this.#slicer.yield()

@@ -263,7 +263,10 @@ export class QuorumMember implements AsyncDisposable {
     else this.#markRestored(reason)
   }
 
-  /** Even a sole voter then waits for an election timeout, in case the quorum has grown since. */
+  /**
+   * Marks the storage as restored. Even a sole voter then waits for an election timeout, in case
+   * the quorum has grown since.
+   */
   #markRestored(reason: string): void {
     if (!this.node.markRestored()) return
     this.#options.logger.warn('metadata-log-restored', {

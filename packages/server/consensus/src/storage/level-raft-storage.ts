@@ -91,7 +91,8 @@ export class LevelRaftStorage implements RaftStorage {
     const hasLostTail = last < hardState.record.flushedIndex
     if (isLogCorrupt || scanned.isCorrupt || hasLostTail) {
       logger.error('metadata-log-corrupt', { directory, lastValidIndex: last })
-      // Stored before anything is changed, so that a crash does not hide the loss.
+      // The recovery is recorded before anything is changed, so that a crash does not hide the
+      // loss.
       const { recoveryEpoch } = hardState.record
       await hardState.write({
         recoveryEpoch: recoveryEpoch + 1,

@@ -35,7 +35,10 @@ export interface PipelinePorts {
 type Method = Parameters<ServerInterceptor>[0]
 type Call = ServerInterceptingCallInterface
 
-/** Its messages are fragments of Kafka requests, which pass the pipeline once they are decoded. */
+/**
+ * The tunnel's messages are fragments of Kafka requests, which pass the pipeline once they are
+ * decoded.
+ */
 const tunnelPath = '/naru.v1.KafkaService/Connect'
 const tooManyCallers = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
   'Too many distinct callers (principal, address and client id) have calls in flight',
@@ -66,7 +69,7 @@ class PipelineCall extends ServerInterceptingCall {
   #context: RequestContext | undefined
   #exchange: Exchange | undefined
   #lease: ReturnType<Callers['acquire']>
-  /** Those of the first message, which determines what a stream may send. */
+  /** The actions of the first message, which determines what a stream may send. */
   #firstActions: readonly Action[] | undefined
   #expiry: Timer | undefined
   #isEnded = false

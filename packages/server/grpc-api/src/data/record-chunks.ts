@@ -5,7 +5,7 @@ import { sizeOf } from './record-message.ts'
  * Target size of the records in one message. Small, so that a slow consumer makes steady progress.
  */
 const chunkBytes = 128 << 10
-/** Charged per record in addition to its payload. */
+/** The bytes charged per record in addition to its payload. */
 const recordOverheadBytes = 64
 
 export interface RecordChunk {

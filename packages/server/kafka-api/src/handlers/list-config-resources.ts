@@ -5,7 +5,7 @@ import type { Ports } from '../ports.ts'
 
 /** A broker is listed twice: for its settings and its loggers. */
 const brokerTypes = [resourceTypes.broker, resourceTypes.brokerLogger]
-/** Includes types for which there are no resources. */
+/** The known resource types, including those that have no resources. */
 const knownTypes = Object.values<number>(resourceTypes)
 
 type ListPorts = Pick<Ports, 'metadata' | 'groupConfigs' | 'nodeId'>

@@ -11,7 +11,7 @@ import {
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
-/** For request versions without a timeout field. */
+/** The timeout of request versions without a timeout field. */
 const defaultTimeoutMs = 30_000
 
 type PartitionRequest = RequestOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
@@ -113,7 +113,7 @@ async function find(
   }
 }
 
-/** These need the high watermark, which a new leader may not know yet (KIP-207). */
+/** Whether a lookup needs the high watermark, which a new leader may not know yet (KIP-207). */
 function needsHighWatermark(timestamp: bigint): boolean {
   return timestamp === latest || timestamp === maxTimestamp
 }

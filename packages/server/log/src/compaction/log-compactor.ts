@@ -211,7 +211,7 @@ function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): 
 
 /** A marker expires like a tombstone, once an earlier pass has removed its whole transaction. */
 function isMarkerNeeded(log: CompactionState, { producerId, producerEpoch }: BatchHeader): boolean {
-  // Without it, a new replica would rebuild the producer state of a mirror's source.
+  // Without the reset marker, a new replica would rebuild the producer state of a mirror's source.
   if (producerId === producerResetMarker.producerId) return true
   const { markerExpiry } = log.request
   const hasBatches = log.openTransactions.delete(producerId)

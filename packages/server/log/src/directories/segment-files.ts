@@ -66,7 +66,7 @@ export async function copyLogTail(
   }
 }
 
-/** In ascending order. */
+/** Lists the base offsets of the segments in a directory, in ascending order. */
 async function listBaseOffsets(fileSystem: FileSystem, path: string): Promise<bigint[]> {
   const names = (await fileSystem.list(path)).sort()
   return names.flatMap((name) => offsetOfFileName(name, '.log') ?? [])

@@ -1,7 +1,7 @@
 import type { TrafficObserver } from '@naru/replicas'
 import type { Samples } from '../samples.ts'
 
-/** Not a valid topic name. */
+/** The label of the topics beyond the series limit. It is not a valid topic name. */
 const overflowLabel = '(other)'
 const names = {
   recordsIn: 'kafka_server_brokertopicmetrics_messagesin_total',

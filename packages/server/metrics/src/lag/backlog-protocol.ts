@@ -16,7 +16,10 @@ export interface BacklogQuery {
 export interface Backlog {
   /** `unknown` if the broker is not the leader. */
   readonly highWatermark: bigint
-  /** Of the first batch with records from the offset on, or one of the constants below. */
+  /**
+   * The timestamp of the first batch with records from the offset on, or one of the constants
+   * below.
+   */
   readonly timestamp: bigint
 }
 

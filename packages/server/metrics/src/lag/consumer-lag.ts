@@ -54,7 +54,10 @@ export interface LagReport {
 
 export class ConsumerLag {
   readonly #options: ConsumerLagOptions
-  /** Of the positions in the last report. A stalled group therefore costs one read in total. */
+  /**
+   * The lookups of the positions in the last report. A stalled group therefore costs one read in
+   * total.
+   */
   #lookups = new Map<string, Lookup | undefined>()
   #round = 0
 

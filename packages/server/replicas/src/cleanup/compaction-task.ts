@@ -25,7 +25,7 @@ interface CleanerConfig {
   readonly intervalMs: number
   /** `log.cleaner.threads` */
   readonly threads: number
-  /** Per cleaner thread. */
+  /** The limits of each cleaner thread. */
   readonly limits: CompactionLimits
 }
 

@@ -28,7 +28,7 @@ export interface MoveDependencies {
     readonly membership: Pick<MetadataRuntime['membership'], 'brokerEpoch' | 'hasValidLease'>
   }
   readonly partitions: Pick<Partitions, 'get' | 'promoteFuture' | 'resume'>
-  /** By directory id. */
+  /** The log directories by id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly throttle: Throttle
   readonly clock: Clock

@@ -107,7 +107,7 @@ export class LocalReplica {
     directory: LogDirectory
     config: TopicConfig
     deps: ReplicaDependencies
-    /** That of the replica whose log was moved here. */
+    /** The committed prefix of the replica whose log was moved here. */
     committed?: CommittedPrefix | undefined
   }) {
     this.topic = options.topic
@@ -139,7 +139,7 @@ export class LocalReplica {
     return this.#followerReplica
   }
 
-  /** Of the current leader epoch. */
+  /** The transaction verifications of the current leader epoch. */
   get verifications(): Verifications {
     this.#verifications ??= new Verifications()
     return this.#verifications

@@ -81,7 +81,10 @@ export function appendPromotionMarkers(replica: LocalReplica): Result<AppendInfo
   return appendAll(replica, leaderReplica, promotionMarkers(replica))
 }
 
-/** Once it is acknowledged, every record that the partition will ever accept is committed. */
+/**
+ * Appends a barrier. Once it is acknowledged, every record that the partition will ever accept is
+ * committed.
+ */
 function appendBarrier(replica: LocalReplica, leaderReplica: LeaderReplica): Result<AppendInfo> {
   const { mirrorState } = replica.config
   if (mirrorState !== 'demoting') {

@@ -38,7 +38,7 @@ type Truncations = ReturnType<typeof parseMirrorTruncations>
 export interface PartitionsOptions {
   readonly nodeId: NodeId
   readonly image: MetadataImage
-  /** By directory id. */
+  /** The log directories by id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly logger: Logger
   readonly deps: ReplicaDependencies

@@ -26,7 +26,7 @@ export interface FetchPartition extends ReadPosition {
   readonly maxBytes: number
 }
 
-/** For clients that can read from followers (KIP-392). */
+/** The rules for clients that can read from followers (KIP-392). */
 export interface FollowerReads {
   /** The preferred read replica for the client, if any. */
   selectReadReplica(leader: PartitionLeader, fetchOffset: bigint): NodeId | undefined

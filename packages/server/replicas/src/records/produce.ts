@@ -5,7 +5,7 @@ import type { Partitions } from '../partitions/partitions.ts'
 import { type AppendRequest, appendInOrder, type OnProduced, produceError } from './append.ts'
 
 export interface ProduceRequest extends TopicPartition, Omit<AppendRequest, 'acks'> {
-  /** As the client sent it. Valid values are -1, 0 and 1. */
+  /** The `acks` that the client sent, not yet validated. Valid values are -1, 0 and 1. */
   readonly acks: number
 }
 

@@ -75,7 +75,7 @@ async function abortedIn(
     .sort((a, b) => Number(a.firstOffset - b.firstOffset))
 }
 
-/** For a result of {@link readRecords}. */
+/** Whether a result of {@link readRecords} has any record. */
 export function hasRecords(bytes: Buffer): boolean {
   return bytes.length > 0 && recordCountAt(bytes, 0) > 0
 }
