@@ -53,7 +53,7 @@ export function medianOf(rounds: readonly BenchStats[]): BenchStats {
   }
 }
 
-/** Total across brokers; undefined if their PIDs are unknown. */
+/** The brokers' total CPU time per GB; undefined if their PIDs are unknown. */
 export function cpuPerGb({ brokers }: BenchStats): number | undefined {
   if (brokers.length === 0) return undefined
   return brokers.reduce((sum, broker) => sum + broker.cpuPerGb, 0)

@@ -56,7 +56,7 @@ export interface MessageCodec {
   decode(bytes: Buffer): object | undefined
 }
 
-/** For a stream that was reset before it had handlers. */
+/** The handlers of a stream that was reset before it had any. */
 const noopHandlers: Events = { message() {}, drain() {}, close() {} }
 
 /** One process's end of a stream. */

@@ -93,7 +93,7 @@ function startWorker({ source, target }: Route, mode: string, { compression }: O
   return startServer('mirror', executable, [...args, ...overrides], serviceFlags)
 }
 
-/** At least once, which is faster than its exactly-once mode. */
+/** Starts MirrorMaker in at-least-once mode, which is faster than its exactly-once mode. */
 function startMirrorMaker({ source, target, directory }: Route, options: Options) {
   const internal = [
     ...['config', 'offset', 'status'].map((name) => `${name}.storage`),

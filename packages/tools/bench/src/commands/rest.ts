@@ -13,7 +13,7 @@ import { startServer } from '../server-process.ts'
 
 interface Row {
   readonly api: string
-  /** Of the acknowledged requests. */
+  /** The latencies of the acknowledged requests. */
   readonly latenciesMs: readonly number[]
   readonly errors: number
   readonly idleMb: number

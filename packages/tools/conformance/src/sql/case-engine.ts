@@ -72,7 +72,7 @@ export class CaseEngine {
         )
       for (const { subject, schema } of plan.registerSchemas ?? [])
         await this.registry.register(subject, schema)
-      // As after the command topic.
+      // The round trip through JSON imitates the command topic.
       if (plan.command)
         this.catalog = sql.applyCommand(this.catalog, JSON.parse(JSON.stringify(plan.command)))
       if (plan.deleteTopic) this.topics.delete(plan.deleteTopic)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 /** A number with its text: there are 64-bit integers, and `1.10` is not `1.1`. */
 export class Numeral {
   readonly text: string
-  /** How it is compared when it is the actual value. */
+  /** How the number is compared when it is the actual value. */
   readonly kind: 'integer' | 'double' | 'decimal'
 
   constructor(text: string, kind?: Numeral['kind']) {

@@ -1,6 +1,6 @@
 // Stops one broker without closing its sockets, under `@naru/client` and brokers with production
 // timeouts. Virtual time makes the stalls safe to assert on a loaded machine.
-import { type Client } from '@naru/client'
+import type { Client } from '@naru/client'
 import { createClient } from '@naru/client/internal'
 import { SimulatedProcess } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
@@ -19,7 +19,7 @@ async function readAll(client: Client, partition: number): Promise<string[]> {
 }
 
 const sequence = (length: number) => Array.from({ length }, (_, index) => String(index))
-/** These hash to different partitions of a coordinator topic. */
+/** Keys that hash to different partitions of a coordinator topic. */
 const keys = ['a', 'b', 'c']
 
 describe.each([
@@ -33,7 +33,7 @@ describe.each([
       const scenario = await Scenario.start(seed, role)
       const client = scenario.client()
       const producer = client.producer()
-      // Its own client, so that it does not learn of the failover from the producer.
+      // The reader has its own client, so that it does not learn of the failover from the producer.
       const reader = scenario.client()
       await scenario.run(Promise.all([client.topic(topic), reader.topic(topic)]))
       const loops = partitions.map(async (partition) => {

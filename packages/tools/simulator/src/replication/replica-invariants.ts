@@ -366,7 +366,7 @@ export class ReplicaInvariants {
     const { topicId, partition, isr, elr, leader } = state
     const committed = this.committedOf(topicId, partition)
     const detail = () => `${topicId}-${partition} ${JSON.stringify({ leader, isr, elr })}`
-    // This must hold even while the replica's process is down.
+    // Every ISR and ELR member must hold the committed records, even while its process is down.
     for (const id of [...isr, ...elr]) {
       const tracker = this.#trackers.get(keyOf(id, topicId, partition))
       if (committed.endOffset === 0n || (tracker !== undefined && this.#isLost(id, tracker)))

@@ -174,7 +174,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const tracker = this.invariants.trackerOf(location, shadow)
     tracker.onOpened(log, shadow, { isCreated })
     this.invariants.onLogOpened(log, tracker)
-    // From the prototype, because a log may be tracked again.
+    // `append` comes from the prototype, because a log may be tracked again.
     const append = (Object.getPrototypeOf(log) as Log).append.bind(log)
     log.append = (batch, header) => {
       append(batch, header)

@@ -28,7 +28,7 @@ const recoveryTimeoutMs = 45_000
 const maxWarmUpMs = 4_000
 const stepIntervalMs = 25
 const idleMs = 3_000
-/** Per node per second: heartbeats and their associated events. */
+/** The most events per node and second of an idle cluster: heartbeats and what they cause. */
 const maxIdleEventRate = 200
 
 type WorkloadFactory = (cluster: ReplicationCluster) => Workload
