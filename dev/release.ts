@@ -9,7 +9,7 @@ const publicPackages = [
   '@naru/cli',
   '@naru/client',
   '@naru/connect-api',
-  // Has no dependencies of its own, and `naru demo pipeline` uses it.
+  // The file connector has no dependencies of its own, and `naru demo pipeline` uses it.
   '@naru/connector-file',
   '@naru/data',
   '@naru/serdes',
@@ -97,7 +97,10 @@ export async function buildPackages(
   })
 }
 
-/** Only modules reachable from these are emitted, which leaves out tests and their helpers. */
+/**
+ * The files that a build starts from. Only modules reachable from them are emitted, which leaves
+ * out tests and their helpers.
+ */
 function entryPointsOf(workspace: Workspace): string[] {
   const cwd = join(root, workspace.path)
   return [
@@ -155,7 +158,7 @@ function releaseManifest(workspace: Workspace, files: readonly string[]): object
 /** The `./testing` export of a workspace holds helpers for this repository's own tests. */
 function exportsOf({ name, exports = {} }: Manifest): Record<string, string> {
   if (typeof exports === 'string') return { '.': exports }
-  // Its test drivers are for the authors of connectors.
+  // The test drivers of connect-api are for the authors of connectors.
   if (name === '@naru/connect-api') return exports
   return Object.fromEntries(Object.entries(exports).filter(([subpath]) => subpath !== './testing'))
 }

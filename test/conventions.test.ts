@@ -82,6 +82,17 @@ describe('prose', () => {
     expect(linesOf([...handwritten, ...protos], isTooLong)).toEqual([])
   })
 
+  it('starts no comment with a pronoun in place of its subject', () => {
+    const opening = /(?:^ *\/\*\*\s*(?:\* )?|(?<!\/\/.*\n)^ *\/\/ )(.*)/gm
+    const pronoun = /^(Of|That of|Those|These (are|have|take|need|may|must)|Its?|They|Theirs?) /
+    const riddles = [...handwritten, ...protos].flatMap(({ path, text }) =>
+      [...text.matchAll(opening)].flatMap(([, line = '']) =>
+        pronoun.test(line) ? `${path}: ${line}` : [],
+      ),
+    )
+    expect(riddles).toEqual([])
+  })
+
   it.each([
     ['response', /\banswer(s|ed|ing)?\b/i],
     // `Refusal` is a message of the released replication protocol.

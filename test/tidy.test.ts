@@ -45,7 +45,7 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
   ],
   // Forwards calls to the partition leaders and coordinators on other brokers.
   'grpc-api': ['client'],
-  // It spawns the executable of `cli`, but imports none of its code.
+  // `testing` spawns the executable of `cli`, but imports none of its code.
   testing: ['launcher'],
 }
 /** Imported on demand and not declared, because npm would then always install them. */

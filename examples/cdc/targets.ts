@@ -47,7 +47,9 @@ export class Targets {
     await waitFor('OpenSearch', () => succeeds(fetch(this.#search).then(({ ok }) => ok)), slowly)
   }
 
-  /** The existing documents among these. Unlike a search, this needs no refresh of the index. */
+  /**
+   * Reads the existing documents among `ids`. Unlike a search, this needs no refresh of the index.
+   */
   async readIndex(ids: readonly number[]): Promise<Table> {
     const response = await fetch(`${this.#search}/${topic}/_mget`, {
       method: 'POST',

@@ -29,7 +29,7 @@ export interface Observation {
 export interface LabeledObservation {
   readonly features: number[]
   readonly delay: number
-  /** When the delay became known. */
+  /** The time at which the delay became known. */
   readonly time: number
 }
 
@@ -47,7 +47,7 @@ export interface Model {
 }
 
 export interface Prediction extends Observation {
-  /** Both are null until the first model is published. */
+  /** `version` and `delay` are null until the first model is published. */
   readonly version: number | null
   readonly delay: number | null
 }

@@ -29,7 +29,7 @@ function featuresOf(time: number, distance: number, history: readonly Landing[])
   return [hour, hour ** 2, distance, dampedMean(recent), dampedMean(history)]
 }
 
-/** Tends to 0 when there are few landings. */
+/** The mean delay, which tends to 0 when there are few landings. */
 function dampedMean(history: readonly Landing[]): number {
   return history.reduce((sum, { delay }) => sum + delay, 0) / (history.length + 2)
 }

@@ -19,7 +19,7 @@ export class NationalView {
   readonly departures = new Map<string, number[]>()
   /** The flights to each airport, which no region knows alone. */
   readonly arrivals = new Map<string, number>()
-  /** By topic. */
+  /** The record counts by topic. */
   readonly counts = new Map<string, number>()
 
   async run(client: Client): Promise<void> {

@@ -6,7 +6,7 @@ import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts
 const polling = { timeout: 60_000 }
 
 describeOnNaruAndKafka((broker) => {
-  /** Also the transactional id and the group id. */
+  /** The topic's name, which is also the transactional id and the group id. */
   let topic: string
 
   beforeEach(async () => {
@@ -85,7 +85,7 @@ describeOnNaruAndKafka((broker) => {
         kind: 'abortable',
         kafka: { name: 'MESSAGE_TOO_LARGE' },
       })
-      // Together these exceed the limit, so their batch is split.
+      // Together the next records exceed the limit, so their batch is split.
       const next = ['a', 'b', 'c'].map((letter) => letter.repeat(900))
       await producer.transaction((tx) => tx.sendAll(next.map((value) => record(value))))
       await expectCommitted(next)

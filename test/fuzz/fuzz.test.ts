@@ -8,7 +8,8 @@ it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async 
   const report = await fuzz({ requests, seed, brokers: 1 })
   expect([...report.failures.values()]).toEqual([])
   expect(report.requests).toBe(requests)
-  // These succeed only with valid batches and with state learned from earlier responses.
+  // The following APIs succeed only with valid batches and with state learned from earlier
+  // responses.
   for (const api of [
     'Produce',
     'Fetch',

@@ -9,7 +9,7 @@ const wireTypes: Record<string, number> = protobuf.types.basic
 const varint = 0
 const lengthDelimited = 2
 
-/** For KafkaService.Connect, whose payload is the Kafka protocol. */
+/** The requests of KafkaService.Connect, whose payload is the Kafka protocol. */
 const tunneled = Object.values(apis).map((api) => requestGenerator(api as AnyApi, api.maxVersion))
 
 /**

@@ -13,7 +13,7 @@ import type { Values } from './values.ts'
 const prefixBytes = 5
 /** How long a stream stays open after its last request, once it has had a response. */
 const lingerMs = 20
-/** For these the gRPC library itself rejects a malformed message, with INTERNAL. */
+/** The services for which the gRPC library itself rejects a malformed message, with INTERNAL. */
 const decodedByLibrary = /^\.grpc\.|\.KafkaService\./
 
 export function grpcTargets(): Target[] {

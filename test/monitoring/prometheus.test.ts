@@ -14,7 +14,7 @@ import { promtool, startPrometheus } from './prometheus.ts'
 const directory = join(root, 'deploy/monitoring')
 const read = (path: string) => readFileSync(join(directory, path), 'utf8')
 const poll = { timeout: 120_000, interval: 500 }
-/** These depend on the machine that runs the test. */
+/** Alerts that depend on the machine that runs the test. */
 const environmental = 'Naru(Disk.*|SlowFsync|EventLoopDelay|ProduceErrors)'
 const resources = new AsyncDisposableStack()
 let cluster: TestCluster

@@ -11,7 +11,7 @@ const valuesOf = (records: RestRecord[]) => records.map(({ value }) => value)
 describeOnNaruAndKafka((broker) => {
   let proxy: Awaited<ReturnType<typeof startProxy>>
   let v3: RestClient
-  /** Also the name of the group. */
+  /** The topic's name, which is also that of the group. */
   let topic: string
   const produce = (partition: number, ...values: unknown[]) =>
     proxy.call(

@@ -54,7 +54,8 @@ beforeAll(async () => {
 
 afterAll(() => broker[Symbol.asyncDispose]())
 
-// These come first, because the audit log suppresses a client's failures after the first twenty.
+// The TLS tests come first, because the audit log suppresses a client's failures after the first
+// twenty.
 describe('TLS', () => {
   it('maps the subject of a client certificate to a principal', async () => {
     await using client = await connectWith(broker.pki.issue('Alice'))

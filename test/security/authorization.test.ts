@@ -70,7 +70,7 @@ function call(user: string | undefined, name: string | protobuf.Method, request:
 async function statusOf(...args: Parameters<typeof call>): Promise<string> {
   const { first, ended, stream } = call(...args)
   stream.end()
-  // It sends its first message before it has read a request.
+  // ProduceStream sends its first message before it has read a request.
   if ((args[1] as protobuf.Method).name === 'ProduceStream') return ended
   return Promise.race([ended, first.then(() => 'OK')]).finally(() => stream.cancel())
 }

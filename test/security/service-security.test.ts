@@ -103,7 +103,7 @@ describe.for([
   },
   {
     service: 'registry',
-    /** These need a user, and return only what it may see. */
+    /** Routes that need a user, and return only what that user may see. */
     unrestricted:
       /^(GET \/(contexts|v1\/metadata\/id|subjects|schemas|schemas\/types|config|mode)?|POST \/)$/,
   },

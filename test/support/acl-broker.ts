@@ -55,7 +55,10 @@ export function startAclBroker(
   })
 }
 
-/** Its controller listener has no authentication, so the anonymous user is a super user too. */
+/**
+ * Starts Kafka with ACLs. Its controller listener has no authentication, so the anonymous user is a
+ * super user too.
+ */
 export function startAclKafka(users: readonly string[]): Promise<ApacheKafka> {
   const settings = {
     'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',

@@ -19,7 +19,7 @@ export const suiteSettings = [
   'group.consumer.heartbeat.interval.ms=200',
 ]
 
-/** Without the global setup, starts a Kafka of the caller's own. */
+/** Returns the shared Kafka. Without the global setup, starts one for the caller. */
 export async function sharedKafka(): Promise<RunningBroker> {
   const bootstrap = process.env[variable]
   if (bootstrap !== undefined) return { bootstrap, async [Symbol.asyncDispose]() {} }

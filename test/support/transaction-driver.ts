@@ -14,7 +14,7 @@ const noProducer = { producerId: -1n, producerEpoch: -1 }
 const defaultTimeoutMs = 600_000
 
 export class TransactionDriver {
-  /** Of the topic, the group and the transactional id. */
+  /** The name of the topic, the group and the transactional id. */
   readonly name: string
   producer: Producer
   readonly #target: BrokerDriver
@@ -66,7 +66,7 @@ export class TransactionDriver {
     return { add: this.#version === 1 && (await this.add([0])), write: await this.write(0) }
   }
 
-  /** From version 4 on, only verifies the partitions. */
+  /** Adds partitions to the transaction; from version 4 on, only verifies them. */
   add(partitions: number[], apiVersion = 3) {
     const topics = [{ name: this.name, partitions }]
     const request = {
@@ -115,7 +115,7 @@ export class TransactionDriver {
     })
   }
 
-  /** Also waits for the markers. */
+  /** Ends the transaction, and waits for its markers. */
   async end(outcome: 'commit' | 'abort', apiVersion = this.#version === 1 ? 4 : 5) {
     const request = { ...this.producer, committed: outcome === 'commit' }
     const response = await this.#target.requestRaw(apis.endTxn, apiVersion, request)

@@ -64,7 +64,7 @@ async function committed(topic: string): Promise<string[]> {
 }
 
 describe.each([1, 2] as const)('an open transaction of version %i', (maxTransactionVersion) => {
-  /** Also the group and the transactional id. */
+  /** The topic's name, which is also the group id and the transactional id. */
   let topic: string
   let producer: Producer
   let open: Transaction

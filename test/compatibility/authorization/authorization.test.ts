@@ -71,7 +71,7 @@ const resource = (resourceType: number, resourceName: string) => ({
 })
 const allOffsets = { groupId: 'open', topics: null, memberId: null, memberEpoch: -1 }
 
-/** These would change what later requests find, if they named existing resources. */
+/** APIs that would change what later requests find, if they named existing resources. */
 const destructiveApis = ['DeleteTopics', 'DeleteGroups', 'CreateTopics']
 const variants: Variant[] = [
   ...Object.values(apis)

@@ -84,5 +84,5 @@ export function insertTypes(firstId: number): string {
   return `INSERT INTO types VALUES ${[0, 1, 2, 3].map((index) => `(${firstId + index}, ${rowAt(index)})`)}`
 }
 
-/** Too long and too random to be stored in its row. */
+/** A text that is too long and too random to be stored in its row. */
 export const toastedText = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 300) n)"

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type HistoryLine, recordValue, type Send } from '../checker/history.ts'
 
-/** Per partition. */
+/** The number of records that a send writes to each partition. */
 const recordsPerSend = 50
 /** Short, so that the producer soon refreshes its metadata when a leader stalls. */
 const requestTimeoutMs = 3_000
