@@ -30,4 +30,6 @@ const mermaid = fileURLToPath(import.meta.resolve('mermaid/dist/mermaid.min.js')
 cpSync(mermaid, join(pagesDirectory, 'public/mermaid.min.js'))
 cpSync(join(root, 'packages/apps/console/ui/logo.svg'), join(pagesDirectory, 'public/logo.svg'))
 
+// VitePress links Vue into the node_modules of the working directory, unless it is installed there.
+process.chdir(siteDirectory)
 await build(siteDirectory)
