@@ -95,7 +95,7 @@ describe('every handler has a rule', () => {
       : { ...named, start: named, nodeId: 999, validateOnly: true }
 
   it.for(methods.map((method) => [method.fullName, method] as const))(
-    'gRPC %s',
+    'gRPC %s requires credentials and its ACLs',
     async ([, method]) => {
       const request = requestFor(method)
       expect(await statusOf(undefined, method, request)).toBe('UNAUTHENTICATED')

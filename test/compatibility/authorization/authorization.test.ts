@@ -244,7 +244,7 @@ describe.skipIf(!hasJavaTools())("compared with Apache Kafka's StandardAuthorize
     await kafka.populate()
   })
 
-  it.for(variants)('$api.name with $label', async (each) => {
+  it.for(variants)('denies $api.name with $label as Kafka does', async (each) => {
     const outcomesOn = async (subject: Subject) => {
       const outcomes: Record<string, string> = {}
       for (const version of versionsOf(each)) {
