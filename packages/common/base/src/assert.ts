@@ -1,7 +1,7 @@
 /**
  * A broken invariant: a bug. In a broker, it fails the request or reloads the coordinator in which
- * it is thrown, and ends the process anywhere else; see {@link crashOnAssertion}. It stops a Streams
- * instance, a Connect task or a mirrored partition; see {@link isAssertionFailure}.
+ * it is thrown, and ends the process anywhere else; see {@link crashOnAssertion}. It stops a
+ * Streams instance, a Connect task or a mirrored partition; see {@link isAssertionFailure}.
  */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError'
