@@ -230,8 +230,8 @@ function waitForEndOffsetAbove({ admin }: Client, offset: bigint): Promise<bigin
 it(
   '`clients` measures every library and operation',
   async () => {
-    await using eager = await BrokerProcess.start(['group.initial.rebalance.delay.ms=0'])
-    const args = ['-b', eager.bootstrap, '--records', '2000', '--rounds', '1', '--json']
+    await using own = await BrokerProcess.start()
+    const args = ['-b', own.bootstrap, '--records', '2000', '--rounds', '1', '--json']
     const { code, stdout, stderr } = await bench('clients', ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     const { items } = JSON.parse(stdout)
@@ -252,12 +252,12 @@ it('`transactions` commits from concurrent producers', async () => {
 it(
   '`streams` measures a workload and deletes its topics',
   async () => {
-    await using eager = await BrokerProcess.start(['group.initial.rebalance.delay.ms=0'])
+    await using own = await BrokerProcess.start()
     const args = ['--workload', 'join', '--records', '20000', '--rounds', '1', '--json']
-    const { code, stdout, stderr } = await bench('streams', '-b', eager.bootstrap, ...args)
+    const { code, stdout, stderr } = await bench('streams', '-b', own.bootstrap, ...args)
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(JSON.parse(stdout).items[0].recordsPerS).toBeGreaterThan(0)
-    await using client = await connect(eager.bootstrap)
+    await using client = await connect(own.bootstrap)
     expect((await client.admin.listTopics()).filter(({ name }) => !name.startsWith('__'))).toEqual(
       [],
     )

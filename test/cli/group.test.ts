@@ -9,7 +9,7 @@ let cluster: TestCluster
 let client: Client
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ settings: { 'group.initial.rebalance.delay.ms': '0' } })
+  cluster = await TestCluster.start()
   client = await connect(cluster.bootstrap)
   await client.admin.createTopic('orders', { partitions: 2 })
   await using producer = client.producer()

@@ -12,7 +12,7 @@ let cluster: TestCluster
 let client: Client
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ settings: { 'group.initial.rebalance.delay.ms': '0' } })
+  cluster = await TestCluster.start()
   client = await connect(cluster.bootstrap)
 })
 

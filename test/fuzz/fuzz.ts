@@ -29,7 +29,6 @@ const errorLevel = 50
 
 /** Short timeouts and intervals, so that timers and background tasks meet the fuzzer's data. */
 const settings = {
-  'group.initial.rebalance.delay.ms': '0',
   'group.min.session.timeout.ms': '1',
   'group.max.session.timeout.ms': '1000',
   'group.consumer.min.heartbeat.interval.ms': '50',

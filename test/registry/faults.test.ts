@@ -18,7 +18,6 @@ let broker: BrokerProcess
 
 beforeAll(async () => {
   broker = await BrokerProcess.start([
-    'group.initial.rebalance.delay.ms=0',
     'group.min.session.timeout.ms=1000',
     'log.cleaner.backoff.ms=50',
   ])

@@ -21,7 +21,6 @@ import {
 
 const settings = {
   'controller.quorum.election.timeout.ms': '1500',
-  'group.initial.rebalance.delay.ms': '0',
   'offsets.topic.num.partitions': '3',
   'transaction.state.log.num.partitions': '3',
 }

@@ -1,3 +1,4 @@
+// Re-exported because the launcher's errors are failures, with a process's output as the hint.
 export { Failure } from '@naru/cli-kit'
 export type { BrokerControl } from './brokers/broker-control.ts'
 export {
@@ -21,7 +22,6 @@ export { executableOf } from './processes/executable.ts'
 export {
   ForkedServer,
   isolatedEnv,
-  type LaunchOptions,
   type ProcessExit,
 } from './processes/forked-server.ts'
 export { type Pause, pauseProcess, pauseWith } from './processes/pause.ts'
@@ -36,7 +36,6 @@ export { installServices, serviceExitFailure } from './services/local-service.ts
 export {
   LocalServices,
   type ReadyService,
-  type ServiceSelection,
   selectServices,
 } from './services/local-services.ts'
 export {
