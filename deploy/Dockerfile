@@ -1,37 +1,36 @@
 # Runs a broker by default, or any CLI command:
 #   docker run --rm naru topic list --bootstrap broker-1:9092
 FROM node:24-bookworm-slim AS manifests
-WORKDIR /opt/naru
+WORKDIR /source
 COPY package.json package-lock.json ./
 COPY packages packages
 RUN find packages -type f ! -name package.json -delete
 
 # This stage stays cached when only source files change.
 FROM node:24-bookworm-slim AS dependencies
-WORKDIR /opt/naru
-COPY --from=manifests /opt/naru ./
-# The root package's only dependency is Node itself, which the base image provides.
-RUN npm ci --omit=dev --workspaces --ignore-scripts --no-audit --no-fund
+WORKDIR /source
+COPY --from=manifests /source ./
+# Without scripts, the package "node" does not download a second Node.
+RUN npm ci --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
 COPY . .
-# The console serves public/ if it has no sources. Its build tools are not needed afterwards.
-RUN node_modules/.bin/vite build packages/apps/console/ui --outDir=../public --base=./ \
- && rm -r packages/apps/console/ui node_modules/.bin/vite node_modules/.bin/rolldown \
-      node_modules/vite node_modules/rolldown node_modules/@rolldown node_modules/lightningcss*
+RUN node dev/image.ts /opt/naru
+WORKDIR /opt/naru
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
 RUN mkdir -p /system/tmp node_modules/.cache \
  && ldd /usr/local/bin/node $(find node_modules -name '*.node') 2>/dev/null \
       | awk '/\/.*\(0x/ { print $(NF - 1) }' | sort -u \
       | xargs cp --parents --dereference --target-directory=/system \
           /etc/nsswitch.conf /usr/bin/env /usr/local/bin/node \
- && ln -s /opt/naru/packages/apps/cli/bin/naru.js /usr/local/bin/naru \
+ && ln -s /opt/naru/node_modules/@naru/cli/bin/naru.js /usr/local/bin/naru \
  && cp --parents --no-dereference /usr/local/bin/naru /system \
  && chmod 1777 /system/tmp && chown 10001:0 node_modules/.cache \
  && cd /system && install -d -o 10001 -g 0 -m 770 data var/lib/kafka/data bitnami/kafka/data
 # Warm the compile cache with a broker and the registry. It is per user, so use the runtime user.
 # The registry loads its code and exits, because the broker has stopped by then.
 USER 10001:0
+ENV NODE_COMPILE_CACHE=/opt/naru/node_modules/.cache/node
 RUN naru start -c deploy/server.properties --set log.dirs=/tmp/data \
       --set controller.quorum.voters=1@localhost:9292 & \
     naru cluster health --until healthy --timeout 2m && kill $! && wait $! \
@@ -42,10 +41,11 @@ FROM scratch
 COPY --from=build /system /
 COPY --from=build /opt/naru /opt/naru
 USER 10001:0
+ENV NODE_COMPILE_CACHE=/opt/naru/node_modules/.cache/node
 # The other candidates in server.properties are not declared: they count only if a user mounts them.
 VOLUME /data
 EXPOSE 9092 9192 9292 9392
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
   CMD ["node", "/opt/naru/deploy/probe.js"]
-ENTRYPOINT ["node", "/opt/naru/packages/apps/cli/bin/naru.js"]
+ENTRYPOINT ["node", "/opt/naru/node_modules/@naru/cli/bin/naru.js"]
 CMD ["start", "-c", "/opt/naru/deploy/server.properties"]

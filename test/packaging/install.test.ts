@@ -1,119 +1,223 @@
-// Installs the tarballs in an empty project outside the repository, as docs/guides/INSTALL.md
-// describes. Third-party dependencies come from npm's cache or the registry.
-import { spawnSync } from 'node:child_process'
+// Builds the packages once, and installs the tarballs in empty projects outside the repository, as
+// docs/guides/INSTALL.md describes. Third-party dependencies come from npm's cache or the registry.
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join, relative } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import { optionalPackages, releasedPackages, workspaceNamed } from '../../dev/release.ts'
-import { root } from '../support/sources.ts'
+import { join, relative } from 'node:path'
+import { publint } from 'publint'
+import { formatMessage } from 'publint/utils'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { apiReports } from '../../dev/release/api-report.ts'
+import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
+import { assembleImage } from '../../dev/release/image.ts'
+import { planTarballs } from '../../dev/release/tarballs.ts'
+import { publicSubpaths, readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
+import { Project } from './project.ts'
 
-const project = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru-packaging-')))
-const vendor = join(project, 'vendor')
-const installed = join(project, 'node_modules/@naru')
-const env = {
-  ...process.env,
-  PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter),
+const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru-packaging-')))
+const staging = join(directory, 'staging')
+const vendor = join(directory, 'vendor')
+const tarballs = planTarballs(readWorkspaces())
+const publicEntryPoints = readWorkspaces().flatMap((workspace) =>
+  publicSubpaths(workspace).map((subpath) => join(workspace.name, subpath)),
+)
+let packages: BuiltPackage[]
+
+function tarballOf(name: string): string {
+  const [file] = fs.globSync(`${vendor}/**/naru-${unscoped(name)}-[0-9]*.tgz`)
+  return file as string
 }
 
-function run(program: string, args: readonly string[], { cwd = project, status = 0 } = {}): string {
-  const result = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: 120_000 })
-  const output = `${result.stdout}${result.stderr}`
-  expect(result.status, `${program} ${args.join(' ')}\n${output}`).toBe(status)
-  return output
-}
-
-const read = (...path: string[]) => fs.readFileSync(join(...path), 'utf8')
-const write = (file: string, text: string) => fs.writeFileSync(join(project, file), text)
-
-function install(directory: string): void {
-  const tarballs = fs.globSync(join(directory, '*.tgz'))
-  run('npm', ['install', '--prefer-offline', '--ignore-scripts', '--no-audit', ...tarballs])
-}
-
-beforeAll(() => {
-  run('node', [join(root, 'dev/pack.ts'), '--destination', vendor])
-  write('package.json', '{ "type": "module" }')
-  write('.npmrc', '@naru:registry=unpublished\n')
-  write('main.ts', read(import.meta.dirname, 'consumer/main.ts'))
-  install(vendor)
+beforeAll(async () => {
+  packages = await buildPackages(staging)
+  packAll(packages, vendor)
 })
 
-afterAll(() => fs.rmSync(project, { recursive: true, force: true }))
+afterAll(() => fs.rmSync(directory, { recursive: true, force: true }))
 
-it.each(releasedPackages())('$name has a release manifest', ({ name, version, scripts }) => {
-  expect(scripts).toMatchObject({ postpack: '../../../dev/postpack' })
-  const manifest = JSON.parse(read(project, 'node_modules', name, 'package.json'))
-  expect(manifest).toMatchObject({
-    version,
-    description: expect.any(String),
-    engines: { node: '>=24' },
+describe('tarballs', () => {
+  const tools = new Project(join(directory, 'tools'))
+
+  it.each(tarballs)('$name passes publint', async ({ name }) => {
+    const tarball = new Uint8Array(fs.readFileSync(tarballOf(name))).buffer
+    const { messages, pkg } = await publint({ pack: { tarball }, level: 'warning' })
+    expect(messages.map((message) => formatMessage(message, pkg))).toEqual([])
   })
-  for (const range of Object.values(manifest.dependencies)) expect(range).toMatch(/^\d+\.\d+\.\d+$/)
+
+  it.each(tarballs)('$name passes @arethetypeswrong/cli', async ({ name }) => {
+    // The ignored rule assumes a Node that cannot `require` an ES module.
+    const flags = [
+      '--profile=node16',
+      '--no-definitely-typed',
+      '--ignore-rules=cjs-resolves-to-esm',
+    ]
+    await tools.run(join(root, 'node_modules/.bin/attw'), [tarballOf(name), ...flags])
+  })
+
+  it('match the reports in api/', () => {
+    const stored = fs
+      .globSync('api/*', { cwd: root })
+      .map((path) => [path, fs.readFileSync(join(root, path), 'utf8')])
+    const reports = Object.fromEntries(apiReports(packages, staging))
+    expect(reports, 'if the change is intended, run npm run api').toEqual(
+      Object.fromEntries(stored),
+    )
+  })
+
+  it('are what npm pack yields, without a change to the workspace', async () => {
+    const cwd = join(root, 'packages/sdk/data')
+    const modifiedTimes = () =>
+      fs.globSync('**', { cwd }).map((file) => [file, fs.statSync(join(cwd, file)).mtimeMs])
+    const before = modifiedTimes()
+    await tools.run('npm', ['pack', '--pack-destination', relative(cwd, tools.path)], { cwd })
+    const contents = (file: string) => tools.run('tar', ['-xzOf', file])
+    const [packed] = fs.globSync(join(tools.path, '*.tgz'))
+    expect(await contents(packed as string)).toBe(await contents(tarballOf('@naru/data')))
+    expect(modifiedTimes()).toEqual(before)
+  })
 })
 
-it('ships protos, but no TypeScript sources, tests or test helpers', () => {
-  const files = fs.globSync('**/*.*', { cwd: installed, exclude: ['*/node_modules'] })
-  expect(files).toContain('proto/proto/naru/v1/producer.proto')
-  const excluded = /(?<!\.d)\.ts$|\.(test|contract)\.|testdata|fake|fixture|harness|\/testing\//
-  const isPublic = (file: string) => /^connect-api\/src\/testing\/[a-z-]+\.(js|d\.ts)$/.test(file)
-  expect(files.filter((file) => excluded.test(file) && !isPublic(file))).toEqual([])
-  expect(
-    files.filter((file) => /from .(vitest|fast-check|@naru\/fakes)/.test(read(installed, file))),
-  ).toEqual([])
+describe('a project with only the client', () => {
+  const project = new Project(join(directory, 'client'))
+
+  beforeAll(() => project.install(['@naru/client', '@naru/internal'].map(tarballOf)))
+
+  it('installs nothing that only servers or schemas need', () => {
+    const unwanted = ['pino', 'pino-pretty', 'prom-client', 'fastify', 'level', 'ajv', 'avsc']
+    expect(project.files(`node_modules/**/{${unwanted}}/package.json`)).toEqual([])
+  })
+
+  it('runs the client from CommonJS', async () => {
+    const script = `const { connect, NaruError } = require('@naru/client')
+      connect('127.0.0.1:1', { retryTimeoutMs: 0 })
+        .catch((error) => console.log(error instanceof NaruError, error.code))`
+    expect(await project.run('node', ['--input-type=commonjs', '-e', script])).toBe(
+      'true NARU_UNREACHABLE\n',
+    )
+  })
 })
 
-it('npm pack yields the same tarball without modifying the workspace', () => {
-  const { name, path, version } = workspaceNamed('@naru/model')
-  const cwd = join(root, path)
-  const modifiedTimes = () =>
-    fs.globSync('**', { cwd }).map((file) => [file, fs.statSync(join(cwd, file)).mtimeMs])
-  const before = modifiedTimes()
-  run('npm', ['pack', '--pack-destination', relative(cwd, project)], { cwd })
-  const contents = (directory: string) =>
-    run('tar', ['-xzOf', join(directory, `naru-model-${version}.tgz`)])
-  expect(contents(project), name).toBe(contents(vendor))
-  expect(modifiedTimes()).toEqual(before)
+describe('a project with the required tarballs', () => {
+  const project = new Project(join(directory, 'full'))
+
+  beforeAll(async () => {
+    project.write('main.ts', fs.readFileSync(join(import.meta.dirname, 'consumer/main.ts'), 'utf8'))
+    await project.install(fs.globSync(join(vendor, '*.tgz')))
+  })
+
+  it('has exact versions of its direct dependencies', () => {
+    const ranges = project
+      .files('node_modules/@naru/*/package.json')
+      .flatMap((file) => Object.values<string>(JSON.parse(project.read(file)).dependencies))
+    expect(ranges.filter((range) => !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(range))).toEqual([])
+  })
+
+  it('has the protos, but no TypeScript sources, tests or test helpers', () => {
+    const files = project
+      .files('node_modules/@naru/**/*.*')
+      .map((file) => relative('node_modules/@naru', file))
+      .filter((file) => !file.includes('node_modules'))
+    expect(files).toContain('internal/proto/proto/naru/v1/producer.proto')
+    const excluded = /(?<!\.d)\.ts$|\.(test|contract)\.|testdata|fake|fixture|harness|\/testing\//
+    const isPublic = (file: string) => /^connect-api\/src\/testing\/[a-z-]+\.(js|d\.ts)$/.test(file)
+    expect(files.filter((file) => excluded.test(file) && !isPublic(file))).toEqual([])
+  })
+
+  it('gets the same modules from require and import', async () => {
+    const script = `const names = ${JSON.stringify(publicEntryPoints)}
+      const required = names.map((name) => require(name))
+      Promise.all(names.map((name) => import(name)))
+        .then((imported) => console.log(names.filter((_, i) => imported[i] !== required[i])))`
+    expect(await project.run('node', ['--input-type=commonjs', '-e', script])).toBe('[]\n')
+  })
+
+  it.each([
+    { module: 'nodenext', files: ['main.ts', 'types.ts', 'types.cts'] },
+    { module: 'preserve', moduleResolution: 'bundler', files: ['types.ts'] },
+  ])('type-checks under module $module', async ({ files, ...options }) => {
+    const program = `import { connect } from '@naru/client'; connect(9092)
+      import { startCluster } from '@naru/testing'; startCluster({ brokers: 'three' })
+      ${publicEntryPoints.map((name, i) => `export * as library${i} from '${name}'`).join('\n')}`
+    const programs = files.filter((file) => file.startsWith('types'))
+    for (const file of programs) project.write(file, program)
+    const compilerOptions = {
+      ...options,
+      target: 'esnext',
+      strict: true,
+      noEmit: true,
+      types: ['node'],
+      typeRoots: [join(root, 'node_modules/@types')],
+    }
+    project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }))
+    const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 1 })
+    const expected = programs.flatMap((file) => [`${file}(1`, `${file}(2`])
+    expect(errors.match(/^\S[^,]*/gm)?.sort(), errors).toEqual(expected.sort())
+  })
+
+  it('runs the client, the CLI, services, gRPC, compaction and a failover', async () => {
+    expect(await project.run('node', ['--test-reporter=tap', 'main.ts'])).toContain('# pass 7\n')
+  })
+
+  it('runs naru demo pipeline', async () => {
+    const output = await project.run('npx', ['--no', 'naru', 'demo', 'pipeline'])
+    expect(output).toContain('both files match')
+  })
+
+  it('rejects an unsupported Node version', async () => {
+    project.write(
+      'node22.js',
+      `Object.defineProperty(process.versions, 'node', { value: '22.1.0' })`,
+    )
+    const args = ['--import=./node22.js', 'node_modules/.bin/naru']
+    expect(await project.run('node', args, { status: 1 })).toBe(
+      '✗ naru requires Node.js 24 or later, got 22.1.0\n',
+    )
+  })
+
+  // Runs last, so that the other tests show that they need no optional package.
+  it('names a missing optional package, and loads every module once all are installed', async () => {
+    const query = ['--no', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
+    const output = await project.run('npx', query, { status: 2 })
+    expect(output).toContain('requires the package @naru/sql-batch')
+    await project.install(fs.globSync(join(vendor, 'optional/*.tgz')))
+    await project.importEveryModule()
+  })
 })
 
-it('declarations accept a valid program and reject an invalid one', () => {
-  write(
-    'invalid.ts',
-    `(await import('@naru/testing')).startCluster({ brokers: 'three' });
-    (await import('@naru/client')).connect(9092)`,
-  )
-  const compilerOptions = {
-    module: 'nodenext',
-    target: 'esnext',
-    strict: true,
-    noEmit: true,
-    types: ['node'],
-    typeRoots: [join(root, 'node_modules/@types')],
-  }
-  write('tsconfig.json', JSON.stringify({ compilerOptions }))
-  const errors = run(join(root, 'node_modules/.bin/tsc'), [], { status: 1 })
-  expect(errors.match(/^\S[^,]*/gm), errors).toEqual(['invalid.ts(1', 'invalid.ts(2'])
-})
+describe('the application directory of the image', () => {
+  const image = new Project(join(directory, 'image'))
+  const entries = () => fs.readdirSync(image.path, { recursive: true, withFileTypes: true })
 
-it('runs the client, the CLI, gRPC, compaction and a failover', () => {
-  expect(run('node', ['--test-reporter=tap', 'main.ts'])).toContain('# pass 7\n')
-})
+  beforeAll(() => assembleImage(packages, image.path))
 
-it('runs naru demo pipeline', () => {
-  expect(run('npx', ['--no', 'naru', 'demo', 'pipeline'])).toContain('both files match')
-})
+  it('holds no version of a package twice, and no build tool', () => {
+    const manifests = image.files('**/node_modules/{*,@*/*}/package.json')
+    const copies = [...new Set(manifests.map((file) => fs.realpathSync(join(image.path, file))))]
+      .map((file) => JSON.parse(fs.readFileSync(file, 'utf8')))
+      .map(({ name, version }) => `${name}@${version}`)
+    expect(copies).toContainEqual(expect.stringMatching(/^@duckdb\/node-api@/))
+    expect(copies.filter((copy, index) => copies.indexOf(copy) !== index)).toEqual([])
+    expect(copies.filter((copy) => /^(node|typescript|vite|vitest)@/.test(copy))).toEqual([])
+  })
 
-it('CLI rejects an unsupported Node version', () => {
-  write('node22.js', `Object.defineProperty(process.versions, 'node', { value: '22.1.0' })`)
-  const output = run('node', ['--import=./node22.js', 'node_modules/.bin/naru'], { status: 1 })
-  expect(output).toBe('✗ naru requires Node.js 24 or later, got 22.1.0\n')
-})
+  it('holds each native addon for one platform', () => {
+    const addons = entries()
+      .filter(({ name }) => name.endsWith('.node'))
+      .map(({ name }) => name.replace(/\..*/, ''))
+    expect(addons).toContain('duckdb')
+    expect(addons.filter((addon, index) => addons.indexOf(addon) !== index)).toEqual([])
+  })
 
-// Runs last, so that the other tests show that they need no optional package.
-it('optional packages are named when they are missing, and load once installed', () => {
-  const query = ['--no', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
-  expect(run('npx', query, { status: 2 })).toContain('requires the package @naru/sql-batch')
-  install(join(vendor, 'optional'))
-  const imports = optionalPackages().map(({ name }) => `await import('${name}')`)
-  run('node', ['--input-type=module', '-e', imports.join('\n')])
+  it('leaves room for Node in 300 MB', () => {
+    const nodeAndLibrariesBytes = 140e6
+    const bytes = entries()
+      .filter((entry) => entry.isFile())
+      .reduce((sum, { parentPath, name }) => sum + fs.statSync(join(parentPath, name)).size, 0)
+    expect(bytes).toBeLessThan(300e6 - nodeAndLibrariesBytes)
+  })
+
+  it('loads every module, and starts a broker', async () => {
+    await image.importEveryModule()
+    const script = `await (await (await import('@naru/testing')).startCluster()).close()`
+    await image.run('node', ['--input-type=module', '-e', script])
+  })
 })

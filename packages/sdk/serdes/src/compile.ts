@@ -10,7 +10,9 @@ export interface CompiledSchema {
   readonly name: string | undefined
   /** The length of the schema's text and its references, as an estimate of its memory use. */
   readonly size: number
+  /** @internal */
   readonly codec: PayloadCodec
+  /** @internal */
   readonly limits: CodecLimits
 }
 

@@ -20,10 +20,11 @@
 
 export type { SchemaSource, SchemaType } from '@naru/schemas'
 export { Temporal } from 'temporal-polyfill'
+export type { CompiledSchema } from './compile.ts'
 export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
 export { SchemaError, SchemaRegistryError, SerializationError } from './errors.ts'
 export type { CodecLimits } from './limits.ts'
-export { schemaIdOf } from './record-codec.ts'
+export { type RecordCodec, schemaIdOf } from './record-codec.ts'
 export { SchemaRegistryClient, type SchemaRegistryOptions } from './registry/client.ts'
 export type {
   RegistryConfig,

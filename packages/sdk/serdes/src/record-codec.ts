@@ -26,6 +26,7 @@ export class RecordCodec {
   readonly #codec: PayloadCodec
   readonly #maxValues: number
 
+  /** @internal */
   constructor(id: number, { schemaType, name, size, codec, limits }: CompiledSchema) {
     this.id = id
     this.schemaType = schemaType

@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs'
 import { glob, readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import {
   ConnectError,
@@ -59,7 +60,10 @@ export class Plugins {
 }
 
 async function loadBuiltIn({ name, package: packageName }: CatalogEntry): Promise<Connector> {
-  const { connectors } = await import(packageName).catch((cause: NodeJS.ErrnoException) => {
+  // A release compiles the connectors that need no driver into @naru/cli, beside this package.
+  const compiledIn = new URL(`../../../${basename(packageName)}/src/index.js`, import.meta.url)
+  const specifier = existsSync(compiledIn) ? compiledIn.href : packageName
+  const { connectors } = await import(specifier).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
     throw new ConnectError(`Connector ${name} is not installed`, {
       // Not `npm install NAME`: a package of that name in the registry is not ours.

@@ -1,8 +1,8 @@
 /** The events of a cluster, as in `naru.admin.v1`. */
-import type * as admin from '@naru/proto/admin'
+import type { ClusterEvent as EventMessage, EventPartition, WatchEventsResponse } from '@naru/proto/admin'
 
 /** The members of the `event` oneof. */
-type EventType = Exclude<keyof admin.ClusterEvent, 'index' | 'time' | 'cause'>
+type EventType = Exclude<keyof EventMessage, 'index' | 'time' | 'cause'>
 
 /** The fields whose types differ from the protobuf message. */
 interface ParsedFields {
@@ -16,10 +16,10 @@ type Details<Message> = {
   [K in keyof Message as Exclude<K, 'partition'>]: K extends keyof ParsedFields
     ? ParsedFields[K]
     : Exclude<Message[K], undefined>
-} & ('partition' extends keyof Message ? admin.EventPartition : unknown)
+} & ('partition' extends keyof Message ? EventPartition : unknown)
 
 type EventPayload = {
-  [Type in EventType]: { readonly type: Type } & Details<NonNullable<admin.ClusterEvent[Type]>>
+  [Type in EventType]: { readonly type: Type } & Details<NonNullable<EventMessage[Type]>>
 }[EventType]
 
 /**
@@ -34,13 +34,13 @@ export type ClusterEvent = EventPayload & {
   readonly cause: string
 }
 
-export function eventsOf({ events }: admin.WatchEventsResponse): ClusterEvent[] {
+export function eventsOf({ events }: WatchEventsResponse): ClusterEvent[] {
   return events.flatMap((message) => {
     const { index, time, cause, ...oneof } = message
     const [type, payload] = Object.entries(oneof)[0] ?? []
     // The event type is unknown to this client.
     if (type === undefined) return []
-    const { partition, ...details } = payload as { partition?: admin.EventPartition }
+    const { partition, ...details } = payload as { partition?: EventPartition }
     // The name of the `oneof` member is the type of the event.
     const event = {
       type,

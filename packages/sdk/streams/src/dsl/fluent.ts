@@ -42,6 +42,7 @@ import type {
 import * as stateless from './stateless.ts'
 import { suppress } from './suppress.ts'
 import { groupTable, type TableGrouping } from './table-aggregations.ts'
+import type { TransformerSupplier } from './tables.ts'
 import * as tables from './tables.ts'
 
 const flow = Symbol('flow')
@@ -311,7 +312,7 @@ export class KTable<K, V> {
 
   /** Like `mapValues`, with access to stores. Runs once per update, including tombstones. */
   transformValues<R>(
-    supplier: tables.TransformerSupplier<K, V, R>,
+    supplier: TransformerSupplier<K, V, R>,
     options?: Materialized<K, R> & Connected,
   ): KTable<K, R> {
     return new KTable(tables.transformTable(this[flow], supplier, options))
