@@ -1,5 +1,3 @@
-import { Sandbox } from '@naru/platform/isolation'
-import { serviceFlags } from '@naru/runtime/v8-flags'
 import type { CompatibilityLevel } from '@naru/schemas'
 import {
   addGauge,
@@ -9,12 +7,12 @@ import {
   FencedWriter,
   securityAliases,
 } from '@naru/service-kit'
+import { createSandbox } from './cluster/analysis.ts'
 import { Election } from './cluster/election.ts'
 import { Registry } from './cluster/registry.ts'
 import { type RegistryContext, registryKeys } from './config.ts'
 import { errors } from './core/errors.ts'
 import { leaderRecord, noopRecord, RecordCodec } from './core/record-codec.ts'
-import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
 import { RegistryState } from './core/state.ts'
 import { addApi } from './http/api.ts'
 import { accessRules } from './http/authorization.ts'
@@ -65,7 +63,7 @@ export const schemaRegistry = defineService({
       })
     }
     const election: Election = resources.use(new Election(context, fence))
-    const sandbox = resources.use(new Sandbox<Tasks>({ moduleUrl, clock, nodeFlags: serviceFlags }))
+    const sandbox = resources.use(createSandbox(clock))
     const registry = new Registry(context, { state, codec, topic, writer, election, sandbox })
     const { clusterId } = await client.admin.cluster.describe()
     await addApi(app, registry, { config, clusterId })

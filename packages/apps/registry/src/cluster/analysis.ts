@@ -1,14 +1,16 @@
 import { hash } from 'node:crypto'
 import { serialize } from 'node:v8'
+import type { Clock } from '@naru/base'
 import {
   ResourceLimitError,
-  type Sandbox,
+  Sandbox,
   SandboxUnavailableError,
   withTimeout,
 } from '@naru/platform/isolation'
+import { serviceFlags } from '@naru/runtime/v8-flags'
 import { preloadLibraries } from '@naru/schemas'
 import { errors } from '../core/errors.ts'
-import { type Analyze, type Tasks, tasks } from '../core/schema-tasks.ts'
+import { type Analyze, moduleUrl, type Tasks, tasks } from '../core/schema-tasks.ts'
 import type { RegistryState } from '../core/state.ts'
 
 export type Query<T> = (state: RegistryState, analyze: Analyze) => T
@@ -17,6 +19,10 @@ export type SchemaSandbox = Pick<Sandbox<Tasks>, 'run'>
 type Input = Parameters<Tasks[keyof Tasks]>[0]
 
 const inlineTimeoutMs = 25
+
+export function createSandbox(clock: Clock): Sandbox<Tasks> {
+  return new Sandbox({ moduleUrl, clock, nodeFlags: serviceFlags })
+}
 
 /** Unwinds a query that needs the result of a task. */
 export class DeferredTask extends Error {
