@@ -3,7 +3,7 @@
  * the site contains docs/ and every file or directory that is reachable from it by links.
  */
 import { existsSync, globSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { basename, dirname, extname, join } from 'node:path'
+import { dirname, extname, join } from 'node:path'
 import { entryPoints } from '../dev/entry-points.ts'
 import { root } from './paths.ts'
 
@@ -76,7 +76,8 @@ const isSource = (path: string) => !path.endsWith('.md') && !isDirectory(path)
 function routeOf(path: string): string {
   if (path === 'docs/README.md') return '/contents'
   if (path === 'README.md') return '/overview'
-  if (isSource(path)) return `/source/${path.replace(/(^|\/)[._]/g, '$1')}`
+  // VitePress takes a link that ends in a file extension for a download.
+  if (isSource(path)) return `/source/${path.replaceAll('.', '-')}`
   const file = isDirectory(path) ? join(path, 'README.md') : path
   const route = file.replace(/^docs\/|\.md$/g, '').replace(/README$/, 'index')
   return `/${route.toLowerCase()}`
@@ -115,7 +116,7 @@ function entriesOf(directory: string): string[] {
 }
 
 function codeBlockOf(path: string): string {
-  const extension = extname(basename(path)).slice(1)
+  const extension = extname(path).slice(1)
   // The file may itself contain fences of three backticks.
   const fence = '`````'
   return `${fence}${languages.has(extension) ? extension : ''}\n${read(path).trimEnd()}\n${fence}`
