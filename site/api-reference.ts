@@ -156,11 +156,19 @@ function emitDeclarations(entries: readonly string[]): void {
 
 /** A library lists its own page, and then its classes and supporting types by name. */
 function sidebarItemOf({ title, path, children = [] }: NavigationItem): DefaultTheme.SidebarItem {
-  const linkOf = (file?: string | null) => `/api/${file?.replace('.md', '')}`
-  const items = children
-    .flatMap((group) => group.children ?? group)
-    .map((page) => ({ text: page.title, link: linkOf(page.path) }))
-    .sort((a, b) => (a.text < b.text ? -1 : 1))
   const overview = { text: 'Functions and types', link: linkOf(path) }
-  return { text: title, collapsed: true, items: [overview, ...items] }
+  return { text: title, collapsed: true, items: [overview, ...pageItemsOf(children)] }
 }
+
+/** Omits the headings, such as "Classes", under which TypeDoc groups the pages. */
+function pageItemsOf(items: readonly NavigationItem[]): DefaultTheme.SidebarItem[] {
+  return items
+    .toSorted((a, b) => (a.title < b.title ? -1 : 1))
+    .flatMap(({ title, path, children }) => {
+      if (!path) return pageItemsOf(children ?? [])
+      const item = { text: title, link: linkOf(path) }
+      return children ? { ...item, collapsed: true, items: pageItemsOf(children) } : item
+    })
+}
+
+const linkOf = (file: NavigationItem['path']) => `/api/${file?.replace('.md', '')}`

@@ -260,7 +260,7 @@ describe('hygiene', () => {
       'packages/connectors/hdfs/src/web-hdfs.ts',
       // Each request has the pre-shared TLS key of its endpoint.
       'packages/sdk/streams/src/queries/query-server.ts',
-      // It measures the REST proxy, and must cost less than the proxy does.
+      // The benchmark measures the REST proxy, and must cost less than the proxy does.
       'packages/tools/bench/src/commands/rest.ts',
       'packages/common/platform/src/http/create-fetch.ts',
     ]

@@ -24,9 +24,8 @@ export interface DeserializerOptions {
  * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
  * const valueDeserializer = new SchemaDeserializer(registry)
  * await using client = await connect('localhost:9092')
- * for await (const { value } of client.consume('orders', { from: 'earliest', valueDeserializer })) {
- *   console.log(value)
- * }
+ * const records = client.consume('orders', { from: 'earliest', valueDeserializer })
+ * for await (const { value } of records) console.log(value)
  * ```
  */
 export class SchemaDeserializer<T = Value> implements Deserializer<T> {

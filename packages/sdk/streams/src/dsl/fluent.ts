@@ -393,7 +393,8 @@ export class KTable<K, V> {
  *
  * const builder = new StreamsBuilder()
  * const prices = builder.globalTable<string, number>('prices')
- * builder.stream<string, number>('sales').join(prices, (units, price) => units * price).to('totals')
+ * const sales = builder.stream<string, number>('sales')
+ * sales.join(prices, (units, price) => units * price).to('totals')
  * ```
  */
 export class GlobalKTable<K, V> {
