@@ -112,6 +112,9 @@ export class DemoContext implements AsyncDisposable {
 
   /** Called only after a successful run. After a failure the topic is kept for inspection. */
   async deleteTopic(): Promise<void> {
+    // Closing the client would wait for a record sent to the deleted topic until it expires.
+    this.load.end()
+    await this.load.flush()
     await this.client.admin.deleteTopic(this.topic)
   }
 
