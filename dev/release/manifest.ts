@@ -19,7 +19,7 @@ export function manifestOf(
     description: main?.description ?? "The code that Naru's packages share; not a public API",
     license: (main ?? members[0])?.license,
     type: 'module',
-    engines: { node: '>=24.5' },
+    engines: { node: '>=24.4' },
     bin: main?.bin,
     // For tools that do not read `exports`.
     ...(index && { main: `${index}.js`, types: `${index}.d.ts` }),

@@ -169,7 +169,7 @@ describe('a project with the required tarballs', () => {
     )
     const args = ['--import=./node22.js', 'node_modules/.bin/naru']
     expect(await project.run('node', args, { status: 1 })).toBe(
-      '✗ naru requires Node.js 24.5 or later, got 22.1.0\n',
+      '✗ naru requires Node.js 24.4 or later, got 22.1.0\n',
     )
   })
 

@@ -11,12 +11,12 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..
 const node24 = join(root, 'node_modules', '.bin', 'node')
 const isCheckout = existsSync(new URL('../src/main.ts', import.meta.url))
 const [major, minor] = process.versions.node.split('.').map(Number)
-// Node 24.5 adds `tls.setDefaultCACertificates`.
-const isSupportedNode = major > 24 || (major === 24 && minor >= 5)
+// Node 24.4 adds `fs.mkdtempDisposable`.
+const isSupportedNode = major > 24 || (major === 24 && minor >= 4)
 
 if (!isCheckout) {
   if (!isSupportedNode) {
-    console.error(`✗ naru requires Node.js 24.5 or later, got ${process.versions.node}`)
+    console.error(`✗ naru requires Node.js 24.4 or later, got ${process.versions.node}`)
     process.exit(1)
   }
   // The release build rewrites the extension.
