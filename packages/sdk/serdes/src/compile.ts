@@ -4,7 +4,9 @@ import { messageOf, SchemaError } from './errors.ts'
 import { flattenReferences, type PayloadCodec } from './format.ts'
 import { type CodecLimits, defaultLimits } from './limits.ts'
 
+/** A validated schema from `SchemaRegistryClient.compile`, for use as a reader schema. */
 export interface CompiledSchema {
+  /** The format of the schema. */
   readonly schemaType: SchemaType
   /** The record name, as used by subject name strategies. */
   readonly name: string | undefined

@@ -15,9 +15,22 @@ export function schemaIdOf(data: Buffer): number | undefined {
   return id >= 0 ? id : undefined
 }
 
-/** Converts keys or values of one registered schema. All methods throw `SerializationError`. */
+/**
+ * Converts keys or values of one registered schema. All methods throw `SerializationError`.
+ *
+ * @example
+ * ```ts
+ * import { SchemaRegistryClient } from '@naru/serdes'
+ *
+ * const registry = new SchemaRegistryClient({ urls: 'http://localhost:8081' })
+ * const codec = await registry.codec(await registry.register('notes', { schema: '"string"' }))
+ * console.log(codec.decode(codec.encode('hello')))
+ * ```
+ */
 export class RecordCodec {
+  /** The schema's id in the registry. */
   readonly id: number
+  /** The format of the schema. */
   readonly schemaType: SchemaType
   /** The Avro full name, the JSON Schema title, or the Protobuf message that is written. */
   readonly name: string | undefined

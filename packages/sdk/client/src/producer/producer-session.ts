@@ -3,8 +3,11 @@ import type { Cluster } from '../cluster.ts'
 import { checkErrorCode } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
 
+/** The producer id and epoch that a record batch carries (KIP-98). */
 export interface ProducerIdentity {
+  /** Assigned by the cluster. */
   readonly producerId: bigint
+  /** A higher epoch fences the earlier instances of the producer. */
   readonly producerEpoch: number
 }
 
