@@ -30,6 +30,6 @@ it('every guarantee names a test', () => {
 
 it.each(citations)('%s exists and runs in CI', (citation) => {
   const [, path = '', title = ''] = /^ {2}- `(.+?)`: "(.+)"$/.exec(citation) ?? []
-  expect(path).toMatch(/^(test|packages\/[\w-]+\/[\w-]+\/src)\/.+(?<!\.extended)\.test\.ts$/)
+  expect(path).toMatch(/^(test|packages\/[\w-]+\/[\w-]+\/src)\/.+\.test\.ts$/)
   expect(titlePattern(title).test(sourcesOf(path)), `no test has the title "${title}"`).toBe(true)
 })

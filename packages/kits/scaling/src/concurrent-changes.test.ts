@@ -1,5 +1,5 @@
 // The scaling commands read the cluster in several requests, between which it may change.
-import { type Admin } from '@naru/client'
+import type { Admin } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 import { expect, it, vi } from 'vitest'

@@ -1,4 +1,4 @@
-import { type Client } from '@naru/client'
+import type { Client } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
 

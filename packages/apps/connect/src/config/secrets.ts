@@ -1,7 +1,7 @@
 /** Keeps secrets out of responses, statuses and logs. */
 import { inspect } from 'node:util'
 import type { LogFields, Logger } from '@naru/base'
-import { type ConfigKeys, type RawConfig } from '@naru/connect-api'
+import type { ConfigKeys, RawConfig } from '@naru/connect-api'
 import { namesOf } from '@naru/connect-api/internal'
 import { placeholderPattern } from './providers.ts'
 

@@ -1,4 +1,4 @@
-import { type SourceOffset } from '@naru/connect-api'
+import type { SourceOffset } from '@naru/connect-api'
 import { stringifyPositions } from '@naru/connect-api/internal'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
 import { type Api, connectorParams as params, route } from './requests.ts'

@@ -1,9 +1,4 @@
-import {
-  type ConfigKeys,
-  type ConnectError,
-  type ConnectorKey,
-  type RawConfig,
-} from '@naru/connect-api'
+import type { ConfigKeys, ConnectError, ConnectorKey, RawConfig } from '@naru/connect-api'
 import { namesOf } from '@naru/connect-api/internal'
 import { type HttpApp, HttpError, Type } from '@naru/service-kit'
 import type { Validation } from '../config/planner.ts'

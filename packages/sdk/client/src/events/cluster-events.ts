@@ -1,5 +1,9 @@
 /** The events of a cluster, as in `naru.admin.v1`. */
-import type { ClusterEvent as EventMessage, EventPartition, WatchEventsResponse } from '@naru/proto/admin'
+import type {
+  ClusterEvent as EventMessage,
+  EventPartition,
+  WatchEventsResponse,
+} from '@naru/proto/admin'
 
 /** The members of the `event` oneof. */
 type EventType = Exclude<keyof EventMessage, 'index' | 'time' | 'cause'>

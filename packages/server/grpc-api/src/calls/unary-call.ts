@@ -1,7 +1,7 @@
 import type { handleUnaryCall } from '@grpc/grpc-js'
 import type { Clock, Logger, Random } from '@naru/base'
 import { NaruError } from '@naru/client'
-import { type ReadBudget } from '@naru/client/internal'
+import type { ReadBudget } from '@naru/client/internal'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import type { Caller } from './callers.ts'

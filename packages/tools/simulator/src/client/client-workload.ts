@@ -2,7 +2,7 @@
  * A producer and a consumer of `@naru/client` on one topic. Their retry timeout outlasts the
  * faults, so no call may fail, and the nth record sent must be stored and consumed at offset n.
  */
-import { type Client, type Producer } from '@naru/client'
+import type { Client, Producer } from '@naru/client'
 import { createClient } from '@naru/client/internal'
 import { type SeededRandom, SimulatedProcess } from '@naru/fakes'
 import { checkInvariant } from '../raft/raft-history.ts'

@@ -1,5 +1,5 @@
 /** Scripted tests of `@naru/client` against a simulated cluster. */
-import { type Client } from '@naru/client'
+import type { Client } from '@naru/client'
 import { createClient } from '@naru/client/internal'
 import { healthyNetwork, SimulatedProcess } from '@naru/fakes'
 import { expect, onTestFinished } from 'vitest'
