@@ -6,6 +6,8 @@ import type { Dispatcher } from 'undici'
 /** The part of the global `fetch` that Naru uses. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
+type LoadTls = () => Promise<ConnectionOptions | undefined>
+
 /** The limit of the Fetch standard. */
 const maxRedirections = 20
 /** A `Response` with one of these statuses cannot have a body. */
@@ -22,11 +24,14 @@ const emptyStatuses = [204, 205, 304]
  * - sends `.` and `..` segments as they are, so a forwarded path keeps its meaning;
  * - opens a new connection for a request with `Connection: close`;
  * - returns a redirect as a response, unless `redirect` is `follow`, the default.
+ *
+ * With `allowsProxy`, it follows Node's `--use-env-proxy` as the global `fetch` does. A request
+ * with `Connection: close` is always direct, because a proxy would hide that the server is down.
  */
-export function createFetch(loadTls?: () => Promise<ConnectionOptions | undefined>): Fetch {
+export function createFetch(loadTls?: LoadTls, { allowsProxy = false } = {}): Fetch {
   let dispatchers: ReturnType<typeof createDispatchers> | undefined
   const send: Fetch = async (url, { method = 'GET', redirect = 'follow', ...init } = {}) => {
-    dispatchers ??= createDispatchers(loadTls)
+    dispatchers ??= createDispatchers(loadTls, allowsProxy && isEnvProxyEnabled())
     const { pooled, unpooled } = await dispatchers
     const headers = Object.fromEntries(new Headers(init.headers))
     const request = {
@@ -44,11 +49,19 @@ export function createFetch(loadTls?: () => Promise<ConnectionOptions | undefine
   return (url, init) => abortable(send(url, init), init?.signal ?? undefined)
 }
 
-async function createDispatchers(loadTls?: () => Promise<ConnectionOptions | undefined>) {
-  const [{ Agent, interceptors }, tls] = await Promise.all([import('undici'), loadTls?.()])
+function isEnvProxyEnabled(): boolean {
+  const { NODE_USE_ENV_PROXY, NODE_OPTIONS = '' } = process.env
+  const flags = [...NODE_OPTIONS.split(' '), ...process.execArgv]
+  return NODE_USE_ENV_PROXY === '1' || flags.includes('--use-env-proxy')
+}
+
+async function createDispatchers(loadTls: LoadTls | undefined, usesProxy: boolean) {
+  const [undici, tls] = await Promise.all([import('undici'), loadTls?.()])
+  const { Agent, EnvHttpProxyAgent, interceptors } = undici
   const options = { connect: { ...tls } as object, headersTimeout: 0, bodyTimeout: 0 }
+  const pooled = usesProxy ? new EnvHttpProxyAgent(options) : new Agent(options)
   return {
-    pooled: new Agent(options).compose(interceptors.redirect()),
+    pooled: pooled.compose(interceptors.redirect()),
     unpooled: new Agent({ ...options, pipelining: 0 }).compose(interceptors.redirect()),
   }
 }
@@ -61,7 +74,9 @@ function splitUrl(url: string): { origin: string; path: string } {
 }
 
 function toResponse(data: Dispatcher.ResponseData): Response {
-  const { statusCode: status, statusText, body, context } = data
+  const { statusCode: status, body, context } = data
+  // undici decodes the reason phrase as UTF-8, and a `Response` rejects characters above U+00FF.
+  const statusText = data.statusText.replace(/[^ -~]/g, '?')
   // A failure reaches the reader of the body, if there is one.
   body.on('error', () => {})
   try {

@@ -3,12 +3,14 @@ import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import {
   type AddressInfo,
+  connect,
   createServer as createTcpServer,
   type Server,
   type Socket,
 } from 'node:net'
+import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { issueCertificate } from '../tls/index.ts'
 import { createFetch, parseBaseUrl, sendRequest } from './index.ts'
 
@@ -80,6 +82,36 @@ describe('createFetch', () => {
     )
     expect((await createFetch()(`${url}/204`)).body).toBeNull()
     await expect(createFetch()(`${url}/999`)).rejects.toThrow('status')
+  })
+
+  it('returns a response whose reason phrase is not ASCII', async () => {
+    const { url } = await serve((_, response) => response.writeHead(404, 'Não encontrado').end())
+    expect((await createFetch()(url)).status).toBe(404)
+  })
+
+  it.each([
+    ['NODE_USE_ENV_PROXY', '1', 1],
+    ['NODE_OPTIONS', '--use-env-proxy', 1],
+    ['NODE_USE_ENV_PROXY', '', 0],
+  ])('with %s=%s, sends %i of the requests through the proxy', async (name, value, count) => {
+    const authority = issueCertificate({ commonName: 'CA' })
+    const { key, cert } = issueCertificate({ commonName: 'a', hosts: ['127.0.0.1'] }, authority)
+    const { url } = await listen(createTlsServer({ key, cert }, echo), 'https')
+    const proxy = await listen(
+      createServer().on('connect', (_, socket) => {
+        socket.write('HTTP/1.1 200 OK\r\n\r\n')
+        pipeline(socket, connect(Number(new URL(url).port), '127.0.0.1'), socket, () => {})
+      }),
+    )
+    onTestFinished(() => void vi.unstubAllEnvs())
+    vi.stubEnv('NODE_USE_ENV_PROXY', '').stubEnv('NODE_OPTIONS', '').stubEnv(name, value)
+    vi.stubEnv('https_proxy', proxy.url).stubEnv('no_proxy', '')
+    const loadTls = async () => ({ ca: authority.cert })
+    const send = createFetch(loadTls, { allowsProxy: true })
+    await sendRequest(send, url, { timeoutMs })
+    await sendRequest(send, url, { timeoutMs, headers: { connection: 'close' } })
+    await sendRequest(createFetch(loadTls), url, { timeoutMs })
+    expect(proxy.sockets).toHaveLength(count)
   })
 
   it('closes the connection when a silent body is canceled', async () => {

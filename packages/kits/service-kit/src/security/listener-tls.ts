@@ -30,11 +30,11 @@ export class ListenerTls {
     }
     this.identity = isHttps ? identity : undefined
     // An explicit list replaces Node's authorities, and the truststore only adds to them.
-    this.fetch = createFetch(async () =>
+    const loadTls = async () =>
       ca === undefined
         ? undefined
-        : { secureContext: createSecureContext({ ca: [...getCACertificates(), ca] }) },
-    )
+        : { secureContext: createSecureContext({ ca: [...getCACertificates(), ca] }) }
+    this.fetch = createFetch(loadTls, { allowsProxy: true })
   }
 
   /** Applies a replaced keystore to new connections, until `signal` aborts. */
