@@ -18,7 +18,7 @@ import {
 } from 'typedoc'
 import { load, type NavigationItem, type PluginOptions } from 'typedoc-plugin-markdown'
 import type { DefaultTheme } from 'vitepress'
-import { entryPoints, exportsOf } from '../dev/entry-points.ts'
+import { entryPoints } from '../dev/entry-points.ts'
 import { documentationGaps, supportingTypes } from './api-gaps.ts'
 import { generatedDirectory, pagesDirectory, root } from './paths.ts'
 
@@ -49,6 +49,7 @@ const markdownOptions = {
   navigationJson: navigationFile,
   hidePageHeader: true,
   hideBreadcrumbs: true,
+  expandObjects: true,
   useCodeBlocks: true,
   useCustomAnchors: true,
   useHTMLEncodedBrackets: true,
@@ -104,6 +105,10 @@ export async function generateApiReference(): Promise<DefaultTheme.SidebarItem[]
 
   const project = await app.convert()
   if (project === undefined) throw new Error('TypeDoc could not read the declarations')
+  // Members keep their order in the source, but a library's many types are found by name.
+  for (const { title, children } of project.children?.flatMap(({ groups = [] }) => groups) ?? []) {
+    if (title !== 'Functions') children.sort((a, b) => a.name.localeCompare(b.name))
+  }
   app.validate(project)
   for (const gap of documentationGaps(project)) app.logger.warn(gap)
   await app.generateOutputs(project)
@@ -133,7 +138,7 @@ function adjustReflections(context: Context): void {
 
 /** Also writes a tsconfig.json that resolves each workspace to its declarations. */
 function emitDeclarations(entries: readonly string[]): void {
-  const exported = exportsOf('packages/*/*')
+  const exported = entryPoints(({ exports }) => Object.keys(exports))
   const configure = (files: readonly string[], paths: object) => {
     const compilerOptions = { rootDir: root, typeRoots: [join(root, 'node_modules/@types')], paths }
     const config = { extends: join(root, 'tsconfig.json'), include: [], files, compilerOptions }
@@ -171,4 +176,4 @@ function pageItemsOf(items: readonly NavigationItem[]): DefaultTheme.SidebarItem
     })
 }
 
-const linkOf = (file: NavigationItem['path']) => `/api/${file?.replace('.md', '')}`
+const linkOf = (file: NavigationItem['path']) => `/api/${file}`

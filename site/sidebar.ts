@@ -11,6 +11,9 @@ const sectionPrefixes: Readonly<Record<string, readonly string[]>> = {
   Internals: ['/internals/'],
 }
 
+/** Without the extension, VitePress would not recognize an index page as the current one. */
+const linkOf = (route: string) => `${route}.md`
+
 /** Returns the sidebars by URL prefix. Throws if docs/README.md omits a page of docs/. */
 export function sidebarsOf(pages: readonly Page[], api: Item[]): Record<string, Item[]> {
   const contents = pages.find(({ route }) => route === '/contents') as Page
@@ -26,9 +29,10 @@ export function sidebarsOf(pages: readonly Page[], api: Item[]): Record<string, 
       const isChild = prefix !== undefined && page.route.startsWith(prefix)
       if (page.route !== link && !isChild) continue
       unlisted.delete(page)
-      if (page.route !== link) items.push({ text: page.title, link: page.route })
+      if (page.route !== link) items.push({ text: page.title, link: linkOf(page.route) })
     }
-    return items.length > 0 ? { text, link, items, collapsed: true } : { text, link }
+    const item = { text, link: linkOf(link) }
+    return items.length > 0 ? { ...item, items, collapsed: true } : item
   }
 
   for (const [name, section] of splitAt('##', contents.markdown)) {
@@ -57,7 +61,7 @@ function splitAt(marker: string, markdown: string): [string, string][] {
 /** Pages from outside docs/, grouped by their top-level directory. */
 function repositorySidebar(pages: readonly Page[]): Item[] {
   const entries = pages
-    .map(({ path, route }) => ({ name: path.replace('/README.md', ''), link: route }))
+    .map(({ path, route }) => ({ name: path.replace('/README.md', ''), link: linkOf(route) }))
     .sort((a, b) => a.name.localeCompare(b.name))
   const groups = Map.groupBy(entries, ({ name }) => /^[a-z]+(?=\/|$)/.exec(name)?.[0])
   return [...groups].map(([directory, members]) => ({

@@ -6,20 +6,19 @@ import { join, relative } from 'node:path'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { entryPoints } from '../../dev/entry-points.ts'
 import { apiReports } from '../../dev/release/api-report.ts'
 import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
 import { assembleImage } from '../../dev/release/image.ts'
 import { planTarballs } from '../../dev/release/tarballs.ts'
-import { publicSubpaths, readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
+import { readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
 import { Project } from './project.ts'
 
 const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru-packaging-')))
 const staging = join(directory, 'staging')
 const vendor = join(directory, 'vendor')
 const tarballs = planTarballs(readWorkspaces())
-const publicEntryPoints = readWorkspaces().flatMap((workspace) =>
-  publicSubpaths(workspace).map((subpath) => join(workspace.name, subpath)),
-)
+const publicEntryPoints = entryPoints().map(({ name }) => name)
 let packages: BuiltPackage[]
 
 function tarballOf(name: string): string {
@@ -94,6 +93,23 @@ describe('a project with only the client', () => {
       'true NARU_UNREACHABLE\n',
     )
   })
+})
+
+it('a newcomer gets a passing test by following docs/guides/FIRST-TEST.md', async () => {
+  const project = new Project(join(directory, 'newcomer'))
+  const guide = fs.readFileSync(join(root, 'docs/guides/FIRST-TEST.md'), 'utf8')
+  // The tarballs exist already.
+  const steps = guide.slice(guide.indexOf('## Create a project'))
+  const blocks = /(?:this as `(.+)`:\n\n)?```\w+\n([\s\S]*?)```/g
+  let output = ''
+  for (const [, file, code = ''] of steps.matchAll(blocks)) {
+    if (file !== undefined) project.write(file, code)
+    else {
+      const script = code.replaceAll('/path/to/naru/dist', vendor)
+      output += await project.run('env', ['npm_config_prefer_offline=true', 'bash', '-ec', script])
+    }
+  }
+  expect(output).toMatch(/pass 1\b[\s\S]*fail 0\b/)
 })
 
 describe('a project with the required tarballs', () => {
