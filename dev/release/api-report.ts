@@ -77,7 +77,7 @@ function configOf({ built, name, declarations }: EntryPoint, staging: string): E
     configObject: {
       projectFolder: dirname(declarations),
       mainEntryPointFilePath: declarations,
-      // Their types are public only through the libraries.
+      // The types of these packages are public only through the libraries.
       bundledPackages: ['@naru/cli', '@naru/internal'],
       newlineKind: 'lf',
       compiler: { overrideTsconfig: { compilerOptions, files: [declarations] } },

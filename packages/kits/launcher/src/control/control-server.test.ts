@@ -155,13 +155,13 @@ it('removes old stale sockets at startup, and its own at shutdown', async () => 
 it('creates a private directory, and refuses one that others can access', async () => {
   const { brokers } = await launch(9092)
   expect(statSync(directory).mode & 0o777).toBe(0o700)
-  const refusal = 'must be a directory of the current user with mode 700'
+  const rejection = 'must be a directory of the current user with mode 700'
   mkdirSync(join(root, 'target'), 0o700)
   symlinkSync(join(root, 'target'), join(root, 'link'))
-  await expect(newSocketPath(join(root, 'link'), clusterId)).rejects.toThrow(refusal)
+  await expect(newSocketPath(join(root, 'link'), clusterId)).rejects.toThrow(rejection)
   chmodSync(directory, 0o711)
-  await expect(launch(19092)).rejects.toThrow(refusal)
-  await expect(ControlClient.find({ clusterId, brokers }, directory)).rejects.toThrow(refusal)
+  await expect(launch(19092)).rejects.toThrow(rejection)
+  await expect(ControlClient.find({ clusterId, brokers }, directory)).rejects.toThrow(rejection)
 })
 
 it('fits the 104 bytes of a socket address, whatever the cluster id', async () => {

@@ -54,7 +54,9 @@ export interface Plan {
   readonly brokers: readonly BrokerChange[]
 }
 
-/** Throws a `ScalingError` if the goal cannot keep the replication factor or does not fit the disks. */
+/**
+ * Throws a `ScalingError` if the goal cannot keep the replication factor or does not fit the disks.
+ */
 export function planMoves(cluster: ClusterLoad, goal: Goal): Plan {
   const leaving = goal.kind === 'decommission' ? goal.nodeIds : []
   const layout = new Layout({
