@@ -80,12 +80,15 @@ function routeOf(path: string): string {
   if (isSource(path)) return `/source/${path.replaceAll('.', '-')}`
   const file = isDirectory(path) ? join(path, 'README.md') : path
   const route = file.replace(/^docs\/|\.md$/g, '').replace(/README$/, 'index')
-  return `/${route.toLowerCase()}`
+  // /api is the generated reference; the repository's api/ holds the reports.
+  return `/${route.toLowerCase().replace(/^api\//, 'api-reports/')}`
 }
 
 function markdownOf(path: string): string {
-  if (path.endsWith('.md')) return read(path)
   const frontMatter = '---\nsearch: false\naside: false\n---'
+  // An API report would repeat every search result of the API reference.
+  if (path.endsWith('.api.md')) return `${frontMatter}\n\n${read(path)}`
+  if (path.endsWith('.md')) return read(path)
   const content = isDirectory(path) ? listingOf(path) : codeBlockOf(path)
   return `${frontMatter}\n\n# ${path}\n\n${content}\n`
 }
