@@ -15,13 +15,11 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 
 FROM dependencies AS build
 COPY . .
-RUN node dev/image.ts /opt/naru
+RUN node dev/image.ts /opt/naru > /libraries
 WORKDIR /opt/naru
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
 RUN mkdir -p /system/tmp node_modules/.cache \
- && ldd /usr/local/bin/node $(find node_modules -name '*.node') 2>/dev/null \
-      | awk '/\/.*\(0x/ { print $(NF - 1) }' | sort -u \
-      | xargs cp --parents --dereference --target-directory=/system \
+ && xargs --arg-file=/libraries cp --parents --dereference --target-directory=/system \
           /etc/nsswitch.conf /usr/bin/env /usr/local/bin/node \
  && ln -s /opt/naru/node_modules/@naru/cli/bin/naru.js /usr/local/bin/naru \
  && cp --parents --no-dereference /usr/local/bin/naru /system \

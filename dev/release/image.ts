@@ -1,4 +1,5 @@
 /** Assembles the application directory of the container image. */
+import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { BuiltPackage } from './build.ts'
@@ -44,6 +45,19 @@ export function assembleImage(packages: readonly BuiltPackage[], target: string)
   }
   // The scripts in deploy/ are ES modules.
   fs.writeFileSync(join(target, 'package.json'), '{ "type": "module" }\n')
+}
+
+/**
+ * The shared libraries that Node and the addons in `target` load from the system. Linux only. An
+ * addon may also link to a library of its own package, like DuckDB's; `target` has it already.
+ */
+export function systemLibraries(target: string): string[] {
+  const application = fs.realpathSync(target)
+  const addons = fs.globSync(join(application, 'node_modules/**/*.node'))
+  const { error, stdout } = spawnSync('ldd', [process.execPath, ...addons], { encoding: 'utf8' })
+  if (error !== undefined) throw error
+  const libraries = new Set(stdout.match(/\/\S+(?= \(0x)/g))
+  return [...libraries].filter((path) => !path.startsWith(`${application}/`))
 }
 
 /** The directories of the third-party packages that `packages` need at run time. */

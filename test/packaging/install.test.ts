@@ -2,14 +2,14 @@
 // docs/guides/INSTALL.md describes. Third-party dependencies come from npm's cache or the registry.
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { entryPoints } from '../../dev/entry-points.ts'
 import { apiReports } from '../../dev/release/api-report.ts'
 import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
-import { assembleImage } from '../../dev/release/image.ts'
+import { assembleImage, systemLibraries } from '../../dev/release/image.ts'
 import { planTarballs } from '../../dev/release/tarballs.ts'
 import { readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
 import { Project } from './project.ts'
@@ -223,12 +223,18 @@ describe('the application directory of the image', () => {
     expect(addons.filter((addon, index) => addons.indexOf(addon) !== index)).toEqual([])
   })
 
-  it('leaves room for Node in 300 MB', () => {
-    const nodeAndLibrariesBytes = 140e6
-    const bytes = entries()
-      .filter((entry) => entry.isFile())
-      .reduce((sum, { parentPath, name }) => sum + fs.statSync(join(parentPath, name)).size, 0)
-    expect(bytes).toBeLessThan(300e6 - nodeAndLibrariesBytes)
+  it.runIf(process.platform === 'linux')('fits into 300 MB with Node and its libraries', () => {
+    const files = entries().filter((entry) => entry.isFile())
+    const libraries = systemLibraries(image.path)
+    expect(libraries.map((path) => basename(path))).toContain('libc.so.6')
+    expect(files.filter(({ name }) => libraries.some((path) => basename(path) === name))).toEqual(
+      [],
+    )
+    const paths = files.map(({ parentPath, name }) => join(parentPath, name))
+    const bytes = [process.execPath, ...libraries, ...paths].map((path) => fs.statSync(path).size)
+    // The build adds a compile cache.
+    const cacheBytes = 10e6
+    expect(bytes.reduce((sum, size) => sum + size, cacheBytes)).toBeLessThan(300e6)
   })
 
   it('loads every module, and starts a broker', async () => {
