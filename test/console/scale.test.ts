@@ -4,9 +4,12 @@ import { apis } from '@naru/protocol'
 import { startCluster } from '@naru/testing'
 import { expect, it } from 'vitest'
 import { openBrowser } from '../support/console/browser.ts'
+import { isExtended } from '../support/run-length.ts'
 import { WireClient } from '../support/wire-client.ts'
 
-it('renders one page of 5,000 topics, and the beginning of a 1 MB record', async () => {
+const topicCount = isExtended ? 5000 : 1000
+
+it(`renders one page of ${topicCount} topics, and the beginning of a 1 MB record`, async () => {
   await using cluster = await startCluster({ startupTimeoutMs: 120_000 })
   await using client = await connect(cluster.bootstrap, {
     retryTimeoutMs: 120_000,
@@ -16,7 +19,8 @@ it('renders one page of 5,000 topics, and the beginning of a 1 MB record', async
   await using browser = await openBrowser(url)
   const page = await browser.context.newPage()
   const see = (text: string) => page.getByText(text).first().waitFor()
-  const names = Array.from({ length: 5000 }, (_, index) => `topic-${index}`)
+  const names = Array.from({ length: topicCount }, (_, index) => `topic-${index}`)
+  const last = names.at(-1)!
   await using wire = new WireClient(cluster.bootstrap, { requestTimeoutMs: 120_000 })
   for (let start = 0; start < names.length; start += 500) {
     const topics = names.slice(start, start + 500).map((name) => ({
@@ -31,7 +35,7 @@ it('renders one page of 5,000 topics, and the beginning of a 1 MB record', async
   console.log(`Created ${names.length} topics`)
   await using producer = client.producer()
   const value = JSON.stringify(Array.from({ length: 77_000 }, (_, id) => ({ id: id + 10_000 })))
-  await producer.send({ topic: 'topic-4999', value })
+  await producer.send({ topic: last, value })
   await page.goto('/')
   await page.evaluate(`longest = 0
     new PerformanceObserver((list) => {
@@ -43,10 +47,10 @@ it('renders one page of 5,000 topics, and the beginning of a 1 MB record', async
     )
 
   await page.goto('/#/topics?q=topic-&sort=-Name')
-  await see('1–25 of 5,000')
+  await see(`1–25 of ${topicCount.toLocaleString('en')}`)
   expect(await page.locator('tbody tr').count()).toBe(25)
   await report('topics')
-  await page.getByRole('link', { name: 'topic-4999' }).click()
+  await page.getByRole('link', { name: last }).click()
   await page.getByRole('button', { name: 'Open record 0/0' }).click()
   await see('Only the beginning is shown')
   await report('record')

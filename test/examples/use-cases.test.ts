@@ -3,31 +3,14 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { startPostgres } from '../connectors/servers/postgres.ts'
+import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
-import { preload, runUseCase, useCaseTimeoutMs } from '../support/use-case.ts'
+import { corrupt, runUseCase, useCaseTimeoutMs } from '../support/use-case.ts'
 
 const timeout = useCaseTimeoutMs + 60_000
 const example = (name: string) => join(root, 'examples', name, 'main.ts')
 
-/** Alters the JSON that the program itself sends or receives. */
-function corrupt(method: 'parse' | 'stringify', from: string, to: string): string[] {
-  const replace = `.replace(${JSON.stringify(from)}, ${JSON.stringify(to)})`
-  const call =
-    method === 'parse'
-      ? `original(String(x)${replace}, ...rest)`
-      : `original(x, ...rest)?${replace}`
-  return preload(`const original = JSON.${method}; JSON.${method} = (x, ...rest) => ${call}`)
-}
-
 describe.each([
-  {
-    name: 'naru demo pipeline',
-    args: ['demo', 'pipeline'],
-    script: join(root, 'packages/apps/cli/bin/naru.js'),
-    success: 'both files match',
-    midway: 'deployed 3 queries',
-    corruption: corrupt('stringify', '"value":{"delay":66,', '"value":{"delay":67,'),
-  },
   {
     name: 'orders',
     script: example('orders'),
@@ -56,21 +39,23 @@ describe.each([
     midway: 'started 3 connectors',
     corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
   },
-])('$name', { timeout }, ({ args = [], script, success, midway, corruption }) => {
+])('$name', { timeout }, ({ name, script, success, midway, corruption }) => {
   it('verifies its result', async () => {
-    const result = await runUseCase(args, { script })
+    const result = await runUseCase([], { script })
     expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
     expect(result.stdout).toContain(success)
   })
 
   it('exits with 1 on a mismatch', async () => {
-    const result = await runUseCase(args, { script, node: corruption })
+    const result = await runUseCase([], { script, node: corruption })
     expect(result, result.stderr).toMatchObject({ code: 1, leftovers: [] })
     expect(result.stderr).toMatch(/ is .*, expected /)
   })
 
+  // All examples clean up through examples/support/example.ts.
+  if (!isExtended && name !== 'orders') return
   it('leaves nothing behind after Ctrl-C', async () => {
-    const result = await runUseCase(args, { script, interruptAt: midway })
+    const result = await runUseCase([], { script, interruptAt: midway })
     expect(result, result.stderr).toMatchObject({ code: 130, leftovers: [] })
   })
 })

@@ -27,8 +27,18 @@ export async function runUseCase(args: readonly string[], options: UseCaseOption
 }
 
 /** Node flags that run `code` before the program, but not in its brokers and services. */
-export function preload(code: string): string[] {
+function preload(code: string): string[] {
   return [`--import=data:text/javascript,${encodeURIComponent(code)}`]
+}
+
+/** Node flags that alter the JSON that the program itself sends or receives. */
+export function corrupt(method: 'parse' | 'stringify', from: string, to: string): string[] {
+  const replace = `.replace(${JSON.stringify(from)}, ${JSON.stringify(to)})`
+  const call =
+    method === 'parse'
+      ? `original(String(x)${replace}, ...rest)`
+      : `original(x, ...rest)?${replace}`
+  return preload(`const original = JSON.${method}; JSON.${method} = (x, ...rest) => ${call}`)
 }
 
 function processesWith(variable: string): string[] {
