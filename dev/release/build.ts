@@ -102,9 +102,19 @@ async function writePackage(
     await copyAssets(workspace, target)
   }
   for (const file of Object.values(main?.bin ?? {})) fs.chmodSync(join(directory, file), 0o755)
-  const readme = main && fs.readFileSync(join(root, main.path, 'README.md'), 'utf8')
+  const readme = main && readReadme(main)
   write(join(directory, 'README.md'), readme ?? internalReadme)
   writeJson(join(directory, 'package.json'), manifestOf(built, linked.exports, tarballs))
+}
+
+/** A relative link would lead nowhere in a tarball, so it becomes a path in the repository. */
+function readReadme({ path }: Workspace): string {
+  return fs
+    .readFileSync(join(root, path, 'README.md'), 'utf8')
+    .replace(
+      /\[([^\]]+)\]\((?!\w+:|#)([^)#]+)[^)]*\)/g,
+      (_, text, target) => `${text} (\`${join(path, target)}\` in the repository)`,
+    )
 }
 
 async function copyAssets({ name }: Workspace, target: string): Promise<void> {

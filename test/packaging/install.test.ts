@@ -138,6 +138,12 @@ describe('a project with the required tarballs', () => {
     expect(files.filter((file) => excluded.test(file) && !isPublic(file))).toEqual([])
   })
 
+  it('has no README with a link into the repository', () => {
+    const readmes = project.files('node_modules/@naru/*/README.md')
+    expect(readmes).toHaveLength(8)
+    for (const path of readmes) expect(project.read(path), path).not.toMatch(/\]\((?!https:|#)/)
+  })
+
   it('gets the same modules from require and import', async () => {
     const script = `const names = ${JSON.stringify(publicEntryPoints)}
       const required = names.map((name) => require(name))
