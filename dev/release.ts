@@ -31,11 +31,20 @@ function archive(name: string, args: readonly string[], input?: Buffer): string 
   return file
 }
 
+/** The `rewritten` files may differ from the commit, so that a failed release can be repeated. */
+function validateCommitted(rewritten: readonly string[]): void {
+  const excluded = rewritten.map((path) => `:(exclude,literal)${path}`)
+  const args = ['status', '--porcelain', '--', '.', ...excluded]
+  const changes = execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trimEnd()
+  if (changes !== '') throw new Error(`The checkout must have no changes, got:\n${changes}`)
+}
+
 /** Validates everything before it changes the first file. */
 function setVersion(version: string): void {
   const files = filesAt(version)
   const date = new Date().toISOString().slice(0, 10)
   files.set('CHANGELOG.md', changelogAt(read('CHANGELOG.md'), version, date))
+  validateCommitted([...files.keys(), baseline])
   run('buf', ['breaking', '--against', baseline])
   for (const [path, text] of files) fs.writeFileSync(join(root, path), text)
   const services = ['--path', 'proto/naru/v1', '--path', 'proto/naru/admin']
