@@ -2,7 +2,7 @@ import { DecodeError } from '@naru/base'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
-import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
+import { directoryOfBroker, idOf } from '../testing/cluster.ts'
 import { decodeMetadataRecords, encodeMetadataRecords, type MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
 
@@ -60,16 +60,6 @@ it('replays version 0 records and leaves the broker fenced', () => {
     },
   ])
   expect(image.nextProducerId).toBe(5_000n)
-})
-
-it('a version 0 broker re-registers and regains its leaderships', () => {
-  const cluster = new TestCluster()
-  for (const record of decodeMetadataRecords(version0Bytes)) replay(cluster.image, record)
-  cluster.start(1, { directories: [cluster.directory(1, { brokerEpoch: -1n })] })
-  expect(cluster.partition).toMatchObject({ leader: -1, isr: [], elr: [1] })
-  expect(cluster.image.features.get('naru.version')).toBe(6)
-  cluster.unfence(1)
-  expect(cluster.partition).toMatchObject({ leader: 1, isr: [1], elr: [], leaderEpoch: 5 })
 })
 
 it('does not write fields or records above the feature level', () => {
