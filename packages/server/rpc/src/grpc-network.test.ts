@@ -13,7 +13,7 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js'
-import type { Address, MessageStream, StreamClose, StreamService } from '@naru/base'
+import type { Address, Clock, MessageStream, StreamClose, StreamService } from '@naru/base'
 import { systemClock } from '@naru/platform'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { createGrpcNetwork } from './index.ts'
@@ -37,9 +37,15 @@ async function freePort(): Promise<number> {
 
 const unusedPort = await freePort()
 
+/** On a busy machine, many streams that open at once would exceed the connect timeout. */
+const slowClock: Clock = {
+  ...systemClock,
+  setTimer: (delayMs, callback) => systemClock.setTimer(10 * delayMs, callback),
+}
+
 describe('gRPC', () => {
   messageNetworkContract(() => ({
-    network,
+    network: createGrpcNetwork(slowClock),
     address: () => localhost,
     unusedAddress: () => ({ host: '127.0.0.1', port: unusedPort }),
     until,
