@@ -23,6 +23,8 @@ const mutationTests = 'packages/tools/simulator/src/mutations/*.test.ts'
 
 const simulatorTests = 'packages/tools/simulator/src/**/*.test.ts'
 
+const setupFiles = ['test/support/compile-cache.ts']
+
 const plugins = mutationName === undefined ? [] : [mutationPlugin(mutationName)]
 
 export default defineConfig({
@@ -43,6 +45,7 @@ export default defineConfig({
           name: 'unit',
           include: ['packages/*/*/src/**/*.test.ts'],
           exclude: [simulatorTests],
+          setupFiles,
           testTimeout: 30_000,
         },
       },
@@ -57,6 +60,7 @@ export default defineConfig({
           name,
           include: [`test/${name}/**/*.test.ts`],
           globalSetup: ['support/java-tools-ready.ts', ...setup].map((path) => `test/${path}`),
+          setupFiles,
           testTimeout: isExtended ? 1_800_000 : 300_000,
           // The first run downloads the servers.
           hookTimeout: 1_200_000,
