@@ -1,22 +1,33 @@
 // Graceful shutdown under load preserves acknowledged records and exits with code 0.
 import { connect } from '@naru/client'
 import { apis } from '@naru/protocol'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
 import { BrokerDriver, requireResponse } from '../support/broker-driver.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
+import { startNaru } from '../support/naru.ts'
 import { fetch, metadata } from '../support/requests.ts'
 
 it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)(
   '%s under load loses no records',
   async (signal) => {
     await using broker = await BrokerProcess.start(['num.partitions=3'])
+    await broker.stop()
+    // The signal goes to a broker that was started by hand: under a launcher, it ignores SIGINT.
+    const settings = [
+      `log.dirs=${broker.dataDirectory}`,
+      `listeners=PLAINTEXT://${broker.bootstrap}`,
+    ]
+    const standalone = startNaru(['start', ...settings.flatMap((setting) => ['--set', setting])])
+    onTestFinished(() => void standalone.child.kill('SIGKILL'))
+    await standalone.until('broker-ready')
     await using client = await connect(broker.bootstrap, { retryTimeoutMs: 20_000 })
     await client.admin.createTopic('load', { partitions: 3 })
     const recorder = new AckRecorder(client, { topic: 'load', partitions: 3 })
     recorder.start()
     await recorder.until(1_000)
-    expect(await broker.stop(signal)).toBe(0)
+    standalone.child.kill(signal)
+    expect(await standalone.exited).toMatchObject({ code: 0 })
     const before = recorder.acknowledged
     await broker.restart()
     await recorder.until(before + 200)
