@@ -37,6 +37,15 @@ export type {
   StreamClose,
   StreamService,
 } from './message-network.ts'
+export type {
+  ByteRange,
+  ListedObject,
+  ObjectListing,
+  ObjectStore,
+  ObjectStoreErrorCode,
+  StoredObject,
+} from './object-store.ts'
+export { listObjects, maxKeysPerRequest, ObjectStoreError } from './object-store.ts'
 export { pluralize } from './pluralize.ts'
 export { type Random, randomId } from './random.ts'
 export {
