@@ -292,14 +292,14 @@ export class LogDirectory implements AsyncDisposable {
 
   /**
    * Deletes all records and restarts the log at `startOffset`. Appends are forbidden during the
-   * call.
+   * call. `producers` is the snapshot of the producer state at that offset, if it is known.
    */
-  async truncateFullyAndStartAt(log: Log, startOffset: bigint): Promise<void> {
+  async truncateFullyAndStartAt(log: Log, startOffset: bigint, producers?: Buffer): Promise<void> {
     const state = this.#states.get(log)
     const loading = state?.loading
     await this.#runTruncation(log, 0n, async () => {
       await loading?.catch(() => {})
-      await this.#resetLog(log, startOffset)
+      await this.#resetLog(log, startOffset, producers)
       // Discard a failed load: the log is now empty.
       if (!log.isLoaded && state?.loading === loading) delete state?.loading
     })
@@ -386,9 +386,9 @@ export class LogDirectory implements AsyncDisposable {
     }
   }
 
-  #resetLog(log: Log, offset: bigint): Promise<void> {
-    const logId = this.#options.random.bytes(16)
-    return this.#pipeline.truncation.resetLog(log, { offset, logId, topicId: this.topicIdOf(log) })
+  #resetLog(log: Log, offset: bigint, producers?: Buffer): Promise<void> {
+    const identity = { logId: this.#options.random.bytes(16), topicId: this.topicIdOf(log) }
+    return this.#pipeline.truncation.resetLog(log, { offset, producers, ...identity })
   }
 
   #add(options: Omit<LogOptions, 'storage'>, topicId: string, unflushed?: UnflushedRounds): Log {

@@ -1,22 +1,45 @@
+import { max } from '@naru/base'
 import type { Log } from './log.ts'
-import { readConsistently } from './log-reader.ts'
+import { batchBoundary, readConsistently } from './log-reader.ts'
 import { readableBytes } from './log-view.ts'
 import type { RetainedSegment } from './retention.ts'
 import type { Segment } from './segment.ts'
 
-/** Returns the segment metadata that retention and compaction use. Empty during a truncation. */
-export async function describeSegments(log: Log): Promise<readonly RetainedSegment[]> {
+/** The size of the written batches from the one with `offset` on. Undefined during a truncation. */
+export function bytesFrom(log: Log, offset: bigint): Promise<number | undefined> {
+  return readConsistently(log, async () => {
+    const { segmentBaseOffset, position } = await batchBoundary(
+      log,
+      max(offset, log.logStartOffset),
+    )
+    const segments = log.segments.filter(({ baseOffset }) => baseOffset >= segmentBaseOffset)
+    return segments.reduce((sum, segment) => sum + readableBytes(log, segment), -position)
+  })
+}
+
+/**
+ * Returns the segment metadata that retention and compaction use. Empty during a truncation. A
+ * segment with a timestamp above `maxTimestampMs` is dated by its last write instead.
+ */
+export async function describeSegments(
+  log: Log,
+  maxTimestampMs = Number.POSITIVE_INFINITY,
+): Promise<readonly RetainedSegment[]> {
+  const hasTimestamp = ({ maxTimestamp }: Segment) =>
+    maxTimestamp >= 0n && maxTimestamp <= maxTimestampMs
   const metadata = await readConsistently(log, async () => {
     const writeTimes = new Map<Segment, WriteTime | undefined>()
     for (const segment of [...log.segments]) {
       await loadMaxTimestamp(log, segment)
-      if (segment.maxTimestamp < 0n) writeTimes.set(segment, await lastWrite(log, segment))
+      if (!hasTimestamp(segment)) writeTimes.set(segment, await lastWrite(log, segment))
     }
     const nowMs = log.storage.clock.now()
     return log.segments.map((segment) => ({
       baseOffset: segment.baseOffset,
       sizeBytes: segment.sizeBytes,
-      largestTimestampMs: largestTimestampMs(segment, writeTimes.get(segment), nowMs),
+      largestTimestampMs: hasTimestamp(segment)
+        ? Number(segment.maxTimestamp)
+        : lastWriteMs(segment, writeTimes.get(segment), nowMs),
     }))
   })
   return metadata ?? []
@@ -44,13 +67,12 @@ async function lastWrite(log: Log, segment: Segment): Promise<WriteTime | undefi
   return stat && { sizeBytes, modifiedMs: stat.modifiedMs }
 }
 
-/** Like Kafka's `LogSegment.largestTimestamp`. */
-function largestTimestampMs(
+/** The fallback of Kafka's `LogSegment.largestTimestamp`. */
+function lastWriteMs(
   segment: Segment,
   written: WriteTime | undefined,
   nowMs: number,
 ): number | undefined {
-  if (segment.maxTimestamp >= 0n) return Number(segment.maxTimestamp)
   if (segment.sizeBytes === 0) return undefined
   // The file's time does not cover appends that are still in flight.
   return written?.sizeBytes === segment.sizeBytes ? written.modifiedMs : nowMs

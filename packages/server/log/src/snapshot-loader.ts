@@ -1,3 +1,4 @@
+import { FileSystemError } from '@naru/base'
 import { readFileIfPresent } from './atomic-file.ts'
 import type { DerivedState } from './derived-state.ts'
 import { leaderEpochCheckpointName, offsetOfFileName, segmentFileName } from './file-names.ts'
@@ -11,15 +12,9 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
   const { fileSystem } = log.storage
   const start = (log.segments[0] as Segment).baseOffset
   const names = await fileSystem.list(log.path)
-  const offsets = names
-    .map((name) => offsetOfFileName(name, '.snapshot'))
-    // Older snapshots are useless: the batches after them are deleted.
-    .filter((offset) => offset !== undefined && offset >= start && offset <= log.logEndOffset)
-    .sort((a, b) => Number((b as bigint) - (a as bigint))) as bigint[]
   const epochs = await readFileIfPresent(fileSystem, join(log.path, leaderEpochCheckpointName))
-  for (const offset of offsets) {
-    const path = join(log.path, segmentFileName(offset, '.snapshot'))
-    const producers = await fileSystem.readFile(path)
+  for (const offset of snapshotOffsets(log, names, log.logEndOffset)) {
+    const producers = await fileSystem.readFile(snapshotPath(log, offset))
     const isValid = derived.restore({ producers, epochs, offset })
     if (isValid && attachPages(log, derived.aborted, names)) return offset
     derived.reset()
@@ -27,4 +22,34 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
   derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
   return start
+}
+
+/** Yields the producer snapshots at or below `maxOffset`, latest first. Throws LOG_UNREADABLE. */
+export async function* readSnapshots(
+  log: Log,
+  maxOffset: bigint,
+): AsyncGenerator<{ offset: bigint; producers: Buffer }> {
+  const { storage } = log
+  await storage.waitForIdle(log)
+  try {
+    for (const offset of snapshotOffsets(log, await storage.fileSystem.list(log.path), maxOffset)) {
+      const producers = await readFileIfPresent(storage.fileSystem, snapshotPath(log, offset))
+      if (producers !== undefined) yield { offset, producers }
+    }
+  } catch (error) {
+    throw error instanceof FileSystemError ? storage.unreadable(log, error) : error
+  }
+}
+
+export function snapshotPath(log: Log, offset: bigint): string {
+  return join(log.path, segmentFileName(offset, '.snapshot'))
+}
+
+/** Snapshots below the first segment are useless: the batches after them are deleted. */
+function snapshotOffsets(log: Log, names: readonly string[], maxOffset: bigint): bigint[] {
+  const start = (log.segments[0] as Segment).baseOffset
+  return names
+    .flatMap((name) => offsetOfFileName(name, '.snapshot') ?? [])
+    .filter((offset) => offset >= start && offset <= maxOffset)
+    .sort((a, b) => Number(b - a))
 }

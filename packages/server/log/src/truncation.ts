@@ -4,6 +4,7 @@
  * batch after a new one. See docs/internals/JOURNAL.md.
  */
 import { assert } from '@naru/base'
+import { replaceFile } from './atomic-file.ts'
 import { replaceIdentity } from './directories/log-creation.ts'
 import { LogDirectoryError } from './errors.ts'
 import type { Flusher } from './flusher.ts'
@@ -15,6 +16,7 @@ import { batchBoundary } from './log-reader.ts'
 import type { LogStorage } from './log-storage.ts'
 import { dirname } from './paths.ts'
 import type { Segment } from './segment.ts'
+import { snapshotPath } from './snapshot-loader.ts'
 
 export interface TruncationOptions {
   readonly storage: LogStorage
@@ -69,8 +71,9 @@ export class Truncation {
    */
   async resetLog(
     log: Log,
-    { offset, logId, topicId }: { offset: bigint; logId: Buffer; topicId: string },
+    reset: { offset: bigint; producers: Buffer | undefined; logId: Buffer; topicId: string },
   ): Promise<void> {
+    const { offset, producers, logId, topicId } = reset
     const { storage, flusher, checkpoint } = this.#options
     const first = (log.segments[0] as Segment).baseOffset
     await this.#waitForWrites(log)
@@ -105,11 +108,13 @@ export class Truncation {
     }
     await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
+      if (producers) await replaceFile(storage.fileSystem, snapshotPath(log, offset), producers)
       this.#pendingResets.set(log, resetState)
       // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()
       await replaceIdentity(storage.fileSystem, log.path, identity)
       log.reset(logId, offset)
+      if (producers) log.derived?.restore({ producers, epochs: undefined, offset })
       log.isCorrupt = isCorrupt
       flusher.recordTruncation(log)
       this.#pendingResets.delete(log)
