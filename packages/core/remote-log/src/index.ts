@@ -1,0 +1,28 @@
+export { compareLog, type Lineage, type LocalLog } from './lineage.ts'
+export type { Extent, Manifest, WriterEpoch } from './manifest.ts'
+export { extentOf, isPage, manifestCodec, pageCodec, sizeOf } from './manifest.ts'
+export {
+  isGarbage,
+  manifestName,
+  newObjectName,
+  parseObjectName,
+  partitionPrefix,
+  remoteLogPrefix,
+} from './object-names.ts'
+export { type SealedCodec, sealedCodec } from './sealed-codec.ts'
+export type { BuiltSegment, Chunk, SegmentIndex } from './segment-format.ts'
+export { isChunkIntact, SegmentBuilder, segmentIndexCodec } from './segment-format.ts'
+export {
+  addPage,
+  advanceStart,
+  append,
+  claim,
+  clipExtents,
+  emptyManifest,
+  inlineFirstPage,
+  isFenced,
+  markDeleted,
+  segmentsToPage,
+  truncateEnd,
+  type UploadedSegment,
+} from './transitions.ts'

@@ -1,0 +1,104 @@
+/**
+ * The manifest is the source of truth about a remote log: an object holds records only while the
+ * manifest lists it. Each change replaces the whole manifest, on the condition that it is unchanged.
+ */
+import { firstIndexWhere } from '@naru/base'
+import { array, boolean, int32, int64, string, struct } from '@naru/protocol'
+import { sealedCodec } from './sealed-codec.ts'
+
+/**
+ * An immutable object and the offsets that it contributes. A segment holds record batches, possibly
+ * more than `[baseOffset, endOffset)`. A page holds the extents of older segments.
+ */
+export interface Extent {
+  /** The last component of the object's key. */
+  readonly name: string
+  readonly baseOffset: bigint
+  readonly endOffset: bigint
+  /** The size of the record batches. In a segment, the index follows them. */
+  readonly sizeBytes: bigint
+  /** The size of a segment's index, or 0 for a page. */
+  readonly indexBytes: number
+  /** The largest record timestamp, or -1. */
+  readonly maxTimestamp: bigint
+  /** The time from which retention counts: `maxTimestamp`, or else the time of the upload. */
+  readonly retainedFromMs: bigint
+}
+
+export interface EpochStart {
+  readonly epoch: number
+  readonly startOffset: bigint
+}
+
+/** Orders the writers of a manifest: by cluster first, then by leader. */
+export interface WriterEpoch {
+  /** Counts the restores, each of which gives the bucket to a new cluster. */
+  readonly ownerEpoch: number
+  readonly leaderEpoch: number
+}
+
+export interface Manifest extends WriterEpoch {
+  /** Increases with every write, so that no two versions have the same content. */
+  readonly sequence: bigint
+  /** Set before the objects of a deleted remote log are removed. Fences every leader. */
+  readonly isDeleted: boolean
+  /** The partition's log start offset. */
+  readonly startOffset: bigint
+  /** Every record from `startOffset` up to here is in the bucket. */
+  readonly endOffset: bigint
+  /** The log end offset when tiering began. Plain retention deleted nothing from here on. */
+  readonly initialEndOffset: bigint
+  /** The leader epochs of the records, ascending in both fields (KIP-101). */
+  readonly epochs: readonly EpochStart[]
+  /** Contiguous. The first contains `startOffset`, and the last ends at `endOffset`. */
+  readonly extents: readonly Extent[]
+}
+
+const extents = array(
+  struct({
+    name: string,
+    baseOffset: int64,
+    endOffset: int64,
+    sizeBytes: int64,
+    indexBytes: int32,
+    maxTimestamp: int64,
+    retainedFromMs: int64,
+  }),
+)
+
+export const manifestCodec = sealedCodec<Manifest>(
+  struct({
+    sequence: int64,
+    ownerEpoch: int32,
+    leaderEpoch: int32,
+    isDeleted: boolean,
+    startOffset: int64,
+    endOffset: int64,
+    initialEndOffset: int64,
+    epochs: array(struct({ epoch: int32, startOffset: int64 })),
+    extents,
+  }),
+)
+
+/** The content of a page. `name` exposes a page that was stored under another key. */
+export interface Page {
+  readonly name: string
+  readonly extents: readonly Extent[]
+}
+
+export const pageCodec = sealedCodec<Page>(struct({ name: string, extents }))
+
+export function isPage({ indexBytes }: Extent): boolean {
+  return indexBytes === 0
+}
+
+/** The extent that contains `offset`, if any. */
+export function extentOf(list: readonly Extent[], offset: bigint): Extent | undefined {
+  const extent = list[firstIndexWhere(list.length, (i) => (list[i] as Extent).endOffset > offset)]
+  return extent !== undefined && extent.baseOffset <= offset ? extent : undefined
+}
+
+/** The size of the record batches in `list`. */
+export function sizeOf(list: readonly Extent[]): bigint {
+  return list.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0n)
+}

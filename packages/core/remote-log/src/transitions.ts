@@ -1,0 +1,134 @@
+/** The changes of a manifest. Each returns the version that may replace its argument. */
+import { assert, max, min } from '@naru/base'
+import {
+  type EpochStart,
+  type Extent,
+  isPage,
+  type Manifest,
+  sizeOf,
+  type WriterEpoch,
+} from './manifest.ts'
+
+/** The manifest of a partition whose records are all local. It must be claimed to be written. */
+export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): Manifest {
+  return {
+    sequence: 0n,
+    ownerEpoch: -1,
+    leaderEpoch: -1,
+    isDeleted: false,
+    startOffset: log.startOffset,
+    endOffset: log.startOffset,
+    initialEndOffset: log.endOffset,
+    epochs: [],
+    extents: [],
+  }
+}
+
+/** Rule T2: whether a later leader, a later cluster or a deletion has superseded `writer`. */
+export function isFenced(manifest: Manifest, writer: WriterEpoch): boolean {
+  if (manifest.isDeleted) return true
+  if (manifest.ownerEpoch !== writer.ownerEpoch) return manifest.ownerEpoch > writer.ownerEpoch
+  return manifest.leaderEpoch > writer.leaderEpoch
+}
+
+/** Makes `writer` the only one whose writes can succeed. It must not be fenced. */
+export function claim(manifest: Manifest, { ownerEpoch, leaderEpoch }: WriterEpoch): Manifest {
+  return next(manifest, { ownerEpoch, leaderEpoch })
+}
+
+/** Rule T9: fences every leader for good. */
+export function markDeleted(manifest: Manifest): Manifest {
+  return next(manifest, { isDeleted: true })
+}
+
+/** An uploaded segment, and the leader epochs of its batches. */
+export interface UploadedSegment {
+  readonly extent: Extent
+  readonly epochs: readonly EpochStart[]
+}
+
+/** Rule T3: adds segments that continue the remote log. */
+export function append(manifest: Manifest, segments: readonly UploadedSegment[]): Manifest {
+  let { endOffset } = manifest
+  const epochs = [...manifest.epochs]
+  for (const segment of segments) {
+    const { name, baseOffset } = segment.extent
+    assert(
+      baseOffset === endOffset,
+      `Segment ${name} must start at ${endOffset}, got ${baseOffset}`,
+    )
+    endOffset = segment.extent.endOffset
+    for (const start of segment.epochs)
+      if (start.epoch > (epochs.at(-1)?.epoch ?? -1)) epochs.push(start)
+  }
+  const extents = [...manifest.extents, ...segments.map(({ extent }) => extent)]
+  return next(manifest, { endOffset, epochs, extents })
+}
+
+/** Deletes the records below `offset`. Beyond the end offset, uploads continue from `offset`. */
+export function advanceStart(manifest: Manifest, offset: bigint): Manifest {
+  const startOffset = max(manifest.startOffset, offset)
+  const extents = manifest.extents.filter(({ endOffset }) => endOffset > startOffset)
+  const first = manifest.epochs.findLastIndex((start) => start.startOffset <= startOffset)
+  const epochs = extents.length === 0 ? [] : manifest.epochs.slice(Math.max(0, first))
+  const endOffset = max(manifest.endOffset, startOffset)
+  return next(manifest, { startOffset, endOffset, epochs, extents })
+}
+
+/** Discards the records from `offset` on, when a topic is demoted to a mirror topic. */
+export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
+  const endOffset = min(manifest.endOffset, offset)
+  const startOffset = min(manifest.startOffset, endOffset)
+  const isEmpty = startOffset === endOffset
+  const extents = isEmpty ? [] : clipExtents(manifest.extents, endOffset)
+  const epochs = isEmpty ? [] : manifest.epochs.filter((start) => start.startOffset < endOffset)
+  const initialEndOffset = min(manifest.initialEndOffset, offset)
+  return next(manifest, { startOffset, endOffset, initialEndOffset, epochs, extents })
+}
+
+/** The part of `extents` below `endOffset`. A truncation may have cut a page or a segment short. */
+export function clipExtents(extents: readonly Extent[], endOffset: bigint): Extent[] {
+  return extents
+    .filter(({ baseOffset }) => baseOffset < endOffset)
+    .map((extent) => (extent.endOffset > endOffset ? { ...extent, endOffset } : extent))
+}
+
+/**
+ * The segments to move to a new page, if there are enough. The oldest `pageSize` segments stay in
+ * the manifest, where retention removes them, so that a page is not rewritten after every deletion.
+ */
+export function segmentsToPage({ extents }: Manifest, pageSize: number): Extent[] | undefined {
+  const lastPage = extents.findLastIndex(isPage)
+  const first = lastPage < 0 ? pageSize : lastPage + 1
+  const isDue = extents.length - first >= 2 * pageSize
+  return isDue ? extents.slice(first, first + pageSize) : undefined
+}
+
+/** Replaces a result of {@link segmentsToPage} by the page `name`, which lists them. */
+export function addPage(manifest: Manifest, name: string, segments: readonly Extent[]): Manifest {
+  const first = segments[0] as Extent
+  const page: Extent = {
+    name,
+    baseOffset: first.baseOffset,
+    endOffset: (segments.at(-1) as Extent).endOffset,
+    sizeBytes: sizeOf(segments),
+    indexBytes: 0,
+    maxTimestamp: segments.map(({ maxTimestamp }) => maxTimestamp).reduce((a, b) => max(a, b)),
+    retainedFromMs: segments.map((segment) => segment.retainedFromMs).reduce((a, b) => max(a, b)),
+  }
+  const extents = manifest.extents.toSpliced(manifest.extents.indexOf(first), segments.length, page)
+  return next(manifest, { extents })
+}
+
+/**
+ * Replaces the first extent, a page, by its `segments`. Retention thus applies one rule to all
+ * segments, however old they are.
+ */
+export function inlineFirstPage(manifest: Manifest, segments: readonly Extent[]): Manifest {
+  const retained = segments.filter(({ endOffset }) => endOffset > manifest.startOffset)
+  return next(manifest, { extents: [...retained, ...manifest.extents.slice(1)] })
+}
+
+function next(manifest: Manifest, change: Partial<Manifest>): Manifest {
+  return { ...manifest, ...change, sequence: manifest.sequence + 1n }
+}
