@@ -52,3 +52,32 @@ export const tieredStorageKeys = [
     ...withoutEffect,
   },
 ] as const
+
+/** How a topic is tiered, if `remote.storage.enable` is set. */
+export interface TieringConfig {
+  /** How much of the uploaded records stays on the brokers. -1 for no limit. */
+  readonly localRetention: { readonly retentionMs: number; readonly retentionBytes: number }
+  /** `remote.log.copy.disable` */
+  readonly isCopyDisabled: boolean
+  /** The longest that a committed record waits for its upload. */
+  readonly uploadIntervalMs: number
+}
+
+/** The value of `local.retention.*` that stands for the corresponding `retention.*`. */
+const sameAsRetention = -2
+
+export function parseTiering(
+  setting: (name: (typeof tieredStorageKeys)[number]['name']) => string,
+  total: TieringConfig['localRetention'],
+): TieringConfig {
+  const orTotal = (value: string, limit: number) =>
+    Number(value) === sameAsRetention ? limit : Number(value)
+  return {
+    localRetention: {
+      retentionMs: orTotal(setting('local.retention.ms'), total.retentionMs),
+      retentionBytes: orTotal(setting('local.retention.bytes'), total.retentionBytes),
+    },
+    isCopyDisabled: setting('remote.log.copy.disable') === 'true',
+    uploadIntervalMs: 60_000,
+  }
+}

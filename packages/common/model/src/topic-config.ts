@@ -19,7 +19,7 @@ import {
   schemaValidationKeys,
 } from './schema-validation.ts'
 import { parseThrottledReplicas, type ThrottledReplicas } from './throttled-replicas.ts'
-import { tieredStorageKeys } from './tiered-storage-keys.ts'
+import { parseTiering, type TieringConfig, tieredStorageKeys } from './tiered-storage-keys.ts'
 
 interface Definition extends ConfigKey {
   /** The broker key that supplies the default; empty if there is none. */
@@ -414,6 +414,7 @@ export interface TopicConfig {
   readonly indexIntervalBytes: number
   readonly retentionMs: number
   readonly retentionBytes: number
+  readonly tiering: TieringConfig
   /** Undefined for a topic that is not compacted. */
   readonly compaction: CompactionConfig | undefined
   /** Whether DeleteRecords is allowed; false for compact-only topics. */
@@ -438,6 +439,10 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
   const compaction = policies.includes('compact') ? parseCompaction(setting) : undefined
+  const retention = {
+    retentionMs: deletes ? Number(setting('retention.ms')) : -1,
+    retentionBytes: deletes ? Number(setting('retention.bytes')) : -1,
+  }
   return {
     compressionType: setting('compression.type'),
     maxMessageBytes: Math.min(Number(setting('max.message.bytes')), maxBatchBytes),
@@ -453,8 +458,8 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
     segmentMs: Math.min(Number(setting('segment.ms')), compaction?.maxLagMs ?? Infinity),
     segmentIndexBytes: Number(setting('segment.index.bytes')),
     indexIntervalBytes: Number(setting('index.interval.bytes')),
-    retentionMs: deletes ? Number(setting('retention.ms')) : -1,
-    retentionBytes: deletes ? Number(setting('retention.bytes')) : -1,
+    ...retention,
+    tiering: parseTiering(setting, retention),
     compaction,
     isDeletable: deletes || compaction === undefined,
     fileDeleteDelayMs: Number(setting('file.delete.delay.ms')),

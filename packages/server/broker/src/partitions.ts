@@ -4,12 +4,14 @@ import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
   DeletionConfirmations,
+  fetchProducerSnapshot,
   HighWatermarkCheckpoint,
   isRejoiningBroker,
   Partitions,
   type PartitionsOptions,
   type SchemaValidator,
   saveSupersededRecords,
+  serveProducerSnapshots,
   TopicConfigs,
 } from '@naru/replicas'
 import type { BrokerComponents } from './components.ts'
@@ -44,7 +46,7 @@ export async function startPartitions(
   metadata: MetadataRuntime,
   { components, disposables, storage, generations, schemas }: Dependencies,
 ): Promise<PartitionComponents> {
-  const { config, logger, health, metrics } = options
+  const { config, logger, health, metrics, operations } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
   const topicConfigs = new TopicConfigs(metadata.image, config)
   const directories = await openLogDirectories(options, {
@@ -72,6 +74,8 @@ export async function startPartitions(
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>
         saveSupersededRecords({ ...options, isRejoining }, truncation),
+      fetchProducerSnapshot: (leader, request) =>
+        fetchProducerSnapshot(operations, leader, request),
       onLeadership: (replica) => {
         replication.deps.onLeadership(replica)
         components.groups?.onElection(replica)
@@ -90,6 +94,7 @@ export async function startPartitions(
   Object.assign(components, created)
   options.testHooks?.onPartitions(partitions)
   replication.serve(partitions)
+  serveProducerSnapshots(operations, (id, partition) => partitions.leaderReplica(id, partition))
   await metadata.follow(partitions)
   highWatermarks.start(() => partitions.all())
   for (const { reserve } of directories.values()) {

@@ -18,6 +18,14 @@ export { LostReplicas } from './partitions/lost-replicas.ts'
 export { appendPromotionMarkers } from './partitions/mirror-append.ts'
 export { PartitionState } from './partitions/partition-state.ts'
 export { Partitions } from './partitions/partitions.ts'
+export { fetchProducerSnapshot, serveProducerSnapshots } from './partitions/producer-snapshots.ts'
+export { advanceStartOffset } from './partitions/record-deletion.ts'
+export type {
+  RemoteLog,
+  RemoteLogStart,
+  RemoteLogs,
+  TieredReplica,
+} from './partitions/remote-log.ts'
 export { isAssignedLog } from './partitions/replica-logs.ts'
 export type { PartitionsOptions } from './partitions/replica-set.ts'
 export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'

@@ -55,6 +55,11 @@ export interface FollowerReplicaOptions {
    * Awaited before the records from `endOffset` on are discarded. LogDirectoryError defers that.
    */
   readonly beforeTruncation?: (endOffset: bigint) => Promise<void> | undefined
+  /**
+   * Rule T5: for a tiered partition, requests the leader's producer snapshot at an offset. The
+   * promise resolves with undefined on failure.
+   */
+  readonly fetchProducers?: (offset: bigint) => Promise<Buffer | undefined> | undefined
   /** Following would destroy committed records, so the replica stops. */
   readonly onFatal: (endOffset: bigint) => void
 }
@@ -80,6 +85,8 @@ export class FollowerReplica {
   #isClosed = false
   #quota: FollowerQuota | undefined
   #backoffEndMs = 0
+  /** The leader's producer snapshot, from the last reset until the first append. */
+  #startProducers: Buffer | undefined
   /** The readable end offset last reported to readers. */
   #notifiedEnd: bigint | undefined
 
@@ -198,12 +205,25 @@ export class FollowerReplica {
 
   handleRejected(response: Rejection): void {
     if (response.id !== this.#id) return
-    if (response.errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code)
-      this.#handleOutOfRange(response)
-    else {
-      this.onDisconnect()
-      this.#link?.subscribeLater(this)
-    }
+    if (response.errorCode === kafkaErrors.OFFSET_OUT_OF_RANGE.code) void this.#restart(response)
+    else this.#resubscribeLater()
+  }
+
+  /** Nothing changes until the producer snapshot has arrived, so an election need not wait for it. */
+  async #restart(response: Rejection): Promise<void> {
+    const { id, logStartOffset } = response
+    const isBehind = this.#log.logEndOffset < logStartOffset
+    const request = isBehind ? this.#options.fetchProducers?.(logStartOffset) : undefined
+    const producers = request && (await request)
+    if (id !== this.#id) return
+    this.#startProducers = producers
+    if (request !== undefined && producers === undefined) this.#resubscribeLater()
+    else this.#handleOutOfRange(response)
+  }
+
+  #resubscribeLater(): void {
+    this.onDisconnect()
+    this.#link?.subscribeLater(this)
   }
 
   #handleOutOfRange({ id, logStartOffset }: Rejection): void {
@@ -224,7 +244,8 @@ export class FollowerReplica {
     const { directory, derived } = this.#options
     let { logEndOffset } = this.#log
     if (logEndOffset > startOffset) logEndOffset = await directory.truncate(this.#log, startOffset)
-    if (logEndOffset < startOffset) await directory.truncateFullyAndStartAt(this.#log, startOffset)
+    if (logEndOffset < startOffset)
+      await directory.truncateFullyAndStartAt(this.#log, startOffset, this.#startProducers)
     else {
       await directory.advanceStartOffset(this.#log, startOffset)
       derived.epochs.truncateStart(startOffset)
@@ -262,8 +283,7 @@ export class FollowerReplica {
       }
       // Rules D3 and D6.
       assert(this.isReconciled, () => `Append to ${this.#log.name} before epoch reconciliation`)
-      this.#log.append(batch, header)
-      this.#options.derived.replay(header, batch)
+      this.#append(batch, header)
     }
     this.#updateLeaderOffsets(batches)
   }
@@ -300,11 +320,16 @@ export class FollowerReplica {
   #resetToBatch(batch: Buffer, header: BatchHeader): void {
     this.onDisconnect()
     this.#mutateLog(async () => {
-      await this.#options.directory.truncateFullyAndStartAt(this.#log, header.baseOffset)
-      if (this.#isClosed) return
-      this.#log.append(batch, header)
-      this.#options.derived.replay(header, batch)
+      const { directory } = this.#options
+      await directory.truncateFullyAndStartAt(this.#log, header.baseOffset, this.#startProducers)
+      if (!this.#isClosed) this.#append(batch, header)
     })
+  }
+
+  #append(batch: Buffer, header: BatchHeader): void {
+    this.#log.append(batch, header)
+    this.#options.derived.replay(header, batch)
+    this.#startProducers = undefined
   }
 
   #discardFrom(endOffset: bigint, discard: () => Promise<unknown>): void {

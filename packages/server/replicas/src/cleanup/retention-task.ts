@@ -1,5 +1,5 @@
 /** Deletes expired segments, every `log.retention.check.interval.ms`. */
-import type { Clock, Logger, Timer } from '@naru/base'
+import { type Clock, type Logger, min, type Timer } from '@naru/base'
 import {
   describeSegments,
   expiredSegments,
@@ -71,22 +71,30 @@ export class RetentionTask {
   }
 
   async #apply(replica: LocalReplica): Promise<void> {
-    const { log, config } = replica
+    const { log, isTiered, config } = replica
     replica.expireProducers(this.#options.producerExpirationMs())
-    if (!replica.isOnline || (config.retentionMs < 0 && config.retentionBytes < 0)) return
+    const policy = isTiered ? config.tiering.localRetention : config
+    if (!replica.isOnline || (!isTiered && policy.retentionMs < 0 && policy.retentionBytes < 0))
+      return
     // Avoids loading an empty log.
-    if (log.logStartOffset === log.logEndOffset) return
+    if (!isTiered && log.logStartOffset === log.logEndOffset) return
     const leader = await replica.open()
     // Followers adopt the leader's log start offset.
     if (leader === undefined) return
+    replica.remoteLog?.applyRetention()
     const nowMs = this.#options.clock.now()
-    const active = (await describeSegments(log)).at(-1)
+    // An uploaded record with a future timestamp must not stay on the disk (KAFKA-20609).
+    const maxTimestampMs = isTiered ? nowMs : undefined
+    const active = (await describeSegments(log, maxTimestampMs)).at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
-    if (isIdle && isActiveSegmentExpired(active, config, nowMs)) log.roll()
-    const segments = await describeSegments(log)
-    const { highWatermark } = leader
-    const count = expiredSegments(segments, config, { nowMs, highWatermark })
+    if (isIdle && isActiveSegmentExpired(active, policy, nowMs)) log.roll()
+    const segments = await describeSegments(log, maxTimestampMs)
+    if (replica.isTiered !== isTiered || replica.leader !== leader) return
+    // Rule T4.
+    const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
+    const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
+    const count = expiredSegments(segments, policy, { nowMs, highWatermark })
     const next = segments[count]
     if (count === 0 || next === undefined) return
     await advanceStartOffset(replica, next.baseOffset)

@@ -21,6 +21,7 @@ import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
 import { deleteRecordsBefore } from './record-deletion.ts'
+import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
 import {
   createFollower,
   createLeader,
@@ -44,6 +45,7 @@ export interface CommittedPrefix {
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends RoleDependencies, BatchDependencies {
   readonly traffic?: TrafficObserver
+  readonly remoteLogs?: RemoteLogs
   /** What the replica knew to be committed before the broker restarted. */
   savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
   /** False while this broker may have been fenced and replaced without knowing it. */
@@ -94,8 +96,9 @@ export class LocalReplica {
   /** Set during the handover to another log directory. */
   #isPaused = false
   #opening: Promise<void> | undefined
-  /** The truncation of a demoted topic, during which the replica has no role. */
-  #demotion: Promise<void> | undefined
+  /** A truncation during which the replica has no role: of a demoted topic, or by rule T6. */
+  #truncation: Promise<void> | undefined
+  readonly #remote = new RemoteLogHandle(this, () => this.#transition())
   readonly #watchers = new Set<() => void>()
 
   constructor(options: {
@@ -136,6 +139,16 @@ export class LocalReplica {
 
   get followerReplica(): FollowerReplica | undefined {
     return this.#followerReplica
+  }
+
+  /** Whether records below the start of the local log may be in the remote log. */
+  get isTiered(): boolean {
+    return this.#remote.id !== undefined
+  }
+
+  /** Undefined unless the partition is tiered and this broker leads it. */
+  get remoteLog(): RemoteLog | undefined {
+    return this.#remote.log
   }
 
   /** The transaction verifications of the current leader epoch. */
@@ -218,7 +231,7 @@ export class LocalReplica {
     })
     this.fail(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     await this.#followerReplica?.pendingChange
-    await this.#demotion
+    await this.#truncation
   }
 
   /** Ends a pause. If this broker leads, `assignment` must have a later leader epoch. */
@@ -235,6 +248,7 @@ export class LocalReplica {
   /** Applies an assignment from the metadata. Fails requests that can no longer be acknowledged. */
   applyAssignment(assignment: PartitionAssignment): void {
     this.#assignment = assignment
+    this.#remote.refresh(assignment)
     this.#maybeReportCorruption(assignment)
     const { leader, leaderEpoch } = assignment
     const leaderReplica = this.#leaderReplica
@@ -244,6 +258,7 @@ export class LocalReplica {
       leaderReplica.core.leaderEpoch === leaderEpoch
     ) {
       leaderReplica.updateRegistration(assignment)
+      this.#remote.open(assignment)
       this.deps.onLeadership(this)
       return
     }
@@ -260,7 +275,7 @@ export class LocalReplica {
     await this.#opening
     // Wait for any truncation that was started as a follower.
     await this.#followerReplica?.pendingChange
-    await this.#demotion
+    await this.#truncation
     return this.#leaderReplica?.core
   }
 
@@ -320,6 +335,11 @@ export class LocalReplica {
 
   /** Called when the topic config changes. */
   onConfigChanged(): void {
+    const assignment = this.#assignment
+    if (assignment !== undefined && this.#remote.refresh(assignment)) {
+      if (this.#leaderReplica === undefined) this.#transition()
+      else this.#remote.open(assignment)
+    }
     this.#throttle()
     // The new flush mode changes what counts as confirmed.
     ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
@@ -334,6 +354,7 @@ export class LocalReplica {
 
   /** Fails all pending requests after a log directory failure or replica removal. */
   fail(error: KafkaError): void {
+    this.#remote.close()
     this.#stopLeading(error)
     this.#stopFollowing()
     this.#wakeWatchers()
@@ -395,7 +416,7 @@ export class LocalReplica {
     const assignment = this.#assignment
     if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
     if (this.#isSuspended || this.#isPaused) return
-    if (this.#demotion !== undefined) return
+    if (this.#truncation !== undefined) return
     const previous = this.#followerReplica
     if (previous !== undefined) {
       if (!previous.isClosed) return
@@ -423,15 +444,28 @@ export class LocalReplica {
     const { logStartOffset, logEndOffset } = this.log
     // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
-    this.#demotion = truncateDemoted(this, endOffset).then(() => {
-      this.#demotion = undefined
+    this.#transitionAfter(truncateDemoted(this, endOffset))
+    return true
+  }
+
+  #transitionAfter(truncation: Promise<void>): void {
+    this.#truncation = truncation.then(() => {
+      this.#truncation = undefined
       this.#transition()
     })
-    return true
   }
 
   #makeLeader(start: RoleStart): void {
     if (this.#leaderReplica !== undefined) return
+    const remoteLog = this.#remote.open(start.assignment)
+    // Rule T6: only an unclean leader can lack records that are in the bucket.
+    const recovery = start.assignment.isRecovering ? remoteLog?.recovery() : undefined
+    if (recovery === 'pending') return
+    if (typeof recovery === 'bigint') {
+      this.committed = undefined
+      this.#transitionAfter(restartLog(this, recovery))
+      return
+    }
     this.#leaderReplica = createLeader(this, start, () => this.deps.onProposalDue(this))
     this.onConfigChanged()
     this.deps.onLeadership(this)

@@ -1,19 +1,13 @@
 /** Advances the log start offset of a partition that this broker leads. */
 
 import { crashOnAssertion } from '@naru/base'
-import type { Log, LogDirectory } from '@naru/log'
-import { isError, isInternalTopic, kafkaErrors, type Result, type TopicConfig } from '@naru/model'
+import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
-import type { LeaderReplica } from '@naru/replication'
-import type { PartitionState } from './partition-state.ts'
+import type { RemoteLog, TieredReplica } from './remote-log.ts'
 
-interface Replica {
+interface Replica extends TieredReplica {
   readonly topic: string
-  readonly config: TopicConfig
-  readonly log: Log
-  readonly directory: LogDirectory
-  readonly state: PartitionState
-  readonly leaderReplica: LeaderReplica | undefined
+  readonly remoteLog: RemoteLog | undefined
   open(): Promise<PartitionLeader | undefined>
 }
 
@@ -28,12 +22,20 @@ export async function deleteRecordsBefore(
   if (leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   const target = leader.deletionTarget(offset)
   if (isError(target)) return target
+  const { remoteLog } = replica
+  // Rule T4: the manifest goes first, or the records below the local log would reappear.
+  if (remoteLog !== undefined) {
+    const error = await remoteLog.deleteRecords(target)
+    if (error !== undefined) return error
+    if (replica.remoteLog !== remoteLog) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+  }
+  const remoteStartOffset = remoteLog?.range?.startOffset
   await advanceStartOffset(replica, target)
-  return leader.logStartOffset
+  return remoteStartOffset ?? leader.logStartOffset
 }
 
 /** Leader only: followers adopt the leader's log start offset. */
-export async function advanceStartOffset(replica: Replica, offset: bigint): Promise<void> {
+export async function advanceStartOffset(replica: TieredReplica, offset: bigint): Promise<void> {
   const leaderReplica = replica.leaderReplica
   if (leaderReplica === undefined) return
   try {

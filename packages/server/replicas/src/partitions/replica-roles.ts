@@ -11,6 +11,7 @@ import {
 } from '@naru/partition'
 import { type BatchCacheBudget, FollowerReplica, LeaderReplica } from '@naru/replication'
 import type { PartitionState } from './partition-state.ts'
+import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
 import type { Truncation } from './superseded-records.ts'
 
 /** The partition's state in the metadata. */
@@ -34,6 +35,11 @@ export interface RoleDependencies {
   onDiverged(follower: FollowerReplica): void
   /** Awaited before a follower discards records. */
   beforeTruncation?(truncation: Truncation): Promise<void> | undefined
+  /** Resolves with undefined if the leader cannot provide the snapshot now. */
+  fetchProducerSnapshot?(
+    leader: NodeId,
+    request: ProducerSnapshotRequest,
+  ): Promise<Buffer | undefined>
 }
 
 interface Replica {
@@ -43,6 +49,7 @@ interface Replica {
   readonly directory: LogDirectory
   readonly state: PartitionState
   readonly deps: RoleDependencies
+  readonly isTiered: boolean
 }
 
 export interface RoleStart {
@@ -114,6 +121,10 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
       const lastEpoch = replica.state.epochs.latest ?? -1
       return replica.deps.beforeTruncation?.({ log, directory, endOffset, lastEpoch, leaderEpoch })
     },
+    fetchProducers: (offset) =>
+      replica.isTiered
+        ? replica.deps.fetchProducerSnapshot?.(leader, { topicId, partition, leaderEpoch, offset })
+        : undefined,
     clock,
     onMoved: start.onMoved,
     onFatal: (endOffset) => {
