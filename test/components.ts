@@ -48,6 +48,7 @@ export const components: Readonly<Record<string, Component>> = {
   sql: { packages: ['apps/sql', 'apps/sql-batch', 'tools/conformance'] },
   streams: { packages: ['sdk/streams'], setup: [kafka] },
   tracing: { packages: [] },
+  tiering: { packages: ['core/remote-log', 'server/tiering'] },
   transactions: {
     packages: ['core/transaction-coordinator', 'server/coordinators'],
     setup: [examples, librdkafka],

@@ -57,7 +57,7 @@ const serverLayers: readonly (readonly string[])[] = [
   ['authenticator', 'log', 'network', 'rpc'],
   ['consensus', 'replication'],
   ['replicas'],
-  ['coordinators'],
+  ['coordinators', 'tiering'],
   ['shares'],
   ['admin'],
   ['kafka-api', 'grpc-api', 'http-api', 'metrics'],

@@ -1,0 +1,280 @@
+/** The remote log of a partition during one leader epoch. Every write to the bucket starts here. */
+import { type Semaphore, SerialQueue } from '@naru/async'
+import { backoffMs, type Logger, min, ObjectStoreError, sleep } from '@naru/base'
+import { type KafkaError, kafkaErrors } from '@naru/model'
+import {
+  addPage,
+  advanceStart,
+  append,
+  compareLog,
+  inlineFirstPage,
+  isPage,
+  type Lineage,
+  type LocalLog,
+  type Manifest,
+  newObjectName,
+  pageCodec,
+  segmentsToPage,
+} from '@naru/remote-log'
+import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
+import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
+import type { Bucket } from '../ports.ts'
+import { deleteExpired, sweep } from './garbage.ts'
+import { ManifestWriter } from './manifest-writer.ts'
+import { retainedStartOffset } from './retention.ts'
+import { Uploader, type UploaderOptions } from './uploader.ts'
+
+const maxBackoffMs = 5_000
+
+export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>, RemoteLogStart {
+  readonly bucket: Bucket
+  readonly logger: Logger
+  /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
+  readonly requests: Semaphore
+}
+
+export class LeaderRemoteLog implements RemoteLog {
+  readonly #options: LeaderRemoteLogOptions
+  readonly #closing = new AbortController()
+  /** Serializes everything that depends on the manifest's version. */
+  readonly #operations = new SerialQueue()
+  readonly #writer: ManifestWriter
+  readonly #uploader: Uploader
+  /** The confirmed manifest, while the local log is known to continue it. */
+  #manifest: Manifest | undefined
+  #failure: TieringError | undefined
+  #isRetentionDue = true
+  #hasExpiredObjects = false
+  #nextSweepMs = 0
+
+  constructor(options: LeaderRemoteLogOptions) {
+    this.#options = options
+    this.#writer = new ManifestWriter(options.objects)
+    this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
+  }
+
+  get manifest(): Manifest | undefined {
+    return this.#manifest
+  }
+
+  get range(): RemoteLog['range'] {
+    return this.#manifest
+  }
+
+  /** Why the last attempt to update the remote log failed. Undefined if it succeeded. */
+  get failure(): TieringError | undefined {
+    return this.#failure
+  }
+
+  /** See {@link Uploader.lagMs}. */
+  get uploadLagMs(): number {
+    return this.#uploader.lagMs
+  }
+
+  recovery(): ReturnType<RemoteLog['recovery']> {
+    const { manifest } = this.#writer
+    if (manifest === undefined) return 'pending'
+    return this.#lineage(manifest) === 'diverged' ? manifest.endOffset : 'complete'
+  }
+
+  applyRetention(): void {
+    this.#isRetentionDue = true
+  }
+
+  async deleteRecords(offset: bigint): Promise<KafkaError | undefined> {
+    // Requests must not queue up behind the timeouts of an outage.
+    const failure =
+      this.#failure instanceof ObjectStoreError
+        ? this.#failure
+        : await this.#attempt(async () => {
+            await this.#advanceStart(await this.#reconcile(), offset)
+          })
+    if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return failure && kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(failure.message)
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#manifest = undefined
+  }
+
+  /** Works until `close`, and retries after failures. */
+  async run(): Promise<void> {
+    const { clock, random, settings } = this.#options
+    const backoff = { initialMs: settings.taskIntervalMs, maxMs: maxBackoffMs, random }
+    let failures = 0
+    while (!this.#isClosed) {
+      let hasMore = false
+      this.#uploader.observe(this.#writer.manifest?.endOffset ?? 0n)
+      const failure = await this.#attempt(async () => {
+        hasMore = await this.#upload()
+        await this.#maintain()
+      })
+      if (this.#isClosed) return
+      this.#report(failure)
+      if (failure?.code === 'FENCED') return
+      failures = failure === undefined ? 0 : failures + 1
+      const delayMs = failures > 0 ? backoffMs(backoff, failures - 1) : settings.taskIntervalMs
+      if (!hasMore) await sleep(clock, delayMs, this.#closing.signal)
+    }
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted
+  }
+
+  /** Returns true if more may be due at once. */
+  async #upload(): Promise<boolean> {
+    const { replica } = this.#options
+    await this.#claim()
+    // After an unclean election, the replica leads only once it has seen the manifest.
+    if (replica.leader === undefined) return false
+    const manifest = await this.#reconcile()
+    if (replica.config.tiering.isCopyDisabled) return false
+    return this.#uploader.upload(manifest, (segments) => this.#write(append(manifest, segments)))
+  }
+
+  async #maintain(): Promise<void> {
+    const { replica } = this.#options
+    const { leader } = replica
+    if (leader === undefined) return
+    const manifest = await this.#addPage(await this.#expire(await this.#reconcile()))
+    this.#throwIfClosed()
+    const startOffset = min(manifest.startOffset, leader.highWatermark)
+    if (startOffset > leader.logStartOffset) await advanceStartOffset(replica, startOffset)
+    await this.#collectGarbage(manifest)
+  }
+
+  async #claim(): Promise<void> {
+    if (this.#writer.isClaimed) return
+    const { bucket, assignment, onClaimed } = this.#options
+    const ownerEpoch = await bucket.ownerEpoch()
+    const { leaderEpoch, truncation } = assignment
+    try {
+      await this.#request(() =>
+        this.#writer.claim({ ownerEpoch, leaderEpoch, truncation, local: this.#local }),
+      )
+    } catch (error) {
+      // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
+      if (error instanceof RemoteLogError) this.#manifest = undefined
+      throw error
+    }
+    // A write with an unknown outcome may have advanced the start offset.
+    this.#hasExpiredObjects ||= this.#nextSweepMs > 0
+    if (!this.#isClosed) onClaimed()
+  }
+
+  /** Rule T6: returns the claimed manifest, provided that the local log continues it. */
+  async #reconcile(): Promise<Manifest> {
+    await this.#claim()
+    this.#throwIfClosed()
+    const manifest = this.#writer.manifest as Manifest
+    const lineage = this.#lineage(manifest)
+    this.#manifest = lineage === 'continues' ? manifest : undefined
+    if (lineage === 'continues') return manifest
+    const { startOffset, endOffset } = this.#local
+    if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
+    this.#writer.release()
+    const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
+    throw new RemoteLogError('DIVERGED', message)
+  }
+
+  async #expire(current: Manifest): Promise<Manifest> {
+    const { replica, objects } = this.#options
+    let manifest = current
+    while (this.#isRetentionDue) {
+      const [first] = manifest.extents
+      if (first !== undefined && isPage(first))
+        manifest = await this.#write(inlineFirstPage(manifest, await objects.segmentsOf(first)))
+      const startOffset = await retainedStartOffset(replica, manifest)
+      this.#isRetentionDue = startOffset > manifest.startOffset
+      manifest = await this.#advanceStart(manifest, startOffset)
+    }
+    return manifest
+  }
+
+  async #advanceStart(manifest: Manifest, offset: bigint): Promise<Manifest> {
+    if (offset <= manifest.startOffset) return manifest
+    this.#hasExpiredObjects = true
+    return this.#write(advanceStart(manifest, offset))
+  }
+
+  async #addPage(manifest: Manifest): Promise<Manifest> {
+    const { objects, settings, random } = this.#options
+    const extents = segmentsToPage(manifest, settings.pageSize)
+    const endOffset = extents?.at(-1)?.endOffset
+    if (extents === undefined || endOffset === undefined) return manifest
+    const name = newObjectName(manifest, { kind: 'page', endOffset }, random)
+    await objects.store.put(objects.keyOf(name), [pageCodec.encode({ name, extents })])
+    return this.#write(addPage(manifest, name, extents))
+  }
+
+  async #collectGarbage(manifest: Manifest): Promise<void> {
+    const { objects, clock, settings } = this.#options
+    if (this.#hasExpiredObjects) await this.#request(() => deleteExpired(objects, manifest))
+    this.#hasExpiredObjects = false
+    if (clock.monotonic() < this.#nextSweepMs) return
+    // A new claim makes garbage of this leader's own failed uploads, and notices a lost manifest.
+    if (this.#nextSweepMs > 0) this.#writer.release()
+    const claimed = await this.#reconcile()
+    await this.#request(() => sweep(objects, claimed))
+    this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
+  }
+
+  /** Rule T4: only a confirmed write changes what the replica may delete. */
+  async #write(manifest: Manifest): Promise<Manifest> {
+    this.#throwIfClosed()
+    await this.#writer.write(manifest)
+    this.#throwIfClosed()
+    this.#manifest = manifest
+    return manifest
+  }
+
+  async #request<T>(send: () => Promise<T>): Promise<T> {
+    const { requests } = this.#options
+    await requests.acquire()
+    try {
+      this.#throwIfClosed()
+      return await send()
+    } finally {
+      requests.release()
+    }
+  }
+
+  #attempt(operation: () => Promise<void>): Promise<TieringError | undefined> {
+    return this.#operations.run(operation).then(() => undefined, toTieringError)
+  }
+
+  #throwIfClosed(): void {
+    if (this.#isClosed) throw new RemoteLogError('FENCED', 'The leadership has ended')
+  }
+
+  #lineage(manifest: Manifest): Lineage {
+    return compareLog(manifest, this.#local)
+  }
+
+  /** A live view: a claim reads it after the store has responded. */
+  get #local(): LocalLog {
+    const { replica } = this.#options
+    return {
+      get startOffset() {
+        return replica.log.logStartOffset
+      },
+      get endOffset() {
+        return replica.log.logEndOffset
+      },
+      epochOf: (offset) => replica.epochOf(offset),
+    }
+  }
+
+  #report(failure: TieringError | undefined): void {
+    const { logger, replica } = this.#options
+    const hasChanged = failure?.code !== this.#failure?.code
+    this.#failure = failure
+    if (!hasChanged) return
+    const log = replica.log.name
+    const isTransient = ['UNAVAILABLE', 'CONFLICT', 'FENCED'].includes(failure?.code ?? '')
+    if (failure === undefined) logger.info('remote-log-recovered', { log })
+    else logger[isTransient ? 'warn' : 'error']('remote-log-failed', { log, err: failure })
+  }
+}

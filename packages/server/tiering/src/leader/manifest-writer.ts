@@ -1,0 +1,98 @@
+import { assert } from '@naru/base'
+import type { MirrorTruncation } from '@naru/model'
+import {
+  claim,
+  emptyManifest,
+  isFenced,
+  type LocalLog,
+  type Manifest,
+  manifestName,
+  parseObjectName,
+  truncateEnd,
+  type WriterEpoch,
+} from '@naru/remote-log'
+import { RemoteLogError } from '../errors.ts'
+import type { PartitionObjects } from '../partition-objects.ts'
+
+export interface Claimant extends WriterEpoch {
+  readonly local: LocalLog
+  /** Set if the topic has been demoted to a mirror topic. */
+  readonly truncation: MirrorTruncation | undefined
+}
+
+/** One leader's right to replace a manifest. The caller runs one method at a time. */
+export class ManifestWriter {
+  readonly #objects: PartitionObjects
+  #manifest: Manifest | undefined
+  #version: string | undefined
+
+  constructor(objects: PartitionObjects) {
+    this.#objects = objects
+  }
+
+  /** The last manifest that the store confirmed to this leader. */
+  get manifest(): Manifest | undefined {
+    return this.#manifest
+  }
+
+  /** False until the first claim, and after any write whose outcome is unknown. */
+  get isClaimed(): boolean {
+    return this.#version !== undefined
+  }
+
+  /**
+   * Rule T2: writes this leader's epoch into the manifest. That changes its version, so every write
+   * that is still in flight fails, including this leader's own.
+   */
+  async claim(claimant: Claimant): Promise<Manifest> {
+    const stored = await this.#objects.readManifest()
+    let manifest = stored?.manifest ?? (await this.#firstManifest(claimant.local))
+    if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
+    const { truncation } = claimant
+    const predatesDemotion =
+      truncation !== undefined &&
+      manifest.leaderEpoch < truncation.leaderEpoch &&
+      claimant.leaderEpoch >= truncation.leaderEpoch
+    if (stored !== undefined && predatesDemotion)
+      manifest = truncateEnd(manifest, truncation.offset)
+    return this.#write(claim(manifest, claimant), stored?.version)
+  }
+
+  /** Writes the successor of `manifest`. After a failure, the manifest must be claimed again. */
+  write(manifest: Manifest): Promise<Manifest> {
+    assert(this.isClaimed, `Manifest ${this.#objects.keyOf(manifestName)} is not claimed`)
+    return this.#write(manifest, this.#version)
+  }
+
+  /** Makes the next operation begin with a claim. */
+  release(): void {
+    this.#version = undefined
+  }
+
+  async #write(manifest: Manifest, version: string | undefined): Promise<Manifest> {
+    this.#version = undefined
+    const stored = await this.#objects.writeManifest(manifest, version)
+    this.#version = stored.version
+    this.#manifest = manifest
+    return manifest
+  }
+
+  /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
+  async #firstManifest(local: LocalLog): Promise<Manifest> {
+    if (this.#manifest !== undefined) throw this.#objects.missing(manifestName)
+    for await (const objects of this.#objects.list()) {
+      // Another leader has just created the manifest, so this one's write will fail.
+      if (objects.some(({ name }) => name === manifestName)) break
+      if (objects.some(({ name }) => parseObjectName(name) !== undefined))
+        throw this.#objects.missing(manifestName)
+    }
+    return emptyManifest(local)
+  }
+}
+
+function fenced(manifest: Manifest, writer: WriterEpoch): RemoteLogError {
+  let reason = `it has leader epoch ${manifest.leaderEpoch}, expected <= ${writer.leaderEpoch}`
+  if (manifest.ownerEpoch > writer.ownerEpoch) reason = 'a restored cluster has taken it over'
+  if (manifest.isDeleted) reason = 'it is deleted'
+  return new RemoteLogError('FENCED', `Cannot claim the remote log: ${reason}`)
+}

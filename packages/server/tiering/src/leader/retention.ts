@@ -1,0 +1,41 @@
+import { bytesFrom, describeSegments, expiredSegments, type RetainedSegment } from '@naru/log'
+import type { Extent, Manifest } from '@naru/remote-log'
+import type { TieredReplica } from '@naru/replicas'
+
+/**
+ * The log start offset that `retention.ms` and `retention.bytes` demand. Each record counts once:
+ * in the remote log if the manifest has it, and otherwise in its local segment.
+ */
+export async function retainedStartOffset(
+  replica: TieredReplica,
+  manifest: Manifest,
+): Promise<bigint> {
+  const segments = [...manifest.extents.map(describe), ...(await localTail(replica, manifest))]
+  const { config, leader, deps } = replica
+  const highWatermark = leader?.highWatermark ?? 0n
+  const count = expiredSegments(segments, config, { nowMs: deps.clock.now(), highWatermark })
+  return count === 0 ? manifest.startOffset : (segments[count] as RetainedSegment).baseOffset
+}
+
+function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSegment {
+  return { baseOffset, sizeBytes: Number(sizeBytes), largestTimestampMs: Number(retainedFromMs) }
+}
+
+/** The local segments from the manifest's end offset on. The first may be partly uploaded. */
+async function localTail(
+  { log }: TieredReplica,
+  { endOffset }: Manifest,
+): Promise<RetainedSegment[]> {
+  // Measured first, so that an append in between makes the estimate smaller, which retains more.
+  const tailBytes = (await bytesFrom(log, endOffset)) ?? 0
+  const segments = await describeSegments(log)
+  const index = segments.findLastIndex(({ baseOffset }) => baseOffset <= endOffset)
+  const first = segments[index]
+  if (first === undefined) return []
+  const later = segments.slice(index + 1)
+  const sizeBytes = Math.max(
+    0,
+    later.reduce((rest, next) => rest - next.sizeBytes, tailBytes),
+  )
+  return [{ ...first, baseOffset: endOffset, sizeBytes }, ...later]
+}

@@ -1,0 +1,83 @@
+import { DecodeError, type ListedObject, listObjects, type ObjectStore } from '@naru/base'
+import {
+  clipExtents,
+  type Extent,
+  isPage,
+  type Manifest,
+  manifestCodec,
+  manifestName,
+  pageCodec,
+  partitionPrefix,
+  type SealedCodec,
+} from '@naru/remote-log'
+import { RemoteLogError } from './errors.ts'
+
+export interface StoredManifest {
+  readonly manifest: Manifest
+  readonly version: string
+}
+
+/** The objects of one partition. Methods throw ObjectStoreError and RemoteLogError. */
+export class PartitionObjects {
+  readonly store: ObjectStore
+  readonly #prefix: string
+
+  constructor(store: ObjectStore, remoteLogId: string, partition: number) {
+    this.store = store
+    this.#prefix = partitionPrefix(remoteLogId, partition)
+  }
+
+  keyOf(name: string): string {
+    return this.#prefix + name
+  }
+
+  /** Resolves with undefined if there is none. */
+  async readManifest(): Promise<StoredManifest | undefined> {
+    const stored = await this.store.get(this.keyOf(manifestName))
+    if (stored === undefined) return undefined
+    const manifest = this.decode(manifestName, manifestCodec, stored.bytes)
+    return { manifest, version: stored.version }
+  }
+
+  /** Replaces the manifest of `version`, or creates the first if that is undefined. */
+  async writeManifest(manifest: Manifest, version: string | undefined): Promise<StoredManifest> {
+    const bytes = manifestCodec.encode(manifest)
+    return { manifest, version: await this.store.replace(this.keyOf(manifestName), bytes, version) }
+  }
+
+  /** The segments that `extent` stands for: itself, or those in its page. */
+  async segmentsOf(extent: Extent): Promise<readonly Extent[]> {
+    if (!isPage(extent)) return [extent]
+    const stored = await this.store.get(this.keyOf(extent.name))
+    if (stored === undefined) throw this.missing(extent.name)
+    const page = this.decode(extent.name, pageCodec, stored.bytes)
+    if (page.name !== extent.name) throw this.corrupt(extent.name, `It holds page ${page.name}`)
+    return clipExtents(page.extents, extent.endOffset)
+  }
+
+  /** Yields all objects by name, one request at a time. */
+  async *list(): AsyncGenerator<(ListedObject & { name: string })[]> {
+    for await (const objects of listObjects(this.store, this.#prefix))
+      yield objects.map((object) => ({ ...object, name: object.key.slice(this.#prefix.length) }))
+  }
+
+  decode<T>(name: string, codec: SealedCodec<T>, bytes: Buffer): T {
+    try {
+      return codec.decode(bytes)
+    } catch (error) {
+      throw error instanceof DecodeError ? this.corrupt(name, error.message) : error
+    }
+  }
+
+  missing(name: string): RemoteLogError {
+    return new RemoteLogError('MISSING', `Object ${this.#urlOf(name)} is missing`)
+  }
+
+  corrupt(name: string, reason: string): RemoteLogError {
+    return new RemoteLogError('CORRUPT', `Object ${this.#urlOf(name)} is corrupt. ${reason}`)
+  }
+
+  #urlOf(name: string): string {
+    return `${this.store.location}/${this.keyOf(name)}`
+  }
+}

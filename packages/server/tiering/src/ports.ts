@@ -1,0 +1,26 @@
+import type { ObjectStore } from '@naru/base'
+
+/** The object store of this cluster. */
+export interface Bucket {
+  readonly store: ObjectStore
+  /**
+   * Rule T1: resolves with this cluster's owner epoch, once the store is known to be ours and to
+   * honor conditional writes. Rejects with ObjectStoreError until then, and after another cluster
+   * is seen to have taken over. Nothing may be written before it resolves.
+   */
+  ownerEpoch(): Promise<number>
+}
+
+/** The static configs of tiered storage. */
+export interface TieringSettings {
+  /** The size at which a segment is uploaded. It exceeds this by at most one chunk. */
+  readonly segmentBytes: number
+  /** The size of a chunk, unless one batch is larger. */
+  readonly chunkBytes: number
+  /** The number of segments in a page. */
+  readonly pageSize: number
+  /** How often a leader looks for work. */
+  readonly taskIntervalMs: number
+  /** How often a leader lists all its objects, to remove those of failed uploads. */
+  readonly sweepIntervalMs: number
+}
