@@ -103,6 +103,10 @@ async function replaySegment(
   }
   if (segment === log.activeSegment) return
   segment.seal()
+  // A crash may have lost the snapshot of this roll, which outlives the segments before it. A
+  // snapshot after a corrupt batch would hide that batch from the next load.
+  if (scan !== scanIntactBatches)
+    log.storage.persistDerived(log, segment, derived.capture(), range.endOffset)
   // Overwrite the stored indexes: they may cover a tail that was lost in a crash.
   log.storage.persistIndexes(log, segment)
 }

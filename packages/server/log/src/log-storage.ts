@@ -65,11 +65,11 @@ export class LogStorage {
     log: LogView,
     segment: Segment,
     captured: { producers: Buffer; epochs: Buffer },
+    offset = log.logEndOffset,
   ): void {
     const { indexes } = segment
     // During a truncation, the state may still include truncated batches.
     if (indexes === undefined || this.#detached.has(log) || log.isTruncating) return
-    const offset = log.logEndOffset
     log.derivedOffset = offset
     const files = copyIndexBytes(indexes)
     void this.#enqueue(log, () => this.#store(log, segment, { ...captured, ...files, offset }))

@@ -18,6 +18,8 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
     const isValid = derived.restore({ producers, epochs, offset })
     if (isValid && attachPages(log, derived.aborted, names)) return offset
     derived.reset()
+    // Replay stores earlier snapshots, with leader epochs that would not reach this one.
+    await fileSystem.remove(snapshotPath(log, offset))
   }
   derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
