@@ -47,6 +47,7 @@ export interface FollowerReplicaOptions {
   readonly derived: {
     readonly epochs: LeaderEpochs
     replay(header: BatchHeader, batch: Buffer): void
+    restoreProducers(snapshot: Buffer): void
   }
   readonly clock: Clock
   /** Called when the readable end offset changes. */
@@ -212,8 +213,7 @@ export class FollowerReplica {
   /** Nothing changes until the producer snapshot has arrived, so an election need not wait for it. */
   async #restart(response: Rejection): Promise<void> {
     const { id, logStartOffset } = response
-    const isBehind = this.#log.logEndOffset < logStartOffset
-    const request = isBehind ? this.#options.fetchProducers?.(logStartOffset) : undefined
+    const request = this.#options.fetchProducers?.(logStartOffset)
     const producers = request && (await request)
     if (id !== this.#id) return
     this.#startProducers = producers
@@ -247,10 +247,20 @@ export class FollowerReplica {
     if (logEndOffset < startOffset)
       await directory.truncateFullyAndStartAt(this.#log, startOffset, this.#startProducers)
     else {
+      await this.#adoptProducers()
       await directory.advanceStartOffset(this.#log, startOffset)
       derived.epochs.truncateStart(startOffset)
       derived.epochs.truncateEnd(startOffset)
     }
+  }
+
+  /** Rule T5: the records that remain below the log end may differ from the leader's. */
+  async #adoptProducers(): Promise<void> {
+    if (this.#startProducers === undefined) return
+    this.#options.derived.restoreProducers(this.#startProducers)
+    // Only a snapshot at the start of a segment is kept. `whileIdle` makes it durable.
+    this.#log.roll()
+    await this.#options.directory.whileIdle(this.#log, async () => {})
   }
 
   /** Claims disk space for batches. If there is none, the caller must end the subscription. */

@@ -39,6 +39,11 @@ export class PartitionState implements DerivedState {
     return true
   }
 
+  /** Replaces the producers with those of another replica's snapshot. */
+  restoreProducers(snapshot: Buffer): void {
+    this.producers.restore(decodeProducerSnapshot(snapshot).entries)
+  }
+
   reset(): void {
     this.producers.restore([])
     this.aborted.restore()

@@ -1,6 +1,6 @@
 /** Advances the log start offset of a partition that this broker leads. */
 
-import { crashOnAssertion } from '@naru/base'
+import { crashOnAssertion, min } from '@naru/base'
 import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import type { RemoteLog, TieredReplica } from './remote-log.ts'
@@ -31,7 +31,7 @@ export async function deleteRecordsBefore(
   }
   const remoteStartOffset = remoteLog?.range?.startOffset
   await advanceStartOffset(replica, target)
-  return remoteStartOffset ?? leader.logStartOffset
+  return min(remoteStartOffset ?? leader.logStartOffset, leader.logStartOffset)
 }
 
 /** Leader only: followers adopt the leader's log start offset. */
