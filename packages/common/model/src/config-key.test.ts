@@ -48,7 +48,7 @@ describe('validateTopicConfig()', () => {
     expect(validateTopicConfig('retention.bytes', '7d').problem).toContain('an integer')
     expect(validateTopicConfig('preallocate', 'TRUE')).toEqual({ value: 'true' })
     expect(validateTopicConfig('retention.mss', '5').problem).toContain('retention.ms')
-    expect(validateTopicConfig('remote.storage.enable', 'true').problem).toContain('tiered')
+    expect(validateTopicConfig('remote.storage.enable', 'true')).toEqual({ value: 'true' })
   })
 
   it.each(['leader', 'follower'])('validates the %s throttled replica list', (side) => {

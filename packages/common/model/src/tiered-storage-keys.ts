@@ -1,9 +1,10 @@
-const withoutEffect = {
+const copyLag = {
   effect: 'accepted',
-  documentation: 'Applies only to tiered storage, which cannot be enabled.',
+  documentation:
+    'A tiered topic must have the default value: `naru.remote.upload.interval.ms` times its uploads.',
 } as const
 
-/** The topic configs of tiered storage (KIP-405), which tools copy from Kafka with the others. */
+/** The topic configs of tiered storage (KIP-405, KIP-950). */
 export const tieredStorageKeys = [
   {
     name: 'local.retention.bytes',
@@ -11,7 +12,9 @@ export const tieredStorageKeys = [
     default: '-2',
     synonym: 'log.local.retention.bytes',
     min: -2,
-    ...withoutEffect,
+    effect: 'supported',
+    documentation:
+      'Size per partition to which the brokers trim the records that are uploaded. -2 for `retention.bytes`, -1 for no limit.',
   },
   {
     name: 'local.retention.ms',
@@ -19,7 +22,19 @@ export const tieredStorageKeys = [
     default: '-2',
     synonym: 'log.local.retention.ms',
     min: -2,
-    ...withoutEffect,
+    effect: 'supported',
+    documentation:
+      'How long the brokers keep the records that are uploaded. -2 for `retention.ms`, -1 for no limit.',
+  },
+  {
+    name: 'naru.remote.upload.interval.ms',
+    type: 'long',
+    default: '60000',
+    synonym: 'naru.remote.upload.interval.ms',
+    min: 100,
+    effect: 'supported',
+    documentation:
+      'The longest that a committed record waits before its upload to the object store begins.',
   },
   {
     name: 'remote.copy.lag.bytes',
@@ -27,7 +42,7 @@ export const tieredStorageKeys = [
     default: '-1',
     synonym: 'log.remote.copy.lag.bytes',
     min: -1,
-    ...withoutEffect,
+    ...copyLag,
   },
   {
     name: 'remote.copy.lag.ms',
@@ -35,21 +50,24 @@ export const tieredStorageKeys = [
     default: '0',
     synonym: 'log.remote.copy.lag.ms',
     min: -1,
-    ...withoutEffect,
+    ...copyLag,
   },
   {
     name: 'remote.log.copy.disable',
     type: 'boolean',
     default: 'false',
     synonym: '',
-    ...withoutEffect,
+    effect: 'supported',
+    documentation: 'Stops the uploads of a tiered topic. Its remote records stay readable.',
   },
   {
     name: 'remote.log.delete.on.disable',
     type: 'boolean',
     default: 'false',
     synonym: '',
-    ...withoutEffect,
+    effect: 'supported',
+    documentation:
+      'Whether `remote.storage.enable` may be turned off, which deletes the remote records.',
   },
 ] as const
 
@@ -78,6 +96,6 @@ export function parseTiering(
       retentionBytes: orTotal(setting('local.retention.bytes'), total.retentionBytes),
     },
     isCopyDisabled: setting('remote.log.copy.disable') === 'true',
-    uploadIntervalMs: 60_000,
+    uploadIntervalMs: Number(setting('naru.remote.upload.interval.ms')),
   }
 }

@@ -290,7 +290,8 @@ const keys = [
     default: 'false',
     synonym: '',
     effect: 'supported',
-    documentation: 'Enables tiered storage. Only `false` is supported.',
+    documentation:
+      'Whether the records are uploaded to the object store. Not for compacted topics.',
   },
   {
     name: 'retention.bytes',
@@ -380,12 +381,7 @@ export function validateTopicConfig(name: string, raw: string): ValidatedValue {
     const hint = nearest === undefined ? '' : `; did you mean ${nearest}?`
     return { problem: `Unknown topic configuration ${name}${hint}` }
   }
-  const validated = validateConfigValue(key, raw)
-  // Valid in Kafka, but accepting it here would silently have no effect.
-  const enablesTieredStorage = name === 'remote.storage.enable' && validated.value === 'true'
-  return enablesTieredStorage
-    ? { problem: `Unsupported value true for ${name}: this version has no tiered storage` }
-    : validated
+  return validateConfigValue(key, raw)
 }
 
 export interface CompactionConfig {
@@ -438,7 +434,9 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   // A topic that is being demoted holds the only copy of the records that are yet to be saved.
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
-  const compaction = policies.includes('compact') ? parseCompaction(setting) : undefined
+  // The controller rejects the combination, but cannot prevent a later static default.
+  const isCompacted = policies.includes('compact') && setting('remote.storage.enable') !== 'true'
+  const compaction = isCompacted ? parseCompaction(setting) : undefined
   const retention = {
     retentionMs: deletes ? Number(setting('retention.ms')) : -1,
     retentionBytes: deletes ? Number(setting('retention.bytes')) : -1,

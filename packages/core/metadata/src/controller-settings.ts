@@ -22,6 +22,8 @@ export interface ControllerSettings {
   readonly isDeletionEnabled: boolean
   /** Whether `confluent.schema.registry.url` is set. Default: false. */
   readonly hasSchemaRegistry?: boolean
+  /** `remote.log.storage.system.enable`. Default: false. */
+  readonly hasRemoteStorage?: boolean
   /** Maximum partition changes per batch. Larger changes are split so other requests interleave. */
   readonly changesPerBatch: number
   /** A topic config's default: the controller's static value, otherwise Kafka's. */

@@ -30,6 +30,9 @@ export interface DeletedTopic {
   readonly pendingBrokers: readonly NodeId[]
 }
 
+/** A remote log whose objects may still be in the bucket (rule T9 of tiered storage). */
+export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
+
 /** The cluster metadata. Only `replay` may mutate it. */
 export interface MetadataImage {
   clusterId: string
@@ -62,6 +65,12 @@ export interface MetadataImage {
   readonly pendingVoters: Map<NodeId, string>
   /** The latest recovery from the loss of a majority, if any. */
   recovery: QuorumRecovery | undefined
+  /** The tiered topics, each with the id of its remote log. */
+  readonly remoteLogIds: Map<TopicId, string>
+  /** Tombstones by remote log id, oldest first. */
+  readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
+  /** Identifies the cluster's object store, once a broker has used one. */
+  remoteStoreId: string | undefined
 }
 
 export function emptyImage(): MetadataImage {
@@ -83,6 +92,9 @@ export function emptyImage(): MetadataImage {
     scramCredentials: new Map(),
     pendingVoters: new Map(),
     recovery: undefined,
+    remoteLogIds: new Map(),
+    deletedRemoteLogs: new Map(),
+    remoteStoreId: undefined,
   }
 }
 
@@ -110,6 +122,9 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     scramCredentials: new Map(image.scramCredentials),
     pendingVoters: new Map(image.pendingVoters),
     recovery: image.recovery,
+    remoteLogIds: new Map(image.remoteLogIds),
+    deletedRemoteLogs: new Map(image.deletedRemoteLogs),
+    remoteStoreId: image.remoteStoreId,
   }
 }
 

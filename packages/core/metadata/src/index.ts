@@ -27,6 +27,7 @@ export { replayWithEvents } from './events/events.ts'
 export { leaderRecords } from './events/quorum-leader.ts'
 export type {
   BrokerImage,
+  DeletedRemoteLog,
   DeletedTopic,
   MetadataImage,
   QuorumRecovery,
@@ -88,6 +89,7 @@ export {
   validateDirectoryMovesEnabled,
   validateHostsEnabled,
   validateShareGroupsEnabled,
+  validateTieringEnabled,
   validateTransactionsEnabled,
 } from './settings/feature-levels.ts'
 export type { ConfigChange } from './settings/setting-changes.ts'
@@ -96,9 +98,11 @@ export {
   inheritedKeys,
   inheritTiming,
   needsReport,
+  remoteStorageKey,
   schemaRegistryKey,
 } from './settings/static-configs.ts'
 export { mirrorStateOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
+export { remoteLogIdOf } from './topics/remote-logs.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'

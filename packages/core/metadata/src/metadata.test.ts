@@ -13,8 +13,7 @@ import { decideTopicConfig } from './settings/configs.ts'
 import { idOf, settingsWith, TestCluster } from './testing/cluster.ts'
 import { decideCreatePartitions, decideCreateTopic, type NewTopic } from './topics/topics.ts'
 
-const options = { topicId: idOf(2), settings: settingsWith() }
-const { settings } = options
+const options = { topicId: idOf(2), settings: settingsWith(), index: 1n, nowMs: 0, features: [] }
 
 function imageWith(...nodeIds: number[]): MetadataImage {
   return new TestCluster(...nodeIds).image
@@ -85,7 +84,7 @@ it('decideCreatePartitions() only increases the partition count', () => {
   const image = imageWith(1)
   createTopic(image)
   const grow = (count: number) =>
-    decideCreatePartitions(image, { name: 'orders', count, assignments: null }, { settings })
+    decideCreatePartitions(image, { name: 'orders', count, assignments: null }, options)
   expect(errorOf(grow(3))).toBe('INVALID_PARTITIONS')
   expect(grow(5)).toHaveLength(2)
 })
@@ -94,7 +93,7 @@ it('decideTopicConfig() allows append and subtract only on lists', () => {
   const image = imageWith(1)
   createTopic(image)
   const change = (name: string, operation: 'append' | 'subtract' | 'set', value: string) =>
-    decideTopicConfig(image, { topic: 'orders', changes: [{ name, operation, value }] }, settings)
+    decideTopicConfig(image, { topic: 'orders', changes: [{ name, operation, value }] }, options)
   expect(change('cleanup.policy', 'subtract', 'delete')).toMatchObject([{ value: '' }])
   expect(errorOf(change('retention.ms', 'append', '1'))).toBe(kafkaErrors.INVALID_CONFIG.name)
   expect(change('retention.ms', 'set', '1')).toMatchObject([{ value: '1' }])
@@ -111,7 +110,7 @@ it('decideTopicConfig() canonicalizes values and ignores deletion of unknown key
         topic: topicName,
         changes: [{ name, operation: value === null ? 'delete' : 'set', value }],
       },
-      settings,
+      options,
     )
   expect(change('orders', 'preallocate', 'TRUE')).toMatchObject([{ value: 'true' }])
   expect(change('orders', 'no.such.key', null)).toEqual([])
@@ -161,10 +160,10 @@ function recordsFor(
     return [{ type: 'removeTopic', topicId: existing.topicId, pendingBrokers: null }]
   if (kind === 'grow') {
     const count = existing.partitions.length + 1
-    const result = decideCreatePartitions(image, { name, count, assignments: null }, { settings })
+    const result = decideCreatePartitions(image, { name, count, assignments: null }, options)
     return isError(result) ? [] : result
   }
   const changes = [{ name: 'retention.ms', operation: 'set', value: String(index) }] as const
-  const result = decideTopicConfig(image, { topic: name, changes }, settings)
+  const result = decideTopicConfig(image, { topic: name, changes }, options)
   return isError(result) ? [] : result
 }

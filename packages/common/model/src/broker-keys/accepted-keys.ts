@@ -101,8 +101,6 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     reason: 'Applies only to tiered storage, which cannot be enabled.',
     keys: {
       'follower.fetch.last.tiered.offset.enable': ['boolean', 'false'],
-      'log.local.retention.bytes': ['long', '-2'],
-      'log.local.retention.ms': ['long', '-2'],
       'log.remote.copy.lag.bytes': ['long', '-1'],
       'log.remote.copy.lag.ms': ['long', '0'],
       'remote.fetch.max.wait.ms': ['int', '500'],

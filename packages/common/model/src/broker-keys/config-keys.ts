@@ -10,6 +10,7 @@ import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
 import { shareKeys } from './share-keys.ts'
+import { tieredTopicKeys } from './tiered-topic-keys.ts'
 import { transactionKeys } from './transaction-keys.ts'
 
 const int = { type: 'int', effect: 'supported' } as const
@@ -432,6 +433,7 @@ const keys = [
   },
   ...groupKeys,
   ...shareKeys,
+  ...tieredTopicKeys,
   ...transactionKeys,
   ...authorizationKeys,
   ...schemaRegistryKeys,

@@ -6,6 +6,7 @@ import { credentialCommands } from './credential-commands.ts'
 import { featureCommands } from './feature-commands.ts'
 import { partitionCommands } from './partition-commands.ts'
 import { producerIdCommands } from './producer-id-commands.ts'
+import { tieringCommands } from './tiering-commands.ts'
 import { topicCommands } from './topic-commands.ts'
 
 /** All controller commands, by type. */
@@ -19,4 +20,5 @@ export const definitions = {
   ...featureCommands,
   ...accessCommands,
   ...credentialCommands,
+  ...tieringCommands,
 }

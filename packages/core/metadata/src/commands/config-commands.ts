@@ -1,6 +1,6 @@
 import { isError, type Result } from '@naru/model'
 import { array, boolean, nullableString, string, struct } from '@naru/protocol'
-import type { ControllerSettings } from '../controller-settings.ts'
+import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import { enumeration } from '../enumeration.ts'
 import type { MetadataImage } from '../image.ts'
@@ -25,9 +25,7 @@ export const configCommands = {
     }),
     response: struct({}),
     isIdempotent: false,
-    decide(image, request, { settings }) {
-      return alter(image, request, settings)
-    },
+    decide: alter,
   }),
   replaceTopicConfig: defineCommand({
     request: struct({
@@ -37,9 +35,9 @@ export const configCommands = {
     }),
     response: struct({}),
     isIdempotent: false,
-    decide(image, { topic, configs, validateOnly }, { settings }) {
+    decide(image, { topic, configs, validateOnly }, context) {
       const replacing = toIncrementalChanges(image, topic, configs)
-      return alter(image, { topic, changes: replacing, validateOnly }, settings)
+      return alter(image, { topic, changes: replacing, validateOnly }, context)
     },
   }),
   alterBrokerConfig: defineCommand({
@@ -62,11 +60,11 @@ export const configCommands = {
 function alter(
   image: MetadataImage,
   request: { topic: string; changes: readonly ConfigChange[]; validateOnly: boolean },
-  settings: ControllerSettings,
+  context: DecideContext,
 ): Decision<Result<object>> {
   const { topic, validateOnly } = request
   return toDecision(
-    decideTopicConfig(image, { topic, changes: request.changes }, settings),
+    decideTopicConfig(image, { topic, changes: request.changes }, context),
     validateOnly,
   )
 }

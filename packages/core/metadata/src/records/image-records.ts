@@ -47,6 +47,7 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
     records.push({ type: 'pendingVoter', nodeId, directoryId, isPending: true })
   }
   if (image.recovery !== undefined) records.push({ type: 'quorumRecovery', ...image.recovery })
+  records.push(...tieringRecords(image))
   records.push({ type: 'producerIds', nextProducerId: image.nextProducerId })
   return records
 }
@@ -63,6 +64,16 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
   })
 }
 
+function tieringRecords(image: MetadataImage): MetadataRecord[] {
+  const { remoteStoreId: storeId } = image
+  const records: MetadataRecord[] = storeId === undefined ? [] : [{ type: 'remoteStore', storeId }]
+  for (const [topicId, remoteLogId] of image.remoteLogIds)
+    records.push({ type: 'remoteLog', remoteLogId, topicId })
+  for (const deleted of image.deletedRemoteLogs.values())
+    records.push({ type: 'removeRemoteLog', ...deleted })
+  return records
+}
+
 /** Whether applied records may have replaced the whole image. Only those name the cluster. */
 export function isSnapshot(records: readonly MetadataRecord[]): boolean {
   return records.some(({ type }) => type === 'cluster')
@@ -73,6 +84,9 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.clusterId = ''
   image.nextProducerId = 0n
   image.recovery = undefined
+  image.remoteStoreId = undefined
+  image.remoteLogIds.clear()
+  image.deletedRemoteLogs.clear()
   image.controllers.clear()
   image.staticConfigs.clear()
   image.pendingVoters.clear()

@@ -146,6 +146,12 @@ const schemas = {
   unregisterController: struct({ nodeId: int32 }),
   /** Replaces all static configs that the broker has reported. */
   staticConfigs: struct({ nodeId: int32, configs: array(struct({ name: string, value: string })) }),
+  /** The topic is tiered from now on. */
+  remoteLog: struct({ remoteLogId: string, topicId: uuid }),
+  /** Makes a remote log a tombstone. `removeTopic` implies this record. */
+  removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
+  remoteLogDeletionConfirmed: struct({ remoteLogId: string }),
+  remoteStore: struct({ storeId: string }),
 }
 
 type Schemas = typeof schemas
@@ -184,10 +190,14 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   controller: [8],
   unregisterController: [8],
   staticConfigs: [8],
+  remoteLog: [10],
+  removeRemoteLog: [10],
+  remoteLogDeletionConfirmed: [10],
+  remoteStore: [10],
 }
 
 /** The newest level of `naru.version` that has records. */
-export const recordLevel = 8
+export const recordLevel = 10
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const partitionStatesLevel = 2
 

@@ -11,7 +11,11 @@ import { parseQuotaEntity } from '@naru/protocol'
 import { copyCredential, scramCredentialKey } from '../access/scram-credentials.ts'
 import { configKey, type DeletedTopic, type MetadataImage, type TopicImage } from '../image.ts'
 import { partitionWith } from '../partition-image.ts'
-import { isRecoveryEnabled, validateControllersEnabled } from '../settings/feature-levels.ts'
+import {
+  isRecoveryEnabled,
+  validateControllersEnabled,
+  validateTieringEnabled,
+} from '../settings/feature-levels.ts'
 import type { MetadataRecord, RecordOf } from './records.ts'
 
 type ReplayHandlers = {
@@ -88,6 +92,9 @@ const handlers: ReplayHandlers = {
     image.topics.delete(topic.name)
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
     trackDeletedId(image, topicId)
+    const remoteLogId = image.remoteLogIds.get(topicId)
+    if (remoteLogId !== undefined)
+      replay(image, { type: 'removeRemoteLog', remoteLogId, topicId, topic: topic.name })
     // An unregistered broker will not confirm. If it returns, its data is quarantined, not deleted.
     const remaining =
       pendingBrokers ?? replicaBrokersOf(topic).filter((id) => image.brokers.has(id))
@@ -116,6 +123,7 @@ const handlers: ReplayHandlers = {
     // A snapshot at a lower level cannot hold them.
     if (!isRecoveryEnabled(image)) image.storageGenerations.clear()
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
+    if (validateTieringEnabled(image) !== undefined) image.remoteStoreId = undefined
   },
   storageGenerations(image, { nodeId, generations }) {
     image.storageGenerations.set(nodeId, generations)
@@ -145,6 +153,21 @@ const handlers: ReplayHandlers = {
   },
   quorumRecovery(image, { type: _, ...recovery }) {
     image.recovery = recovery
+  },
+  remoteLog(image, { remoteLogId, topicId }) {
+    assert(image.topicsById.has(topicId), `remoteLog record for unknown topic ${topicId}`)
+    image.remoteLogIds.set(topicId, remoteLogId)
+  },
+  removeRemoteLog({ remoteLogIds, deletedRemoteLogs }, { type: _, ...deleted }) {
+    const { remoteLogId, topicId } = deleted
+    if (remoteLogIds.get(topicId) === remoteLogId) remoteLogIds.delete(topicId)
+    deletedRemoteLogs.set(remoteLogId, deleted)
+  },
+  remoteLogDeletionConfirmed(image, { remoteLogId }) {
+    image.deletedRemoteLogs.delete(remoteLogId)
+  },
+  remoteStore(image, { storeId }) {
+    image.remoteStoreId = storeId
   },
   change() {},
   quorumLeader() {},

@@ -18,6 +18,7 @@ import { minIsrOf } from '../partitions/partition-change.ts'
 import { topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { replay } from '../records/replay.ts'
+import { validateTieredDefaults } from '../topics/remote-logs.ts'
 import { validateDirectoryMovesEnabled, validateScalingEnabled } from './feature-levels.ts'
 import { applyOperation, type ConfigChange, configRecords } from './setting-changes.ts'
 
@@ -47,9 +48,13 @@ export function decideBrokerSettings(
     resolveValue(image, broker, change),
   )
   if (isError(records)) return { records: [], response: records }
+  const altered = withBrokerConfigs(image, broker, records)
+  const names = changes.map(({ name }) => name)
+  const rejection = validateTieredDefaults(altered, names, context.settings)
+  if (rejection !== undefined) return { records: [], response: rejection }
   if (validateOnly) return { records: [], response: {} }
   if (broker !== '') return { records, response: {} }
-  const updates = updateMinIsr(withClusterDefaults(image, records), context)
+  const updates = updateMinIsr(altered, context)
   if (updates.isPartial) return { ...updates, response: {} }
   return { records: [...records, ...updates.records], response: {} }
 }
@@ -98,12 +103,13 @@ function validateScalingKey(
   return validateScalingEnabled(image)
 }
 
-/** A view of the image after cluster-wide config records. */
-function withClusterDefaults(
+/** A view of the image after the config records of `broker`. */
+function withBrokerConfigs(
   image: MetadataImage,
+  broker: string,
   records: readonly MetadataRecord[],
 ): MetadataImage {
-  const key = configKey(resourceTypes.broker, '')
+  const key = configKey(resourceTypes.broker, broker)
   const configs = new Map(image.configs).set(key, new Map(image.configs.get(key)))
   const view = { ...image, configs }
   for (const record of records) replay(view, record)

@@ -11,7 +11,7 @@ import {
   validateTopicConfig,
   validateTopicName,
 } from '@naru/model'
-import type { ControllerSettings } from '../controller-settings.ts'
+import type { ControllerSettings, DecideContext } from '../controller-settings.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import { applyPartitionChange } from '../partitions/partition-change.ts'
 import { changeContext, topicSetting } from '../partitions/replicas.ts'
@@ -22,6 +22,7 @@ import {
   resolveTruncations,
   validateMirrorState,
 } from '../topics/mirror-state.ts'
+import { decideTiering } from '../topics/remote-logs.ts'
 import { validateSchemaValidation } from '../topics/schema-validation.ts'
 import { topicDefault } from './broker-settings.ts'
 import { applyOperation, type ConfigChange } from './setting-changes.ts'
@@ -35,8 +36,9 @@ interface TopicConfigRequest {
 export function decideTopicConfig(
   image: MetadataImage,
   request: TopicConfigRequest,
-  settings: ControllerSettings,
+  context: DecideContext,
 ): Result<readonly MetadataRecord[]> {
+  const { settings } = context
   if (request.topic === '') {
     return kafkaErrors.INVALID_REQUEST.withMessage(
       'Topic name must not be empty: default configs are not supported for topics',
@@ -44,7 +46,8 @@ export function decideTopicConfig(
   }
   const invalid = validateTopicName(request.topic)
   if (invalid !== undefined) return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(invalid)
-  if (!image.topics.has(request.topic)) {
+  const topic = image.topics.get(request.topic)
+  if (topic === undefined) {
     return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(
       `Topic ${request.topic} does not exist`,
     )
@@ -80,7 +83,10 @@ export function decideTopicConfig(
   }
   const resolved = resolveTruncations(image, request.topic, records)
   if (isError(resolved)) return resolved
-  return [...resolved, ...changedPartitions(image, { topic: request.topic, records }, settings)]
+  const tiering = decideTiering(image, { topic, changes: records }, context)
+  if (isError(tiering)) return tiering
+  const partitions = changedPartitions(image, { topic: request.topic, records }, settings)
+  return [...resolved, ...tiering, ...partitions]
 }
 
 /** Changes partitions whose state depends on a setting. */

@@ -33,7 +33,9 @@ export const governanceLevel = 7
 export const hostsLevel = 8
 /** The level that introduced share groups, their configs and `__share_group_state`. */
 export const shareGroupsLevel = 9
-const latestLevel = shareGroupsLevel
+/** The level that introduced tiered storage, and its records. */
+export const tieringLevel = 10
+const latestLevel = tieringLevel
 
 /**
  * Tells Kafka's clients and tools whether share groups (level 1) and dead-letter topics (level 2)
@@ -128,6 +130,10 @@ export function validateControllersEnabled(image: MetadataImage): KafkaError | u
 
 export function validateShareGroupsEnabled(image: MetadataImage): KafkaError | undefined {
   return validateLevel(image, shareGroupsLevel, 'Share groups')
+}
+
+export function validateTieringEnabled(image: MetadataImage): KafkaError | undefined {
+  return validateLevel(image, tieringLevel, 'Tiered topics')
 }
 
 function validateLevel(image: MetadataImage, required: number, subject: string) {

@@ -26,6 +26,7 @@ import {
   shareGroupsLevel,
   shareVersion,
   shareVersionAt,
+  tieringLevel,
   transactionsLevel,
 } from './feature-levels.ts'
 
@@ -53,7 +54,9 @@ export function decideUpdateFeatures(
     const reason =
       name === shareVersion
         ? validateShareVersion(image, level, request.updates)
-        : (validateDirection(image, update) ?? validateSupported(image, update, context))
+        : (validateDirection(image, update) ??
+          validateTieringUnused(image, update) ??
+          validateSupported(image, update, context))
     if (reason !== undefined) {
       const message = `Cannot set ${name} to ${level}: ${reason}`
       return { records: [], response: kafkaErrors.INVALID_UPDATE_VERSION.withMessage(message) }
@@ -87,6 +90,18 @@ function validateShareGroupsUnused(image: MetadataImage): string | undefined {
     return `older brokers do not know ${name} of group ${key.slice(prefix.length)}; delete it first`
   }
   return undefined
+}
+
+function validateTieringUnused(
+  image: MetadataImage,
+  { name, level }: FeatureUpdate,
+): string | undefined {
+  if (name !== naruVersion || level >= tieringLevel) return undefined
+  const tiered = image.topics.values().find(({ topicId }) => image.remoteLogIds.has(topicId))
+  if (tiered !== undefined)
+    return `older brokers cannot read the remote records of topic ${tiered.name}`
+  const [deleted] = image.deletedRemoteLogs.values()
+  return deleted && `the remote records of topic ${deleted.topic} are still being deleted`
 }
 
 function validateDirection(image: MetadataImage, update: FeatureUpdate): string | undefined {

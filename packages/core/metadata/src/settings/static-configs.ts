@@ -18,6 +18,7 @@ export const inheritedKeys = [
 ] as const
 /** Reported without its value, which may contain a password. */
 export const schemaRegistryKey = 'confluent.schema.registry.url'
+export const remoteStorageKey = 'remote.log.storage.system.enable'
 
 interface Report {
   readonly nodeId: NodeId
@@ -70,8 +71,9 @@ export function inheritSettings(image: MetadataImage, own: ControllerSettings): 
         replicationFactor !== undefined || own.defaults.isReplicationFactorSet,
     },
     isDeletionEnabled: deletion === undefined ? own.isDeletionEnabled : deletion === 'true',
-    // Only brokers use the registry.
+    // Only brokers use the registry and the object store.
     hasSchemaRegistry: inherited(schemaRegistryKey) !== undefined,
+    hasRemoteStorage: inherited(remoteStorageKey) === 'true',
     configDefault: (name) => inherited(name) ?? own.configDefault(name),
   }
 }

@@ -23,6 +23,7 @@ import type { MetadataRecord } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
 import { validateMirrorState } from './mirror-state.ts'
+import { decideTiering } from './remote-logs.ts'
 import { assignReplicas } from './replica-assignment.ts'
 import { validateSchemaValidation } from './schema-validation.ts'
 
@@ -51,22 +52,24 @@ type PlacementContext = Pick<DecideContext, 'settings' | 'voterIds'>
 export function decideCreateTopic(
   image: MetadataImage,
   topic: NewTopic,
-  options: PlacementContext & { topicId: TopicId },
+  options: DecideContext & { topicId: TopicId },
 ): Result<CreatedTopic> {
   const { name } = topic
   const rejection = validateName(image, name)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(image, topic, options)
   if (isError(configs)) return configs
+  const { topicId, settings } = options
+  const tiering = decideTiering(image, { topic: { topicId, name }, changes: configs }, options)
+  if (isError(tiering)) return tiering
   const assignment = assign(image, topic, options)
   if (isError(assignment)) return assignment
-  const { topicId, settings } = options
   if (image.topicsById.has(topicId)) {
     return kafkaErrors.INVALID_REQUEST.withMessage(`The topic id ${topicId} is in use`)
   }
   const settingOf = (key: TopicConfigName) =>
     configs.find((config) => config.name === key)?.value ?? topicDefault(image, key, settings)
-  const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]
+  const records: MetadataRecord[] = [{ type: 'topic', topicId, name }, ...tiering]
   for (const [partition, replicas] of assignment.entries()) {
     records.push(newPartition(image, { topicId, partition, replicas, settingOf }))
   }

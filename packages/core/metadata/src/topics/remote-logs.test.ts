@@ -1,0 +1,169 @@
+import { isError, parseTopicConfig, topicConfigKey } from '@naru/model'
+import { beforeEach, describe, expect, it } from 'vitest'
+import type { Command } from '../commands/commands.ts'
+import { cloneImage, emptyImage } from '../image.ts'
+import { imageRecords, restoreImage } from '../records/image-records.ts'
+import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
+import { remoteStorageKey } from '../settings/static-configs.ts'
+import { idOf, settingsWith, TestCluster } from '../testing/cluster.ts'
+import { remoteLogIdOf } from './remote-logs.ts'
+
+type Configs = Record<string, string | null>
+
+const tiered = { 'remote.storage.enable': 'true' }
+const disabled = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+let cluster: TestCluster
+
+beforeEach(() => {
+  cluster = new TestCluster(1, 2)
+  cluster.settings = { ...settingsWith(), hasRemoteStorage: true }
+  cluster.image.features.set('naru.version', 10)
+})
+
+/** Returns the message of a rejection. */
+function run(command: Command): string | undefined {
+  const response = cluster.run(command)
+  return isError(response) ? response.message : undefined
+}
+
+const changesOf = (configs: Configs) =>
+  Object.entries(configs).map(
+    ([name, value]) => ({ name, operation: value === null ? 'delete' : 'set', value }) as const,
+  )
+const alter = (configs: Configs) =>
+  run({
+    type: 'alterTopicConfig',
+    topic: 'orders',
+    changes: changesOf(configs),
+    validateOnly: false,
+  })
+const alterBroker = (broker: string, configs: Configs) =>
+  run({ type: 'alterBrokerConfig', broker, changes: changesOf(configs), validateOnly: false })
+const downgrade = () =>
+  run({
+    type: 'updateFeatures',
+    updates: [{ name: 'naru.version', level: 9, upgradeType: 2 }],
+    validateOnly: false,
+  })
+const currentId = () => remoteLogIdOf(cluster.image, idOf(1)) as string
+const deleteTopic = () => run({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
+
+describe('a remote log id', () => {
+  it('is new each time that tiering is enabled, and a tombstone until it is confirmed', () => {
+    cluster.topic([1], tiered)
+    const first = currentId()
+    expect(first).toMatch(/^[\w-]+$/)
+    expect(alter({ ...tiered, 'retention.ms': '5' })).toBeUndefined()
+    run({ type: 'confirmRemoteLogDeletion', remoteLogId: first })
+    expect(currentId()).toBe(first)
+    expect(alter(disabled)).toBeUndefined()
+    expect(currentId()).toBeUndefined()
+    expect(alter(tiered)).toBeUndefined()
+    const second = currentId()
+    deleteTopic()
+    expect(currentId()).toBeUndefined()
+    expect([...cluster.image.deletedRemoteLogs.keys()]).toEqual([first, second])
+    run({ type: 'confirmRemoteLogDeletion', remoteLogId: first })
+    expect([...cluster.image.deletedRemoteLogs.keys()]).toEqual([second])
+  })
+
+  it('survives a snapshot, with the tombstones and the store id', () => {
+    cluster.topic([1], tiered)
+    alter(disabled)
+    alter(tiered)
+    run({ type: 'bindRemoteStore', storeId: 'a' })
+    const restored = emptyImage()
+    restoreImage(
+      restored,
+      decodeMetadataRecords(encodeMetadataRecords(imageRecords(cluster.image))),
+    )
+    expect(restored).toEqual(cluster.image)
+    expect(cloneImage(restored)).toEqual(cluster.image)
+    restoreImage(restored, [])
+    expect(restored).toEqual(emptyImage())
+  })
+
+  it('prevents a downgrade until its deletion is confirmed', () => {
+    cluster.topic([1], tiered)
+    run({ type: 'bindRemoteStore', storeId: 'a' })
+    const remoteLogId = currentId()
+    expect(downgrade()).toContain('topic orders')
+    deleteTopic()
+    expect(downgrade()).toContain('topic orders')
+    run({ type: 'confirmRemoteLogDeletion', remoteLogId })
+    expect(downgrade()).toBeUndefined()
+    expect(() => encodeMetadataRecords(imageRecords(cluster.image), 9)).not.toThrow()
+    expect(() => cluster.topic([1], tiered, idOf(2))).toThrow('naru.version 10')
+    expect(run({ type: 'bindRemoteStore', storeId: 'a' })).toContain('naru.version 10')
+  })
+})
+
+it('binds the cluster to the first store', () => {
+  for (const storeId of ['a', 'b', 'a'])
+    expect(cluster.run({ type: 'bindRemoteStore', storeId })).toEqual({ storeId: 'a' })
+})
+
+describe('tiering', () => {
+  it.each<[Record<string, string>, string]>([
+    [{ 'cleanup.policy': 'compact,delete' }, 'must not include compact'],
+    [{ 'remote.copy.lag.ms': '5' }, 'remote.copy.lag.ms must be 0, got 5'],
+    [{ 'remote.copy.lag.bytes': '5' }, 'remote.copy.lag.bytes must be -1, got 5'],
+    [{ 'retention.ms': '5', 'local.retention.ms': '6' }, 'must not exceed retention.ms (5)'],
+    [{ 'retention.bytes': '5', 'local.retention.bytes': '-1' }, 'must not exceed retention.bytes'],
+    [{ 'remote.log.copy.disable': 'true', 'local.retention.ms': '6' }, 'must be -2 or equal'],
+  ])('is rejected with %o, in either order', (configs, message) => {
+    expect(() => cluster.topic([1], { ...tiered, ...configs })).toThrow(message)
+    cluster.topic([1], configs)
+    expect(alter(tiered)).toContain(message)
+    deleteTopic()
+    cluster.topic([1], tiered, idOf(2))
+    expect(alter(configs)).toContain(message)
+  })
+
+  it('is disabled only together with the deletion of the remote records', () => {
+    cluster.topic([1], tiered)
+    const hint = 'remote.log.delete.on.disable=true'
+    expect(alter({ 'remote.storage.enable': 'false' })).toContain(hint)
+    expect(alter({ 'remote.storage.enable': null })).toContain(hint)
+    expect(
+      run({ type: 'replaceTopicConfig', topic: 'orders', configs: [], validateOnly: false }),
+    ).toContain(hint)
+    expect(alter({ ...disabled, 'cleanup.policy': 'compact' })).toBeUndefined()
+  })
+
+  it.each(['', '2'])('excludes compaction by the default of broker "%s"', (broker) => {
+    cluster.topic([1])
+    expect(alterBroker(broker, { 'log.cleanup.policy': 'compact' })).toBeUndefined()
+    expect(alter(tiered)).toContain('compact')
+    expect(alter({ ...tiered, 'cleanup.policy': 'delete' })).toBeUndefined()
+    expect(alter({ 'cleanup.policy': null })).toContain('compact')
+    expect(alterBroker(broker, { 'log.cleanup.policy': null })).toBeUndefined()
+    expect(alter({ 'cleanup.policy': null })).toBeUndefined()
+    expect(alterBroker(broker, { 'log.cleanup.policy': 'compact' })).toContain('Topic orders')
+  })
+
+  it('neither compacts nor deletes if a static default later asks for compaction', () => {
+    const values: Configs = { ...tiered, 'cleanup.policy': 'compact' }
+    const config = parseTopicConfig((name) => values[name] ?? topicConfigKey(name)?.default ?? '')
+    expect(config).toMatchObject({ compaction: undefined, retentionMs: -1 })
+  })
+
+  it('requires a store, of which a dedicated controller learns from the brokers', () => {
+    cluster.topic([1])
+    cluster.settings = settingsWith()
+    expect(alter(tiered)).toContain(`${remoteStorageKey}=true, and broker 1 does not have it`)
+    cluster.settings = { ...settingsWith(), isDedicated: true, hasRemoteStorage: true }
+    expect(alter(tiered)).toContain('none has it')
+    cluster.image.staticConfigs.set(1, [{ name: remoteStorageKey, value: 'true' }])
+    expect(alter(tiered)).toBeUndefined()
+  })
+
+  it('is rejected for internal topics', () => {
+    const configs = [{ name: 'remote.storage.enable', value: 'true' }]
+    const sizes = { partitions: 1, replicationFactor: 1, assignments: [] }
+    const topic = { name: '__consumer_offsets', ...sizes, configs }
+    expect(run({ type: 'createTopic', topic, topicId: idOf(1), validateOnly: false })).toContain(
+      'internal topic',
+    )
+  })
+})

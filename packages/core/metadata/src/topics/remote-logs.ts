@@ -1,0 +1,140 @@
+/** The rules for tiering a topic (KIP-405, KIP-950), and the ids of its remote logs. */
+import {
+  isInternalTopic,
+  type KafkaError,
+  kafkaErrors,
+  listOf,
+  type Result,
+  resourceTypes,
+  type TopicConfigName,
+  type TopicId,
+  topicConfigKey,
+} from '@naru/model'
+import type { ControllerSettings, DecideContext } from '../controller-settings.ts'
+import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import { dynamicTopicDefault, topicDefault } from '../settings/broker-settings.ts'
+import { validateTieringEnabled } from '../settings/feature-levels.ts'
+import { remoteStorageKey } from '../settings/static-configs.ts'
+
+const { INVALID_CONFIG } = kafkaErrors
+const lagKeys = ['remote.copy.lag.bytes', 'remote.copy.lag.ms'] as const
+/** The keys that no broker default may set to a value that tiering does not support. */
+const restrictedKeys = ['cleanup.policy', ...lagKeys] as const
+const relevantKey = /^(remote\.|local\.retention\.|retention\.|cleanup\.policy$)/
+
+/** A topic's own value of a key, if it has one. */
+type Overrides = (name: TopicConfigName) => string | undefined
+
+/** Undefined unless the topic is tiered. The id is safe in an object's key, and is never reused. */
+export function remoteLogIdOf(image: MetadataImage, topicId: TopicId): string | undefined {
+  return image.remoteLogIds.get(topicId)
+}
+
+interface TieringChange {
+  readonly topic: Pick<TopicImage, 'topicId' | 'name'>
+  /** A null value reverts a key to its default. */
+  readonly changes: readonly { readonly name: string; readonly value: string | null }[]
+}
+
+/** Validates a topic's configs after `changes`. Returns the records that start or end tiering. */
+export function decideTiering(
+  image: MetadataImage,
+  { topic: { topicId, name: topic }, changes }: TieringChange,
+  { settings, index, nowMs }: Pick<DecideContext, 'settings' | 'index' | 'nowMs'>,
+): Result<MetadataRecord[]> {
+  if (!changes.some(({ name }) => relevantKey.test(name))) return []
+  const overrides: Overrides = (name) => {
+    const change = changes.findLast((entry) => entry.name === name)
+    return change === undefined ? overridesOf(image, topic)(name) : (change.value ?? undefined)
+  }
+  const currentId = remoteLogIdOf(image, topicId)
+  if (overrides('remote.storage.enable') !== 'true') {
+    if (currentId === undefined) return []
+    if (overrides('remote.log.delete.on.disable') === 'true')
+      return [{ type: 'removeRemoteLog', remoteLogId: currentId, topicId, topic }]
+    return INVALID_CONFIG.withMessage(
+      `Cannot disable tiered storage on topic ${topic} and keep its remote records. To delete them, set remote.log.delete.on.disable=true. To only stop uploads, set remote.log.copy.disable=true instead`,
+    )
+  }
+  const problem =
+    (currentId === undefined ? validateAvailable(image, topic, settings) : undefined) ??
+    validateRestrictedKeys(image, overrides, settings) ??
+    validateLocalRetention((name) => overrides(name) ?? topicDefault(image, name, settings))
+  if (problem !== undefined)
+    return INVALID_CONFIG.withMessage(`Topic ${topic} cannot use tiered storage: ${problem}`)
+  if (currentId !== undefined) return []
+  // The time separates the histories that continue one metadata log after a recovery or a restore.
+  const remoteLogId = `${topicId}-${Math.floor(nowMs).toString(36)}-${index.toString(36)}`
+  return [{ type: 'remoteLog', remoteLogId, topicId }]
+}
+
+/** Checks the tiered topics against `image`, in which the broker keys `changed` have new values. */
+export function validateTieredDefaults(
+  image: MetadataImage,
+  changed: readonly string[],
+  settings: ControllerSettings,
+): KafkaError | undefined {
+  if (!restrictedKeys.some((name) => changed.includes(topicConfigKey(name)?.synonym ?? '')))
+    return undefined
+  for (const topicId of image.remoteLogIds.keys()) {
+    const { name } = image.topicsById.get(topicId) as TopicImage
+    const problem = validateRestrictedKeys(image, overridesOf(image, name), settings)
+    if (problem === undefined) continue
+    return INVALID_CONFIG.withMessage(
+      `Topic ${name} uses tiered storage, and would inherit the new default: ${problem}`,
+    )
+  }
+  return undefined
+}
+
+function overridesOf(image: MetadataImage, topic: string): Overrides {
+  return (name) => image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
+}
+
+function validateAvailable(
+  image: MetadataImage,
+  topic: string,
+  { nodeId, isDedicated, hasRemoteStorage }: ControllerSettings,
+): string | undefined {
+  if (isInternalTopic(topic)) return 'it is an internal topic'
+  const disabled = validateTieringEnabled(image)
+  if (disabled !== undefined) return disabled.message
+  if (hasRemoteStorage) return undefined
+  const evidence = isDedicated ? 'none has it' : `broker ${nodeId} does not have it`
+  return `every broker needs ${remoteStorageKey}=true, and ${evidence}`
+}
+
+/** Checks each broker's value, because a dynamic default may be set for a single broker. */
+function validateRestrictedKeys(
+  image: MetadataImage,
+  overrides: Overrides,
+  settings: ControllerSettings,
+): string | undefined {
+  for (const nodeId of [settings.nodeId, ...image.brokers.keys()]) {
+    const setting = (name: TopicConfigName) =>
+      overrides(name) ?? dynamicTopicDefault(image, nodeId, name) ?? settings.configDefault(name)
+    const policy = setting('cleanup.policy')
+    if (listOf(policy).includes('compact'))
+      return `cleanup.policy must not include compact, got ${policy}`
+    for (const name of lagKeys) {
+      const expected = topicConfigKey(name)?.default
+      if (setting(name) === expected) continue
+      return `${name} must be ${expected}, got ${setting(name)}; uploads are timed by naru.remote.upload.interval.ms`
+    }
+  }
+  return undefined
+}
+
+function validateLocalRetention(setting: (name: TopicConfigName) => string): string | undefined {
+  for (const name of ['retention.ms', 'retention.bytes'] as const) {
+    const total = BigInt(setting(name))
+    const local = BigInt(setting(`local.${name}`))
+    if (local === -2n || local === total) continue
+    if (total >= 0n && (local === -1n || local > total))
+      return `local.${name} must not exceed ${name} (${total}), got ${local}`
+    if (setting('remote.log.copy.disable') === 'true')
+      return `with remote.log.copy.disable=true, local.${name} must be -2 or equal ${name} (${total}), got ${local}`
+  }
+  return undefined
+}
