@@ -97,6 +97,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   const { config, logger, health, metrics } = options
   await using disposables = new AsyncDisposableStack()
   disposables.use(options.security)
+  disposables.use(options.objectStore)
   disposables.use(metrics)
   if (config.ignoredKeys.length > 0) {
     logger.warn('configs-ignored', { keys: config.ignoredKeys })

@@ -6,6 +6,7 @@ import type {
   Logger,
   MemoryPool,
   MessageNetwork,
+  ObjectStore,
   Random,
   Supervisor,
 } from '@naru/base'
@@ -40,6 +41,8 @@ export interface BrokerOptions extends PipelineOptions {
   readonly logger: Logger
   /** Opens a compactor that runs off the event loop. */
   readonly openCompactor: () => Compactor
+  /** The store of tiered storage, if that is enabled. The broker disposes of it. */
+  readonly objectStore?: (ObjectStore & AsyncDisposable) | undefined
   /** Called after a fatal error. The process must exit. */
   readonly onFatal: (error: unknown) => void
   /** Set if this broker is one of several shards, which share an HTTP endpoint. */

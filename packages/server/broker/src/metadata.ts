@@ -81,6 +81,7 @@ export async function openMetadata(
       },
       isDeletionEnabled: config.get('delete.topic.enable'),
       hasSchemaRegistry: config.text('confluent.schema.registry.url') !== '',
+      hasRemoteStorage: config.get('remote.log.storage.system.enable'),
       changesPerBatch: defaultChangesPerBatch,
       configDefault,
     },

@@ -22,6 +22,7 @@ import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 import type { StorageGenerations } from './storage/storage-generations.ts'
+import { startTiering, type Tiering } from './tiering.ts'
 
 export interface PartitionComponents extends CoordinatorComponents {
   readonly dynamicConfig: DynamicConfig
@@ -30,6 +31,7 @@ export interface PartitionComponents extends CoordinatorComponents {
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly replication: Replication
   readonly partitions: Partitions
+  readonly tiering: Tiering
 }
 
 interface Dependencies {
@@ -61,6 +63,7 @@ export async function startPartitions(
   await startDiskReserves(options, directories, disposables)
   const highWatermarks = disposables.use(await openHighWatermarks(options, generations))
   const replication = disposables.use(createReplication(replicationOptions(options), metadata))
+  const tiering = startTiering(options, metadata, disposables)
   const isRejoining = isRejoiningBroker(metadata.image, config.nodeId)
   const partitions = new Partitions({
     nodeId: config.nodeId,
@@ -71,6 +74,7 @@ export async function startPartitions(
       ...replication.deps,
       traffic: metrics.traffic,
       schemas,
+      remoteLogs: tiering.remoteLogs,
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>
         saveSupersededRecords({ ...options, isRejoining }, truncation),
@@ -103,7 +107,7 @@ export async function startPartitions(
       if (!reserve.isFull) partitions.applySnapshot().catch(options.onFatal)
     })
   }
-  return { ...created, topicConfigs, directories }
+  return { ...created, topicConfigs, directories, tiering }
 }
 
 async function openHighWatermarks(

@@ -1,6 +1,7 @@
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import type { Partitions } from '@naru/replicas'
+import type { TieringSettings } from '@naru/tiering'
 
 /**
  * Lets the simulator replace LevelDB, whose I/O bypasses the injected file system, and observe the
@@ -12,4 +13,5 @@ export interface TestHooks {
   readonly openLogDirectory: typeof LogDirectory.open
   /** Called before the first replica is loaded. */
   readonly onPartitions: (partitions: Partitions) => void
+  readonly tieringSettings?: Partial<TieringSettings>
 }

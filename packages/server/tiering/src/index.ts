@@ -1,4 +1,13 @@
+export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
+export {
+  type Marker,
+  markerKey,
+  probeConditionalWrites,
+  readMarker,
+  type StoredMarker,
+  writeMarker,
+} from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, TieringSettings } from './ports.ts'
 export { RemoteLogManager } from './remote-log-manager.ts'

@@ -1,8 +1,10 @@
-import type { ObjectStore } from '@naru/base'
+import type { ObjectStore, ObjectStoreError } from '@naru/base'
 
 /** The object store of this cluster. */
 export interface Bucket {
   readonly store: ObjectStore
+  /** Why the last check of the store failed. Undefined if it succeeded. */
+  readonly failure?: ObjectStoreError | undefined
   /**
    * Rule T1: resolves with this cluster's owner epoch, once the store is known to be ours and to
    * honor conditional writes. Rejects with ObjectStoreError until then, and after another cluster

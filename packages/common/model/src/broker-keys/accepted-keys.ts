@@ -98,7 +98,7 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
     },
   },
   {
-    reason: 'Applies only to tiered storage, which cannot be enabled.',
+    reason: 'Tunes the implementation of tiered storage in Kafka. See `naru.remote.storage.*`.',
     keys: {
       'follower.fetch.last.tiered.offset.enable': ['boolean', 'false'],
       'log.remote.copy.lag.bytes': ['long', '-1'],
@@ -115,7 +115,6 @@ export const acceptedKeyGroups: readonly AcceptedKeyGroup[] = [
       'remote.log.manager.fetch.quota.window.num': ['int', '11'],
       'remote.log.manager.fetch.quota.window.size.seconds': ['int', '1'],
       'remote.log.manager.follower.thread.pool.size': ['int', '2'],
-      'remote.log.manager.task.interval.ms': ['long', '30000'],
       'remote.log.manager.thread.pool.size': ['int', '2'],
       'remote.log.metadata.custom.metadata.max.bytes': ['int', '128'],
       'remote.log.metadata.manager.class.name': [

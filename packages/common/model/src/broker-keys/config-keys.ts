@@ -8,6 +8,7 @@ import { cleanerKeys } from './cleaner-keys.ts'
 import { groupKeys } from './group-keys.ts'
 import { networkKeys } from './network-keys.ts'
 import { quorumKeys } from './quorum-keys.ts'
+import { remoteStorageKeys } from './remote-storage-keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
 import { shareKeys } from './share-keys.ts'
 import { tieredTopicKeys } from './tiered-topic-keys.ts'
@@ -437,6 +438,7 @@ const keys = [
   ...transactionKeys,
   ...authorizationKeys,
   ...schemaRegistryKeys,
+  ...remoteStorageKeys,
   {
     name: 'naru.log.level',
     ...string,

@@ -47,6 +47,7 @@ import {
   roleOf,
   validateSessionTimeout,
 } from './quorum-settings.ts'
+import { resolveStoreLocation, type StoreLocation } from './remote-storage.ts'
 
 /** Looks up broker keys. A name that is not a key does not compile. */
 export interface BrokerLookup {
@@ -78,6 +79,8 @@ export interface BrokerConfig extends BrokerLookup {
   /** The static `cordoned.log.dirs`, with `*` expanded. */
   readonly cordonedLogDirs: readonly string[]
   readonly metadataDir: string
+  /** `naru.remote.storage.url`, even if tiered storage is disabled. */
+  readonly storeLocation: StoreLocation | undefined
   /** Infinite if `connections.max.idle.ms` is negative. */
   readonly connectionsMaxIdleMs: number
   /** Keys that are set but ignored. */
@@ -151,6 +154,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     logDirs: [...new Set(logDirs)],
     cordonedLogDirs: resolveCordons(getSetting(cordonKey), logDirs),
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
+    storeLocation: resolveStoreLocation(getSetting, network.role === 'controller'),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
     ignoredKeys: [...explicit.keys()].filter(
       (name) => byName.get(name)?.effect !== 'supported' && !isListenerKey(security, name),

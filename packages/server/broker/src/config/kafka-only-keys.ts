@@ -70,11 +70,6 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     off: 'false',
     reason: 'metadata cannot be migrated from ZooKeeper',
   },
-  {
-    names: ['remote.log.storage.system.enable'],
-    off: 'false',
-    reason: 'this version has no tiered storage',
-  },
 ]
 
 /** Keys that are ignored with a warning, unless `unsupportedKeys` matches. */

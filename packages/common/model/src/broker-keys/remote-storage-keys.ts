@@ -1,0 +1,91 @@
+/** The object store of tiered storage (KIP-405). */
+import type { ConfigKey } from '../config-key.ts'
+
+const int = { type: 'int', effect: 'supported' } as const
+const long = { type: 'long', effect: 'supported' } as const
+const boolean = { type: 'boolean', effect: 'supported' } as const
+const string = { type: 'string', effect: 'supported', default: '' } as const
+const password = { type: 'password', effect: 'supported', default: '' } as const
+
+export const remoteStorageKeys = [
+  {
+    name: 'remote.log.storage.system.enable',
+    ...boolean,
+    default: 'false',
+    documentation:
+      'Enables tiered storage in the store at `naru.remote.storage.url`. Set it on every broker.',
+  },
+  {
+    name: 'remote.log.manager.task.interval.ms',
+    ...long,
+    default: '1000',
+    min: 1,
+    documentation: 'How often the leader of a tiered partition checks for records to upload.',
+  },
+  {
+    name: 'naru.remote.storage.url',
+    ...string,
+    documentation:
+      'The object store, as `s3://bucket/prefix` or `file:///directory`. The bucket or directory must exist. All brokers of a cluster use the same store, and no other cluster does.',
+  },
+  {
+    name: 'naru.remote.storage.s3.endpoint',
+    ...string,
+    documentation: 'The `http:` or `https:` URL of an S3-compatible server. Empty for Amazon S3.',
+  },
+  {
+    name: 'naru.remote.storage.s3.region',
+    ...string,
+    documentation:
+      'Region of the bucket. Defaults to that of the AWS environment or profile, otherwise to `us-east-1`.',
+  },
+  {
+    name: 'naru.remote.storage.s3.path.style.access.enabled',
+    ...boolean,
+    default: 'true',
+    documentation:
+      'Whether requests to `naru.remote.storage.s3.endpoint` name the bucket in the path instead of the host name.',
+  },
+  {
+    name: 'naru.remote.storage.s3.access.key.id',
+    ...password,
+    documentation:
+      'Access key of the store. If empty, the AWS credential chain applies: environment, profile, web identity, container or instance role.',
+  },
+  {
+    name: 'naru.remote.storage.s3.secret.access.key',
+    ...password,
+    documentation: 'The secret of `naru.remote.storage.s3.access.key.id`.',
+  },
+  {
+    name: 'naru.remote.storage.request.timeout.ms',
+    ...int,
+    default: '30000',
+    min: 1,
+    documentation: 'Deadline of a request to the object store, including its retries and its body.',
+  },
+  {
+    name: 'naru.remote.storage.segment.bytes',
+    ...int,
+    default: '16777216',
+    min: 1_024,
+    max: 64 << 20,
+    documentation:
+      'Size at which the records of a partition are uploaded as one object. A broker holds up to four in memory.',
+  },
+  {
+    name: 'naru.remote.storage.cache.bytes',
+    ...long,
+    default: '67108864',
+    min: 1 << 20,
+    documentation: 'Memory for records that were read from the object store.',
+  },
+  {
+    name: 'naru.remote.storage.sweep.interval.ms',
+    ...long,
+    default: '3600000',
+    min: 1,
+    documentation:
+      'How often the leader of a tiered partition lists its objects, to delete those of failed uploads.',
+  },
+] as const satisfies readonly ConfigKey[]

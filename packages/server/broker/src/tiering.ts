@@ -1,0 +1,78 @@
+/** Wires up tiered storage. See docs/internals/TIERED-STORAGE.md. */
+import type { MetadataRuntime } from '@naru/consensus'
+import { remoteLogIdOf, validateTieringEnabled } from '@naru/metadata'
+import { isError } from '@naru/model'
+import {
+  type Bucket,
+  ClusterBucket,
+  missingBucket,
+  RemoteLogManager,
+  type StoreOwner,
+  type TieringSettings,
+} from '@naru/tiering'
+import type { BrokerContext } from './context.ts'
+
+const chunkBytes = 1 << 20
+const pageSize = 256
+/** The marker is read once in this many task intervals. */
+const tasksPerMarkerCheck = 10
+
+export interface Tiering {
+  readonly bucket: Bucket
+  readonly remoteLogs: RemoteLogManager
+}
+
+/** Does not wait for the store. Without one, it starts no timer until it leads a tiered topic. */
+export function startTiering(
+  options: BrokerContext,
+  metadata: MetadataRuntime,
+  disposables: AsyncDisposableStack,
+): Tiering {
+  const { objectStore: store, clock, random, onFatal } = options
+  const logger = options.logger.child('tiering')
+  const settings = tieringSettings(options)
+  let bucket = missingBucket()
+  if (store !== undefined) {
+    const checkIntervalMs = tasksPerMarkerCheck * settings.taskIntervalMs
+    const owner = storeOwner(metadata)
+    const checked = new ClusterBucket({ store, owner, checkIntervalMs, clock, random, logger })
+    disposables.use(checked).run().catch(onFatal)
+    bucket = checked
+  }
+  const remoteLogs = new RemoteLogManager({
+    bucket,
+    settings,
+    clock,
+    random,
+    logger,
+    onFatal,
+    idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
+  })
+  return { bucket, remoteLogs: disposables.use(remoteLogs) }
+}
+
+function tieringSettings({ config, testHooks }: BrokerContext): TieringSettings {
+  const segmentBytes = config.get('naru.remote.storage.segment.bytes')
+  return {
+    segmentBytes,
+    chunkBytes: Math.min(chunkBytes, segmentBytes),
+    pageSize,
+    taskIntervalMs: config.get('remote.log.manager.task.interval.ms'),
+    sweepIntervalMs: config.get('naru.remote.storage.sweep.interval.ms'),
+    ...testHooks?.tieringSettings,
+  }
+}
+
+function storeOwner(metadata: MetadataRuntime): StoreOwner {
+  return {
+    clusterId: metadata.image.clusterId,
+    storeId: () => metadata.image.remoteStoreId,
+    recordStoreId: async (storeId) => {
+      // Below that level, the controller may not know the command.
+      const result =
+        validateTieringEnabled(metadata.image) ??
+        (await metadata.submit({ type: 'bindRemoteStore', storeId }))
+      return isError(result) ? result : result.storeId
+    },
+  }
+}

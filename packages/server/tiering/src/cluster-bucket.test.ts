@@ -1,0 +1,157 @@
+import { type ObjectStore, ObjectStoreError, silentLogger } from '@naru/base'
+import {
+  healthyObjectStore,
+  randomObjectStoreFaults,
+  SeededRandom,
+  SimulatedClock,
+  SimulatedObjectStore,
+} from '@naru/fakes'
+import { expect, it } from 'vitest'
+import { ClusterBucket, missingBucket } from './cluster-bucket.ts'
+import { markerKey, readMarker, writeMarker } from './marker.ts'
+
+function setUp(seed = 1) {
+  const clock = new SimulatedClock()
+  const random = new SeededRandom(seed)
+  const newStore = () => new SimulatedObjectStore(clock, random.split())
+  const store = newStore()
+  const storeIds = new Map<string, string>()
+  const errors: unknown[] = []
+  const logger = { ...silentLogger, error: (_: string, fields: unknown) => errors.push(fields) }
+  const start = (clusterId = 'ours', client: ObjectStore = store.connect()) => {
+    const storeId = () => storeIds.get(clusterId)
+    const recordStoreId = async (id: string) => {
+      await clock.sleep(random.below(20))
+      storeIds.set(clusterId, storeId() ?? id)
+      return storeId() as string
+    }
+    const owner = { clusterId, storeId, recordStoreId }
+    const options = { store: client, owner, checkIntervalMs: 10_000, clock, random, logger }
+    const bucket = new ClusterBucket(options)
+    void bucket.run()
+    return bucket
+  }
+  const epochOf = (bucket: ClusterBucket) => clock.drive(bucket.ownerEpoch())
+  const advance = (ms: number) => clock.drive(clock.sleep(ms))
+  return { clock, random, store, newStore, errors, start, epochOf, advance }
+}
+
+const misconfigured = (message: RegExp) => ({
+  code: 'MISCONFIGURED',
+  message: expect.stringMatching(message),
+})
+
+it('brokers that start together on a faulty store agree on one marker', async () => {
+  for (let seed = 0; seed < 100; seed++) {
+    const { random, store, errors, start, epochOf, advance } = setUp(seed)
+    store.faults = randomObjectStoreFaults(random)
+    const markers = new Set<string>()
+    store.onChange = ({ key, after }) => markers.add(`${key} ${after}`)
+    const buckets = [start(), start(), start()]
+    await advance(60_000)
+    store.faults = healthyObjectStore
+    await advance(30_000)
+    for (const bucket of buckets) expect(await epochOf(bucket), `seed ${seed}`).toBe(0)
+    expect([markers.size, errors], `seed ${seed}`).toEqual([1, []])
+  }
+})
+
+it('an outage delays the first verdict, and does not revoke it', async () => {
+  const { store, start, epochOf, advance } = setUp()
+  store.isDown = true
+  const bucket = start()
+  await expect(epochOf(bucket)).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  store.isDown = false
+  await advance(10_000)
+  store.isDown = true
+  await advance(60_000)
+  expect(bucket.failure?.code).toBe('UNAVAILABLE')
+  expect(await epochOf(bucket)).toBe(0)
+})
+
+it.each(['If-Match', 'If-None-Match'] as const)('rejects a store that ignores %s', async (name) => {
+  const { store, errors, start, epochOf, advance } = setUp()
+  store.ignoredConditions = [name]
+  const bucket = start()
+  await advance(60_000)
+  await expect(epochOf(bucket)).rejects.toMatchObject(
+    misconfigured(new RegExp(`simulated://bucket ignores ${name},.*Use a store`)),
+  )
+  expect(errors).toHaveLength(1)
+})
+
+it('rejects a store on which If-Match never holds', async () => {
+  const { store, start, epochOf } = setUp()
+  const client = store.connect()
+  const replace: ObjectStore['replace'] = (key, bytes, version) =>
+    client.replace(key, bytes, version && 'other')
+  await expect(epochOf(start('ours', { ...client, replace }))).rejects.toThrow('is current')
+})
+
+it("writes nothing to another cluster's store", async () => {
+  const { store, start, epochOf } = setUp()
+  await epochOf(start('theirs'))
+  const methods = new Set<string>()
+  store.fault = ({ method }) => void methods.add(method)
+  await expect(epochOf(start())).rejects.toMatchObject(
+    misconfigured(/simulated:\/\/bucket belongs to cluster theirs.*naru.remote.storage.url/),
+  )
+  expect([...methods]).toEqual(['get'])
+})
+
+it.each(['', 'null', '{"format":1}'])('leaves the foreign marker %j alone', async (text) => {
+  const { store, start, epochOf } = setUp()
+  store.write(markerKey, Buffer.from(text))
+  await expect(epochOf(start())).rejects.toMatchObject(misconfigured(/not a cluster marker/))
+  expect(String(store.read(markerKey))).toBe(text)
+})
+
+it('rejects an empty store once the cluster has one, until the marker is copied', async () => {
+  const { store, newStore, start, epochOf, advance } = setUp()
+  await epochOf(start())
+  const other = newStore()
+  const bucket = start('ours', other.connect())
+  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/has no object 'cluster'/))
+  expect(other.keys()).toEqual([])
+  other.write(markerKey, store.read(markerKey) as Buffer)
+  await advance(10_000)
+  expect(await epochOf(bucket)).toBe(0)
+})
+
+it('accepts only one of two stores on which brokers start together', async () => {
+  const { clock, newStore, start } = setUp()
+  const buckets = [start(), start('ours', newStore().connect())]
+  const outcomes = await clock.drive(Promise.allSettled(buckets.map((one) => one.ownerEpoch())))
+  expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([
+    { reason: misconfigured(/This cluster uses store \S+, but \S+ is store/) },
+  ])
+})
+
+it('notices a takeover by a restored cluster', async () => {
+  const { clock, store, start, epochOf, advance } = setUp()
+  const bucket = start()
+  await epochOf(bucket)
+  const marker = await clock.drive(readMarker(store.connect()))
+  const successor = { storeId: `${marker?.storeId}`, clusterId: 'restored', ownerEpoch: 1 }
+  await clock.drive(writeMarker(store.connect(), successor, marker?.version))
+  await advance(11_000)
+  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/has taken it over/))
+  expect(await epochOf(start('restored'))).toBe(1)
+})
+
+it('recovers once the credentials are corrected', async () => {
+  const { store, errors, start, epochOf, advance } = setUp()
+  store.fault = () => new ObjectStoreError('MISCONFIGURED', 'Access denied')
+  const bucket = start()
+  await advance(60_000)
+  expect(errors).toEqual([{ url: store.location, reason: 'Access denied' }])
+  store.fault = undefined
+  await advance(10_000)
+  expect([await epochOf(bucket), bucket.failure]).toEqual([0, undefined])
+})
+
+it('a broker without a store names the configs that it lacks', async () => {
+  await expect(missingBucket().ownerEpoch()).rejects.toMatchObject(
+    misconfigured(/remote.log.storage.system.enable=true and naru.remote.storage.url/),
+  )
+})
