@@ -9,6 +9,7 @@ import { emptyImage } from '@naru/metadata'
 import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import { LocalReplica } from '../partitions/local-replica.ts'
+import type { RemoteLogs } from '../partitions/remote-log.ts'
 import { TopicConfigs } from '../topic-configs.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
@@ -33,16 +34,21 @@ export interface SingleReplica {
   readonly follower: FollowerReplica
 }
 
+export interface ReplicaOverrides {
+  readonly remoteLogs?: RemoteLogs
+  /** By topic config name. */
+  readonly topicDefaults?: Map<string, string>
+}
+
 /** `subscribe` is called when the replica requests a new subscription. */
 export async function startReplica(
   clock: SimulatedClock,
   initialAssignment: typeof assignment,
   subscribe = () => {},
+  { remoteLogs, topicDefaults = new Map() }: ReplicaOverrides = {},
 ): Promise<SingleReplica> {
   const disk = new SimulatedDisk(clock, new SeededRandom(5))
-  const config = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults: new Map() }).of(
-    'orders',
-  )
+  const config = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults }).of('orders')
   await disk.makeDirectory('/data')
   await disk.syncDirectory('/')
   const directory = await LogDirectory.open({
@@ -82,6 +88,7 @@ export async function startReplica(
     isReassignmentThrottled: () => false,
     onCorruption() {},
     onDiverged() {},
+    ...(remoteLogs && { remoteLogs }),
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
   const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })

@@ -1,0 +1,240 @@
+import { ObjectStoreError, silentLogger } from '@naru/base'
+import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { isError, kafkaErrors } from '@naru/model'
+import { encodeBatch } from '@naru/records'
+import { claim, isPage, type Manifest, manifestCodec } from '@naru/remote-log'
+import {
+  appendFromCoordinator,
+  type LocalReplica,
+  type Partitions,
+  RetentionTask,
+} from '@naru/replicas'
+import { assignment, startReplica } from '@naru/replicas/testing'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { RemoteLogManager } from '../remote-log-manager.ts'
+import type { LeaderRemoteLog } from './leader-remote-log.ts'
+
+const prefix = 'logs/id/0/'
+const manifestKey = `${prefix}manifest`
+const soleLeader = { ...assignment, leader: 1, replicas: [1], isr: [1] }
+const settings = {
+  segmentBytes: 1_000,
+  chunkBytes: 500,
+  pageSize: 2,
+  taskIntervalMs: 100,
+  sweepIntervalMs: 3_000,
+}
+/** Each record is a batch of this size, which fills a remote segment. */
+const batchBytes = 1_070
+
+/** Replicas of one partition, each the sole leader in its own epoch, and their bucket. */
+class TestPartition {
+  readonly clock = new SimulatedClock()
+  readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
+  readonly #random = new SeededRandom(2)
+
+  get manifest(): Manifest {
+    return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
+  }
+
+  async lead(leaderEpoch: number, configs: object = {}, change: object = {}) {
+    const { clock } = this
+    const remoteLogs = new RemoteLogManager({
+      bucket: { store: this.store.connect(), ownerEpoch: async () => 0 },
+      settings,
+      clock,
+      random: this.#random,
+      logger: silentLogger,
+      idOf: () => 'id',
+      onFatal: (error) => expect.unreachable(String(error)),
+    })
+    const all = {
+      'segment.bytes': 2_500,
+      'local.retention.bytes': 0,
+      'retention.ms': -1,
+      ...configs,
+    }
+    const topicDefaults = new Map(Object.entries(all).map(([name, value]) => [name, String(value)]))
+    const start = { ...soleLeader, leaderEpoch, ...change }
+    const started = startReplica(clock, start, undefined, { remoteLogs, topicDefaults })
+    return (await clock.drive(started)).replica
+  }
+
+  async write(replica: LocalReplica, count: number, timestamp = BigInt(this.clock.now())) {
+    const record = { key: null, value: Buffer.alloc(1_000), headers: [], timestamp }
+    for (let index = 0; index < count; index++)
+      appendFromCoordinator(replica, encodeBatch([record]))
+    await this.run(replica, 1_000)
+  }
+
+  /** Lets time pass, with a retention check every 100 ms. */
+  async run(replica: LocalReplica, durationMs: number): Promise<void> {
+    const { clock } = this
+    const task = new RetentionTask({
+      partitions: { all: () => [replica] } as unknown as Partitions,
+      clock,
+      logger: silentLogger,
+      intervalMs: 100,
+      producerExpirationMs: () => 1e9,
+    })
+    task.start()
+    await clock.drive(clock.sleep(durationMs).then(() => task.stop()))
+  }
+}
+
+const failureOf = (replica: LocalReplica) => (replica.remoteLog as LeaderRemoteLog).failure
+
+it('keeps every local record during an outage, and uploads them afterwards', async () => {
+  const test = new TestPartition()
+  test.store.isDown = true
+  const replica = await test.lead(1)
+  await test.write(replica, 20)
+  await test.run(replica, 10_000)
+  expect(replica.leader?.highWatermark).toBe(20n)
+  expect(replica.log.logStartOffset).toBe(0n)
+  expect(failureOf(replica)?.code).toBe('UNAVAILABLE')
+  const deletion = await test.clock.drive(replica.deleteRecords(5n))
+  expect(isError(deletion, kafkaErrors.KAFKA_STORAGE_ERROR)).toBe(true)
+  test.store.isDown = false
+  await test.run(replica, 10_000)
+  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 20n })
+  expect(replica.log.logStartOffset).toBe(18n)
+  expect(failureOf(replica)).toBeUndefined()
+})
+
+it('uploads a small segment after the upload interval', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1, { 'naru.remote.upload.interval.ms': 5_000 })
+  const record = { key: null, value: null, headers: [], timestamp: 1n }
+  appendFromCoordinator(replica, encodeBatch([record]))
+  await test.run(replica, 4_500)
+  expect(test.manifest.endOffset).toBe(0n)
+  await test.run(replica, 1_000)
+  expect(test.manifest.endOffset).toBe(1n)
+})
+
+it('retains retention.bytes across pages, the manifest and the local log', async () => {
+  const writes = fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 6 })
+  const property = fc.asyncProperty(
+    writes,
+    fc.integer({ min: 1, max: 20 }),
+    async (counts, kept) => {
+      const test = new TestPartition()
+      const replica = await test.lead(1, { 'retention.bytes': kept * batchBytes })
+      for (const count of counts) await test.write(replica, count)
+      const { logEndOffset } = replica.log
+      expect(test.manifest.startOffset).toBe(BigInt(Math.max(0, Number(logEndOffset) - kept)))
+      await test.run(replica, 4_000)
+      const segments = test.store.keys(prefix).filter((key) => key.endsWith('.segment'))
+      expect(segments).toHaveLength(Math.min(kept, Number(logEndOffset)))
+    },
+  )
+  await fc.assert(property, { numRuns: 15 })
+})
+
+it('expires the segments of a page by their own timestamps', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1, { 'retention.ms': 30_000, 'local.retention.ms': 1 })
+  await test.write(replica, 3)
+  await test.write(replica, 9, BigInt(test.clock.now() + 3_600_000))
+  expect(test.manifest.extents.filter(isPage)[0]).toMatchObject({ baseOffset: 2n, endOffset: 4n })
+  await test.run(replica, 31_000)
+  expect(test.manifest).toMatchObject({ startOffset: 3n, endOffset: 12n })
+  // Future timestamps keep records in the bucket, but not on the disk.
+  expect(replica.log.logStartOffset).toBe(12n)
+})
+
+it.each([
+  ['a later leader', { ownerEpoch: 0, leaderEpoch: 2 }],
+  ['a restored cluster', { ownerEpoch: 1, leaderEpoch: -1 }],
+])('stops uploading and deleting once %s has claimed the manifest', async (_, successor) => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 2)
+  const claimed = claim(test.manifest, successor)
+  test.store.write(manifestKey, manifestCodec.encode(claimed))
+  await test.write(replica, 6)
+  await test.run(replica, 5_000)
+  expect(test.manifest).toEqual(claimed)
+  expect(replica.log.logStartOffset).toBeLessThanOrEqual(2n)
+  expect(failureOf(replica)?.code).toBe('FENCED')
+})
+
+it('deletes a failed upload, but no foreign object and none that a later write may add', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.run(replica, 100)
+  const keyOf = (sequence: number) =>
+    `${prefix}${'9'.repeat(20)}-${sequence}-${'a'.repeat(16)}.segment`
+  const kept = [keyOf(1_000), `${prefix}notes.txt`]
+  for (const key of [keyOf(1), ...kept]) test.store.write(key, Buffer.alloc(1))
+  await test.run(replica, 7_000)
+  expect(test.store.keys(prefix)).toEqual([manifestKey, ...kept].sort())
+})
+
+it('reports a lost manifest to every later leader, and keeps all objects', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 4)
+  test.store.remove(manifestKey)
+  const keys = test.store.keys(prefix)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 2 })
+  await test.write(replica, 4)
+  await test.run(replica, 7_000)
+  expect(failureOf(replica)?.message).toBe(`Object simulated://bucket/${manifestKey} is missing`)
+  expect(test.store.keys(prefix)).toEqual(keys)
+  expect(replica.log.logStartOffset).toBe(2n)
+})
+
+it('an unclean leader waits for the manifest, and continues after the remote log', async () => {
+  const test = new TestPartition()
+  await test.write(await test.lead(1), 5)
+  test.store.isDown = true
+  const replica = await test.lead(2, {}, { isRecovering: true })
+  await test.run(replica, 5_000)
+  expect(replica.leader).toBeUndefined()
+  test.store.isDown = false
+  await test.run(replica, 10_000)
+  await test.write(replica, 2)
+  expect(test.manifest).toMatchObject({ leaderEpoch: 2, startOffset: 0n, endOffset: 7n })
+})
+
+it('a clean leader with other records neither uploads nor deletes', async () => {
+  const test = new TestPartition()
+  await test.write(await test.lead(1), 5)
+  test.store.isDown = true
+  const replica = await test.lead(2)
+  await test.write(replica, 8)
+  test.store.isDown = false
+  await test.run(replica, 10_000)
+  expect(failureOf(replica)?.code).toBe('DIVERGED')
+  expect(test.manifest.endOffset).toBe(5n)
+  expect(replica.log.logStartOffset).toBe(0n)
+})
+
+it('a demotion to a mirror topic truncates the remote log too', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 12)
+  const truncation = { leaderEpoch: 2, offset: 3n }
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 2, truncation })
+  await test.run(replica, 1_000)
+  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 3n })
+  await test.write(replica, 2)
+  await test.run(replica, 4_000)
+  expect(test.manifest.endOffset).toBe(5n)
+  expect(test.store.keys(prefix).filter((key) => key.endsWith('.segment'))).toHaveLength(5)
+})
+
+it('continues to upload while a page is unreadable', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 8)
+  test.store.fault = ({ method, key }) =>
+    method === 'get' && key.endsWith('.page') ? new ObjectStoreError('UNAVAILABLE', key) : undefined
+  await test.run(replica, 4_000)
+  await test.write(replica, 30)
+  await test.run(replica, 6_000)
+  expect(test.manifest.endOffset).toBe(38n)
+})
