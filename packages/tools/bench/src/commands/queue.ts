@@ -5,14 +5,14 @@ import { type Client, connect } from '@naru/client'
 import { launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
 import { shareGroupStateTopic } from '@naru/model'
 import { benchFormats, partitionsOption } from '../bench-commands.ts'
-import { findBrokerProcesses } from '../broker-processes.ts'
 import { executable } from '../executable.ts'
 import { recoveryTimeoutMs, waitForRecovery } from '../isr-recovery.ts'
 import { timeoutFailure } from '../load.ts'
-import { residentMb } from '../process-usage.ts'
+import { measureBullmq } from '../queues/bullmq.ts'
+import { AcceptRate, watchMemory } from '../queues/meters.ts'
 
 interface Row {
-  readonly measurement: 'accepted' | 'backlog-memory' | 'resume'
+  readonly measurement: 'accepted' | 'bullmq' | 'backlog-memory' | 'delayed-memory' | 'resume'
   readonly value: number
   readonly unit: string
 }
@@ -21,6 +21,8 @@ const value = Buffer.alloc(100, 'x')
 const recordsPerSend = 5_000
 /** The worker of the slow queue, which takes about 1,600 records per second. */
 const slow = { topic: 'slow', concurrency: 16, handlerMs: 10, warmUpRecords: 500 }
+/** Records that are due show how far the broker has read: 500 of them follow 9,500 delayed ones. */
+const delayed = { topic: 'delayed', concurrency: 16, delayMs: 3_600_000, dueEvery: 20 }
 const pollIntervalMs = 10
 
 const view: View<Row> = {
@@ -40,24 +42,38 @@ export const command = resultCommand('queue', view, benchFormats)
   .option('--concurrency <n>', 'handlers of the worker', integer('--concurrency', 1, 10_000), 1_000)
   .option('--backlog <n>', 'waiting records', integer('--backlog', 1_000, 1e9), 1_000_000)
   .option('--rounds <n>', 'number of leader kills', integer('--rounds', 0, 1000), 5)
+  .option('--bullmq <directory>', 'also measure the BullMQ installed there, on redis-server')
   .addHelpText('after', examples('npm run bench -- queue'))
 
 command.action(async (options) => {
+  const rows = await measureNaru(options)
+  if (options.bullmq !== undefined) {
+    const rate = await measureBullmq(options.bullmq, { ...options, data: value.toString() })
+    rows.push({ measurement: 'bullmq', value: rate, unit: 'records/s' })
+  }
+  await printRows(view, rows, options)
+})
+
+async function measureNaru(
+  options: Record<'partitions' | 'records' | 'concurrency' | 'backlog' | 'rounds', number>,
+): Promise<Row[]> {
   await using cluster = await launchTemporaryCluster({ executable, brokers: 3 })
   await using client = await connect(cluster.bootstrap, { retryTimeoutMs: recoveryTimeoutMs })
   const rate = await measureThroughput(cluster, client, options)
   await client.admin.createTopic(slow.topic, { partitions: 1, replicas: 3 })
   const growthMb = await measureBacklog(client, options.backlog)
+  const delayedMb = await measureDelayed(client, options.backlog)
   const rows: Row[] = [
     { measurement: 'accepted', value: rate, unit: 'records/s' },
     { measurement: 'backlog-memory', value: growthMb, unit: 'MiB' },
+    { measurement: 'delayed-memory', value: delayedMb, unit: 'MiB' },
   ]
   for (let round = 0; round < options.rounds; round++)
     rows.push({ measurement: 'resume', value: await measureFailover(cluster, client), unit: 'ms' })
-  await printRows(view, rows, options)
-})
+  return rows
+}
 
-/** Counts the accepts that a broker has confirmed. The first fifth of them is the warm-up. */
+/** Returns the accepts per second that the brokers have confirmed. */
 async function measureThroughput(
   { bootstrap }: TemporaryCluster,
   client: Client,
@@ -66,31 +82,42 @@ async function measureThroughput(
   const topic = 'fast'
   await client.admin.createTopic(topic, { partitions, replicas: 3 })
   await produce(client, topic, records)
-  const warmUpRecords = Math.floor(records / 5)
-  let [accepted, startMs, endMs] = [0, 0, 0]
+  const rate = new AcceptRate(records)
   await using workerClient = await connect(bootstrap, {
     onEvent(event) {
-      if (event.type !== 'acknowledge' || event.outcome !== 'accept') return
-      if (++accepted === warmUpRecords) startMs = performance.now()
-      if (accepted === records) endMs = performance.now()
+      if (event.type === 'acknowledge' && event.outcome === 'accept') rate.count()
     },
   })
   await using worker = startWorker(workerClient, { topic, concurrency }, () => {})
-  await worker.until(records, () => accepted)
-  return ((records - warmUpRecords) * 1000) / (endMs - startMs)
+  await worker.until(records, () => rate.accepted)
+  return rate.perSecond
 }
 
 /** The largest growth of a broker's RSS, from an empty topic until a worker is at its backlog. */
 async function measureBacklog(client: Client, records: number): Promise<number> {
-  const { brokers } = await client.admin.cluster.describe()
-  const processes = await findBrokerProcesses(brokers, undefined)
-  const sample = () => Promise.all(processes.map(({ pid }) => residentMb(pid)))
-  const before = await sample()
+  const growthMb = await watchMemory(client)
   await produce(client, slow.topic, records)
   let delivered = 0
   await using worker = startWorker(client, slow, () => sleep(slow.handlerMs, delivered++))
   await worker.until(slow.warmUpRecords, () => delivered)
-  return Math.max(...(await sample()).map((mb, index) => mb - (before[index] as number)))
+  return await growthMb()
+}
+
+/** As `measureBacklog`, for delayed records. Their times differ, so that none share a range. */
+async function measureDelayed(client: Client, records: number): Promise<number> {
+  const { topic, delayMs, dueEvery } = delayed
+  await client.admin.createTopic(topic, { partitions: 1, replicas: 3 })
+  const config = { 'naru.share.delivery.delay.max.ms': String(2 * delayMs) }
+  await client.admin.configs.alter({ kind: 'group', name: topic }, config)
+  const growthMb = await watchMemory(client)
+  const firstMs = Date.now() + delayMs
+  await produce(client, topic, records, (index) =>
+    (index + 1) % dueEvery === 0 ? {} : { deliverAtMs: firstMs + index },
+  )
+  let delivered = 0
+  await using worker = startWorker(client, delayed, () => delivered++)
+  await worker.until(Math.min(slow.warmUpRecords, Math.floor(records / dueEvery)), () => delivered)
+  return await growthMb()
 }
 
 /** From the kill of the partition's leader until its successor delivers a record. */
@@ -114,11 +141,17 @@ async function measureFailover({ control }: TemporaryCluster, client: Client): P
   return (later()[0] as number) - killedAtMs
 }
 
-async function produce(client: Client, topic: string, count: number): Promise<void> {
+async function produce(
+  client: Client,
+  topic: string,
+  count: number,
+  delayOf: (index: number) => { deliverAtMs?: number } = () => ({}),
+): Promise<void> {
   await using producer = client.producer()
   for (let sent = 0; sent < count; sent += recordsPerSend) {
     const length = Math.min(recordsPerSend, count - sent)
-    await producer.sendAll(Array.from({ length }, () => ({ topic, value })))
+    const records = Array.from({ length }, (_, i) => ({ topic, value, ...delayOf(sent + i) }))
+    await producer.sendAll(records)
   }
 }
 
