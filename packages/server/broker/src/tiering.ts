@@ -11,6 +11,7 @@ import {
   type TieringSettings,
 } from '@naru/tiering'
 import type { BrokerContext } from './context.ts'
+import { remoteCacheBytes } from './memory.ts'
 
 const chunkBytes = 1 << 20
 const pageSize = 256
@@ -57,6 +58,7 @@ function tieringSettings({ config, testHooks }: BrokerContext): TieringSettings 
     segmentBytes,
     chunkBytes: Math.min(chunkBytes, segmentBytes),
     pageSize,
+    cacheBytes: remoteCacheBytes(config),
     taskIntervalMs: config.get('remote.log.manager.task.interval.ms'),
     sweepIntervalMs: config.get('naru.remote.storage.sweep.interval.ms'),
     ...testHooks?.tieringSettings,

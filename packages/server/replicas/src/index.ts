@@ -11,7 +11,6 @@ export { HighWatermarkCheckpoint } from './partitions/high-watermarks.ts'
 export { IsrProposals } from './partitions/isr-proposals.ts'
 export type { Acks } from './partitions/leader-append.ts'
 export { appendFromCoordinator, appendMarker } from './partitions/leader-append.ts'
-export type { ReplicaDependencies, TrafficObserver } from './partitions/local-replica.ts'
 export { LocalReplica } from './partitions/local-replica.ts'
 export { fetchCandidates, ReplicaLogEnds } from './partitions/log-ends.ts'
 export { LostReplicas } from './partitions/lost-replicas.ts'
@@ -24,11 +23,23 @@ export type {
   RemoteLog,
   RemoteLogStart,
   RemoteLogs,
+  RemoteReader,
+  RemoteRecords,
+  RemoteSearch,
   TieredReplica,
 } from './partitions/remote-log.ts'
+export type { ReplicaDependencies, TrafficObserver } from './partitions/replica-dependencies.ts'
 export { isAssignedLog } from './partitions/replica-logs.ts'
 export type { PartitionsOptions } from './partitions/replica-set.ts'
 export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
+export {
+  endOfLeaderEpoch,
+  isRemoteOffset,
+  leaderEpochOf,
+  logStartOffsetOf,
+  manifestUnknown,
+  unknownOffset,
+} from './partitions/tiered-offsets.ts'
 export type { TimestampAndOffset } from './partitions/timestamp-lookup.ts'
 export { offsetForMaxTimestamp, offsetForTimestamp } from './partitions/timestamp-lookup.ts'
 export type { AppendOrigin, ProduceResult } from './records/append.ts'
@@ -45,6 +56,7 @@ export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'
 export { canProduce, produce } from './records/produce.ts'
 export { readRecords, readStableRecords } from './records/readable-records.ts'
+export { readAvailableRecords, readBatchesAt } from './records/remote-records.ts'
 export type { ReplicaSelector } from './records/replica-selectors.ts'
 export { leaderSelector, rackAwareSelector } from './records/replica-selectors.ts'
 export type { SchemaRegistry } from './schemas/schema-lookups.ts'

@@ -21,6 +21,8 @@ export interface TieringSettings {
   readonly chunkBytes: number
   /** The number of segments in a page. */
   readonly pageSize: number
+  /** The memory for remote reads, including the downloads in progress. */
+  readonly cacheBytes: number
   /** How often a leader looks for work. */
   readonly taskIntervalMs: number
   /** How often a leader lists all its objects, to remove those of failed uploads. */

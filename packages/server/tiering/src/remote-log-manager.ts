@@ -5,6 +5,7 @@ import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
 import { LeaderRemoteLog } from './leader/leader-remote-log.ts'
 import { PartitionObjects } from './partition-objects.ts'
 import type { Bucket, TieringSettings } from './ports.ts'
+import { ReadCache } from './reads/read-cache.ts'
 
 const maxConcurrentUploads = 4
 const maxConcurrentRequests = 16
@@ -23,6 +24,7 @@ export interface RemoteLogManagerOptions {
 
 /** The remote logs of the tiered partitions that this broker leads. */
 export class RemoteLogManager implements RemoteLogs, Disposable {
+  readonly cache: ReadCache
   readonly #options: RemoteLogManagerOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
@@ -31,6 +33,7 @@ export class RemoteLogManager implements RemoteLogs, Disposable {
 
   constructor(options: RemoteLogManagerOptions) {
     this.#options = options
+    this.cache = new ReadCache(options.settings.cacheBytes, options.clock)
   }
 
   idOf(topicId: TopicId): string | undefined {
@@ -40,7 +43,7 @@ export class RemoteLogManager implements RemoteLogs, Disposable {
   open(replica: TieredReplica, start: RemoteLogStart): LeaderRemoteLog {
     const { bucket, onFatal } = this.#options
     const objects = new PartitionObjects(bucket.store, start.id, replica.partition)
-    const limits = { uploads: this.#uploads, requests: this.#requests }
+    const limits = { uploads: this.#uploads, requests: this.#requests, cache: this.cache }
     const remoteLog = new LeaderRemoteLog({
       ...this.#options,
       ...limits,

@@ -78,7 +78,8 @@ export const remoteStorageKeys = [
     ...long,
     default: '67108864',
     min: 1 << 20,
-    documentation: 'Memory for records that were read from the object store.',
+    documentation:
+      'Memory for records that were read from the object store. It is part of `queued.max.request.bytes`, and at most half of that.',
   },
   {
     name: 'naru.remote.storage.sweep.interval.ms',

@@ -18,6 +18,7 @@ const budgets: readonly BrokerKeyName[] = [
   'naru.grpc.max.streams',
   'naru.journal.files.max',
   'naru.log.max.open.files',
+  'naru.remote.storage.cache.bytes',
 ]
 
 /** Limits whose default means that there is none. */

@@ -3,10 +3,14 @@ import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
   type LocalReplica,
+  leaderEpochOf,
+  logStartOffsetOf,
+  manifestUnknown,
   offsetForMaxTimestamp,
   offsetForTimestamp,
   storageError,
   type TimestampAndOffset,
+  unknownOffset,
 } from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
@@ -26,7 +30,7 @@ const latestTiered = -5n
 const earliestPendingUpload = -6n
 
 export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
-  return defineHandler(apis.listOffsets, async (request, { apiVersion }) => {
+  return defineHandler(apis.listOffsets, async (request, { apiVersion, principal }) => {
     const { isolationLevel: isolation } = request
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : defaultTimeoutMs
     const requestedTopics = request.topics.map((topic) => ({
@@ -43,17 +47,24 @@ export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | '
           requested.timestamp === latest
             ? partitions.getTrustedLeader(name, index)
             : partitions.getLeader(name, index)
-        return listOffset(replica, requested, { apiVersion, isolation, timeoutMs })
+        return listOffset(replica, requested, { apiVersion, isolation, timeoutMs, principal })
       },
     )
     return { topics }
   })
 }
 
+interface LookupOptions {
+  readonly apiVersion: number
+  readonly isolation: number
+  readonly timeoutMs: number
+  readonly principal: string
+}
+
 async function listOffset(
   replica: Result<LocalReplica>,
   requested: PartitionRequest,
-  options: { apiVersion: number; isolation: number; timeoutMs: number },
+  options: LookupOptions,
 ): Promise<PartitionResult> {
   const { partitionIndex } = requested
   if (isError(replica)) return errorResult(partitionIndex, replica)
@@ -69,12 +80,8 @@ async function listOffset(
     if (needsHighWatermark(requested.timestamp) && !leader.isHighWatermarkCurrent) {
       return errorResult(partitionIndex, notAvailable(options.apiVersion))
     }
-    const { isolation, timeoutMs } = options
-    const result = await find(replica, leader, {
-      timestamp: requested.timestamp,
-      isolation,
-      timeoutMs,
-    })
+    const result = await find(replica, leader, requested.timestamp, options)
+    if (isError(result)) return errorResult(partitionIndex, result)
     return { partitionIndex, errorCode: kafkaErrors.NONE.code, ...result }
   } catch (error) {
     return errorResult(partitionIndex, storageError(error))
@@ -90,27 +97,41 @@ function errorResult(partitionIndex: number, { code }: { code: number }): Partit
 async function find(
   replica: LocalReplica,
   leader: NonNullable<LocalReplica['leader']>,
-  { timestamp, isolation, timeoutMs }: { timestamp: bigint; isolation: number; timeoutMs: number },
-): Promise<TimestampAndOffset> {
+  timestamp: bigint,
+  { isolation, timeoutMs, principal }: LookupOptions,
+): Promise<Result<TimestampAndOffset>> {
   const end = isolation === 1 ? replica.lastStableOffset : leader.highWatermark
   switch (timestamp) {
     case latest:
       return { offset: end, timestamp: -1n, leaderEpoch: leader.leaderEpoch }
-    case earliest:
-    case earliestLocal: {
-      const offset = leader.logStartOffset
-      return { offset, timestamp: -1n, leaderEpoch: replica.epochOf(offset) }
+    case earliest: {
+      const offset = logStartOffsetOf(replica)
+      return offset === unknownOffset ? manifestUnknown : atOffset(replica, offset)
     }
+    case earliestLocal:
+      return atOffset(replica, leader.logStartOffset)
     case maxTimestamp: {
-      const result = await offsetForMaxTimestamp(replica, timeoutMs)
+      const result = await offsetForMaxTimestamp(replica, timeoutMs, principal)
+      if (isError(result)) return result
       return isolation === 1 && result.offset >= replica.lastStableOffset ? notFound : result
     }
     case latestTiered:
-    case earliestPendingUpload:
-      return notFound
+    case earliestPendingUpload: {
+      if (!replica.isTiered) return notFound
+      const range = replica.remoteLog?.range
+      if (range === undefined) return manifestUnknown
+      if (timestamp === earliestPendingUpload) return atOffset(replica, range.endOffset)
+      return range.endOffset > range.startOffset
+        ? atOffset(replica, range.endOffset - 1n)
+        : notFound
+    }
     default:
-      return offsetForTimestamp(replica, timestamp, end)
+      return offsetForTimestamp(replica, timestamp, end, principal)
   }
+}
+
+function atOffset(replica: LocalReplica, offset: bigint): TimestampAndOffset {
+  return { offset, timestamp: -1n, leaderEpoch: leaderEpochOf(replica, offset) }
 }
 
 /** Whether a lookup needs the high watermark, which a new leader may not know yet (KIP-207). */

@@ -1,7 +1,7 @@
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
-import { type LocalReplica, storageError } from '@naru/replicas'
+import { endOfLeaderEpoch, type LocalReplica, storageError } from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
@@ -43,7 +43,9 @@ async function findEndOffset(
     if (leader === undefined) return errorResult(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     const fenced = leader.checkEpoch(requested.currentLeaderEpoch)
     if (fenced !== undefined) return errorResult(fenced)
-    const { epoch, endOffset } = replica.endOfEpoch(requested.leaderEpoch)
+    const end = endOfLeaderEpoch(replica, requested.leaderEpoch)
+    if (isError(end)) return errorResult(end)
+    const { epoch, endOffset } = end
     return { errorCode: kafkaErrors.NONE.code, partition, leaderEpoch: epoch, endOffset }
   } catch (error) {
     return errorResult(storageError(error))

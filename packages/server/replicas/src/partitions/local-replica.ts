@@ -16,52 +16,19 @@ import {
 import { type PartitionLeader, Verifications } from '@naru/partition'
 import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
-import type { BatchDependencies } from './batch-dependencies.ts'
 import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
 import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
 import { deleteRecordsBefore } from './record-deletion.ts'
-import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
+import { type RemoteLog, RemoteLogHandle, restartLog } from './remote-log.ts'
+import type { CommittedPrefix, ReplicaDependencies } from './replica-dependencies.ts'
 import {
   createFollower,
   createLeader,
   type PartitionAssignment,
-  type RoleDependencies,
   type RoleStart,
 } from './replica-roles.ts'
-
-/** Counts the record batches that clients write and read. */
-export interface TrafficObserver {
-  onAppend(topic: string, bytes: number, records: number): void
-  onFetch(topic: string, bytes: number): void
-}
-
-/** The records below `endOffset`. The leader epoch of the last one identifies them (KIP-101). */
-export interface CommittedPrefix {
-  readonly epoch: number
-  readonly endOffset: bigint
-}
-
-/** Dependencies shared by all replicas on this broker. */
-export interface ReplicaDependencies extends RoleDependencies, BatchDependencies {
-  readonly traffic?: TrafficObserver
-  readonly remoteLogs?: RemoteLogs
-  /** What the replica knew to be committed before the broker restarted. */
-  savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
-  /** False while this broker may have been fenced and replaced without knowing it. */
-  isTrusted(): boolean
-  follow(replica: FollowerReplica): void
-  unfollow(replica: FollowerReplica): void
-  /** Called when the replica becomes leader, or its assignment changes while it is leader. */
-  onLeadership(replica: LocalReplica): void
-  /** Called when the leader has an ISR change for the controller. */
-  onProposalDue(replica: LocalReplica): void
-  /** Called when corruption is detected in the log. */
-  onCorruption(replica: LocalReplica): void
-  /** Called when dynamic broker configs change. */
-  onBrokerSettings(): void
-  isReassignmentThrottled(): boolean
-}
+import { clientView } from './tiered-offsets.ts'
 
 /** How long a pause waits for pending writes to be acknowledged, which spares them a retry. */
 const drainTimeoutMs = 1_000
@@ -98,7 +65,10 @@ export class LocalReplica {
   #opening: Promise<void> | undefined
   /** A truncation during which the replica has no role: of a demoted topic, or by rule T6. */
   #truncation: Promise<void> | undefined
-  readonly #remote = new RemoteLogHandle(this, () => this.#transition())
+  readonly #remote = new RemoteLogHandle(this, {
+    onClaimed: () => this.#transition(),
+    onReadable: () => this.#wakeWatchers(),
+  })
   readonly #watchers = new Set<() => void>()
 
   constructor(options: {
@@ -200,12 +170,12 @@ export class LocalReplica {
     if (this.isLeading) {
       const core = this.#leaderReplica?.core
       if (core === undefined) return kafkaErrors.KAFKA_STORAGE_ERROR
-      return readableLeader(core, this.state.producers, endOfEpoch)
+      return clientView(this, readableLeader(core, this.state.producers, endOfEpoch))
     }
     const followerReplica = this.#followerReplica
     const isFollowing = followerReplica !== undefined && !followerReplica.isClosed
     if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return readableFollower(followerReplica, this.state.producers, endOfEpoch)
+    return clientView(this, readableFollower(followerReplica, this.state.producers, endOfEpoch))
   }
 
   /** Stops following and blocks role transitions after corruption is detected. */
@@ -295,7 +265,7 @@ export class LocalReplica {
     else leaderReplica.whenCommitted(endOffset, timeoutMs, done)
   }
 
-  /** Calls back whenever the high watermark moves, until the returned function is called. */
+  /** Calls back whenever more may be readable, until the returned function is called. */
   watch(callback: () => void): () => void {
     this.#watchers.add(callback)
     return () => this.#watchers.delete(callback)
@@ -313,7 +283,7 @@ export class LocalReplica {
     return { lastEpoch: this.epochOf(logEndOffset - 1n), logEndOffset }
   }
 
-  /** Where the largest epoch at or below `leaderEpoch` ends (KIP-320). */
+  /** Where the largest epoch at or below `leaderEpoch` ends in the local log (KIP-320). */
   endOfEpoch(leaderEpoch: number): { epoch: number; endOffset: bigint } {
     const end = this.state.epochs.endOffsetOf(leaderEpoch, this.log.logEndOffset)
     return end ?? { epoch: -1, endOffset: -1n }

@@ -1,11 +1,12 @@
 /** The consumer-visible view of a replica, and validation of fetch positions against it. */
 import { clamp, min } from '@naru/base'
-import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader, ProducerState } from '@naru/partition'
 import type { FollowerReplica } from '@naru/replication'
 
 export interface ReadableReplica {
   readonly isLeader: boolean
+  /** May be below the local log, or -1 if only an unread manifest has it. */
   readonly logStartOffset: bigint
   /** Exclusive upper bound of the offsets visible to consumers. */
   readonly highWatermark: bigint
@@ -20,10 +21,17 @@ export interface ReadableReplica {
    * The largest epoch at or below `leaderEpoch` and its consumer-visible end offset. The epoch is
    * -1 if unknown.
    */
-  endOfEpoch(leaderEpoch: number): { readonly epoch: number; readonly endOffset: bigint }
+  endOfEpoch(leaderEpoch: number): Result<EpochEnd>
+  /** Rejects the positions that a follower of a tiered partition cannot judge. */
+  checkPosition?(position: ReadPosition): KafkaError | undefined
 }
 
-type EndOfEpoch = ReadableReplica['endOfEpoch']
+export interface EpochEnd {
+  readonly epoch: number
+  readonly endOffset: bigint
+}
+
+type EndOfEpoch = (leaderEpoch: number) => EpochEnd
 
 export function readableLeader(
   core: PartitionLeader,
@@ -85,6 +93,9 @@ export function validatePosition(
   const { fetchOffset, lastFetchedEpoch } = position
   const fenced = replica.checkEpoch(Math.max(-1, position.currentLeaderEpoch))
   if (fenced !== undefined) return fenced
+  const rejection = replica.checkPosition?.(position)
+  if (rejection !== undefined) return rejection
+  if (fetchOffset < 0n) return outOfRange(replica)
   if (fetchOffset < replica.logStartOffset) return outOfRange(replica)
   // A follower's high watermark may lag behind the leader's (KIP-392).
   if (!replica.isLeader && fetchOffset > replica.highWatermark) {
@@ -92,6 +103,7 @@ export function validatePosition(
   }
   if (lastFetchedEpoch >= 0) {
     const end = replica.endOfEpoch(lastFetchedEpoch)
+    if (isError(end)) return end
     if (end.epoch < 0) return outOfRange(replica)
     const isDiverging = end.epoch < lastFetchedEpoch || end.endOffset < fetchOffset
     if (isDiverging) return end

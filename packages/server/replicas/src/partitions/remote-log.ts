@@ -1,8 +1,9 @@
 /** What a replica needs from tiered storage. See docs/internals/TIERED-STORAGE.md. */
 import { sleep } from '@naru/base'
-import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
-import type { KafkaError, TopicConfig, TopicId } from '@naru/model'
+import { type Log, type LogDirectory, LogDirectoryError, type ReadRequest } from '@naru/log'
+import type { KafkaError, Result, TopicConfig, TopicId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
+import type { TransactionRange } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
 import type { PartitionState } from './partition-state.ts'
 import type { PartitionAssignment, RoleDependencies } from './replica-roles.ts'
@@ -37,6 +38,8 @@ export interface RemoteLogStart {
   readonly assignment: PartitionAssignment
   /** Called when `recovery` may have changed. */
   readonly onClaimed: () => void
+  /** Called when {@link RemoteReader.poll} may have a new result. */
+  readonly onReadable: () => void
 }
 
 /** The records of a partition that are in the bucket, as its leader knows them. */
@@ -45,7 +48,8 @@ export interface RemoteLog {
    * The partition's log start offset, and the end of the records that the bucket is confirmed to
    * have. Undefined while they are unknown, as after a failover during an outage.
    */
-  readonly range: { readonly startOffset: bigint; readonly endOffset: bigint } | undefined
+  readonly range: RemoteRange | undefined
+  readonly reader: RemoteReader
   /**
    * Rule T6: whether an uncleanly elected replica may lead. An offset means that its log must first
    * restart there.
@@ -58,18 +62,59 @@ export interface RemoteLog {
   close(): void
 }
 
+export interface RemoteRange {
+  readonly startOffset: bigint
+  readonly endOffset: bigint
+  /** The leader epochs of the records, ascending. */
+  readonly epochs: readonly { readonly epoch: number; readonly startOffset: bigint }[]
+}
+
+/**
+ * Rule T8: an error is CORRUPT_MESSAGE if an object is lost, and otherwise one that clients retry.
+ * Callers check offsets against the log start offset, and own the buffers that they get.
+ */
+export interface RemoteReader {
+  /** Changes whenever `poll` may have a new result. */
+  readonly version: number
+  /** Reads from the cache. After a miss, returns undefined and downloads in the background. */
+  poll(request: ReadRequest, principal: string): Result<RemoteRecords> | undefined
+  /** Waits for the bucket for a bounded time, and downloads as little as possible. */
+  read(request: ReadRequest): Promise<Result<Buffer>>
+  /** Resolves with the matching batch, if any. Waits like `read`. */
+  search(request: RemoteSearch): Promise<Result<Buffer> | undefined>
+}
+
+export interface RemoteRecords {
+  /** Batches of one segment, including empty ones. */
+  readonly records: Buffer
+  /** At least the aborted transactions that overlap `records`, in marker order. */
+  readonly aborted: readonly TransactionRange[]
+}
+
+/** Asks for the first batch in `[from, upTo)` that has a record at or after `timestamp`. */
+export interface RemoteSearch {
+  readonly timestamp: bigint
+  readonly from: bigint
+  readonly upTo: bigint
+  /** Asks instead for the first of those batches that has the largest timestamp. */
+  readonly isNewest: boolean
+  readonly principal?: string | undefined
+}
+
+type RemoteLogCallbacks = Pick<RemoteLogStart, 'onClaimed' | 'onReadable'>
+
 /** Keeps a replica's remote log open for one leader epoch and one remote log id. */
 export class RemoteLogHandle {
   /** Undefined unless the topic is tiered. */
   id: string | undefined
   log: RemoteLog | undefined
   readonly #replica: TieredReplica
-  readonly #onClaimed: () => void
+  readonly #callbacks: RemoteLogCallbacks
   #leaderEpoch = -1
 
-  constructor(replica: TieredReplica, onClaimed: () => void) {
+  constructor(replica: TieredReplica, callbacks: RemoteLogCallbacks) {
     this.#replica = replica
-    this.#onClaimed = onClaimed
+    this.#callbacks = callbacks
   }
 
   /**
@@ -90,7 +135,7 @@ export class RemoteLogHandle {
     const { id } = this
     if (id === undefined || this.log !== undefined) return this.log
     this.#leaderEpoch = assignment.leaderEpoch
-    const start = { id, assignment, onClaimed: this.#onClaimed }
+    const start = { id, assignment, ...this.#callbacks }
     this.log = this.#replica.deps.remoteLogs?.open(this.#replica, start)
     return this.log
   }

@@ -25,7 +25,8 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import type { Deletion } from './deletion-confirmations.ts'
-import { type CommittedPrefix, LocalReplica, type ReplicaDependencies } from './local-replica.ts'
+import { LocalReplica } from './local-replica.ts'
+import type { CommittedPrefix, ReplicaDependencies } from './replica-dependencies.ts'
 import { ReplicaLoader } from './replica-loader.ts'
 import {
   getOrCreateLog,

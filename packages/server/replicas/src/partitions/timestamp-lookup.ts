@@ -1,9 +1,17 @@
 /** Offset lookup by timestamp within a partition. */
+import { max, min } from '@naru/base'
 import { batchAt, batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
-import type { KafkaError } from '@naru/model'
+import { isError, type KafkaError, type Result } from '@naru/model'
 import { readBatchHeader, TimestampSearch, type TimestampTarget } from '@naru/records'
 import { scanBatch } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
+import type { RemoteSearch } from './remote-log.ts'
+import {
+  isRemoteOffset,
+  logStartOffsetOf,
+  manifestUnknown,
+  unknownOffset,
+} from './tiered-offsets.ts'
 
 export interface TimestampAndOffset {
   readonly offset: bigint
@@ -18,12 +26,26 @@ export async function offsetForTimestamp(
   replica: LocalReplica,
   timestamp: bigint,
   upTo: bigint,
-): Promise<TimestampAndOffset> {
+  principal?: string,
+): Promise<Result<TimestampAndOffset>> {
   const { log } = replica
-  let from = log.logStartOffset
+  let from = replica.isTiered ? logStartOffsetOf(replica) : log.logStartOffset
+  if (from === unknownOffset) return manifestUnknown
   for (;;) {
-    const batch = await batchForTimestamp(log, { timestamp, from, upTo })
-    if (batch === undefined) return notFound
+    const { logStartOffset: localStartOffset } = log
+    const isRemote = isRemoteOffset(replica, from)
+    const request = { timestamp, from, upTo: isRemote ? min(upTo, localStartOffset) : upTo }
+    const batch = isRemote
+      ? await searchRemoteLog(replica, { ...request, isNewest: false, principal })
+      : await batchForTimestamp(log, request)
+    if (isError(batch)) return batch
+    // Local retention has deleted records that the search may have missed.
+    if (!isRemote && isRemoteOffset(replica, from)) continue
+    if (batch === undefined) {
+      if (!isRemote) return notFound
+      from = localStartOffset
+      continue
+    }
     const result = await search(replica, batch, { timestamp, offset: from })
     if (result !== notFound) return result
     // The matching record of this batch is below the log start offset.
@@ -35,7 +57,30 @@ export async function offsetForTimestamp(
 export async function offsetForMaxTimestamp(
   replica: LocalReplica,
   timeoutMs: number,
-): Promise<TimestampAndOffset> {
+  principal?: string,
+): Promise<Result<TimestampAndOffset>> {
+  const { logStartOffset: upTo } = replica.log
+  const local = await newestLocalRecord(replica, timeoutMs)
+  if (!replica.isTiered || isError(local)) return local
+  if (replica.log.logStartOffset !== upTo)
+    return offsetForMaxTimestamp(replica, timeoutMs, principal)
+  const from = logStartOffsetOf(replica)
+  if (from === unknownOffset) return manifestUnknown
+  if (from >= upTo) return local
+  const timestamp = max(0n, local.timestamp)
+  const batch = await searchRemoteLog(replica, { timestamp, from, upTo, isNewest: true, principal })
+  if (isError(batch)) return batch
+  return batch === undefined ? local : search(replica, batch, 'newest')
+}
+
+function searchRemoteLog({ remoteLog }: LocalReplica, request: RemoteSearch) {
+  return remoteLog?.reader.search(request) ?? manifestUnknown
+}
+
+async function newestLocalRecord(
+  replica: LocalReplica,
+  timeoutMs: number,
+): Promise<Result<TimestampAndOffset>> {
   const newest = await offsetOfMaxTimestamp(replica.log)
   if (newest === undefined) return notFound
   // The record may not be committed yet.
@@ -43,6 +88,8 @@ export async function offsetForMaxTimestamp(
   const error = await new Promise<KafkaError | undefined>((resolve) =>
     replica.whenAcknowledged(endOffset, { acks: -1, timeoutMs }, resolve),
   )
+  // Otherwise an older record of the remote log would pass for the newest.
+  if (error !== undefined && replica.isTiered) return error
   const batch = error === undefined ? await batchAt(replica.log, newest) : undefined
   return batch === undefined ? notFound : search(replica, batch, 'newest')
 }

@@ -9,6 +9,7 @@ import {
   prepareBatch,
   prepareLargeBatch,
 } from '../partitions/produced-batch.ts'
+import { logStartOffsetOf } from '../partitions/tiered-offsets.ts'
 import { retriable } from '../schemas/schema-validator.ts'
 import { storageError } from '../storage-error.ts'
 import { appendTransactional } from '../transactions/transactional-append.ts'
@@ -219,7 +220,7 @@ function acknowledge(
       done(produceError(error))
       return
     }
-    const logStartOffset = replica.leader?.logStartOffset ?? -1n
+    const logStartOffset = replica.leader === undefined ? -1n : logStartOffsetOf(replica)
     done({ error: kafkaErrors.NONE, message: null, baseOffset, logAppendTimeMs, logStartOffset })
   }
   const { acks, timeoutMs } = request

@@ -12,11 +12,11 @@ export function relayFootprint(bytes: number): number {
  * is held. Later reads take what is available, so responses shrink under pressure.
  */
 export class FetchMemory {
+  readonly principal: string
   readonly #pool: MemoryPool
   readonly #bufferPool: BufferPool
   readonly #buffers: Buffer[] = []
   readonly #footprint: (bytes: number) => number
-  readonly #principal: string
   #allocatedBytes = 0
   /** Record bytes that the lease covers. */
   #reservedBytes = 0
@@ -33,7 +33,7 @@ export class FetchMemory {
     bufferPool: BufferPool,
     { isForwarded = false, principal = '' } = {},
   ) {
-    this.#principal = principal
+    this.principal = principal
     this.#footprint = isForwarded ? relayFootprint : (bytes) => bytes
     this.#pool = pool
     this.#bufferPool = bufferPool
@@ -56,7 +56,7 @@ export class FetchMemory {
       'response',
       this.#footprint(bytes),
       this.#wait.signal,
-      this.#principal,
+      this.principal,
     )
     return this.#lease !== undefined
   }

@@ -13,9 +13,11 @@ import {
   type ReadPosition,
   validatePosition,
 } from '../partitions/readable-replica.ts'
+import { isRemoteOffset } from '../partitions/tiered-offsets.ts'
 import { storageError } from '../storage-error.ts'
 import type { FetchMemory } from './fetch-memory.ts'
 import { hasRecords, readRecords, readStableRecords } from './readable-records.ts'
+import { type ClientRead, readAvailableRecords } from './remote-records.ts'
 
 export interface FetchPartition extends ReadPosition {
   /**
@@ -56,11 +58,15 @@ export interface FetchedPartition {
   readonly divergingEpoch: { epoch: number; endOffset: bigint } | null
   /** The replica that the client should fetch from instead. */
   readonly preferredReplica?: NodeId | undefined
+  /** Set while the records are awaited from the bucket: the version of the partition's reader. */
+  readonly remoteVersion?: number | undefined
 }
 
 const noRecords = Buffer.alloc(0)
 /** Caps what is reserved for a first batch of unknown size. A larger one overdraws the pool. */
 const maxFirstBatchBytes = 16 << 20
+/** Exceeds the time after which a remote read fails. */
+const maxRemoteWaitMs = 6_000
 
 export interface FetchPorts {
   readonly clock: Clock
@@ -109,17 +115,20 @@ export async function fetch(
       request.memory.release()
       continue
     }
-    const remainingMs = deadline - clock.monotonic()
+    // A client that reads once, without a long poll, would take an empty response for the end.
+    const awaitsDownload = request.maxWaitMs === 0 && results.every(isDownloading)
+    const remainingMs = deadline + (awaitsDownload ? maxRemoteWaitMs : 0) - clock.monotonic()
     const isSatisfied = bytes >= minBytes || results.length === 0
     if (isSatisfied || mustComplete || remainingMs <= 0 || waiter.isClosed)
       return recordReads(request, results)
     // Waiting does not help if the size limits already excluded records.
     if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i)))
       return recordReads(request, results)
+    const hasNews = hasRemoteNews(request, results)
     // A parked fetch holds no records.
     const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
     request.memory.release()
-    await awaitRecords(clock, request, highWatermarks, { remainingMs, waiter })
+    if (!hasNews) await awaitRecords(clock, request, highWatermarks, { remainingMs, waiter })
   }
 }
 
@@ -141,12 +150,32 @@ function isOutOfRange({ error }: FetchedPartition): boolean {
 }
 
 /** Whether waiting may yield records. */
-function canWait({ error, divergingEpoch, preferredReplica }: FetchedPartition): boolean {
+function canWait(result: FetchedPartition): boolean {
+  const { error, divergingEpoch, preferredReplica, remoteVersion } = result
+  // Clients retry at once, so an outage of the bucket is reported at the end of the long poll.
+  if (remoteVersion !== undefined) return true
   // The follower's high watermark will catch up soon. An error would bounce the client between
   // replicas.
   const isEarly = isError(error, kafkaErrors.OFFSET_NOT_AVAILABLE)
   const hasFailed = error !== kafkaErrors.NONE && !isEarly
   return !hasFailed && divergingEpoch === null && preferredReplica === undefined
+}
+
+function isDownloading({ error, remoteVersion }: FetchedPartition): boolean {
+  return remoteVersion !== undefined && error === kafkaErrors.NONE
+}
+
+/** Whether a download has ended while other partitions were read. */
+function hasRemoteNews(
+  { partitions }: FetchRequest,
+  results: readonly FetchedPartition[],
+): boolean {
+  for (let index = 0; index < results.length; index++) {
+    const version = results[index]?.remoteVersion
+    if (version !== undefined && version !== partitions[index]?.replica?.remoteLog?.reader.version)
+      return true
+  }
+  return false
 }
 
 /**
@@ -218,12 +247,30 @@ async function readPartition(
       minOneBatch: limits.minOneBatch,
       allocate: memory.allocate,
     }
+    if (isRemoteOffset(replica, fetchOffset)) {
+      const { isReadCommitted } = request
+      const remoteRead = { ...read, isReadCommitted, principal: memory.principal }
+      return await readRemote(replica, base, remoteRead)
+    }
     return request.isReadCommitted
       ? { ...base, ...(await readStableRecords(log, state.aborted, read, source)) }
       : { ...base, records: await readRecords(source, read) }
   } catch (error) {
     return fetchError(replica.toClientError(error))
   }
+}
+
+async function readRemote(
+  replica: LocalReplica,
+  base: FetchedPartition,
+  read: ClientRead,
+): Promise<FetchedPartition> {
+  const remoteVersion = replica.remoteLog?.reader.version
+  const result = await readAvailableRecords(replica, read)
+  if (result === undefined) return { ...base, remoteVersion }
+  if (!isError(result)) return { ...base, ...result }
+  const isOutage = isError(result, kafkaErrors.KAFKA_STORAGE_ERROR)
+  return isOutage ? { ...base, error: result, remoteVersion } : fetchError(result)
 }
 
 function emptyResult({

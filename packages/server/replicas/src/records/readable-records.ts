@@ -59,17 +59,24 @@ export async function readStableRecords(
   return result === undefined || request.offset < log.logStartOffset ? noStableRecords : result
 }
 
-/**
- * Omits transactions without a batch in `records`. If compaction has removed the marker of one, a
- * consumer would discard the producer's later transactions too.
- */
 async function abortedIn(
   records: Buffer,
   index: AbortIndex,
   from: bigint,
 ): Promise<TransactionRange[]> {
   const { aborted } = await index.overlapping(from, endOffsetOf(records) ?? from)
-  if (aborted.length === 0) return aborted
+  return abortedAmong(records, aborted)
+}
+
+/**
+ * Omits transactions without a batch in `records`. If compaction has removed the marker of one, a
+ * consumer would discard the producer's later transactions too.
+ */
+export function abortedAmong(
+  records: Buffer,
+  aborted: readonly TransactionRange[],
+): TransactionRange[] {
+  if (aborted.length === 0) return []
   const batches = new AbortedBatches(aborted)
   const present = new Set(
     batchesOf(records).map((batch) => batches.transactionOf(readBatchHeader(batch))),
@@ -85,7 +92,7 @@ export function hasRecords(bytes: Buffer): boolean {
 }
 
 /** Works in place, and keeps the last batch even if it is empty. */
-function dropEmptyBatches(bytes: Buffer): Buffer {
+export function dropEmptyBatches(bytes: Buffer): Buffer {
   let retainedBytes = 0
   for (let position = 0; position < bytes.length; ) {
     const end = position + batchSizeAt(bytes, position)

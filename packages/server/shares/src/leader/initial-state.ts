@@ -1,7 +1,14 @@
 /** Where a leader begins to deliver, given the stored state and its own log. */
 import { max } from '@naru/base'
-import { kafkaErrors, type Result } from '@naru/model'
-import { type LocalReplica, offsetForTimestamp } from '@naru/replicas'
+import { isError, kafkaErrors, type Result } from '@naru/model'
+import {
+  endOfLeaderEpoch,
+  type LocalReplica,
+  logStartOffsetOf,
+  manifestUnknown,
+  offsetForTimestamp,
+  unknownOffset,
+} from '@naru/replicas'
 import { SharePartition } from '@naru/share-partition'
 import type { LoadedShareState, ShareGroupSettings } from '../ports.ts'
 
@@ -25,13 +32,15 @@ export async function restorePartition(
   if (state.snapshot === undefined) {
     const endOffset = await initialOffset(state, context)
     if (endOffset === undefined) return kafkaErrors.OFFSET_NOT_AVAILABLE
+    if (isError(endOffset)) return endOffset
     return new SharePartition({ endOffset, ranges: [] }, settings)
   }
   const partition = new SharePartition(state.snapshot, settings)
   if (state.leaderEpoch >= 0 && state.leaderEpoch < leaderEpoch) {
     // After an unclean election, the offsets from there on belong to other records (KIP-101).
-    const { endOffset } = replica.endOfEpoch(state.leaderEpoch)
-    partition.truncate(endOffset < 0n ? replica.log.logEndOffset : endOffset)
+    const end = endOfLeaderEpoch(replica, state.leaderEpoch)
+    if (isError(end)) return end
+    partition.truncate(end.endOffset < 0n ? replica.log.logEndOffset : end.endOffset)
   }
   return partition
 }
@@ -39,10 +48,14 @@ export async function restorePartition(
 async function initialOffset(
   { isAddedPartition }: LoadedShareState,
   { replica, settings: { offsetReset }, timestampMs, latestOffset }: LoadContext,
-): Promise<bigint | undefined> {
-  if (isAddedPartition || offsetReset === 'earliest') return replica.log.logStartOffset
+): Promise<Result<bigint> | undefined> {
+  if (isAddedPartition || offsetReset === 'earliest') {
+    const offset = logStartOffsetOf(replica)
+    return offset === unknownOffset ? manifestUnknown : offset
+  }
   if (offsetReset === 'latest' || latestOffset === undefined) return latestOffset
   const timestamp = max(0n, BigInt(Math.floor(timestampMs - offsetReset.byDurationMs)))
-  const { offset } = await offsetForTimestamp(replica, timestamp, latestOffset)
-  return offset < 0n ? latestOffset : offset
+  const found = await offsetForTimestamp(replica, timestamp, latestOffset)
+  if (isError(found)) return found
+  return found.offset < 0n ? latestOffset : found.offset
 }

@@ -1,6 +1,6 @@
 import { isError, type Result } from '@naru/model'
 import { baseOffsetAt, batchSizeAt, endOffsetOf } from '@naru/records'
-import { type FetchMemory, type LocalReplica, readRecords, readStableRecords } from '@naru/replicas'
+import { type FetchMemory, type LocalReplica, readAvailableRecords } from '@naru/replicas'
 import type { SharePartition } from '@naru/share-partition'
 import type { ShareGroupSettings } from '../ports.ts'
 import { type DescribedRead, describeBatches } from './log-read.ts'
@@ -9,6 +9,7 @@ const minReadBytes = 16 << 10
 /** Assumed until the first read. */
 const initialBytesPerOffset = 2 << 10
 const sizeMargin = 1.25
+const noRecords = { records: Buffer.alloc(0), abortedTransactions: [] }
 
 export interface ReadLimits {
   readonly maxRecords: number
@@ -41,7 +42,10 @@ export class PartitionReader {
     return Number(upTo - offset) * this.#bytesPerOffset
   }
 
-  /** The result is empty if nothing fits the limits, or if the log changed during the read. */
+  /**
+   * The result is empty if nothing fits the limits, if the log changed during the read, or if the
+   * records are still being downloaded.
+   */
   async read(
     range: ReadRange,
     { maxRecords, maxBytes: limitBytes, minOneBatch, memory }: ReadLimits,
@@ -56,12 +60,12 @@ export class PartitionReader {
     const maxBytes = memory.extend(
       Math.max(1, Math.min(limitBytes, Math.max(minReadBytes, neededBytes))),
     )
-    const request = { ...range, maxBytes, minOneBatch, allocate: memory.allocate }
-    const source = replica.leaderReplica ?? replica.log
+    const { allocate, principal } = memory
+    const request = { ...range, maxBytes, minOneBatch, allocate, isReadCommitted, principal }
     try {
-      const { records, abortedTransactions: aborted } = isReadCommitted
-        ? await readStableRecords(replica.log, replica.state.aborted, request, source)
-        : { records: await readRecords(source, request), abortedTransactions: [] }
+      const result = (await readAvailableRecords(replica, request)) ?? noRecords
+      if (isError(result)) return result
+      const { records, abortedTransactions: aborted } = result
       this.#measure(records)
       const read = await describeBatches(records, {
         replica,

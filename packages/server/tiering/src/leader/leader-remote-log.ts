@@ -19,6 +19,8 @@ import {
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { Bucket } from '../ports.ts'
+import type { ReadCache } from '../reads/read-cache.ts'
+import { RemoteLogReader } from '../reads/remote-log-reader.ts'
 import { deleteExpired, sweep } from './garbage.ts'
 import { ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
@@ -31,9 +33,12 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
+  readonly cache: ReadCache
+  readonly onFatal: (error: unknown) => void
 }
 
 export class LeaderRemoteLog implements RemoteLog {
+  readonly reader: RemoteLogReader
   readonly #options: LeaderRemoteLogOptions
   readonly #closing = new AbortController()
   /** Serializes everything that depends on the manifest's version. */
@@ -49,6 +54,7 @@ export class LeaderRemoteLog implements RemoteLog {
 
   constructor(options: LeaderRemoteLogOptions) {
     this.#options = options
+    this.reader = new RemoteLogReader({ ...options, source: this })
     this.#writer = new ManifestWriter(options.objects)
     this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
   }
@@ -95,6 +101,7 @@ export class LeaderRemoteLog implements RemoteLog {
 
   close(): void {
     this.#closing.abort()
+    this.reader.close()
     this.#manifest = undefined
   }
 
@@ -170,7 +177,7 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#throwIfClosed()
     const manifest = this.#writer.manifest as Manifest
     const lineage = this.#lineage(manifest)
-    this.#manifest = lineage === 'continues' ? manifest : undefined
+    this.#publish(lineage === 'continues' ? manifest : undefined)
     if (lineage === 'continues') return manifest
     const { startOffset, endOffset } = this.#local
     if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
@@ -226,8 +233,14 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#throwIfClosed()
     await this.#writer.write(manifest)
     this.#throwIfClosed()
-    this.#manifest = manifest
+    this.#publish(manifest)
     return manifest
+  }
+
+  #publish(manifest: Manifest | undefined): void {
+    const hasNewStart = manifest?.startOffset !== this.#manifest?.startOffset
+    this.#manifest = manifest
+    if (hasNewStart) this.reader.wake()
   }
 
   async #request<T>(send: () => Promise<T>): Promise<T> {

@@ -1,0 +1,97 @@
+import { firstIndexWhere, min } from '@naru/base'
+import type { ReadRequest } from '@naru/log'
+import { baseOffsetAt, batchSizeAt, lastOffsetAt, type TransactionRange } from '@naru/records'
+import { type Chunk, type Extent, isChunkIntact, type SegmentIndex } from '@naru/remote-log'
+
+/** The heap size of a decoded extent, chunk or transaction. */
+export const decodedItemBytes = 200
+
+/** Consecutive chunks of one segment, which one request downloads. */
+export interface BlockPlan {
+  readonly baseOffset: bigint
+  /** May be within the last chunk, if a truncation has cut the segment short. */
+  readonly endOffset: bigint
+  readonly chunks: readonly Chunk[]
+}
+
+/**
+ * The block that starts with the chunk of `offset`. Later chunks are added while they fit
+ * `maxBytes` and start below `upTo`. Undefined if the index lacks the offset.
+ */
+export function planBlock(
+  segment: Extent,
+  { chunks }: SegmentIndex,
+  { offset, upTo, maxBytes }: { offset: bigint; upTo: bigint; maxBytes: number },
+): BlockPlan | undefined {
+  const first = chunkIndexOf(chunks, offset)
+  let last = chunks[first]
+  if (last === undefined) return undefined
+  const maxPosition = last.position + maxBytes
+  const planned = [last]
+  for (const chunk of chunks.slice(first + 1)) {
+    if (last.endOffset >= min(upTo, segment.endOffset)) break
+    if (chunk.position + chunk.sizeBytes > maxPosition) break
+    planned.push(chunk)
+    last = chunk
+  }
+  const baseOffset = chunks[first - 1]?.endOffset ?? segment.baseOffset
+  return { baseOffset, endOffset: min(last.endOffset, segment.endOffset), chunks: planned }
+}
+
+/** Verified batches, with all that a fetch needs: it does not depend on other cache entries. */
+export class Block {
+  readonly endOffset: bigint
+  /** The aborted transactions that overlap the block, in marker order. */
+  readonly aborted: readonly TransactionRange[]
+  readonly #chunks: readonly Chunk[]
+  readonly #bytes: Buffer
+
+  /** Keeps the chunks before the first corrupt one. Undefined if there are none. */
+  static verify(plan: BlockPlan, index: SegmentIndex, bytes: Buffer): Block | undefined {
+    const start = (plan.chunks[0] as Chunk).position
+    const chunks: Chunk[] = []
+    for (const chunk of plan.chunks) {
+      const position = chunk.position - start
+      if (!isChunkIntact(chunk, bytes.subarray(position, position + chunk.sizeBytes))) break
+      chunks.push({ ...chunk, position })
+    }
+    const last = chunks.at(-1)
+    if (last === undefined) return undefined
+    const verified = { ...plan, endOffset: min(plan.endOffset, last.endOffset), chunks }
+    return new Block(verified, index, bytes)
+  }
+
+  private constructor(plan: BlockPlan, { aborted }: SegmentIndex, bytes: Buffer) {
+    this.endOffset = plan.endOffset
+    this.aborted = aborted.filter(
+      (range) => range.firstOffset < plan.endOffset && range.lastOffset >= plan.baseOffset,
+    )
+    this.#chunks = plan.chunks
+    this.#bytes = bytes
+  }
+
+  get sizeBytes(): number {
+    return this.#bytes.length + (this.aborted.length + this.#chunks.length) * decodedItemBytes
+  }
+
+  /** Like `Log.read`, for an offset in this block. The result is shared and must not be changed. */
+  read({ offset, upTo, maxBytes, minOneBatch }: ReadRequest): Buffer {
+    const bytes = this.#bytes
+    const last = this.#chunks.at(-1) as Chunk
+    const limit = last.position + last.sizeBytes
+    const endOffset = min(upTo, this.endOffset)
+    let start = (this.#chunks[chunkIndexOf(this.#chunks, offset)] as Chunk).position
+    while (lastOffsetAt(bytes, start) < offset) start += batchSizeAt(bytes, start)
+    let end = start
+    while (end < limit && baseOffsetAt(bytes, end) < endOffset) {
+      const next = end + batchSizeAt(bytes, end)
+      if (next - start > maxBytes && !(minOneBatch && end === start)) break
+      end = next
+    }
+    return bytes.subarray(start, end)
+  }
+}
+
+function chunkIndexOf(chunks: readonly Chunk[], offset: bigint): number {
+  return firstIndexWhere(chunks.length, (i) => (chunks[i] as Chunk).endOffset > offset)
+}

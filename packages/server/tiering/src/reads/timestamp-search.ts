@@ -1,0 +1,89 @@
+import { max, min } from '@naru/base'
+import { batchesOf, noTimestamp, readBatchHeader } from '@naru/records'
+import type { Extent, Manifest } from '@naru/remote-log'
+import type { RemoteSearch } from '@naru/replicas'
+import type { CachedObjects } from './cached-objects.ts'
+
+/** A page, a segment, a chunk or a batch. */
+type Span = Pick<Extent, 'baseOffset' | 'endOffset' | 'maxTimestamp'>
+
+/** Whether the manifest alone leaves it open that a search finds a batch. */
+export function mayMatch({ extents }: Manifest, request: RemoteSearch): boolean {
+  return extents.some((span) => overlaps(span, request) && span.maxTimestamp >= request.timestamp)
+}
+
+/** Descends from the manifest to a batch, and downloads only what may hold a match. */
+export class TimestampSearch {
+  readonly #objects: CachedObjects
+  readonly #manifest: Manifest
+  readonly #request: RemoteSearch
+  #timestamp: bigint
+  /** The largest timestamp that was too small in this pass. */
+  #runnerUp = noTimestamp
+
+  constructor(objects: CachedObjects, manifest: Manifest, request: RemoteSearch) {
+    this.#objects = objects
+    this.#manifest = manifest
+    this.#request = request
+    this.#timestamp = request.timestamp
+  }
+
+  /** The result is shared and must not be changed. */
+  async run(): Promise<Buffer | undefined> {
+    if (!this.#request.isNewest) return this.#firstBatch()
+    // The largest timestamp of a span may belong to a record outside the searched offsets.
+    for (this.#timestamp = 1n << 63n; this.#timestamp >= this.#request.timestamp; ) {
+      this.#runnerUp = noTimestamp
+      const batch = await this.#firstBatch()
+      if (batch !== undefined || this.#runnerUp === noTimestamp) return batch
+      this.#timestamp = this.#runnerUp
+    }
+    return undefined
+  }
+
+  async #firstBatch(): Promise<Buffer | undefined> {
+    for (const extent of this.#manifest.extents) {
+      if (!this.#isCandidate(extent)) continue
+      for (const segment of await this.#objects.segmentsOf(extent)) {
+        const batch = this.#isCandidate(segment) ? await this.#searchSegment(segment) : undefined
+        if (batch !== undefined) return batch
+      }
+    }
+    return undefined
+  }
+
+  async #searchSegment(segment: Extent): Promise<Buffer | undefined> {
+    let { baseOffset } = segment
+    for (const chunk of (await this.#objects.indexOf(segment)).chunks) {
+      const endOffset = min(chunk.endOffset, segment.endOffset)
+      const span = { baseOffset, endOffset, maxTimestamp: chunk.maxTimestamp }
+      const batch = this.#isCandidate(span) ? await this.#searchChunk(span) : undefined
+      if (batch !== undefined) return batch
+      baseOffset = endOffset
+    }
+    return undefined
+  }
+
+  async #searchChunk(chunk: Span): Promise<Buffer | undefined> {
+    const offset = max(chunk.baseOffset, this.#request.from)
+    const { block } = await this.#objects.blockOf(this.#manifest, { offset, maxBytes: 0 })
+    const request = { offset, upTo: chunk.endOffset, maxBytes: Infinity, minOneBatch: true }
+    for (const batch of batchesOf(block.read(request))) {
+      const { baseOffset, lastOffset, maxTimestamp, recordCount } = readBatchHeader(batch)
+      const span = { baseOffset, endOffset: lastOffset + 1n, maxTimestamp }
+      if (recordCount > 0 && this.#isCandidate(span)) return batch
+    }
+    return undefined
+  }
+
+  #isCandidate(span: Span): boolean {
+    if (!overlaps(span, this.#request)) return false
+    if (span.maxTimestamp >= this.#timestamp) return true
+    this.#runnerUp = max(this.#runnerUp, span.maxTimestamp)
+    return false
+  }
+}
+
+function overlaps({ baseOffset, endOffset }: Span, { from, upTo }: RemoteSearch): boolean {
+  return max(baseOffset, from) < min(endOffset, upTo)
+}
