@@ -48,7 +48,10 @@ export const components: Readonly<Record<string, Component>> = {
   sql: { packages: ['apps/sql', 'apps/sql-batch', 'tools/conformance'] },
   streams: { packages: ['sdk/streams'], setup: [kafka] },
   tracing: { packages: [] },
-  tiering: { packages: ['core/remote-log', 'server/tiering'] },
+  tiering: {
+    packages: ['core/remote-log', 'server/s3-store', 'server/tiering'],
+    setup: [librdkafka],
+  },
   transactions: {
     packages: ['core/transaction-coordinator', 'server/coordinators'],
     setup: [examples, librdkafka],

@@ -49,12 +49,12 @@ const extraImports: Readonly<Record<string, readonly string[]>> = {
   testing: ['launcher'],
 }
 /** Imported on demand and not declared, because npm would then always install them. */
-const optionalImports = ['@naru/sql-batch']
+const optionalImports = ['@naru/s3-store', '@naru/sql-batch']
 /** The packages of `common` that perform I/O or load libraries. */
 const impureCommon = ['async', 'platform', 'proto', 'runtime', 'schemas']
 /** Within `server`, a package imports only from earlier layers. */
 const serverLayers: readonly (readonly string[])[] = [
-  ['authenticator', 'log', 'network', 'rpc'],
+  ['authenticator', 'log', 'network', 'rpc', 's3-store'],
   ['consensus', 'replication'],
   ['replicas'],
   ['coordinators', 'tiering'],

@@ -18,9 +18,9 @@ const internal = '@naru/internal'
 export const kafkajs = '@naru/kafkajs'
 
 /**
- * The command, each library, `sql-batch` and each connector that needs a driver get a tarball. The
- * other connectors go into the command's, and the client's dependencies into `@naru/internal`. Any
- * other workspace goes into the one tarball that all of its users install.
+ * The command, each library, `sql-batch`, `s3-store` and each connector that needs a driver get a
+ * tarball. The other connectors go into the command's, and the client's dependencies into
+ * `@naru/internal`. Any other workspace goes into the one tarball that all of its users install.
  *
  * @throws Error if there is no such tarball, unless all of the users are optional. The workspace
  * then becomes an optional tarball itself.
@@ -37,7 +37,7 @@ export function planTarballs(workspaces: readonly Workspace[]): Tarball[] {
   }
   const libraries = workspaces.filter(({ group }) => group === 'sdk').map(nameOf)
   const required = [cli, ...libraries.filter((name) => name !== kafkajs)]
-  const optional = ['@naru/sql-batch', kafkajs, ...connectors.filter(hasDriver)]
+  const optional = ['@naru/sql-batch', '@naru/s3-store', kafkajs, ...connectors.filter(hasDriver)]
   const mains = [...required, ...optional]
 
   function tarballOf(name: string): string | undefined {

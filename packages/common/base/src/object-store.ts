@@ -12,7 +12,10 @@ export interface ObjectStore {
   get(key: string): Promise<StoredObject | undefined>
   /** Like `get`, for part of an object. Returns fewer bytes if the object ends within the range. */
   getRange(key: string, range: ByteRange): Promise<Buffer | undefined>
-  /** Writes the concatenation of `parts`. The store may take over their memory. */
+  /**
+   * Writes the concatenation of `parts`. The store may take over their `ArrayBuffer`s, which empties
+   * every view of those, including views that are not among the parts.
+   */
   put(key: string, parts: readonly Buffer[]): Promise<void>
   /**
    * Writes an object if it still has `version`, or is absent if that is undefined. Resolves with

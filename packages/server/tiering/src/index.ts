@@ -11,3 +11,4 @@ export {
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, TieringSettings } from './ports.ts'
 export { RemoteLogManager } from './remote-log-manager.ts'
+export { DirectoryStore } from './stores/directory-store.ts'

@@ -1,6 +1,7 @@
 import module from 'node:module'
 import { type NodeBrokerOptions, startBroker, toStartupError } from '@naru/broker/node'
 import { exitCodes, Failure } from '@naru/cli-kit'
+import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import { startBufferCollector } from '@naru/runtime'
 import { createLogger, stopRequested } from '../server-process.ts'
 import type { LoadedConfig } from './read-config.ts'
@@ -15,6 +16,7 @@ export async function runBroker(
   if (ignoredVariables.length > 0) {
     logger.warn('variables-ignored', Object.fromEntries(ignoredVariables))
   }
+  if (config.storeLocation?.type === 's3') installOptionalPackages()
   // LevelDB has no option for the mode of its files, and the metadata log holds credentials.
   process.umask(0o077)
   // Install signal handlers first: without a quorum, startup can block indefinitely.

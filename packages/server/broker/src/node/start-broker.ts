@@ -12,6 +12,7 @@ import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerOptions } from '../context.ts'
 import { CompactionThread } from './compaction-thread.ts'
 import { createNetwork, createSecurity } from './connections.ts'
+import { openObjectStore } from './object-store.ts'
 import { assertShardsMatch } from './shard-count.ts'
 import { toStartupError } from './startup-error.ts'
 
@@ -34,6 +35,8 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
   const { config, features = supportedFeatures } = options
   try {
     await assertShardsMatch(config, options.supervisor !== undefined)
+    const isTiered = config.get('remote.log.storage.system.enable') && config.role !== 'controller'
+    const objectStore = isTiered ? await openObjectStore(config) : undefined
     const security = await createSecurity(options)
     return await createBroker({
       ...options,
@@ -45,6 +48,7 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       // Loading gRPC costs memory and startup time, so a standalone broker skips it.
       network: config.internal && (await createNetwork(config, security)),
       security,
+      objectStore,
       bootId: bootId(),
       maxDescriptors: maxDescriptors(),
       openCompactor: () => new CompactionThread(),

@@ -1,0 +1,32 @@
+import type { ObjectStore } from '@naru/base'
+import { ConfigError } from '@naru/model'
+import { foregroundClock, nodeFileSystem, systemRandom } from '@naru/platform'
+import { DirectoryStore } from '@naru/tiering'
+import type { BrokerConfig } from '../config/config.ts'
+
+const where = 'naru.remote.storage.url'
+
+/**
+ * Opens the store at `naru.remote.storage.url`, even if tiered storage is disabled. Sends no
+ * request. A call in flight keeps the process alive.
+ *
+ * @throws ConfigError if there is no URL, or the package that it needs is not installed.
+ */
+export async function openObjectStore(
+  config: BrokerConfig,
+): Promise<ObjectStore & AsyncDisposable> {
+  const location = config.storeLocation
+  const timeoutMs = config.get('naru.remote.storage.request.timeout.ms')
+  if (location === undefined)
+    throw new ConfigError('NARU-CFG-003', { message: `${where} must be set`, where: 'default' })
+  if (location.type === 'file') {
+    const platform = { fileSystem: nodeFileSystem, clock: foregroundClock, random: systemRandom }
+    return new DirectoryStore({ ...platform, root: location.path, timeoutMs })
+  }
+  const { S3Store } = await import('@naru/s3-store').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
+    const message = 'An s3: URL requires the package @naru/s3-store'
+    throw new ConfigError('NARU-CFG-002', { message, where, hint: 'See docs/guides/INSTALL.md' })
+  })
+  return new S3Store({ ...location, timeoutMs }, foregroundClock)
+}

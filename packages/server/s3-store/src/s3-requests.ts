@@ -1,0 +1,189 @@
+/** The requests of an `S3Store`. Methods reject with the errors of the AWS SDK. */
+import { hash } from 'node:crypto'
+import type { Readable } from 'node:stream'
+import type { GetObjectCommandOutput, S3 } from '@aws-sdk/client-s3'
+import { type ByteRange, maxKeysPerRequest, type ObjectListing } from '@naru/base'
+import { statusOf } from './s3-errors.ts'
+
+const maxSockets = 32
+const maxAttempts = 3
+/** Far above any object that a broker writes. */
+const maxObjectBytes = 512 << 20
+
+export interface S3Options {
+  readonly bucket: string
+  /** Empty, or ends with a slash. */
+  readonly prefix: string
+  /** Undefined for Amazon S3. */
+  readonly endpoint: string | undefined
+  /** Defaults to that of the AWS environment or profile, otherwise to `us-east-1`. */
+  readonly region: string | undefined
+  /** Applies only with `endpoint`. */
+  readonly isPathStyle: boolean
+  /** Undefined selects the SDK's credential chain. */
+  readonly credentials: { accessKeyId: string; secretAccessKey: string } | undefined
+  /** The deadline of a call, including its retries and its body. */
+  readonly timeoutMs: number
+}
+
+/** Loads the SDK. Sends no request to the store. */
+export async function createClient(options: S3Options): Promise<S3> {
+  const { endpoint, isPathStyle, credentials, timeoutMs } = options
+  const { S3 } = await import('@aws-sdk/client-s3')
+  const ignore = () => {}
+  const client = new S3({
+    region: options.region ?? (await new S3().config.region().catch(() => 'us-east-1')),
+    ...(endpoint && { endpoint, forcePathStyle: isPathStyle }),
+    ...(credentials && { credentials }),
+    maxAttempts,
+    // Not every store knows the newer checksums, and SeaweedFS accepts a wrong one.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    // With `Expect: 100-continue`, each upload would open a connection.
+    expectContinueHeader: false,
+    requestHandler: {
+      socketTimeout: Math.ceil(timeoutMs / maxAttempts),
+      httpAgent: { maxSockets },
+      httpsAgent: { maxSockets },
+      logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    },
+  })
+  client.middlewareStack.add(
+    (next) => (args) => {
+      addChecksum(args.request as HttpRequest)
+      return next(args)
+    },
+    { step: 'build' },
+  )
+  return client
+}
+
+interface HttpRequest {
+  readonly headers: Record<string, string>
+  readonly body?: string | Uint8Array
+}
+
+function addChecksum({ headers, body }: HttpRequest): void {
+  if (body === undefined) return
+  headers['content-md5'] = hash('md5', body, 'base64')
+  // The signature covers Content-MD5, so a second digest of each segment would add only CPU time.
+  if (body.length > 1 << 20) headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD'
+}
+
+export class S3Requests {
+  readonly #client: S3
+  readonly #bucket: string
+  readonly #prefix: string
+  readonly #options: { readonly abortSignal: AbortSignal }
+
+  constructor(client: S3, { bucket, prefix }: S3Options, abortSignal: AbortSignal) {
+    this.#client = client
+    this.#bucket = bucket
+    this.#prefix = prefix
+    this.#options = { abortSignal }
+  }
+
+  async get(key: string): Promise<{ bytes: Uint8Array; version: string } | undefined> {
+    const response = await this.#getObject(key, undefined)
+    return response && { bytes: await bodyOf(response), version: versionOf(response) }
+  }
+
+  async getRange(key: string, { position, length }: ByteRange): Promise<Uint8Array | undefined> {
+    try {
+      const response = await this.#getObject(key, `bytes=${position}-${position + length - 1}`)
+      if (response === undefined) return undefined
+      const bytes = await bodyOf(response)
+      // HTTP allows a server to ignore the range.
+      const { ContentRange: range = 'bytes 0-' } = response
+      const skipped = position - Number(/^bytes (\d+)-/.exec(range)?.[1])
+      if (skipped >= 0) return bytes.subarray(skipped, skipped + length)
+      throw new Error(`Content-Range must start at ${position}, got ${range}`)
+    } catch (error) {
+      if (statusOf(error) === 416) return new Uint8Array()
+      throw error
+    }
+  }
+
+  async put(key: string, parts: readonly Uint8Array[]): Promise<void> {
+    // A stream could not be sent again after a failure.
+    const Body = Buffer.concat(parts)
+    // Frees the parts now, instead of at this thread's next garbage collection.
+    for (const { buffer } of parts) (buffer as ArrayBuffer).transfer(0)
+    await this.#client.putObject({ ...this.#object(key), Body }, this.#options)
+  }
+
+  async replace(key: string, Body: Uint8Array, version: string | undefined): Promise<string> {
+    const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
+    const request = { ...this.#object(key), ...condition, Body }
+    return versionOf(await this.#client.putObject(request, this.#options))
+  }
+
+  async list(prefix: string, startAfter: string | undefined): Promise<ObjectListing> {
+    const request = {
+      Bucket: this.#bucket,
+      Prefix: this.#prefix + prefix,
+      StartAfter: startAfter === undefined ? undefined : this.#prefix + startAfter,
+      MaxKeys: maxKeysPerRequest,
+    }
+    let ContinuationToken: string | undefined
+    for (;;) {
+      const page = await this.#client.listObjectsV2(
+        { ...request, ContinuationToken },
+        this.#options,
+      )
+      const objects = (page.Contents ?? []).map(({ Key = '', Size = 0 }) => ({
+        key: Key.slice(this.#prefix.length),
+        sizeBytes: Size,
+      }))
+      const isTruncated = page.IsTruncated
+      // A web server that is no object store must not look like an empty one.
+      if (isTruncated === undefined) throw new Error('The response is not a listing')
+      if (objects.length > 0 || !isTruncated) return { objects, isTruncated }
+      ContinuationToken = page.NextContinuationToken
+    }
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return
+    const Objects = keys.map((key) => ({ Key: this.#prefix + key }))
+    const request = { Bucket: this.#bucket, Delete: { Objects, Quiet: true } }
+    const { Errors = [] } = await this.#client.deleteObjects(request, this.#options)
+    const failure = Errors.find(({ Code }) => Code !== 'NoSuchKey')
+    if (failure === undefined) return
+    throw Object.assign(new Error(failure.Message), { name: failure.Code ?? 'Error' })
+  }
+
+  async #getObject(key: string, Range: string | undefined) {
+    try {
+      return await this.#client.getObject({ ...this.#object(key), Range }, this.#options)
+    } catch (error) {
+      // A missing bucket and a wrong endpoint have the status 404 too.
+      if ((error as Error).name === 'NoSuchKey') return undefined
+      throw error
+    }
+  }
+
+  #object(key: string) {
+    return { Bucket: this.#bucket, Key: this.#prefix + key }
+  }
+}
+
+/** The result has memory of its own, which can be transferred. */
+async function bodyOf({ Body }: GetObjectCommandOutput): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let sizeBytes = 0
+  for await (const chunk of Body as Readable) {
+    sizeBytes += chunk.length
+    if (sizeBytes > maxObjectBytes) throw new Error(`The object exceeds ${maxObjectBytes} bytes`)
+    chunks.push(chunk)
+  }
+  const bytes = Buffer.allocUnsafeSlow(sizeBytes)
+  let position = 0
+  for (const chunk of chunks) position += chunk.copy(bytes, position)
+  return bytes
+}
+
+function versionOf({ ETag }: { ETag?: string | undefined }): string {
+  if (ETag === undefined) throw new Error('The response has no ETag')
+  return ETag
+}

@@ -1,0 +1,125 @@
+/** The responses that a real server does not give on demand. */
+import { hash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import type { Worker } from 'node:worker_threads'
+import { SimulatedClock } from '@naru/fakes'
+import { afterAll, expect, it } from 'vitest'
+import { S3Store } from './s3-store.ts'
+
+type Handler = (response: ServerResponse, request: IncomingMessage, body: Buffer) => unknown
+
+let handle: Handler
+const server = createServer(async (request, response) =>
+  handle(response, request, await buffer(request)),
+)
+await once(server.listen(0, '127.0.0.1'), 'listening')
+const workers: Worker[] = []
+process.on('worker', (worker) => workers.push(worker))
+const clock = new SimulatedClock()
+const credentials = { accessKeyId: 'the-access-key', secretAccessKey: 'the-secret-key' }
+const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+const location = { bucket: 'bucket', prefix: 'prefix/', endpoint, region: undefined }
+const store = new S3Store({ ...location, isPathStyle: true, credentials, timeoutMs: 90_000 }, clock)
+
+afterAll(async () => {
+  await store[Symbol.asyncDispose]()
+  server.close().closeAllConnections()
+})
+
+const ok: Handler = (response) => response.writeHead(200, { etag: '"1"' }).end('0123456789')
+const failWith =
+  (status: number, code: string): Handler =>
+  (response) =>
+    response
+      .writeHead(status)
+      .end(`<Error><Code>${code}</Code><Message>No, the-access-key.</Message></Error>`)
+
+it('starts its thread on the first call', async () => {
+  expect(workers).toEqual([])
+  handle = ok
+  expect(await store.get('a')).toEqual({ bytes: Buffer.from('0123456789'), version: '"1"' })
+  expect(workers).toHaveLength(1)
+})
+
+it('sends a signed Content-MD5 with each attempt, and transfers large parts', async () => {
+  const shared = randomBytes(100_000)
+  const parts = [randomBytes(2 << 20).subarray(0, -9), shared.subarray(0, 10)]
+  const digest = hash('md5', Buffer.concat(parts), 'base64')
+  const attempts: unknown[] = []
+  handle = (response, { url, headers }, body) => {
+    const isSigned = /SignedHeaders=\S*content-md5/.test(`${headers.authorization}`)
+    const digests = [headers['content-md5'], hash('md5', body, 'base64')]
+    attempts.push([url?.split('?')[0], isSigned, ...digests])
+    response.writeHead(attempts.length === 1 ? 503 : 200).end()
+  }
+  await store.put('a', parts)
+  expect(attempts).toEqual(Array(2).fill(['/bucket/prefix/a', true, digest, digest]))
+  expect([parts[0]?.length, shared.length]).toEqual([0, 100_000])
+})
+
+it.each([
+  [403, 'InvalidAccessKeyId', 'MISCONFIGURED', 's3.access.key.id'],
+  [404, 'NoSuchBucket', 'MISCONFIGURED', 'Create the bucket'],
+  [404, 'NotFound', 'MISCONFIGURED', 's3.endpoint'],
+  [301, 'PermanentRedirect', 'MISCONFIGURED', 's3.region'],
+  [501, 'NotImplemented', 'MISCONFIGURED', 'conditional writes'],
+  [500, 'InternalError', 'UNAVAILABLE', 'state of the store'],
+])('reports %i %s as %s, without the credentials', async (status, name, code, remedy) => {
+  handle = failWith(status, name)
+  const error = await store.get('a').catch((failure) => failure)
+  expect(error).toMatchObject({ name: 'ObjectStoreError', code, cause: undefined })
+  expect(error.message).toContain(`Cannot read s3://bucket/prefix/a: ${name}: No, [hidden]`)
+  expect(error.message).toContain(remedy)
+})
+
+it.each([
+  [412, 'PreconditionFailed'],
+  [409, 'ConditionalRequestConflict'],
+  [404, 'NoSuchKey'],
+])('reports %i %s of a conditional write as CONFLICT', async (status, name) => {
+  handle = failWith(status, name)
+  await expect(store.replace('a', Buffer.of(1), '"1"')).rejects.toMatchObject({ code: 'CONFLICT' })
+})
+
+it('fails a deletion in which one key has failed', async () => {
+  const error = '<Error><Key>a</Key><Code>InternalError</Code><Message>No</Message></Error>'
+  handle = (response) => response.end(`<DeleteResult>${error}</DeleteResult>`)
+  await expect(store.delete(['a', 'b'])).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+})
+
+it('takes the range from a server that sends the whole object', async () => {
+  handle = ok
+  expect(String(await store.getRange('a', { position: 3, length: 2 }))).toBe('34')
+})
+
+it('rejects a body that is cut short, and a page that is no listing', async () => {
+  handle = (response) =>
+    response
+      .writeHead(200, { etag: '"1"', 'content-length': 9 })
+      .write('x', () => response.destroy())
+  await expect(store.get('a')).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  handle = (response) => response.end('<html></html>')
+  await expect(store.list('')).rejects.toThrow('not a listing')
+})
+
+it('applies its deadline to a stalled body, and closes the connection', async () => {
+  const stalled = Promise.withResolvers<ServerResponse>()
+  handle = (response) => response.writeHead(200).write('x', () => stalled.resolve(response))
+  const read = store.get('a')
+  const closed = once(await stalled.promise, 'close')
+  await expect(clock.drive(read)).rejects.toThrow('no response within 90000 ms')
+  await closed
+})
+
+it('fails the calls of a thread that exits, and then starts another', async () => {
+  handle = () => workers[0]?.terminate()
+  await expect(store.get('a')).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  handle = ok
+  await expect(store.get('a')).rejects.toThrow('its thread failed')
+  await clock.drive(clock.sleep(1_000))
+  expect((await store.get('a'))?.version).toBe('"1"')
+  expect(workers).toHaveLength(2)
+})

@@ -1,0 +1,55 @@
+/** The thread of an `S3Store`. The SDK's signing, checksums and garbage stay off the event loop. */
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { classify, type Failure } from './s3-errors.ts'
+import { createClient, type S3Options, S3Requests } from './s3-requests.ts'
+
+/**
+ * The main thread imports this module too, which puts it into Node's compile cache. A worker that
+ * misses the cache has to strip types, which is slow and can crash the process (nodejs/node#64500).
+ */
+export const workerUrl = import.meta.url
+
+export type Method = keyof S3Requests
+
+export interface Call {
+  readonly id: number
+  readonly method: Method
+  readonly args: readonly unknown[]
+}
+
+export type WorkerMessage = Call | { readonly id: number; readonly method: 'abort' }
+
+export interface Reply {
+  readonly id: number
+  readonly value?: unknown
+  readonly failure?: Failure
+}
+
+function serve(port: MessagePort, options: S3Options): void {
+  // If this rejects, the thread exits, and the next call starts another.
+  const client = createClient(options)
+  const calls = new Map<number, AbortController>()
+  const handle = async ({ id, method, args }: Call) => {
+    const controller = new AbortController()
+    calls.set(id, controller)
+    const requests = new S3Requests(await client, options, controller.signal)
+    try {
+      const value = await Reflect.apply(requests[method], requests, args)
+      const bytes = value?.bytes ?? value
+      const transfer = bytes instanceof Uint8Array ? [bytes.buffer as ArrayBuffer] : []
+      port.postMessage({ id, value } satisfies Reply, transfer)
+    } catch (error) {
+      const failure = classify(error as Error, method === 'replace')
+      port.postMessage({ id, failure } satisfies Reply)
+    } finally {
+      calls.delete(id)
+    }
+  }
+  port.on('message', (message: WorkerMessage) => {
+    if (message.method === 'abort') calls.get(message.id)?.abort()
+    else void handle(message)
+  })
+}
+
+if (parentPort !== null && workerData?.workerUrl === workerUrl)
+  serve(parentPort, workerData.options)
