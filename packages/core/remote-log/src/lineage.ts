@@ -22,7 +22,7 @@ export function compareLog(manifest: Manifest, local: LocalLog): Lineage {
   if (local.startOffset > endOffset)
     return local.startOffset <= initialEndOffset ? 'expired' : 'diverged'
   const last = epochs.at(-1)
-  // A replica deletes records only after it has reconciled them with a leader that had the manifest.
+  // A replica deletes records only after reconciling them with a leader that had the manifest.
   if (last === undefined || local.startOffset === endOffset) return 'continues'
   return local.epochOf(endOffset - 1n) === last.epoch ? 'continues' : 'diverged'
 }

@@ -1,6 +1,6 @@
 /**
  * The manifest is the source of truth about a remote log: an object holds records only while the
- * manifest lists it. Each change replaces the whole manifest, on the condition that it is unchanged.
+ * manifest lists it. Each change replaces the whole manifest, by a conditional write.
  */
 import { firstIndexWhere } from '@naru/base'
 import { array, boolean, int32, int64, string, struct } from '@naru/protocol'

@@ -1,6 +1,6 @@
 /**
- * A remote segment is a run of unchanged record batches, followed by an index. The index divides the
- * batches into chunks, which are the unit of reading and of checksums, and has all else that a
+ * A remote segment is a run of unchanged record batches, followed by an index. The index divides
+ * the batches into chunks, which are the unit of reading and of checksums, and has all else that a
  * reader needs.
  */
 import { assert, crc32c, max } from '@naru/base'

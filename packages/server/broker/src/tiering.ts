@@ -5,8 +5,8 @@ import { isError } from '@naru/model'
 import {
   type Bucket,
   ClusterBucket,
+  LeaderRemoteLogs,
   missingBucket,
-  RemoteLogManager,
   type StoreOwner,
   type TieringSettings,
 } from '@naru/tiering'
@@ -20,7 +20,7 @@ const tasksPerMarkerCheck = 10
 
 export interface Tiering {
   readonly bucket: Bucket
-  readonly remoteLogs: RemoteLogManager
+  readonly remoteLogs: LeaderRemoteLogs
 }
 
 /** Does not wait for the store. Without one, it starts no timer until it leads a tiered topic. */
@@ -40,7 +40,7 @@ export function startTiering(
     disposables.use(checked).run().catch(onFatal)
     bucket = checked
   }
-  const remoteLogs = new RemoteLogManager({
+  const remoteLogs = new LeaderRemoteLogs({
     bucket,
     settings,
     clock,

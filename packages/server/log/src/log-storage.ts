@@ -97,6 +97,11 @@ export class LogStorage {
     })
   }
 
+  /** Durably writes a producer snapshot at once. The caller orders it with the queued writes. */
+  writeSnapshot(log: LogView, offset: bigint, producers: Buffer): Promise<void> {
+    return this.#replace(log, join(log.path, segmentFileName(offset, '.snapshot')), producers)
+  }
+
   /** Stores only the leader epochs, after a truncation. */
   persistEpochs(log: LogView, epochs: Buffer): void {
     const path = join(log.path, leaderEpochCheckpointName)
@@ -245,8 +250,7 @@ export class LogStorage {
   ): Promise<void> {
     await this.#storeIndexes(log, segment, state)
     await this.#replace(log, join(log.path, leaderEpochCheckpointName), state.epochs)
-    const snapshot = join(log.path, segmentFileName(state.offset, '.snapshot'))
-    await this.#replace(log, snapshot, state.producers)
+    await this.writeSnapshot(log, state.offset, state.producers)
     await this.#removeOldSnapshots(log, state.offset)
   }
 

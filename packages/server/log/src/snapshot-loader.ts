@@ -43,7 +43,7 @@ export async function* readSnapshots(
   }
 }
 
-export function snapshotPath(log: Log, offset: bigint): string {
+function snapshotPath(log: Log, offset: bigint): string {
   return join(log.path, segmentFileName(offset, '.snapshot'))
 }
 

@@ -4,7 +4,6 @@
  * batch after a new one. See docs/internals/JOURNAL.md.
  */
 import { assert } from '@naru/base'
-import { replaceFile } from './atomic-file.ts'
 import { replaceIdentity } from './directories/log-creation.ts'
 import { LogDirectoryError } from './errors.ts'
 import type { Flusher } from './flusher.ts'
@@ -16,7 +15,6 @@ import { batchBoundary } from './log-reader.ts'
 import type { LogStorage } from './log-storage.ts'
 import { dirname } from './paths.ts'
 import type { Segment } from './segment.ts'
-import { snapshotPath } from './snapshot-loader.ts'
 
 export interface TruncationOptions {
   readonly storage: LogStorage
@@ -108,7 +106,7 @@ export class Truncation {
     }
     await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
-      if (producers) await replaceFile(storage.fileSystem, snapshotPath(log, offset), producers)
+      if (producers) await storage.writeSnapshot(log, offset, producers)
       this.#pendingResets.set(log, resetState)
       // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()

@@ -210,7 +210,7 @@ export class FollowerReplica {
     else this.#resubscribeLater()
   }
 
-  /** Nothing changes until the producer snapshot has arrived, so an election need not wait for it. */
+  /** Nothing changes until the producer snapshot has arrived, so no election waits for it. */
   async #restart(response: Rejection): Promise<void> {
     const { id, logStartOffset } = response
     const request = this.#options.fetchProducers?.(logStartOffset)

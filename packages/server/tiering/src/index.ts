@@ -1,5 +1,6 @@
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
+export { LeaderRemoteLogs } from './leader-remote-logs.ts'
 export {
   type Marker,
   markerKey,
@@ -10,5 +11,4 @@ export {
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, TieringSettings } from './ports.ts'
-export { RemoteLogManager } from './remote-log-manager.ts'
 export { DirectoryStore } from './stores/directory-store.ts'

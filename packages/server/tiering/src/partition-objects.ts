@@ -1,4 +1,4 @@
-import { DecodeError, type ListedObject, listObjects, type ObjectStore } from '@naru/base'
+import { DecodeError, type ListedObject, type ObjectStore } from '@naru/base'
 import {
   clipExtents,
   type Extent,
@@ -11,6 +11,7 @@ import {
   type SealedCodec,
 } from '@naru/remote-log'
 import { RemoteLogError } from './errors.ts'
+import { listObjects } from './list-objects.ts'
 
 export interface StoredManifest {
   readonly manifest: Manifest

@@ -227,8 +227,8 @@ export class LocalReplica {
       this.isLeading &&
       leaderReplica.core.leaderEpoch === leaderEpoch
     ) {
-      leaderReplica.updateRegistration(assignment)
       this.#remote.open(assignment)
+      leaderReplica.updateRegistration(assignment)
       this.deps.onLeadership(this)
       return
     }

@@ -64,7 +64,7 @@ export function serveProducerSnapshots(
   })
 }
 
-/** The state after the batches that end at or below `offset`. Usually a stored snapshot is exact. */
+/** The state after the batches that end at or below `offset`. Usually a snapshot is exact. */
 async function snapshotAt(log: Log, offset: bigint): Promise<Buffer> {
   const producers = new ProducerState()
   try {

@@ -12,7 +12,7 @@ import {
 import { assignment, startReplica } from '@naru/replicas/testing'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { RemoteLogManager } from '../remote-log-manager.ts'
+import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
 const prefix = 'logs/id/0/'
@@ -40,7 +40,7 @@ class TestPartition {
 
   async lead(leaderEpoch: number, configs: object = {}, change: object = {}) {
     const { clock } = this
-    const remoteLogs = new RemoteLogManager({
+    const remoteLogs = new LeaderRemoteLogs({
       bucket: { store: this.store.connect(), ownerEpoch: async () => 0 },
       settings,
       clock,

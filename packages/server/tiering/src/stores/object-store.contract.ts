@@ -1,7 +1,8 @@
 /** The tests that every `ObjectStore` passes. */
 import { randomBytes } from 'node:crypto'
-import { listObjects, maxKeysPerRequest, type ObjectStore } from '@naru/base'
+import { maxKeysPerRequest, type ObjectStore } from '@naru/base'
 import { expect, it } from 'vitest'
+import { listObjects } from '../list-objects.ts'
 
 export interface StoreUnderTest {
   /** Returns a client of its own, as another process would have. */

@@ -326,8 +326,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'no snapshot is written during truncation',
     file: log('log-storage'),
-    from: ' || log.isTruncating) return\n    const offset',
-    to: ') return\n    const offset',
+    from: ' || log.isTruncating) return\n    log.derivedOffset',
+    to: ') return\n    log.derivedOffset',
     detectedBy: 'packages/server/log/src/log-truncation.test.ts',
   },
   {

@@ -40,8 +40,8 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'D16: an electable replica keeps its log end offset',
     file: replication('follower-replica'),
-    from: '    if (logEndOffset < startOffset) await directory.truncateFullyAndStartAt(this.#log, startOffset)\n',
-    to: '    if (logEndOffset <= startOffset) await directory.truncateFullyAndStartAt(this.#log, startOffset)\n',
+    from: '    if (logEndOffset < startOffset)\n',
+    to: '    if (logEndOffset <= startOffset)\n',
   },
   {
     rule: 'KIP-73: a raised throttle rate takes effect immediately',

@@ -10,7 +10,7 @@ import { ReadCache } from './reads/read-cache.ts'
 const maxConcurrentUploads = 4
 const maxConcurrentRequests = 16
 
-export interface RemoteLogManagerOptions {
+export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
   readonly settings: TieringSettings
   readonly clock: Clock
@@ -23,15 +23,15 @@ export interface RemoteLogManagerOptions {
 }
 
 /** The remote logs of the tiered partitions that this broker leads. */
-export class RemoteLogManager implements RemoteLogs, Disposable {
+export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly cache: ReadCache
-  readonly #options: RemoteLogManagerOptions
+  readonly #options: LeaderRemoteLogsOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
   readonly #running = new Set<LeaderRemoteLog>()
   #isDisposed = false
 
-  constructor(options: RemoteLogManagerOptions) {
+  constructor(options: LeaderRemoteLogsOptions) {
     this.#options = options
     this.cache = new ReadCache(options.settings.cacheBytes, options.clock)
   }
