@@ -148,12 +148,14 @@ tests:
       - { series: 'naru_share_group_pending_dead_letters{sharegroup="failing"}', values: 4+0x20 }
       - { series: 'naru_share_group_expired_offsets{sharegroup="stopped"}', values: 0+0x15 9+0x4 }
       - { series: 'naru_share_group_expired_total{sharegroup="resumed"}', values: _x15 7+0x5 }
+      - { series: naru_share_state_unavailable_partitions, values: 2+0x20 }
     promql_expr_test:
       - expr: count by (alertname, sharegroup) (ALERTS{alertstate="firing"})
         eval_time: 18m
         exp_samples:
           - { labels: '{alertname="NaruQueueLagging",sharegroup="stopped"}', value: 1 }
           - { labels: '{alertname="NaruQueueRedeliveries",sharegroup="failing"}', value: 1 }
+          - { labels: '{alertname="NaruQueueStateUnavailable"}', value: 1 }
           - { labels: '{alertname="NaruQueueDeadLettersBlocked",sharegroup="failing"}', value: 1 }
           - { labels: '{alertname="NaruQueueRecordsExpired",sharegroup="stopped"}', value: 1 }
           - { labels: '{alertname="NaruQueueRecordsExpired",sharegroup="resumed"}', value: 1 }

@@ -174,6 +174,13 @@ groups:
         annotations:
           summary: 'More than 25% of the deliveries of {{ $labels.sharegroup }} are retries'
 
+      - alert: NaruQueueStateUnavailable
+        expr: naru_share_state_unavailable_partitions > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach the state of its queues, and delivers nothing'
+
       - alert: NaruQueueDeadLettersBlocked
         expr: max by (job, sharegroup) (naru_share_group_pending_dead_letters) > 0
         for: 5m

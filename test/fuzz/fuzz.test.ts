@@ -18,6 +18,7 @@ it(`broker survives generated requests to every API (NARU_SEED=${seed})`, async 
     'ConsumerGroupHeartbeat',
     'ShareGroupHeartbeat',
     'ShareFetch',
+    'ShareAcknowledge',
     'AddPartitionsToTxn',
     'AddOffsetsToTxn',
     'TxnOffsetCommit',

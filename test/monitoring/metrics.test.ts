@@ -109,6 +109,7 @@ it('reports the depth and age of a queue with and without workers', async () => 
     const totals = () => Promise.all(names.map((name) => total(series(name))))
     await expect.poll(totals, poll).toEqual([1, 4, 1, 1])
     expect(await total('naru_share_sessions ')).toBeGreaterThan(0)
+    expect(await values('naru_share_state_unavailable_partitions ')).toHaveLength(3)
   } finally {
     slow.resolve()
     stop.abort()

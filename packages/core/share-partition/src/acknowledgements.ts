@@ -1,4 +1,5 @@
-import { kafkaErrors, type Result } from '@naru/model'
+import { max } from '@naru/base'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { OffsetRange } from './snapshot.ts'
 
 /** Indexed by their codes on the wire. `gap` says that an offset has no record. */
@@ -52,4 +53,37 @@ function validateBatch(batch: AcknowledgementBatch, previousOffset: bigint): str
     return `An acknowledgement of ${size} offsets must have 1 or ${size} types, got ${codes.length}`
   const unknown = codes.find((code) => acknowledgeTypes[code] === undefined)
   return unknown === undefined ? undefined : `An acknowledge type must be 0 to 4, got ${unknown}`
+}
+
+/** How many acknowledged ranges of a share-partition can be repeated. */
+export const maxRecentAcknowledgements = 64
+
+/**
+ * Recognizes a repeated acknowledgement, as after a timeout. Finished records have no state, so
+ * nothing else tells it from that of a member which had lost its lock.
+ */
+export class RecentAcknowledgements {
+  readonly #entries: { readonly memberId: string; readonly range: Acknowledgement }[] = []
+
+  add(memberId: string, range: Acknowledgement): void {
+    if (range.type === 'renew' || range.type === 'gap') return
+    if (this.#entries.push({ memberId, range }) > maxRecentAcknowledgements) this.#entries.shift()
+  }
+
+  /** The first offset from `firstOffset` on that the member did not just acknowledge like this. */
+  endOfRepeat(memberId: string, { firstOffset, type }: Acknowledgement): bigint {
+    let endOffset = firstOffset
+    if (type === 'gap') return endOffset
+    const ranges = this.#entries
+      .flatMap(({ memberId: id, range }) => (id === memberId && range.type === type ? range : []))
+      .sort((a, b) => Number(a.firstOffset - b.firstOffset))
+    for (const range of ranges)
+      if (range.firstOffset <= endOffset) endOffset = max(endOffset, range.lastOffset + 1n)
+    return endOffset
+  }
+}
+
+export function notAcquired(offset: bigint): KafkaError {
+  const message = `The record at offset ${offset} is not acquired by this member`
+  return kafkaErrors.INVALID_RECORD_STATE.withMessage(message)
 }

@@ -1,5 +1,5 @@
 /** The delivery rules, stated for one offset at a time. The reference for `SharePartition`. */
-import type { Acknowledgement } from './acknowledgements.ts'
+import { type Acknowledgement, maxRecentAcknowledgements } from './acknowledgements.ts'
 import type { LogRead, RecordRun } from './log-read.ts'
 import type { DeliverySettings } from './settings.ts'
 import type { AcquireRequest, Time } from './share-partition.ts'
@@ -24,6 +24,8 @@ export class OffsetModel {
   endOffset = 0
   /** In offset order. */
   readonly records = new Map<number, Unfinished>()
+  /** The offsets of each acknowledgement, as `member type offset`. */
+  #acknowledged: string[][] = []
 
   constructor(settings: DeliverySettings) {
     this.settings = settings
@@ -110,13 +112,15 @@ export class OffsetModel {
     const entries = list.flatMap((entry) =>
       offsetsOf(entry).map((offset) => ({ offset, type: entry.type })),
     )
+    const repeatable = new Set(this.#acknowledged.slice(-maxRecentAcknowledgements).flat())
     const isValid = entries.every(({ offset, type }) => {
       if (this.records.has(offset)) return this.#at(offset).lock?.memberId === memberId
-      return type === 'gap'
-        ? offset < this.endOffset
-        : type !== 'renew' && offset < this.startOffset
+      if (type === 'gap') return offset < this.endOffset
+      return offset < this.startOffset && repeatable.has(`${memberId} ${type} ${offset}`)
     })
     if (!isValid) return false
+    for (const entry of list.filter(({ type }) => type !== 'renew' && type !== 'gap'))
+      this.#acknowledged.push(offsetsOf(entry).map((at) => `${memberId} ${entry.type} ${at}`))
     for (const { offset, type } of entries) {
       if (!this.records.has(offset)) continue
       const deadlineMs = time.nowMs + this.settings.lockDurationMs
@@ -155,6 +159,7 @@ export class OffsetModel {
   }
 
   reload(): void {
+    this.#acknowledged = []
     for (const record of this.records.values()) {
       if (record.lock) record.attempts--
       record.lock = undefined

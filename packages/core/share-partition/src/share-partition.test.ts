@@ -310,3 +310,30 @@ describe('waiting records', () => {
     expect(queue.fetch('b')).toBe('1-1#1')
   })
 })
+
+describe('an acknowledgement before the start offset', () => {
+  it.each(['accept', 'reject'] as const)('fails after a lost lock and a %s by another', (type) => {
+    const queue = new Queue([run(0, 1)])
+    queue.fetch('a')
+    queue.wait(100)
+    queue.fetch('b')
+    queue.acknowledge('b', type, 0, 1)
+    expect(queue.acknowledge('a', 'accept', 0, 1)).toBe('INVALID_RECORD_STATE')
+  })
+
+  it('fails if the lock of the last attempt has just expired', () => {
+    const queue = new Queue([run(0)], { deliveryCountLimit: 1 })
+    queue.fetch('a')
+    queue.nowMs += 100
+    expect(queue.acknowledge('a', 'accept', 0)).toBe('INVALID_RECORD_STATE')
+  })
+
+  it('succeeds if it repeats what the member has acknowledged', () => {
+    const queue = new Queue([run(0, 2)])
+    queue.fetch('a')
+    queue.acknowledge('a', 'accept', 1)
+    queue.acknowledge('a', 'accept', 0)
+    expect(queue.acknowledge('a', 'reject', 0)).toBe('INVALID_RECORD_STATE')
+    expect(queue.acknowledge('a', 'accept', 0, 2)).toBeUndefined()
+  })
+})

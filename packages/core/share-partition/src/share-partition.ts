@@ -1,6 +1,6 @@
 import { backoffMs, max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
-import type { Acknowledgement } from './acknowledgements.ts'
+import { type Acknowledgement, notAcquired, RecentAcknowledgements } from './acknowledgements.ts'
 import { appendDelivered, DeliveryOrder, RecordBudget } from './acquisition.ts'
 import { createCounters } from './counters.ts'
 import { gapsOf, type LogRead, runFrom } from './log-read.ts'
@@ -47,6 +47,7 @@ export class SharePartition {
   readonly counters = createCounters()
   /** The unfinished records, all below `#endOffset`. */
   readonly #list = new RangeList()
+  readonly #recent = new RecentAcknowledgements()
   #endOffset: bigint
   #acquiredCount = 0
   #unfinishedCount = 0
@@ -157,7 +158,7 @@ export class SharePartition {
   /**
    * Applies sorted, disjoint acknowledgements, either all or none. Returns INVALID_RECORD_STATE if
    * the member does not hold a record, and INVALID_REQUEST for offsets that are not in the window.
-   * As in Kafka, offsets before `startOffset` are ignored.
+   * Offsets before `startOffset` are ignored if the member repeats a recent acknowledgement.
    */
   acknowledge(
     memberId: string,
@@ -172,6 +173,7 @@ export class SharePartition {
     for (const acknowledgement of acknowledgements) {
       for (const range of this.#list.isolate(acknowledgement))
         this.#apply(acknowledgement, range, time)
+      this.#recent.add(memberId, acknowledgement)
     }
     this.#onChanged()
     return undefined
@@ -334,8 +336,9 @@ export class SharePartition {
       const message = `An acknowledged offset must be < ${this.#endOffset}, got ${lastOffset}`
       return kafkaErrors.INVALID_REQUEST.withMessage(message)
     }
-    // A renewal promises a lock, so it must not succeed for a record that is finished.
-    let nextOffset = type === 'renew' ? firstOffset : max(firstOffset, this.startOffset)
+    let nextOffset = firstOffset
+    if (firstOffset < this.startOffset)
+      nextOffset = min(this.startOffset, this.#recent.endOfRepeat(memberId, acknowledgement))
     for (const range of this.#list.overlapping(acknowledgement)) {
       if (range.firstOffset > nextOffset && type !== 'gap') return notAcquired(nextOffset)
       if (range.memberId !== memberId) return notAcquired(max(range.firstOffset, nextOffset))
@@ -394,9 +397,4 @@ export class SharePartition {
       if (range.state === 'acquired') this.#acquiredCount += size
     }
   }
-}
-
-function notAcquired(offset: bigint): KafkaError {
-  const message = `The record at offset ${offset} is not acquired by this member`
-  return kafkaErrors.INVALID_RECORD_STATE.withMessage(message)
 }

@@ -1,3 +1,5 @@
+import type { LogLineage } from './log-lineage.ts'
+
 /** Offsets from `firstOffset` to `lastOffset`, inclusive. */
 export interface OffsetRange {
   readonly firstOffset: bigint
@@ -27,6 +29,11 @@ export interface ShareSnapshot {
   readonly endOffset: bigint
   /** Sorted and disjoint. */
   readonly ranges: readonly UnfinishedRange[]
+}
+
+/** A snapshot with the identity of the records that it is about. */
+export interface StoredSnapshot extends ShareSnapshot {
+  readonly lineage: LogLineage
 }
 
 export function sizeOf({ firstOffset, lastOffset }: OffsetRange): number {

@@ -11,6 +11,7 @@ import {
   LeaderChannel,
   ReplicatedShareState,
   registerGroupCheck,
+  registerLeaderOperations,
   registerStateOperations,
   ShareCoordinators,
   SharePartitions,
@@ -36,6 +37,8 @@ export function createShares(
   const shareChannel = new LeaderChannel({ nodeId: config.nodeId, metadata, operations, clock })
   disposables.defer(() => shareChannel.stop())
   const topic = createStateTopic({ ...options, logger }, metadata)
+  const sharePercent = config.get('naru.principal.share.percent')
+  const leaders = registerLeaderOperations(shareChannel, metadata, () => sharePartitions)
   const shareCoordinators = new ShareCoordinators({
     metadata,
     partitions,
@@ -43,16 +46,17 @@ export function createShares(
     memory: new SharedLimit({
       subject: 'bytes of share state (naru.share.state.max.bytes)',
       capacity: config.get('naru.share.state.max.bytes'),
-      sharePercent: config.get('naru.principal.share.percent'),
+      sharePercent,
     }),
     commitTimeoutMs: config.get('share.coordinator.write.timeout.ms'),
     isShareGroup: registerGroupCheck(shareChannel, groups),
+    resumeDeadLetters: leaders.resume,
     clock,
     logger,
   })
   disposables.defer(() => shareCoordinators.stop())
   const stateOperations = registerStateOperations(shareChannel, topic, shareCoordinators)
-  const shareState = new ReplicatedShareState(metadata, stateOperations)
+  const shareState = new ReplicatedShareState(metadata, { ...stateOperations, ...leaders })
   const topics = new DeadLetterTopics({
     metadata,
     partitions,
@@ -62,8 +66,8 @@ export function createShares(
     prefix: config.get('errors.deadletterqueue.topic.name.prefix'),
     createsTopics: config.get('errors.deadletterqueue.auto.create.topics.enable'),
   })
-  const deadLetters = new DeadLetterWriter({ topics, memory, clock, logger })
-  const sharePartitions = disposables.use(
+  const deadLetters = new DeadLetterWriter({ topics, memory, sharePercent, clock, logger })
+  const sharePartitions: SharePartitions = disposables.use(
     new SharePartitions({
       metadata,
       partitions,
@@ -71,7 +75,7 @@ export function createShares(
       deadLetters,
       settingsOf: (groupId) => groupConfigs.shareSettings(groupId),
       maxSessions: config.get('group.share.max.share.sessions'),
-      sharePercent: config.get('naru.principal.share.percent'),
+      sharePercent,
       clock,
       logger,
     }),

@@ -131,6 +131,9 @@ const shareBacklogs = {
 
 const shareDeliveries = {
   naru_share_sessions: gauge('Open share sessions.'),
+  naru_share_state_unavailable_partitions: gauge(
+    'Share-partitions that deliver nothing, because their state cannot be loaded or written.',
+  ),
   naru_share_group_acquired_records: gauge('Records that members hold.', ...share),
   naru_share_group_pending_dead_letters: gauge('Records that await their dead letter.', ...share),
   naru_share_group_window_full: gauge('1 if new records must wait for unfinished ones.', ...share),

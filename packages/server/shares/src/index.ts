@@ -1,5 +1,6 @@
 export { DeadLetterTopics } from './dead-letters/dead-letter-topics.ts'
 export { DeadLetterWriter } from './dead-letters/dead-letter-writer.ts'
+export { registerLeaderOperations } from './leader/leader-operations.ts'
 export type {
   ShareAcknowledgeRequest,
   SharePartitionResult,
@@ -12,8 +13,10 @@ export type {
   DeadLetterQueue,
   DeadLetterRequest,
   DeadLetterSettings,
+  EmptinessCheck,
   LoadedShareState,
   LoadRequest,
+  LocatedOffset,
   ShareGroupSettings,
   SharePartitionId,
   ShareProgress,

@@ -1,7 +1,12 @@
 /** The interfaces between the leader of a share-partition and the rest of the cluster. */
 import type { KafkaError, Result, TopicId } from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'
-import type { DeadLetterSettings, ShareSnapshot, UnfinishedRange } from '@naru/share-partition'
+import type {
+  DeadLetterSettings,
+  LogLineage,
+  StoredSnapshot,
+  UnfinishedRange,
+} from '@naru/share-partition'
 
 export type { DeadLetterSettings, ShareGroupSettings } from '@naru/share-partition'
 
@@ -22,9 +27,7 @@ export interface LoadRequest extends SharePartitionId {
 /** The stored state of a share-partition, and the sole right to replace it. */
 export interface LoadedShareState {
   /** Undefined if the group has no position in this partition yet. */
-  readonly snapshot: ShareSnapshot | undefined
-  /** The leader epoch in which `snapshot` was written, or -1 after an offset reset. */
-  readonly leaderEpoch: number
+  readonly snapshot: StoredSnapshot | undefined
   /**
    * Whether the partition was added after the group began to read its topic. The group then starts
    * at the first record, whatever its reset policy.
@@ -41,8 +44,19 @@ export interface LoadedShareState {
    * deletion has ended this right. After any other error the outcome is unknown, and the caller may
    * write again.
    */
-  write(snapshot: ShareSnapshot): Promise<KafkaError | undefined>
+  write(snapshot: StoredSnapshot): Promise<KafkaError | undefined>
 }
+
+export interface StartOffset extends SharePartitionId {
+  readonly startOffset: bigint
+}
+
+export interface LocatedOffset extends StartOffset {
+  readonly lineage: LogLineage
+}
+
+/** Resolves with an error unless the group is still empty, and no member can join it. */
+export type EmptinessCheck = () => Promise<KafkaError | undefined>
 
 /**
  * The durable state of all share groups, from any broker. One coordinator has all the state of a
@@ -57,14 +71,21 @@ export interface ShareStateStore {
   load(request: LoadRequest): Promise<Result<LoadedShareState>>
   /** The share-partitions in which the group has a position. */
   describe(groupId: string): Promise<Result<ShareProgress[]>>
-  /** Moves the start offsets, forgets all delivery counts, and fences the leaders. */
+  /** Asks the partition's leader. Returns OFFSET_OUT_OF_RANGE beyond the end of its log. */
+  locate(offset: StartOffset): Promise<Result<LocatedOffset>>
+  /**
+   * Moves the start offsets, forgets all delivery counts, and fences the leaders. After an error it
+   * may still take effect, but only while nothing was delivered or acknowledged since `check`.
+   */
   reset(
-    groupId: string,
-    offsets: readonly (SharePartitionId & { readonly startOffset: bigint })[],
-    principal: string,
+    request: { groupId: string; principal: string; offsets: readonly LocatedOffset[] },
+    check: EmptinessCheck,
   ): Promise<KafkaError | undefined>
-  /** Deletes the state of the given topics, or of all, and fences the leaders. */
-  delete(groupId: string, topicIds?: readonly TopicId[]): Promise<KafkaError | undefined>
+  /** Deletes the state of the given topics, or of all. Otherwise like `reset`. */
+  delete(
+    request: { groupId: string; topicIds?: readonly TopicId[] },
+    check: EmptinessCheck,
+  ): Promise<KafkaError | undefined>
 }
 
 export interface ShareProgress extends SharePartitionId {
@@ -77,6 +98,8 @@ export interface ShareProgress extends SharePartitionId {
 
 export interface DeadLetterRequest {
   readonly groupId: string
+  /** Charged for the memory. */
+  readonly principal: string
   /** The local leader that has the records. */
   readonly replica: LocalReplica
   /** Sorted, not empty, and each with a `deadLetterCause`. */

@@ -109,7 +109,8 @@ const handlers: ReplayHandlers = {
   },
   config(image, { resourceType, resourceName, name, value }) {
     const key = configKey(resourceType, resourceName)
-    const settings = image.configs.get(key) ?? new Map<string, string>()
+    // A copy, so that readers can cache what they derive from a resource's settings.
+    const settings = new Map(image.configs.get(key))
     if (value === null) settings.delete(name)
     else settings.set(name, value)
     if (settings.size > 0) image.configs.set(key, settings)

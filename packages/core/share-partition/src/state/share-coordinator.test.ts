@@ -2,13 +2,14 @@ import { DecodeError, SharedLimit } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { ShareSnapshot, UnfinishedRange } from '../snapshot.ts'
+import type { StoredSnapshot, UnfinishedRange } from '../snapshot.ts'
 import { ShareCoordinator, type StateLoad, type StoredProgress } from './share-coordinator.ts'
 import { decodeSnapshot, encodeSnapshot, summarizeSnapshot } from './snapshot-codec.ts'
 import { type ShareState, shareStateRecordCodec } from './state-record.ts'
 
 const key = { groupId: 'g', topicId: 'orders', partition: 0 }
-const at = (endOffset: bigint) => encodeSnapshot({ endOffset, ranges: [] })
+const lineage = [{ epoch: 1, startOffset: 0n }]
+const at = (endOffset: bigint) => encodeSnapshot({ endOffset, ranges: [], lineage })
 
 /** A coordinator on a log that commits at once. */
 class Harness {
@@ -43,19 +44,25 @@ class Harness {
     return this.run<boolean>((respond) => this.core.write(request, respond))
   }
 
-  reset(startOffset: bigint, partitions = [0]) {
+  get version(): bigint {
+    return this.run<bigint>((respond) => this.core.readVersion(respond)) as bigint
+  }
+
+  reset(startOffset: bigint, partitions = [0], version = this.version) {
     const offsets = partitions.map((partition) => ({
       ...key,
       partition,
       startOffset,
+      lineage,
       partitionCount: 2,
     }))
-    const request = { groupId: 'g', principal: 'User:a', offsets }
+    const request = { groupId: 'g', principal: 'User:a', offsets, version }
     return this.run<undefined>((respond) => this.core.reset(request, respond))
   }
 
-  delete(topicIds?: Set<string>) {
-    return this.run<undefined>((respond) => this.core.delete('g', topicIds, respond))
+  delete(topicIds?: Set<string>, version = this.version) {
+    const request = { groupId: 'g', version }
+    return this.run<undefined>((respond) => this.core.delete(request, topicIds, respond))
   }
 
   describe() {
@@ -127,6 +134,35 @@ describe('fencing', () => {
     fc.assert(property, { numRuns: 50 })
   })
 
+  it('a delayed reset or deletion is refused once the state has changed', () => {
+    const steps = fc.constantFrom('load', 'write', 'delete', 'reset', 'failOver')
+    const property = fc.property(fc.array(steps, { minLength: 1 }), (sequence) => {
+      const harness = new Harness()
+      const state = harness.load()
+      const { version, log } = harness
+      const { length } = log
+      let hasChanged = false
+      for (const step of sequence) {
+        if (step === 'write') harness.write(state, 1n, at(5n))
+        else if (step === 'reset') harness.reset(0n)
+        else harness[step]()
+        hasChanged ||= harness.log.length !== length
+      }
+      const before = harness.describe()
+      expect(isError(harness.reset(9n, [0], version))).toBe(hasChanged)
+      expect(harness.delete(undefined, version)).toMatchObject(fenced)
+      if (hasChanged) expect(harness.describe()).toEqual(before)
+    })
+    fc.assert(property)
+  })
+
+  it('the changes of another group do not hold up a reset', () => {
+    const harness = new Harness()
+    const { version } = harness
+    harness.load({ groupId: 'other' })
+    expect(harness.reset(9n, [0], version)).toBeUndefined()
+  })
+
   it('a failed commit is reported instead of the result', () => {
     const { core } = new Harness()
     const results: unknown[] = []
@@ -181,14 +217,14 @@ describe('memory', () => {
 describe('snapshot encoding', () => {
   type Step = Omit<UnfinishedRange, 'firstOffset' | 'lastOffset'> & { gap: bigint; size: bigint }
 
-  function snapshotOf(steps: readonly Step[]): ShareSnapshot {
+  function snapshotOf(steps: readonly Step[]): StoredSnapshot {
     let endOffset = 0n
     const ranges = steps.map(({ gap, size, ...rest }) => {
       const firstOffset = endOffset + gap
       endOffset = firstOffset + size
       return { firstOffset, lastOffset: endOffset - 1n, ...rest }
     })
-    return { endOffset: endOffset + 3n, ranges }
+    return { endOffset: endOffset + 3n, ranges, lineage }
   }
 
   it('preserves any snapshot', () => {
@@ -208,6 +244,10 @@ describe('snapshot encoding', () => {
           startOffset: steps[0]?.gap ?? 3n,
           endOffset: snapshot.endOffset,
           unfinishedCount: steps.reduce((sum, { size }) => sum + Number(size), 0),
+          archivingCount: steps.reduce(
+            (sum, { size, deadLetterCause }) => sum + (deadLetterCause ? Number(size) : 0),
+            0,
+          ),
         })
       }),
     )
@@ -229,12 +269,13 @@ describe('snapshot encoding', () => {
     const snapshot = encodeSnapshot({
       endOffset: 10n,
       ranges: [{ ...range, deadLetterCause: 'rejected' }],
+      lineage,
     })
     const epochs = { stateEpoch: 1n, sequence: 2n, leaderEpoch: 3, snapshotLeaderEpoch: -1 }
     const state = { ...epochs, initialPartitionCount: 4, owner: 'a', snapshot }
     const record = shareStateRecordCodec.encode({ key, state })
     expect(record.key.toString('hex')).toBe('03e80167066f726465727300')
-    expect(record.value?.toString('hex')).toBe('00000204060108016100140a04000215c801')
+    expect(record.value?.toString('hex')).toBe('00000204060108016100140a0404010214000215c801')
     expect(() => decodeSnapshot(Buffer.from([1, 0, 0, 0]))).toThrow(DecodeError)
     expect(() => shareStateRecordCodec.decode(record.key, Buffer.from([0, 1]))).toThrow(/version/)
   })

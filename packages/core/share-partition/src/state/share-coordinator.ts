@@ -1,5 +1,6 @@
 import type { SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
+import type { LogLineage } from '../log-lineage.ts'
 import { encodeSnapshot, type SnapshotSummary, summarizeSnapshot } from './snapshot-codec.ts'
 import type { ShareState, ShareStateKey, ShareStateRecord } from './state-record.ts'
 
@@ -16,8 +17,15 @@ export interface StateWrite extends ShareStateKey {
   readonly snapshot: Buffer
 }
 
+/** A reset or deletion, which is refused if the group's state has changed since `version`. */
+export interface StateChange {
+  readonly groupId: string
+  readonly version: bigint
+}
+
 export interface StateReset extends Omit<ShareStateKey, 'groupId'> {
   readonly startOffset: bigint
+  readonly lineage: LogLineage
   readonly partitionCount: number
 }
 
@@ -36,6 +44,9 @@ const noSnapshot = Buffer.alloc(0)
 const fenced = kafkaErrors.FENCED_STATE_EPOCH.withMessage(
   'The share-partition was loaded again, reset or deleted',
 )
+const outdated = kafkaErrors.FENCED_STATE_EPOCH.withMessage(
+  'The state of the share group has changed since the request was made',
+)
 
 /**
  * The durable state of the share groups of one partition of `__share_group_state`. Commands take
@@ -49,12 +60,20 @@ export class ShareCoordinator {
   readonly nextDeadlineMs = Number.POSITIVE_INFINITY
   readonly #memory: SharedLimit
   readonly #groups = new Map<string, Map<TopicId, Map<number, ShareState>>>()
+  /** The version after the last change of each group that this instance has written. */
+  readonly #changeVersions = new Map<string, bigint>()
+  /** No other group has changed since this version. */
+  #baseVersion: bigint
+  /** The offset of the next record. */
+  #version: bigint
   #nextStateEpoch: bigint
   #records: ShareStateRecord[] = []
   #responses: Response[] = []
 
   /** `memory` is shared by all coordinators of a broker. */
   constructor(logEndOffset: bigint, memory: SharedLimit) {
+    this.#baseVersion = logEndOffset
+    this.#version = logEndOffset
     this.#nextStateEpoch = logEndOffset
     this.#memory = memory
   }
@@ -112,36 +131,58 @@ export class ShareCoordinator {
     return progress
   }
 
+  /** The version for a `StateChange`. It is committed, so no later coordinator reuses it. */
+  readVersion(respond: Responder<bigint>): void {
+    this.#respond(respond, this.#version)
+  }
+
+  /** The share-partitions whose records await dead letters. Includes uncommitted changes. */
+  *archiving(): Generator<ShareStateKey & { readonly principal: string }> {
+    for (const groupId of this.#groups.keys()) {
+      for (const [key, { snapshot, owner }] of this.#statesOf(groupId)) {
+        if (snapshot.length > 0 && summarizeSnapshot(snapshot).archivingCount > 0)
+          yield { ...key, principal: owner }
+      }
+    }
+  }
+
   /** Moves the start offsets of all given share-partitions or of none, and fences their leaders. */
   reset(
-    request: { groupId: string; principal: string; offsets: readonly StateReset[] },
+    request: StateChange & { principal: string; offsets: readonly StateReset[] },
     respond: Responder<undefined>,
   ): void {
     const { groupId, principal, offsets } = request
     const created = offsets.filter((offset) => !this.has({ ...offset, groupId })).length
-    const error = created === 0 ? undefined : this.#validateCreation(groupId, principal, created)
+    const error =
+      this.#validateVersion(request) ??
+      (created === 0 ? undefined : this.#validateCreation(groupId, principal, created))
     for (const offset of error === undefined ? offsets : []) {
-      const key = { ...offset, groupId }
+      const { topicId, partition, startOffset: endOffset, lineage } = offset
+      const key = { groupId, topicId, partition }
       this.#write(key, {
-        ...(this.#get(key) ?? this.#initialState(key, principal)),
+        ...(this.#get(key) ?? this.#initialState({ ...offset, groupId }, principal)),
         stateEpoch: -1n,
         snapshotLeaderEpoch: -1,
-        snapshot: encodeSnapshot({ endOffset: offset.startOffset, ranges: [] }),
+        snapshot: encodeSnapshot({ endOffset, ranges: [], lineage }),
       })
     }
     this.#respond(respond, error)
   }
 
-  /** Deletes the group's state of the given topics, or of all, and fences their leaders. */
+  /**
+   * Deletes the group's state of the given topics, or of all, and fences their leaders. Without a
+   * version, it is unconditional.
+   */
   delete(
-    groupId: string,
+    { groupId, version = this.#version }: { groupId: string; version?: bigint },
     topicIds: ReadonlySet<TopicId> | undefined,
     respond: Responder<undefined>,
   ): void {
-    for (const [key] of this.#statesOf(groupId)) {
+    const error = this.#validateVersion({ groupId, version })
+    for (const [key] of error === undefined ? this.#statesOf(groupId) : []) {
       if (topicIds?.has(key.topicId) ?? true) this.#write(key, null)
     }
-    this.#respond(respond, undefined)
+    this.#respond(respond, error)
   }
 
   /** Includes uncommitted changes, like `groupIds` and `topicIdsOf`. */
@@ -215,6 +256,10 @@ export class ShareCoordinator {
     }
   }
 
+  #validateVersion({ groupId, version }: StateChange): KafkaError | undefined {
+    return version < (this.#changeVersions.get(groupId) ?? this.#baseVersion) ? outdated : undefined
+  }
+
   #validateCreation(groupId: string, owner: string, count: number): KafkaError | undefined {
     const memory = this.#memory
     const bytes = count * sizeBytes(groupId, { owner, snapshot: noSnapshot })
@@ -225,6 +270,10 @@ export class ShareCoordinator {
   #write(key: ShareStateKey, state: ShareState | null): void {
     this.replay({ key, state })
     this.#records.push({ key, state })
+    this.#changeVersions.set(key.groupId, ++this.#version)
+    if (this.#groups.has(key.groupId)) return
+    this.#changeVersions.delete(key.groupId)
+    this.#baseVersion = this.#version
   }
 
   #respond<T>(respond: Responder<T>, result: Result<T>): void {

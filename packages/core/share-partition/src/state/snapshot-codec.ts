@@ -1,34 +1,44 @@
 /**
  * The stored form of a snapshot. All fields but the first are varints:
  *
- *     snapshot: version, end offset, end offset - start offset, unfinished records, range...
+ *     snapshot: summary, number of epochs, epoch..., range...
+ *     summary:  version, end offset, end offset - start offset, unfinished records, dead letters
+ *     epoch:    leader epoch, end offset - its start offset
  *     range:    distance from the previous range, size - 1, attributes, [not-before time]
  *
  * The attributes are `deliveryCount << 3 | hasTime << 2 | cause`. A time is relative to the
  * previous one. A range takes 3 bytes, or about 8 with a time.
  */
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import { type ShareSnapshot, sizeOf, startOffsetOf, type UnfinishedRange } from '../snapshot.ts'
+import { type StoredSnapshot, sizeOf, startOffsetOf, type UnfinishedRange } from '../snapshot.ts'
 
 export interface SnapshotSummary {
   readonly startOffset: bigint
   readonly endOffset: bigint
   readonly unfinishedCount: number
+  /** The unfinished records that await their dead letters. */
+  readonly archivingCount: number
 }
 
 const version = 0
 const causes = [undefined, 'rejected', 'deliveryCountExceeded'] as const
 const hasTimeBit = 4
 
-export function encodeSnapshot(snapshot: ShareSnapshot): Buffer {
-  const { endOffset, ranges } = snapshot
-  const writer = new ByteWriter(32 + 4 * ranges.length)
+export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
+  const { endOffset, ranges, lineage } = snapshot
+  const writer = new ByteWriter(96 + 4 * ranges.length)
   let nextOffset = startOffsetOf(snapshot)
   let previousMs = 0
   writer.int8(version)
   writer.varlong(endOffset)
   writer.varlong(endOffset - nextOffset)
-  writer.varlong(BigInt(ranges.reduce((count, range) => count + sizeOf(range), 0)))
+  writer.varlong(countOf(ranges))
+  writer.varlong(countOf(ranges.filter(({ deadLetterCause }) => deadLetterCause !== undefined)))
+  writer.unsignedVarint(lineage.length)
+  for (const { epoch, startOffset } of lineage) {
+    writer.varint(epoch)
+    writer.varlong(endOffset - startOffset)
+  }
   for (const { firstOffset, lastOffset, deliveryCount, notBeforeMs, deadLetterCause } of ranges) {
     const timeMs = Math.ceil(notBeforeMs)
     writer.varlong(firstOffset - nextOffset)
@@ -44,9 +54,13 @@ export function encodeSnapshot(snapshot: ShareSnapshot): Buffer {
 }
 
 /** Throws DecodeError. */
-export function decodeSnapshot(bytes: Buffer): ShareSnapshot {
+export function decodeSnapshot(bytes: Buffer): StoredSnapshot {
   const reader = new ByteReader(bytes)
   const { startOffset, endOffset } = readSummary(reader)
+  const lineage = Array.from({ length: reader.unsignedVarint() }, () => ({
+    epoch: reader.varint(),
+    startOffset: endOffset - reader.varlong(),
+  }))
   const ranges: UnfinishedRange[] = []
   let nextOffset = startOffset
   let previousMs = 0
@@ -65,7 +79,7 @@ export function decodeSnapshot(bytes: Buffer): ShareSnapshot {
     })
     nextOffset = lastOffset + 1n
   }
-  return { endOffset, ranges }
+  return { endOffset, ranges, lineage }
 }
 
 /** Reads no ranges. Throws DecodeError. */
@@ -79,5 +93,10 @@ function readSummary(reader: ByteReader): SnapshotSummary {
     throw new DecodeError(`A share snapshot's version must be ${version}, got ${stored}`)
   const endOffset = reader.varlong()
   const startOffset = endOffset - reader.varlong()
-  return { startOffset, endOffset, unfinishedCount: Number(reader.varlong()) }
+  const unfinishedCount = Number(reader.varlong())
+  return { startOffset, endOffset, unfinishedCount, archivingCount: Number(reader.varlong()) }
+}
+
+function countOf(ranges: readonly UnfinishedRange[]): bigint {
+  return BigInt(ranges.reduce((count, range) => count + sizeOf(range), 0))
 }

@@ -1,4 +1,4 @@
-import { type Command, configKey, emptyImage } from '@naru/metadata'
+import { type Command, configKey, emptyImage, replay } from '@naru/metadata'
 import { resourceTypes, validateGroupConfig } from '@naru/model'
 import { expect, it } from 'vitest'
 import { GroupConfigs } from './group-configs.ts'
@@ -32,7 +32,7 @@ function setUp(overrides: Readonly<Record<string, string>> = {}) {
     brokerConfig: (name) => ({ value: brokerDefaults[name] ?? 0, isSet: isSet(name) }),
     deadLetterTopicPrefix: 'dlq.',
   })
-  return { configs, submitted }
+  return { configs, submitted, image }
 }
 
 it('falls back to broker configs for keys that the group does not override', () => {
@@ -117,6 +117,15 @@ it("gives a share group Kafka's defaults, and then its overrides", () => {
     isOrderedByKey: true,
     retryBackoffMs: 250,
   })
+})
+
+it('parses the settings of a share group once for each change', () => {
+  const name = 'naru.share.retry.backoff.ms'
+  const { configs, image } = setUp({ [name]: '250' })
+  expect(configs.shareSettings('g')).toBe(configs.shareSettings('g'))
+  const resource = { resourceType: resourceTypes.group, resourceName: 'g' }
+  replay(image, { type: 'config', ...resource, name, value: '500' })
+  expect(configs.shareSettings('g').retryBackoffMs).toBe(500)
 })
 
 it("requires the broker's prefix of a dead-letter topic", async () => {

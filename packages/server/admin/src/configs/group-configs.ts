@@ -21,6 +21,7 @@ import type { ShareGroupSettings } from '@naru/share-partition'
 type Synonym = DescribedConfig['synonyms'][number]
 type Overrides = ReadonlyMap<string, string> | undefined
 
+const noOverrides: ReadonlyMap<string, string> = new Map()
 const keysByName = new Map<string, GroupConfigKey>(groupConfigKeys.map((key) => [key.name, key]))
 
 export interface GroupConfigsOptions {
@@ -36,7 +37,8 @@ export interface GroupConfigsOptions {
 
 export class GroupConfigs {
   readonly #options: GroupConfigsOptions
-  #defaultShareSettings: ShareGroupSettings | undefined
+  /** By a group's overrides, which a change replaces. */
+  readonly #shareSettings = new WeakMap<object, ShareGroupSettings>()
 
   constructor(options: GroupConfigsOptions) {
     this.#options = options
@@ -65,10 +67,10 @@ export class GroupConfigs {
 
   /** The current settings of a share group. Cheap enough to call for every request. */
   shareSettings(groupId: string): ShareGroupSettings {
-    const overrides = this.#overrides(groupId)
-    if (overrides !== undefined) return this.#parseShareSettings(overrides)
-    this.#defaultShareSettings ??= this.#parseShareSettings(undefined)
-    return this.#defaultShareSettings
+    const overrides = this.#overrides(groupId) ?? noOverrides
+    const settings = this.#shareSettings.get(overrides) ?? this.#parseShareSettings(overrides)
+    this.#shareSettings.set(overrides, settings)
+    return settings
   }
 
   #parseShareSettings(overrides: Overrides): ShareGroupSettings {

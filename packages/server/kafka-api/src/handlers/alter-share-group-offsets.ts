@@ -1,13 +1,14 @@
 import { validateShareGroupsEnabled } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, zeroTopicId } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
 import { apis, type RequestOf } from '@naru/protocol'
+import type { LocatedOffset } from '@naru/shares'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { changeShareGroup } from '../share-group-changes.ts'
 
-type AlterPorts = Pick<Ports, 'groups' | 'metadata' | 'shareState' | 'access'>
+type AlterPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'shareState' | 'access'>
 type TopicRequest = RequestOf<typeof apis.alterShareGroupOffsets>['topics'][number]
 
 /** Moves the start offsets of an empty share group, which is created if it does not exist. */
@@ -18,17 +19,15 @@ export function alterShareGroupOffsets(ports: AlterPorts) {
       access?.check(context, onGroup('READ', groupId)) ?? validateShareGroupsEnabled(metadata.image)
     if (rejection !== undefined) return { ...errorFields(rejection), responses: [] }
     const checked = topics.map((topic) => checkTopic(ports, topic, context))
-    const offsets = checked.flatMap(({ topicId, partitions }) =>
-      partitions
-        .filter(({ error }) => error === undefined)
-        .map(({ partitionIndex: partition, startOffset }) => ({ topicId, partition, startOffset })),
-    )
     const { principal } = context
     const error = await changeShareGroup(
       groups,
       { groupId, principal, change: 'alterOffsets' },
-      async () =>
-        offsets.length === 0 ? undefined : shareState.reset(groupId, offsets, principal),
+      async (check) => {
+        const offsets = await locateOffsets(ports, checked)
+        if (offsets.length === 0) return undefined
+        return shareState.reset({ groupId, principal, offsets }, check)
+      },
     )
     if (error !== undefined) return { ...errorFields(error), responses: [] }
     const responses = checked.map(({ partitions, ...topic }) => ({
@@ -40,6 +39,23 @@ export function alterShareGroupOffsets(ports: AlterPorts) {
     }))
     return { ...errorFields(undefined), responses }
   })
+}
+
+/** Returns the offsets that their leaders confirm, and gives the other partitions their errors. */
+async function locateOffsets(
+  { executor, shareState }: AlterPorts,
+  topics: readonly ReturnType<typeof checkTopic>[],
+): Promise<LocatedOffset[]> {
+  const valid = topics.flatMap(({ topicId, partitions }) =>
+    partitions.flatMap((entry) => (entry.error === undefined ? { topicId, entry } : [])),
+  )
+  const results = await executor.mutate(valid, async ({ topicId, entry }) => {
+    const { partitionIndex: partition, startOffset } = entry
+    const located = await shareState.locate({ topicId, partition, startOffset })
+    if (isError(located)) entry.error = located
+    return isError(located) ? [] : [located]
+  })
+  return results.flat()
 }
 
 function checkTopic(

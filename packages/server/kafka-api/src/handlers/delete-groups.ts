@@ -29,7 +29,7 @@ async function deleteGroup(
   const error = await changeShareGroup(
     groups,
     { groupId, change: 'deleteGroup' },
-    async () => (await shareState.delete(groupId)) ?? deleteRecords(),
+    async (check) => (await shareState.delete({ groupId }, check)) ?? deleteRecords(),
   )
   return isError(error, kafkaErrors.GROUP_ID_NOT_FOUND) ? deleteRecords() : error
 }

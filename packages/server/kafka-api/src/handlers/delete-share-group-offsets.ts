@@ -3,6 +3,7 @@ import { isError, kafkaErrors, type Result, type TopicId, zeroTopicId } from '@n
 import { defineHandler } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
 import { apis } from '@naru/protocol'
+import type { EmptinessCheck } from '@naru/shares'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
 import { changeShareGroup } from '../share-group-changes.ts'
@@ -27,8 +28,8 @@ export function deleteShareGroupOffsets({ groups, metadata, shareState, access }
       UNKNOWN_TOPIC_OR_PARTITION
     const resolved = topics.map(({ topicName }) => ({ topicName, id: resolve(topicName) }))
     const topicIds = new Set(resolved.flatMap(({ id }) => (isError(id) ? [] : id)))
-    const deleted = await changeShareGroup(groups, { groupId, change: 'deleteOffsets' }, () =>
-      deleteTopics(shareState, groupId, topicIds),
+    const deleted = await changeShareGroup(groups, { groupId, change: 'deleteOffsets' }, (check) =>
+      deleteTopics(shareState, { groupId, topicIds }, check),
     )
     if (isError(deleted)) return { ...errorFields(deleted), responses: [] }
     const responses = resolved.map(({ topicName, id }) =>
@@ -43,11 +44,12 @@ export function deleteShareGroupOffsets({ groups, metadata, shareState, access }
 /** Returns the topics of which the group had state. */
 async function deleteTopics(
   shareState: Ports['shareState'],
-  groupId: string,
-  topicIds: ReadonlySet<TopicId>,
+  { groupId, topicIds }: { groupId: string; topicIds: ReadonlySet<TopicId> },
+  check: EmptinessCheck,
 ): Promise<Result<ReadonlySet<TopicId>>> {
   const progress = await shareState.describe(groupId)
   if (isError(progress)) return progress
   const known = new Set(progress.map(({ topicId }) => topicId)).intersection(topicIds)
-  return known.size === 0 ? known : ((await shareState.delete(groupId, [...known])) ?? known)
+  if (known.size === 0) return known
+  return (await shareState.delete({ groupId, topicIds: [...known] }, check)) ?? known
 }

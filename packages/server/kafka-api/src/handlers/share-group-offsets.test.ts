@@ -25,6 +25,9 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
   const progress: ShareProgress[] = [{ topicId, partition: 0, ...position }]
   const shareState = {
     describe: async () => progress,
+    locate: vi.fn<ShareStateStore['locate']>(async (offset) =>
+      offset.startOffset > 20n ? kafkaErrors.OFFSET_OUT_OF_RANGE : { ...offset, lineage: [] },
+    ),
     reset: vi.fn<ShareStateStore['reset']>(async () => undefined),
     delete: vi.fn<ShareStateStore['delete']>(async () => undefined),
   }
@@ -52,6 +55,7 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
     topicName,
     topicId,
     shareState,
+    failOver: () => Object.assign(ports.groups, { execute: bindExecute(new LocalGroups(cluster)) }),
     describe: (topics: object[] | null) =>
       call(describeShareGroupOffsets, { groups: [{ groupId: 'g', topics }] }),
     alter: (...offsets: [partitionIndex: number, startOffset: bigint][]) => {
@@ -77,6 +81,7 @@ function setUp({ isTopicDenied = false, highWatermark = 20n as bigint | null } =
   }
 }
 
+const bindExecute = (groups: LocalGroups) => groups.execute.bind(groups)
 const failed = ({ code }: KafkaError) => ({ errorCode: code })
 
 it.each([
@@ -96,11 +101,25 @@ it('resets the valid partitions of a request, and rejects the others', async () 
     { errorCode: 0 },
     failed(UNKNOWN_TOPIC_OR_PARTITION),
     failed(kafkaErrors.INVALID_REQUEST),
+    failed(kafkaErrors.OFFSET_OUT_OF_RANGE),
   ]
-  expect(await alter([0, 5n], [9, 5n], [0, -1n])).toMatchObject({ responses: [{ partitions }] })
+  expect(await alter([0, 5n], [9, 5n], [0, -1n], [0, 21n])).toMatchObject({
+    responses: [{ partitions }],
+  })
+  const offsets = [{ topicId, partition: 0, startOffset: 5n, lineage: [] }]
   expect(shareState.reset.mock.calls).toEqual([
-    ['g', [{ topicId, partition: 0, startOffset: 5n }], 'User:a'],
+    [{ groupId: 'g', principal: 'User:a', offsets }, expect.any(Function)],
   ])
+})
+
+it('gives up a reset once another coordinator can admit members', async () => {
+  const { alter, failOver, shareState } = setUp()
+  shareState.reset.mockImplementationOnce(async (_, check) => {
+    expect(await check()).toBeUndefined()
+    failOver()
+    return check()
+  })
+  expect(await alter([0, 5n])).toMatchObject(failed(kafkaErrors.NOT_COORDINATOR))
 })
 
 it('neither shows nor changes the state of a topic that the caller may not access', async () => {
@@ -138,6 +157,9 @@ it('deletes a group only after its state, and admits no member in between', asyn
   expect(await deleteGroup()).toBe('COORDINATOR_NOT_AVAILABLE')
   expect(await deleteGroup()).toBe('NONE')
   expect(await deleteGroup()).toBe('GROUP_ID_NOT_FOUND')
-  expect(shareState.delete.mock.calls).toEqual([['g'], ['g']])
+  expect(shareState.delete.mock.calls.map(([request]) => request)).toEqual([
+    { groupId: 'g' },
+    { groupId: 'g' },
+  ])
   expect(await join()).toBe('NONE')
 })

@@ -23,10 +23,11 @@ const names = Object.keys(measures) as (keyof typeof measures)[]
 
 export async function collectSharePartitions(
   samples: Samples,
-  sharePartitions: Pick<SharePartitions, 'sessionCount' | 'statuses'>,
+  sharePartitions: Pick<SharePartitions, 'sessionCount' | 'unavailableCount' | 'statuses'>,
   slicer: TimeSlicer,
 ): Promise<void> {
   samples.set('naru_share_sessions', sharePartitions.sessionCount)
+  samples.set('naru_share_state_unavailable_partitions', sharePartitions.unavailableCount)
   for (const status of sharePartitions.statuses()) {
     if (slicer.shouldYield()) await slicer.yield()
     const { groupId: sharegroup, topic, partition } = status

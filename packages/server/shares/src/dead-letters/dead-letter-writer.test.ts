@@ -40,6 +40,8 @@ class Fixture {
   }
   readonly replica
   reject: (records: Record[]) => KafkaError | undefined = () => undefined
+  /** Delays the appends that begin while it is set. */
+  stall: Promise<void> | undefined
   readonly #writer: DeadLetterWriter
 
   constructor(createsTopics = false) {
@@ -61,7 +63,13 @@ class Fixture {
       prefix: 'dlq.',
       createsTopics,
     } as never)
-    this.#writer = new DeadLetterWriter({ topics, memory, clock, logger: silentLogger })
+    this.#writer = new DeadLetterWriter({
+      topics,
+      memory,
+      sharePercent: 50,
+      clock,
+      logger: silentLogger,
+    })
   }
 
   produce(records: Record[], compression: CompressionType = 'none'): void {
@@ -69,7 +77,7 @@ class Fixture {
     this.log.logEndOffset += BigInt(records.length)
   }
 
-  write(offsets: readonly number[], settings = {}) {
+  write(offsets: readonly number[], settings = {}, principal = 'User:a') {
     const ranges = offsets.map(BigInt).map((offset) => ({
       firstOffset: offset,
       lastOffset: offset,
@@ -80,6 +88,7 @@ class Fixture {
     }))
     return this.#writer.write({
       groupId: 'workers',
+      principal,
       replica: this.replica as never,
       ranges,
       settings: { topic: 'dlq.jobs', copiesRecord: true, ...settings },
@@ -104,6 +113,7 @@ class Fixture {
   }
 
   async #append(request: { partition: number; batch: Buffer }) {
+    await this.stall
     const records = recordsOf(request.batch)
     const isTooLarge = request.batch.length > this.config.maxMessageBytes
     const error = isTooLarge ? kafkaErrors.MESSAGE_TOO_LARGE : this.reject(records)
@@ -229,6 +239,20 @@ it('many partitions write their letters within a small part of the memory pool',
   await Promise.all(Array.from({ length: 40 }, () => fixture.write([0])))
   expect(fixture.letters).toHaveLength(40)
   expect(maxBytes).toBeLessThanOrEqual(24 << 20)
+})
+
+it("one user's stalled letters do not hold up those of another", async () => {
+  const fixture = new Fixture()
+  fixture.produce([record('x'.repeat(900_000))])
+  const stall = Promise.withResolvers<void>()
+  fixture.stall = stall.promise
+  const stalled = Array.from({ length: 40 }, () => fixture.write([0]))
+  await fixture.clock.settle()
+  fixture.stall = undefined
+  expect(await fixture.write([0], {}, 'User:b')).toBe(0n)
+  stall.resolve()
+  await Promise.all(stalled)
+  expect(fixture.letters).toHaveLength(41)
 })
 
 describe('the error names the topic and the cause', () => {

@@ -1,6 +1,6 @@
 /** The `DeadLetterQueue` of a broker. */
 import { Semaphore } from '@naru/async'
-import type { Clock, Logger, MemoryPool } from '@naru/base'
+import { type Clock, type Logger, type MemoryPool, principalShare } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { batchHeaderBytes, encodeBatch } from '@naru/records'
 import { type LocalReplica, storageError } from '@naru/replicas'
@@ -19,6 +19,8 @@ import { type CopyLease, type CopyLimits, RecordCopier } from './record-copier.t
 export interface DeadLetterWriterOptions {
   readonly topics: Pick<DeadLetterTopics, 'resolve' | 'append'>
   readonly memory: MemoryPool
+  /** `naru.principal.share.percent` */
+  readonly sharePercent: number
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -52,6 +54,8 @@ const recordErrors = [
 export class DeadLetterWriter implements DeadLetterQueue {
   readonly #options: DeadLetterWriterOptions
   readonly #reserved = new Semaphore(maxReservedBytes)
+  /** Keeps the stalled writes of one principal from holding up the others. */
+  readonly #shares = new Map<string, { readonly reserved: Semaphore; writes: number }>()
   readonly #warnings: RateLimitedWarnings
 
   constructor(options: DeadLetterWriterOptions) {
@@ -75,7 +79,7 @@ export class DeadLetterWriter implements DeadLetterQueue {
     const limits = limitsOf(route)
     const pending = lettersOf(ranges, Math.floor(limits.batchBytes / limits.contextBytes))
     const batchBytes = settings.copiesRecord ? maxBatchBytes : pending.length * limits.contextBytes
-    using lease = await this.#reserve(batchCopies * batchBytes)
+    using lease = await this.#reserve(request.principal, batchCopies * batchBytes)
     const letters = settings.copiesRecord ? await copy(replica, pending, limits, lease) : pending
     if (isError(letters)) return letters
     const batch = this.#encode(source, letters)
@@ -86,18 +90,25 @@ export class DeadLetterWriter implements DeadLetterQueue {
   }
 
   /** Leases memory from the pool, of which stalled dead letters must not take much. */
-  async #reserve(bytes: number): Promise<CopyLease & Disposable> {
+  async #reserve(principal: string, bytes: number): Promise<CopyLease & Disposable> {
+    const shareBytes = principalShare(principal, maxReservedBytes, this.#options.sharePercent)
+    const share = this.#shares.get(principal) ?? { reserved: new Semaphore(shareBytes), writes: 0 }
+    this.#shares.set(principal, share)
+    share.writes++
+    await share.reserved.acquire(bytes)
     await this.#reserved.acquire(bytes)
     const lease = await this.#options.memory.acquire('request', bytes)
     const resize = (newBytes: number) => {
       this.#reserved.release(lease.bytes - newBytes)
+      share.reserved.release(lease.bytes - newBytes)
       lease.resize(newBytes)
     }
     return {
       resize,
-      [Symbol.dispose]() {
+      [Symbol.dispose]: () => {
         resize(0)
         lease.release()
+        if (--share.writes === 0) this.#shares.delete(principal)
       },
     }
   }

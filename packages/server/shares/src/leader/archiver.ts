@@ -7,7 +7,7 @@ import type { StateWriter } from './state-writer.ts'
 const maxRangesPerWrite = 1_000
 const retryBackoff = { initialMs: 100, maxMs: 5_000 }
 
-export interface ArchiverOptions extends Pick<DeadLetterRequest, 'groupId' | 'replica'> {
+export interface ArchiverOptions extends Omit<DeadLetterRequest, 'ranges' | 'settings'> {
   readonly clock: Clock
   readonly queue: DeadLetterQueue
   readonly writer: Pick<StateWriter, 'commit'>
@@ -51,13 +51,13 @@ export class Archiver {
   }
 
   async #archivePrefix(ranges: readonly UnfinishedRange[]): Promise<KafkaError | undefined> {
-    const { groupId, replica, queue, writer, signal, archive } = this.#options
+    const { groupId, principal, replica, queue, writer, signal, archive } = this.#options
     const settings = this.#options.settings()
     // A group that has given up its dead-letter topic needs no dead letters.
     const lastWritten =
       settings === undefined
         ? (ranges.at(-1) as UnfinishedRange).lastOffset
-        : await queue.write({ groupId, replica, ranges, settings })
+        : await queue.write({ groupId, principal, replica, ranges, settings })
     if (isError(lastWritten)) return lastWritten
     // Records between these ranges may have been rejected meanwhile, and have no dead letter yet.
     archive(

@@ -12,6 +12,7 @@ import {
 import type { DeadLetterQueue, LoadedShareState, ShareGroupSettings } from '../ports.ts'
 import { retainAcquired } from './acquired-batches.ts'
 import { Archiver } from './archiver.ts'
+import { lineageIn } from './initial-state.ts'
 import type { DescribedRead } from './log-read.ts'
 import { PartitionReader, type ReadLimits, type ReadRange } from './partition-reader.ts'
 import { isFenced, StateWriter } from './state-writer.ts'
@@ -24,6 +25,7 @@ const maxTimerMs = 60_000
 
 export interface DeliveryOptions {
   readonly groupId: string
+  readonly principal: string
   readonly replica: LocalReplica
   readonly partition: SharePartition
   readonly state: Pick<LoadedShareState, 'write'>
@@ -34,6 +36,8 @@ export interface DeliveryOptions {
   readonly settings: () => ShareGroupSettings
   /** Called when records may have become ready. */
   readonly onChanged: () => void
+  /** Called after each write that was not fenced, with its error if it has failed. */
+  readonly onWritten: (error: KafkaError | undefined) => void
   readonly onFenced: (error: KafkaError) => void
   readonly onException: (error: unknown) => void
   readonly warn: (event: string, fields: LogFields) => void
@@ -64,14 +68,19 @@ export class Delivery {
     this.#reader = new PartitionReader(options.replica, partition)
     this.writer = new StateWriter({
       ...options,
-      snapshot: () => partition.snapshot(),
+      snapshot: () => ({
+        ...partition.snapshot(),
+        lineage: lineageIn(options.replica, partition.endOffset),
+      }),
       onCommitted: (snapshot) => {
+        options.onWritten(undefined)
         this.#archiver.onCommitted(snapshot).catch(onException)
         options.onChanged()
       },
       onFailure: (error) => {
-        if (isFenced(error)) options.onFenced(error)
-        else warn('share-state-write-failed', { reason: error.message })
+        if (isFenced(error)) return options.onFenced(error)
+        options.onWritten(error)
+        warn('share-state-write-failed', { reason: error.message })
       },
     })
     this.#archiver = new Archiver({

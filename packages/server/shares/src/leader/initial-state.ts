@@ -9,12 +9,11 @@ import {
   offsetForTimestamp,
   unknownOffset,
 } from '@naru/replicas'
-import { SharePartition } from '@naru/share-partition'
+import { commonEndOffset, type LogLineage, lineageOf, SharePartition } from '@naru/share-partition'
 import type { LoadedShareState, ShareGroupSettings } from '../ports.ts'
 
 export interface LoadContext {
   readonly replica: LocalReplica
-  readonly leaderEpoch: number
   readonly settings: ShareGroupSettings
   readonly timestampMs: number
   /**
@@ -28,7 +27,7 @@ export async function restorePartition(
   state: LoadedShareState,
   context: LoadContext,
 ): Promise<Result<SharePartition>> {
-  const { replica, leaderEpoch, settings } = context
+  const { replica, settings } = context
   if (state.snapshot === undefined) {
     const endOffset = await initialOffset(state, context)
     if (endOffset === undefined) return kafkaErrors.OFFSET_NOT_AVAILABLE
@@ -36,13 +35,22 @@ export async function restorePartition(
     return new SharePartition({ endOffset, ranges: [] }, settings)
   }
   const partition = new SharePartition(state.snapshot, settings)
-  if (state.leaderEpoch >= 0 && state.leaderEpoch < leaderEpoch) {
-    // After an unclean election, the offsets from there on belong to other records (KIP-101).
-    const end = endOfLeaderEpoch(replica, state.leaderEpoch)
-    if (isError(end)) return end
-    partition.truncate(end.endOffset < 0n ? replica.log.logEndOffset : end.endOffset)
-  }
+  const endOffset = commonEndOffset(partition.endOffset, state.snapshot.lineage, (epoch) => {
+    const end = endOfLeaderEpoch(replica, epoch)
+    return isError(end) || end.endOffset >= 0n
+      ? end
+      : { ...end, endOffset: replica.log.logEndOffset }
+  })
+  if (isError(endOffset)) return endOffset
+  // After an unclean election, the offsets from there on belong to other records.
+  partition.truncate(endOffset)
   return partition
+}
+
+/** The lineage of the records below `endOffset` in the local log of a leader. */
+export function lineageIn({ state, leader }: LocalReplica, endOffset: bigint): LogLineage {
+  const leaderEpoch = leader?.leaderEpoch ?? -1
+  return lineageOf(endOffset, { epochs: state.epochs.entries, leaderEpoch })
 }
 
 async function initialOffset(

@@ -84,7 +84,7 @@ export class ShareFetch implements Waiter {
         // A parked fetch holds no records.
         memory.release()
         if (isLastPass) {
-          this.#reportLoadErrors()
+          this.#reportStateErrors()
           break
         }
         await this.#park(deadlineMs - clock.monotonic())
@@ -234,10 +234,10 @@ export class ShareFetch implements Waiter {
     })
   }
 
-  /** Loads are retried, so their errors wait for the end of the long poll. */
-  #reportLoadErrors(): void {
-    for (const [entry, { loadError }] of this.#leaders) {
-      const error = loadError && toFetchError(loadError)
+  /** Loads and writes are retried, so their errors wait for the end of the long poll. */
+  #reportStateErrors(): void {
+    for (const [entry, { loadError, outageError }] of this.#leaders) {
+      const error = (loadError && toFetchError(loadError)) ?? outageError
       if (error !== undefined) this.#errors.set(entry, error)
     }
   }

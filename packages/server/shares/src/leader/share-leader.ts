@@ -18,6 +18,8 @@ const loadBackoff = { initialMs: 25, maxMs: 500 }
 const maxUnattendedRetries = 8
 /** How long an unused share-partition stays loaded, so that its last counts can be scraped. */
 export const idleCheckIntervalMs = 60_000
+/** Failovers of the coordinator end sooner, and members need not hear of them. */
+export const outageReportMs = 30_000
 const notLeader = kafkaErrors.NOT_LEADER_OR_FOLLOWER
 
 export interface ShareLeaderOptions {
@@ -50,6 +52,8 @@ export class ShareLeader {
   readonly #unwatch: () => void
   #leaderReplica: LocalReplica['leaderReplica']
   #latestOffset: bigint | undefined
+  /** The latest failure to reach the state, and the time of the first. */
+  #outage: { readonly sinceMs: number; readonly error: KafkaError } | undefined
   #sessionCount = 0
   #idleCheck: Timer | undefined
 
@@ -65,6 +69,20 @@ export class ShareLeader {
 
   get isClosed(): boolean {
     return this.#closed.signal.aborted
+  }
+
+  /** Whether nothing can be delivered, because the state cannot be loaded or written. */
+  get isStateUnavailable(): boolean {
+    return this.#outage !== undefined
+  }
+
+  /** Set during a long outage. All clients retry this code, unlike those of coordinators. */
+  get outageError(): KafkaError | undefined {
+    const outage = this.#outage
+    if (outage === undefined) return undefined
+    if (this.#options.clock.monotonic() - outage.sinceMs < outageReportMs) return undefined
+    const message = `The state of the share group is unavailable: ${outage.error.message}`
+    return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
   }
 
   /** Keeps the share-partition loaded for a session, until the matching `release`. */
@@ -91,6 +109,11 @@ export class ShareLeader {
     this.turns.wakeAll()
   }
 
+  #trackOutage(error: KafkaError | undefined): void {
+    const sinceMs = this.#outage?.sinceMs ?? this.#options.clock.monotonic()
+    this.#outage = error && { sinceMs, error }
+  }
+
   #onReplicaChanged(): void {
     if (this.#leaderReplica === undefined) return
     if (this.#leaderReplica === this.replica.leaderReplica) this.turns.offer()
@@ -107,6 +130,7 @@ export class ShareLeader {
       if (!isError(result)) return this.#onLoaded(result)
       const isDeposed = isError(result, kafkaErrors.FENCED_LEADER_EPOCH)
       this.loadError = isDeposed ? notLeader : result
+      this.#trackOutage(result.retriable && this.loadError !== notLeader ? result : undefined)
       if (this.loadError === notLeader) this.turns.wakeAll()
       else if (failures > 0) warn('share-state-load-failed', { reason: result.message })
       await sleep(clock, backoffMs(loadBackoff, failures), this.#closed.signal)
@@ -135,7 +159,6 @@ export class ShareLeader {
     if (this.isClosed) return notLeader
     const restored = await restorePartition(state, {
       replica,
-      leaderEpoch,
       settings: options.settings(),
       timestampMs: clock.now(),
       latestOffset: latestOffset(),
@@ -151,6 +174,7 @@ export class ShareLeader {
         state.isOverLimit ? { ...options.settings(), maxWaitingRecords: 0 } : options.settings(),
       signal: this.#closed.signal,
       onChanged: () => this.turns.offer(),
+      onWritten: (error) => this.#trackOutage(error),
       // Kafka reports both kinds of fencing like this, and clients then give up their locks.
       onFenced: ({ message }) => this.close(notLeader.withMessage(message)),
       // The stored state is intact, so the next fetch can load it again.

@@ -218,7 +218,7 @@ describe('loading', () => {
     const { leader, a, b } = await leaderWith(3)
     await a.fetch()
     await a.close(ack('accept', 0, 2))
-    leader.store.reset(0, 1n)
+    await leader.reset(1n)
     expect((await b.fetch()).acquired).toEqual(['0:1-2#1'])
   })
 
@@ -226,14 +226,14 @@ describe('loading', () => {
     const { leader, a } = await leaderWith(3)
     await a.fetch()
     await a.acknowledge(ack('accept', 0, 2))
-    leader.store.reset(0, 1n)
+    await leader.reset(1n)
     expect((await a.fetch({ maxWaitMs: 2 * idleCheckIntervalMs })).acquired).toEqual(['0:1-2#1'])
   })
 
   it('does not confirm an acknowledgement whose write is fenced', async () => {
     const { leader, a } = await leaderWith(1)
     await a.fetch()
-    leader.store.reset(0, 0n)
+    await leader.reset(0n)
     expect(await a.acknowledge(ack('accept', 0))).toEqual(['NOT_LEADER_OR_FOLLOWER'])
   })
 
@@ -252,9 +252,7 @@ describe('loading', () => {
     await leader.append(3)
     await a.fetch()
     await a.acknowledge(ack('accept', 0, 4))
-    leader.elect(-1)
-    await leader.clock.drive(leader.replica.directory.truncate(leader.replica.log, 2n))
-    leader.elect(1)
+    await leader.electUncleanly(2n)
     await leader.append(5)
     expect((await a.fetch()).acquired).toEqual(['0:2-6#1'])
   })

@@ -1,15 +1,21 @@
 import { type Clock, type Logger, SharedLimit } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
+import { errorOf, isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { LocalReplica, Partitions } from '@naru/replicas'
-import { type AcknowledgementBatch, parseAcknowledgements } from '@naru/share-partition'
+import {
+  type AcknowledgementBatch,
+  type LogLineage,
+  parseAcknowledgements,
+} from '@naru/share-partition'
 import type {
   DeadLetterQueue,
   ShareGroupSettings,
   SharePartitionId,
   ShareStateStore,
+  StartOffset,
 } from '../ports.ts'
 import type { Acquisition, Delivery } from './delivery.ts'
+import { lineageIn } from './initial-state.ts'
 import { type Entry, type FetchLimits, type Session, ShareFetch } from './share-fetch.ts'
 import { LeaderLease, ShareLeader } from './share-leader.ts'
 import {
@@ -97,6 +103,14 @@ export class SharePartitions implements Disposable {
     return this.#sessions.size
   }
 
+  /** The share-partitions whose state cannot be loaded or written. */
+  get unavailableCount(): number {
+    let count = 0
+    for (const leaders of this.#leaders.values())
+      for (const { isStateUnavailable } of leaders.values()) count += Number(isStateUnavailable)
+    return count
+  }
+
   /** The loaded share-partitions. See {@link SharePartitionStatus} for groups without workers. */
   *statuses(): Generator<SharePartitionStatus> {
     for (const leaders of this.#leaders.values())
@@ -152,6 +166,26 @@ export class SharePartitions implements Disposable {
     const closing = request.sessionEpoch === finalEpoch && this.#close(session)
     const [results] = await Promise.all([commit(), closing])
     return { lockDurationMs, partitions: [...results.values()] }
+  }
+
+  /** Validates the target of an offset reset. Beyond the log, it would skip future records. */
+  async locate({ startOffset, ...id }: StartOffset): Promise<Result<LogLineage>> {
+    const replica = this.#replicaOf(id, () => undefined)
+    if (isError(replica)) return replica
+    const error = await replica.open().catch((cause: unknown) => replica.toClientError(cause))
+    if (isError(error)) return error
+    if (replica.leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    // A new leader's high watermark may be below one that a client has seen (KIP-207).
+    const { logEndOffset } = replica.log
+    if (startOffset <= logEndOffset) return lineageIn(replica, startOffset)
+    const message = `StartOffset must be <= the log end offset ${logEndOffset}, got ${startOffset}`
+    return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(message)
+  }
+
+  /** Loads a share-partition without a session, so that its dead letters are written. */
+  resume(request: SharePartitionId & Omit<Member, 'memberId'>): KafkaError | undefined {
+    const replica = this.#replicaOf(request, () => undefined)
+    return isError(replica) ? replica : errorOf(this.#leaderOf(request, replica))
   }
 
   [Symbol.dispose](): void {
@@ -264,7 +298,10 @@ export class SharePartitions implements Disposable {
     return loadError && isError(loadError, kafkaErrors.NOT_LEADER_OR_FOLLOWER) ? loadError : leader
   }
 
-  #leaderOf({ groupId, principal }: Member, replica: LocalReplica): Result<ShareLeader> {
+  #leaderOf(
+    { groupId, principal }: Omit<Member, 'memberId'>,
+    replica: LocalReplica,
+  ): Result<ShareLeader> {
     const key = partitionKey(replica)
     const existing = this.#leaders.get(groupId)?.get(key)
     if (existing?.replica === replica) return existing

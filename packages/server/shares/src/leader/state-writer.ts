@@ -1,6 +1,6 @@
 import { backoffMs, type Clock, sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
-import type { ShareSnapshot } from '@naru/share-partition'
+import type { StoredSnapshot } from '@naru/share-partition'
 import type { LoadedShareState } from '../ports.ts'
 
 /** How long a request waits for its write, as with Kafka's `share.coordinator.write.timeout.ms`. */
@@ -13,8 +13,8 @@ const timedOut = kafkaErrors.REQUEST_TIMED_OUT.withMessage(
 export interface StateWriterOptions {
   readonly clock: Clock
   readonly state: Pick<LoadedShareState, 'write'>
-  readonly snapshot: () => ShareSnapshot
-  readonly onCommitted: (snapshot: ShareSnapshot) => void
+  readonly snapshot: () => StoredSnapshot
+  readonly onCommitted: (snapshot: StoredSnapshot) => void
   /** Called after each failed write. After a fencing error, the owner must call `close`. */
   readonly onFailure: (error: KafkaError) => void
   /** Called if a write throws. The owner must call `close`. */

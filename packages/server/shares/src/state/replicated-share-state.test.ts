@@ -14,7 +14,13 @@ import { registerStateOperations } from './state-operations.ts'
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const key = { groupId: 'g', topicId, partition: 0 }
 const request = { ...key, leaderEpoch: 0, partitionCount: 1, principal: 'User:a' }
-const at = (endOffset: bigint) => ({ endOffset, ranges: [] })
+const at = (endOffset: bigint) => ({ endOffset, ranges: [], lineage: [] })
+const isEmpty = async () => undefined
+const resetTo = (startOffset: bigint) => ({
+  groupId: 'g',
+  principal: 'User:a',
+  offsets: [{ topicId, partition: 0, startOffset, lineage: [] }],
+})
 
 class Cluster {
   readonly clock = new SimulatedClock()
@@ -25,6 +31,10 @@ class Cluster {
   isShareGroup: () => Promise<Result<boolean>> = async () => true
   isImageCurrent = true
   lossRate = 0
+  /** Holds back the next message of this operation, which seems lost, until `deliverLate`. */
+  delayedOperation = ''
+  deliverLate: () => Promise<unknown> = async () => {}
+  readonly resumed: unknown[] = []
   messages = 0
   leaderId = 0
   #replica: { leader: object | undefined } | undefined
@@ -121,11 +131,12 @@ class Cluster {
       memory,
       commitTimeoutMs: 5_000,
       isShareGroup: () => this.isShareGroup(),
+      resumeDeadLetters: async (request) => this.resumed.push(request),
       clock,
       logger: silentLogger,
     })
     const stateOperations = registerStateOperations(channel, { findLeader }, coordinators)
-    const store = new ReplicatedShareState(metadata, stateOperations)
+    const store = new ReplicatedShareState(metadata, { ...stateOperations, locate: async () => [] })
     return { operations, channel, coordinators, memory, store }
   }
 
@@ -136,6 +147,11 @@ class Cluster {
     const deliver = async (maxDelayMs: number) => {
       await clock.sleep(random.below(maxDelayMs))
       return this.brokers[peer - 1]!.operations.dispatch(operation, payload)
+    }
+    if (operation === this.delayedOperation) {
+      this.delayedOperation = ''
+      this.deliverLate = () => clock.drive(deliver(5))
+      return undefined
     }
     if (!random.chance(this.lossRate)) return deliver(5)
     void deliver(100)
@@ -209,7 +225,7 @@ it('state is created only for a share group, also if that is deleted during the 
   const cluster = new Cluster()
   cluster.isShareGroup = async () => {
     cluster.isShareGroup = async () => false
-    await cluster.store.delete('g')
+    await cluster.store.delete({ groupId: 'g' }, isEmpty)
     return true
   }
   expect(await cluster.load()).toMatchObject({ message: 'Share group g does not exist' })
@@ -219,7 +235,7 @@ it('state is created only for a share group, also if that is deleted during the 
 it('the state of a missing group is removed, unless its coordinator is unavailable', async () => {
   const cluster = new Cluster()
   const { clock } = cluster
-  await clock.drive(cluster.store.reset('g', [{ ...key, startOffset: 3n }], 'User:a'))
+  await clock.drive(cluster.store.reset(resetTo(3n), isEmpty))
   cluster.isShareGroup = async () => kafkaErrors.COORDINATOR_NOT_AVAILABLE
   await clock.drive(clock.sleep(61_000))
   expect(await cluster.describe()).toMatchObject([{ startOffset: 3n, leaderEpoch: -1 }])
@@ -241,6 +257,46 @@ it('the state of a deleted topic is removed once the metadata is known to be cur
   }
 })
 
+it.each(['resetShareState', 'deleteShareState'])(
+  'a message of %s that arrives after members have rejoined changes nothing',
+  async (operation) => {
+    const cluster = new Cluster()
+    const { clock, store } = cluster
+    await cluster.load()
+    cluster.delayedOperation = operation
+    expect(await clock.drive(store.reset(resetTo(9n), isEmpty))).toBeUndefined()
+    expect(await clock.drive(store.delete({ groupId: 'g' }, isEmpty))).toBeUndefined()
+    await clock.drive((await cluster.load()).write(at(4n)))
+    await cluster.deliverLate()
+    expect(await cluster.describe()).toMatchObject([{ endOffset: 4n }])
+  },
+)
+
+it('a reset is repeated after a concurrent write, but only while the group is empty', async () => {
+  const cluster = new Cluster()
+  const { clock, store } = cluster
+  const state = await cluster.load()
+  const checks = [() => state.write(at(4n)), async () => kafkaErrors.NOT_COORDINATOR]
+  const reset = () => clock.drive(store.reset(resetTo(9n), () => (checks.shift() ?? isEmpty)()))
+  expect(await reset()).toBe(kafkaErrors.NOT_COORDINATOR)
+  expect(await cluster.describe()).toMatchObject([{ endOffset: 4n }])
+  checks.push(() => state.write(at(5n)))
+  expect(await reset()).toBeUndefined()
+  expect(await cluster.describe()).toMatchObject([{ endOffset: 9n }])
+})
+
+it('the leaders of partitions with pending dead letters are asked to resume them', async () => {
+  const cluster = new Cluster()
+  const { clock } = cluster
+  const range = { firstOffset: 0n, lastOffset: 0n, deliveryCount: 1, notBeforeMs: 0 }
+  for (const [partition, deadLetterCause] of ([undefined, 'rejected'] as const).entries()) {
+    const state = await cluster.load({ partition })
+    await clock.drive(state.write({ ...at(1n), ranges: [{ ...range, deadLetterCause }] }))
+  }
+  await clock.drive(clock.sleep(61_000))
+  expect(cluster.resumed).toEqual([{ ...key, partition: 1, principal: 'User:a' }])
+})
+
 it('a leader learns that its state is over the limit', async () => {
   const cluster = new Cluster()
   const state = await cluster.load()
@@ -257,6 +313,6 @@ it('an exhausted disk rejects writes, but allows reads and deletions', async () 
   cluster.reserve.isExhausted = true
   expect(await clock.drive(state.write(at(2n)))).toMatchObject({ name: 'KAFKA_STORAGE_ERROR' })
   expect(await cluster.describe()).toMatchObject([{ endOffset: 1n }])
-  expect(await clock.drive(store.delete('g'))).toBeUndefined()
+  expect(await clock.drive(store.delete({ groupId: 'g' }, isEmpty))).toBeUndefined()
   expect(await cluster.describe()).toEqual([])
 })

@@ -10,22 +10,31 @@ import {
   type TopicId,
 } from '@naru/model'
 import { decodeSnapshot, encodeSnapshot } from '@naru/share-partition'
+import type { LeaderOperations } from '../leader/leader-operations.ts'
 import type {
+  EmptinessCheck,
   LoadedShareState,
   LoadRequest,
-  SharePartitionId,
+  LocatedOffset,
   ShareProgress,
   ShareStateStore,
+  StartOffset,
 } from '../ports.ts'
 import type { StateOperations } from './state-operations.ts'
 
 type Metadata = Pick<MetadataRuntime, 'image' | 'isCurrent'>
+type Operations = StateOperations & Pick<LeaderOperations, 'locate'>
+
+const maxChangeAttempts = 10
+const stillInUse = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.withMessage(
+  'The state of the share group is still being written',
+)
 
 export class ReplicatedShareState implements ShareStateStore {
   readonly #metadata: Metadata
-  readonly #operations: StateOperations
+  readonly #operations: Operations
 
-  constructor(metadata: Metadata, operations: StateOperations) {
+  constructor(metadata: Metadata, operations: Operations) {
     this.#metadata = metadata
     this.#operations = operations
   }
@@ -39,7 +48,6 @@ export class ReplicatedShareState implements ShareStateStore {
     let sequence = 0n
     const state = {
       snapshot: loaded.snapshot.length === 0 ? undefined : decodeSnapshot(loaded.snapshot),
-      leaderEpoch: loaded.snapshotLeaderEpoch,
       isAddedPartition: partition >= loaded.initialPartitionCount,
       isOverLimit: loaded.isOverLimit,
       write: async (snapshot) => {
@@ -59,19 +67,47 @@ export class ReplicatedShareState implements ShareStateStore {
     return hasTopic ? this.#operations.describe({ groupId }) : []
   }
 
-  async reset(
-    groupId: string,
-    offsets: readonly (SharePartitionId & { readonly startOffset: bigint })[],
-    principal: string,
-  ): Promise<KafkaError | undefined> {
-    return await (validateShareGroupsEnabled(this.#metadata.image) ??
-      this.#operations.reset({ groupId, principal, offsets: [...offsets] }))
+  async locate(offset: StartOffset): Promise<Result<LocatedOffset>> {
+    const lineage = await this.#operations.locate(offset)
+    return isError(lineage) ? lineage : { ...offset, lineage }
   }
 
-  async delete(groupId: string, topicIds?: readonly TopicId[]): Promise<KafkaError | undefined> {
+  async reset(
+    request: { groupId: string; principal: string; offsets: readonly LocatedOffset[] },
+    check: EmptinessCheck,
+  ): Promise<KafkaError | undefined> {
+    const offsets = request.offsets.map((offset) => ({ ...offset, lineage: [...offset.lineage] }))
+    const reset = (version: bigint) => this.#operations.reset({ ...request, version, offsets })
+    return await (validateShareGroupsEnabled(this.#metadata.image) ??
+      this.#change(request.groupId, check, reset))
+  }
+
+  async delete(
+    { groupId, topicIds }: { groupId: string; topicIds?: readonly TopicId[] },
+    check: EmptinessCheck,
+  ): Promise<KafkaError | undefined> {
     const hasTopic = await this.#hasTopic()
     if (hasTopic !== true) return hasTopic || undefined
-    return this.#operations.delete({ groupId, topicIds: topicIds ? [...topicIds] : null })
+    return this.#change(groupId, check, (version) =>
+      this.#operations.delete({ groupId, version, topicIds: topicIds ? [...topicIds] : null }),
+    )
+  }
+
+  /**
+   * A message can arrive after its call has ended and members have joined. The coordinator then
+   * refuses it, because its version is from before the group was last seen to be empty.
+   */
+  async #change(
+    groupId: string,
+    check: EmptinessCheck,
+    send: (version: bigint) => Promise<KafkaError | undefined>,
+  ): Promise<KafkaError | undefined> {
+    for (let attempt = 0; attempt < maxChangeAttempts; attempt++) {
+      const version = await this.#operations.version({ groupId })
+      const error = isError(version) ? version : ((await check()) ?? (await send(version)))
+      if (!isError(error, kafkaErrors.FENCED_STATE_EPOCH)) return error
+    }
+    return stillInUse
   }
 
   /** Reads and deletions do not create the topic. It may be missing only from a lagging image. */

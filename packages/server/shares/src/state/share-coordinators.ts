@@ -12,12 +12,13 @@ import {
   ShareCoordinator,
   type ShareState,
   type ShareStateRecord,
+  type StateChange,
   type StateLoad,
   type StateWrite,
   type StoredProgress,
   shareStateRecordCodec,
 } from '@naru/share-partition'
-import type { SharePartitionId } from '../ports.ts'
+import type { LocatedOffset, SharePartitionId } from '../ports.ts'
 
 export interface ShareCoordinatorsOptions
   extends Omit<CoordinatorHostOptions<ShareStateRecord>, 'codec'> {
@@ -26,16 +27,19 @@ export interface ShareCoordinatorsOptions
   readonly memory: SharedLimit
   /** Asks the group's coordinator. */
   isShareGroup(groupId: string): Promise<Result<boolean>>
+  /** Has the partition's leader load the share-partition, unless it has. */
+  resumeDeadLetters(
+    request: SharePartitionId & { groupId: string; principal: string },
+  ): Promise<unknown>
 }
 
 export interface LoadResult extends ShareState {
   readonly isOverLimit: boolean
 }
 
-export interface ResetRequest {
-  readonly groupId: string
+export interface ResetRequest extends StateChange {
   readonly principal: string
-  readonly offsets: readonly (SharePartitionId & { readonly startOffset: bigint })[]
+  readonly offsets: readonly LocatedOffset[]
 }
 
 /** A pending request to the group coordinator. A reset or deletion makes it stale. */
@@ -110,7 +114,12 @@ export class ShareCoordinators {
     }
   }
 
-  async reset({ groupId, principal, offsets: targets }: ResetRequest): Promise<Result<undefined>> {
+  version(groupId: string): Promise<Result<bigint>> {
+    return this.#host.execute(groupId, (core, respond) => core.readVersion(respond))
+  }
+
+  async reset(request: ResetRequest): Promise<Result<undefined>> {
+    const { groupId, offsets: targets } = request
     const { topicsById } = this.#options.metadata.image
     const offsets = targets.map((target) => ({
       ...target,
@@ -121,15 +130,18 @@ export class ShareCoordinators {
     return await (this.#validateDiskSpace(groupId) ??
       this.#host.execute<undefined>(groupId, (core, respond) => {
         invalidate(this.#removals, groupId)
-        core.reset({ groupId, principal, offsets }, respond)
+        core.reset({ ...request, offsets }, respond)
       }))
   }
 
   /** Allowed on a full disk, because it frees space. */
-  delete(groupId: string, topicIds: readonly TopicId[] | null): Promise<Result<undefined>> {
-    return this.#host.execute(groupId, (core, respond) => {
-      invalidate(this.#creations, groupId)
-      core.delete(groupId, topicIds === null ? undefined : new Set(topicIds), respond)
+  delete(
+    request: { groupId: string; version?: bigint },
+    topicIds: readonly TopicId[] | null,
+  ): Promise<Result<undefined>> {
+    return this.#host.execute(request.groupId, (core, respond) => {
+      invalidate(this.#creations, request.groupId)
+      core.delete(request, topicIds === null ? undefined : new Set(topicIds), respond)
     })
   }
 
@@ -168,7 +180,8 @@ export class ShareCoordinators {
 
   /**
    * Removes the state of topics that were deleted while a partition had no leader, and the state
-   * that a load created while its group was being deleted.
+   * that a load created while its group was being deleted. Resumes the dead letters that a failover
+   * has interrupted in a group without workers.
    */
   #scheduleSweep(): void {
     this.#sweepTimer ??= this.#options.clock.setTimer(sweepIntervalMs, () => void this.#sweep())
@@ -178,6 +191,8 @@ export class ShareCoordinators {
     await this.#removeDeletedTopics()
     for (const groupId of this.#cores().flatMap((core) => core.groupIds()))
       await this.#removeIfOrphaned(groupId)
+    const archiving = this.#cores().flatMap((core) => [...core.archiving()])
+    await Promise.all(archiving.map((request) => this.#options.resumeDeadLetters(request)))
     this.#sweepTimer = undefined
     if (this.#host.shards.size > 0) this.#scheduleSweep()
   }
@@ -190,7 +205,7 @@ export class ShareCoordinators {
     using _pending = track(this.#removals, check)
     if (runtime === undefined || (await isShareGroup(groupId)) !== false) return
     await runtime.execute<undefined>((core, respond) =>
-      check.isStale ? respond(undefined) : core.delete(groupId, undefined, respond),
+      check.isStale ? respond(undefined) : core.delete({ groupId }, undefined, respond),
     )
   }
 
@@ -206,7 +221,7 @@ export class ShareCoordinators {
     // A topic may be missing only because the local image lags.
     if (suspects.length === 0 || !(await metadata.isCurrent())) return
     await Promise.all(
-      suspects.map(({ groupId, topicIds }) => this.delete(groupId, topicIds.filter(isMissing))),
+      suspects.map(({ groupId, topicIds }) => this.delete({ groupId }, topicIds.filter(isMissing))),
     )
   }
 

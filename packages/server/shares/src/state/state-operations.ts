@@ -19,14 +19,16 @@ export type StateOperations = ReturnType<typeof registerStateOperations>
 
 const partitionId = { topicId: uuid, partition: int32 }
 const key = { groupId: string, ...partitionId }
+export const lineageType = array(struct({ epoch: int32, startOffset: int64 }))
 const keyBytes = 64
+const offsetBytes = 160
 /** The size of a response is not known in advance. This bounds how many share a message. */
 const responseBytes = 8 << 10
 
 export function registerStateOperations(
   channel: LeaderChannel,
   topic: Pick<CoordinatorTopic, 'findLeader'>,
-  local: Pick<ShareCoordinators, 'load' | 'write' | 'describe' | 'reset' | 'delete'>,
+  local: Pick<ShareCoordinators, 'load' | 'write' | 'describe' | 'version' | 'reset' | 'delete'>,
 ) {
   const route = ({ groupId }: { groupId: string }) => topic.findLeader(groupId)
   return {
@@ -35,7 +37,6 @@ export function registerStateOperations(
       request: struct({ ...key, leaderEpoch: int32, partitionCount: int32, principal: string }),
       response: struct({
         stateEpoch: int64,
-        snapshotLeaderEpoch: int32,
         initialPartitionCount: int32,
         isOverLimit: boolean,
         snapshot: bytes,
@@ -68,23 +69,32 @@ export function registerStateOperations(
       route,
       handle: ({ groupId }) => local.describe(groupId),
     }),
+    version: channel.register({
+      name: 'readShareStateVersion',
+      request: struct({ groupId: string }),
+      response: int64,
+      sizeOf: ({ groupId }) => keyBytes + groupId.length,
+      route,
+      handle: ({ groupId }) => local.version(groupId),
+    }),
     reset: channel.register({
       name: 'resetShareState',
       request: struct({
         groupId: string,
+        version: int64,
         principal: string,
-        offsets: array(struct({ ...partitionId, startOffset: int64 })),
+        offsets: array(struct({ ...partitionId, startOffset: int64, lineage: lineageType })),
       }),
-      sizeOf: ({ groupId, offsets }) => groupId.length + keyBytes * (1 + offsets.length),
+      sizeOf: ({ groupId, offsets }) => groupId.length + offsetBytes * (1 + offsets.length),
       route,
       handle: (request) => local.reset(request),
     }),
     delete: channel.register({
       name: 'deleteShareState',
-      request: struct({ groupId: string, topicIds: nullableArray(uuid) }),
+      request: struct({ groupId: string, version: int64, topicIds: nullableArray(uuid) }),
       sizeOf: ({ groupId, topicIds }) => groupId.length + keyBytes * (1 + (topicIds?.length ?? 0)),
       route,
-      handle: ({ groupId, topicIds }) => local.delete(groupId, topicIds),
+      handle: (request) => local.delete(request, request.topicIds),
     }),
   }
 }

@@ -6,7 +6,12 @@ import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { type BatchOptions, encodeBatch, type Record } from '@naru/records'
 import { appendFromCoordinator, FetchMemory, type LocalReplica } from '@naru/replicas'
 import { assignment, startReplica } from '@naru/replicas/testing'
-import type { AcknowledgementBatch, ShareSnapshot } from '@naru/share-partition'
+import type {
+  AcknowledgementBatch,
+  LogLineage,
+  ShareSnapshot,
+  StoredSnapshot,
+} from '@naru/share-partition'
 import type { FetchLimits } from '../leader/share-fetch.ts'
 import {
   type ShareFetchRequest,
@@ -37,7 +42,7 @@ const defaultSettings: ShareGroupSettings = {
 
 interface StoredState {
   snapshot: ShareSnapshot | undefined
-  leaderEpoch: number
+  lineage: LogLineage
 }
 
 class FakeStore {
@@ -54,29 +59,25 @@ class FakeStore {
     this.#clock = clock
   }
 
-  async load({ partition, leaderEpoch }: LoadRequest): Promise<Result<LoadedShareState>> {
+  async load({ partition }: LoadRequest): Promise<Result<LoadedShareState>> {
     this.loads++
     await this.#clock.sleep(writeMs)
     if (this.loadError !== undefined) return this.loadError
-    const state = { snapshot: undefined, leaderEpoch: -1, ...this.states.get(partition) }
+    const state = { snapshot: undefined, lineage: [], ...this.states.get(partition) }
     this.states.set(partition, state)
-    const write = async (snapshot: ShareSnapshot) => {
+    const write = async ({ lineage, ...snapshot }: StoredSnapshot) => {
       this.writes++
       await this.#clock.sleep(writeMs)
       if (this.states.get(partition) !== state) return kafkaErrors.FENCED_STATE_EPOCH
-      if (this.writeError === undefined) Object.assign(state, { snapshot, leaderEpoch })
+      if (this.writeError === undefined) Object.assign(state, { snapshot, lineage })
       return this.writeError
     }
     return {
-      ...state,
+      snapshot: state.snapshot && { ...state.snapshot, lineage: state.lineage },
       isAddedPartition: this.isAddedPartition,
       isOverLimit: this.isOverLimit,
       write,
     }
-  }
-
-  reset(partition: number, endOffset: bigint): void {
-    this.states.set(partition, { snapshot: { endOffset, ranges: [] }, leaderEpoch: -1 })
   }
 }
 
@@ -164,6 +165,21 @@ export class TestLeader {
     const leaderEpoch = this.#assignment.leaderEpoch + 1
     this.#assignment = { ...this.#assignment, leader, leaderEpoch }
     this.replica.applyAssignment(this.#assignment)
+  }
+
+  /** Elects this broker again, after its log has lost the records from `endOffset` on. */
+  async electUncleanly(endOffset: bigint): Promise<void> {
+    this.elect(-1)
+    await this.clock.drive(this.replica.directory.truncate(this.replica.log, endOffset))
+    this.elect(1)
+  }
+
+  /** Moves the start offset of partition 0. */
+  async reset(endOffset: bigint): Promise<KafkaError | undefined> {
+    const lineage = await this.shares.locate({ topicId, partition: 0, startOffset: endOffset })
+    if (isError(lineage)) return lineage
+    this.store.states.set(0, { snapshot: { endOffset, ranges: [] }, lineage })
+    return undefined
   }
 
   advance(ms: number): Promise<void> {

@@ -20,6 +20,7 @@ import { PartitionInvariants } from './partition-invariants.ts'
 
 export class CommittedMetadata {
   readonly image: MetadataImage = emptyImage()
+  onRecord: (record: MetadataRecord) => void = () => {}
   /** Committed entries, starting at index 1. */
   readonly #log: ArchivedEntry[] = []
   /** The image hash after each entry, starting at index 1. */
@@ -119,6 +120,7 @@ export class CommittedMetadata {
         this.#topicIds.add(topicId)
       }
       replay(this.image, record)
+      this.onRecord(record)
     }
     checkFeatureLevels(index, this.image)
     this.#invariants.check({ index, before, after: this.image, records })

@@ -44,6 +44,31 @@ export const shareMutations: readonly Mutation[] = [
     to: 'if (range.memberId === undefined) return',
   },
   {
+    rule: 'a late acknowledgement of a finished record fails',
+    file: core('share-partition'),
+    from: 'min(this.startOffset, this.#recent.endOfRepeat(memberId, acknowledgement))',
+    to: 'this.startOffset',
+  },
+  {
+    rule: 'the records that replace those lost in an unclean election are delivered',
+    file: core('log-lineage'),
+    from: 'return min(limit, end.endOffset)',
+    to: 'return limit',
+  },
+  {
+    rule: 'the share state is checked against earlier leader epochs too',
+    file: core('log-lineage'),
+    from: 'end.epoch === epoch || startOffset === limit',
+    to: 'true',
+  },
+  {
+    rule: 'a delayed offset reset does not replace later share state',
+    file: core('state/share-coordinator'),
+    from: ' ? outdated : undefined',
+    to: ' ? undefined : undefined',
+    detectedBy: 'packages/core/share-partition/src/state',
+  },
+  {
     rule: 'an acquired record is not acquired again',
     file: core('acquisition'),
     from: "return state === 'available' &&",

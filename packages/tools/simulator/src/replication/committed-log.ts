@@ -1,6 +1,6 @@
 /**
  * All batches that any leader of a partition has committed. This append-only log is the reference
- * that replicas and clients are checked against.
+ * that replicas and clients are checked against. Only an unclean election revokes batches.
  */
 import { min } from '@naru/base'
 import { hasDeleteHorizon, readBatchHeader } from '@naru/records'
@@ -10,8 +10,16 @@ import type { LogShadow, ShadowBatch } from './log-shadow.ts'
 export class CommittedLog {
   readonly name: string
   readonly #batches: ShadowBatch[] = []
+  /** The epoch of the last leader that replaced the log. */
+  #leaderEpoch = -1
   /** The highest offset requested in DeleteRecords, or reached by retention. */
   deletedBefore = 0n
+  /** Whether unclean elections are enabled. The log must then never be deleted or compacted. */
+  allowsUncleanElections = false
+  /** The leader epoch of the latest such election, or -1. */
+  uncleanEpoch = -1
+  /** By prefix hash, the batches that one leader has committed and another has lacked. */
+  readonly revoked = new Map<number, ShadowBatch>()
 
   constructor(name: string) {
     this.name = name
@@ -37,6 +45,24 @@ export class CommittedLog {
       () =>
         `${source} of ${this.name}: batches end at ${this.endOffset}, high watermark ${highWatermark}`,
     )
+  }
+
+  /** After an unclean election, a new leader's log replaces this one where they differ. */
+  onLeader(leaderEpoch: number, shadow: LogShadow): void {
+    const count = this.#batches.findIndex(
+      ({ nextOffset, prefixHash }) => shadow.prefixHashAt(nextOffset) !== prefixHash,
+    )
+    const isLatest = leaderEpoch >= Math.max(this.uncleanEpoch, this.#leaderEpoch)
+    if (isLatest) this.#leaderEpoch = leaderEpoch
+    if (count < 0) return
+    this.#revoke(this.#batches.slice(count))
+    if (isLatest) this.#batches.length = count
+  }
+
+  /** A leader that an unclean election has deposed can still commit. */
+  recordDeposedCommit(shadow: LogShadow, highWatermark: bigint): void {
+    const batches = shadow.between(0n, highWatermark)
+    this.#revoke(batches.filter((it) => this.prefixHashAt(it.nextOffset) !== it.prefixHash))
   }
 
   /** Checks that a follower's log matches the committed log below its high watermark. */
@@ -114,6 +140,10 @@ export class CommittedLog {
       () =>
         `${source} of ${this.name}: log start offset ${logStartOffset}, expected <= ${this.deletedBefore}`,
     )
+  }
+
+  #revoke(batches: readonly ShadowBatch[]): void {
+    for (const batch of batches) this.revoked.set(batch.prefixHash, batch)
   }
 
   #checkPrefix(source: string, shadow: LogShadow, endOffset: bigint): void {

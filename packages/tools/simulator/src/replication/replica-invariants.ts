@@ -34,8 +34,8 @@ export interface InvariantsEnvironment {
 
 export class ReplicaInvariants {
   readonly #cluster: InvariantsEnvironment
-  /** Keyed by topic id and partition. */
-  readonly #committed = new Map<string, CommittedLog>()
+  /** By topic id and partition. */
+  readonly #committed = new Map<string, CommittedLog[]>()
   /** Keyed by node, topic id and partition. */
   readonly #trackers = new Map<string, ReplicaTracker>()
   readonly #byLog = new WeakMap<Log, ReplicaTracker>()
@@ -58,12 +58,10 @@ export class ReplicaInvariants {
   }
 
   committedOf(topicId: string, partition: number): CommittedLog {
-    const key = `${topicId}-${partition}`
-    const existing = this.#committed.get(key)
-    if (existing !== undefined) return existing
-    const created = new CommittedLog(key)
-    this.#committed.set(key, created)
-    return created
+    if (!this.#committed.has(topicId)) this.#committed.set(topicId, [])
+    const logs = this.#committed.get(topicId) as CommittedLog[]
+    logs[partition] ??= new CommittedLog(`${topicId}-${partition}`)
+    return logs[partition]
   }
 
   /**
@@ -164,7 +162,7 @@ export class ReplicaInvariants {
     const state =
       this.#cluster.committedMetadata.image.topicsById.get(topicId)?.partitions[partition]
     const isElectable = state !== undefined && [...state.isr, ...state.elr].includes(id)
-    if (!isElectable || this.#isLost(id, tracker)) return
+    if (!isElectable || this.#isLost(id, tracker) || this.#isUnclean(topicId, partition)) return
     const { endOffset: committed } = this.committedOf(topicId, partition)
     checkInvariant(
       endOffset >= committed || endOffset >= tracker.shadow.endOffset,
@@ -243,15 +241,16 @@ export class ReplicaInvariants {
     }
     const { partitions, incarnation } = broker
     if (partitions === undefined || incarnation.process.state === 'dead') return
+    const followers: FollowerReplica[] = []
     for (const replica of partitions.all()) {
+      if (replica.followerReplica !== undefined) followers.push(replica.followerReplica)
       if (!replica.isOnline) this.#checkFailed(replica.log)
       this.#checkStart(broker, replica)
-      if (replica.leaderReplica === undefined) continue
+      if (replica.leaderReplica === undefined || leaders.has(replica)) continue
       leaders.set(replica, replica.leaderReplica)
       this.#checkLeading(broker, replica, replica.leaderReplica)
     }
-    for (const { followerReplica } of partitions.all())
-      if (followerReplica !== undefined) this.#checkFollower(broker, followerReplica)
+    for (const follower of followers) this.#checkFollower(broker, follower)
   }
 
   #checkStart({ incarnation }: SimulatedBroker, { topicId, partition, log }: LocalReplica): void {
@@ -268,19 +267,25 @@ export class ReplicaInvariants {
     leaderReplica: LeaderReplica,
   ): void {
     const { core, log } = leaderReplica
-    const checked = this.#checkedLeaders.get(core) ?? 0n
+    const checked = this.#checkedLeaders.get(core)
     const { highWatermark } = core
     if (highWatermark === checked) return
+    const committed = this.committedOf(replica.topicId, replica.partition)
+    if (checked === undefined && committed.uncleanEpoch >= 0)
+      committed.onLeader(core.leaderEpoch, this.#shadowOf(log))
     const source = `leader ${broker.incarnation.node.id} of epoch ${core.leaderEpoch}`
     checkInvariant(
-      highWatermark > checked,
+      highWatermark > (checked ?? -1n),
       'high watermark is monotonic within an epoch',
       () => `${source} of ${replica.topic}-${replica.partition}: ${checked}, ${highWatermark}`,
     )
     this.#checkedLeaders.set(core, highWatermark)
     // Such a high watermark may be inside a batch, and commits no retained records.
     if (highWatermark <= log.logStartOffset) return
-    const committed = this.committedOf(replica.topicId, replica.partition)
+    if (core.leaderEpoch < committed.uncleanEpoch) {
+      committed.recordDeposedCommit(this.#shadowOf(log), highWatermark)
+      return
+    }
     const isNew = highWatermark > committed.endOffset
     committed.recordCommit(source, this.#shadowOf(log), highWatermark)
     if (isNew) this.#checkMembers(source, replica, leaderReplica)
@@ -330,7 +335,7 @@ export class ReplicaInvariants {
     const source = `follower ${incarnation.node.id} in epoch ${core.leaderEpoch}`
     if (hasAdvanced) {
       this.#checkedFollowers.set(replica, highWatermark)
-      if (highWatermark > replica.logStartOffset)
+      if (highWatermark > replica.logStartOffset && !this.#isUnclean(topicId, partition))
         this.committedOf(topicId, partition).checkFollower(source, tracker.shadow, highWatermark)
     }
     if (!isNew) return
@@ -367,7 +372,7 @@ export class ReplicaInvariants {
     const committed = this.committedOf(topicId, partition)
     const detail = () => `${topicId}-${partition} ${JSON.stringify({ leader, isr, elr })}`
     // Every ISR and ELR member must hold the committed records, even while its process is down.
-    for (const id of [...isr, ...elr]) {
+    for (const id of this.#isUnclean(topicId, partition) ? [] : [...isr, ...elr]) {
       const tracker = this.#trackers.get(keyOf(id, topicId, partition))
       if (committed.endOffset === 0n || (tracker !== undefined && this.#isLost(id, tracker)))
         continue
@@ -398,6 +403,11 @@ export class ReplicaInvariants {
       'maximal ISR includes the ISR and ELR',
       () => `${detail()}, maximal ISR ${inSync.maximal}`,
     )
+  }
+
+  /** Whether replicas may lack committed records, or have revoked ones. */
+  #isUnclean(topicId: string, partition: number): boolean {
+    return this.committedOf(topicId, partition).uncleanEpoch >= 0
   }
 
   #checkFailed(log: Log): void {

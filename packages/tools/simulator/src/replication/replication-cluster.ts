@@ -59,6 +59,11 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     this.transport.maxLatencyMs = this.dataOptions.maxClientLatencyMs
     this.clientTransport = this.transport.forProcess('clients', new SimulatedProcess(this.clock))
     this.invariants = new ReplicaInvariants(this)
+    this.committedMetadata.onRecord = (record) => {
+      if (record.type !== 'uncleanElection') return
+      const committed = this.invariants.committedOf(record.topicId, record.partition)
+      if (committed.allowsUncleanElections) committed.uncleanEpoch = record.leaderEpoch
+    }
     this.history = new RecordHistory((id, partition) => this.invariants.committedOf(id, partition))
     for (const node of this.nodes) this.#machines.set(node, this.#makeMachine(node))
   }

@@ -4,8 +4,12 @@
  *
  * A client knows only that a request took effect between its sending and its response, so each
  * rule fails only if no order of the events could explain the observation.
+ *
+ * A record that an unclean election has revoked may be delivered again from its first attempt. It
+ * must still be finished if it is in the final log, and all rules hold for the other records.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { max } from '@naru/base'
 import type { StoredRecord } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
@@ -48,6 +52,8 @@ interface Progress {
   accept: number
   reject: number
   hasDeadLetter: boolean
+  /** The accept or reject that was confirmed. */
+  verdict?: AcknowledgeType
   /** The first proof that the record is durably finished. */
   finished?: { readonly atMs: number; readonly proof: string }
   /** The backoff of the latest confirmed release. */
@@ -57,23 +63,31 @@ interface Progress {
 export class DeliveryHistory {
   readonly name: TopicIdPartition
   readonly log: JobLog
-  /** The highest that the group's coordinator has reported. */
-  startOffset = -1n
   /** Fetches without a response. Each may have used an attempt of any record. */
   lostFetches = 0
-  resetCount = 0
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
   readonly #progress = new Map<Job, Progress>()
   /** When each leader epoch was first seen to commit something. */
   readonly #epochsSeenMs = new Map<number, number>()
   #resetOffset = 0n
+  /** A group that begins at `latest` skips at most the records before this offset. */
+  #skippedBefore: bigint | undefined
+  #reported = { startOffset: -1n, uncleanEpoch: -1 }
 
   constructor(cluster: ReplicationCluster, name: TopicIdPartition, options: ShareOptions) {
     this.#cluster = cluster
     this.#options = options
     this.name = name
     this.log = new JobLog(cluster, name)
+    this.log.committed.allowsUncleanElections = options.hasUncleanElections
+    if (options.offsetReset === 'earliest') this.#skippedBefore = 0n
+  }
+
+  /** The highest that the group's coordinator has reported since the last unclean election. */
+  get startOffset(): bigint {
+    const { startOffset, uncleanEpoch } = this.#reported
+    return uncleanEpoch === this.log.committed.uncleanEpoch ? startOffset : 0n
   }
 
   /** `record` is what the response has at the acquired `offset`. */
@@ -83,14 +97,11 @@ export class DeliveryHistory {
   ): Hold {
     const { offset, deliveryCount, record } = acquired
     const { isReadCommitted, deliveryCountLimit, lockDurationMs } = this.#options
-    const job = this.log.jobs.get(offset) as Job
+    const job = this.log.allAt(offset).find((it) => isDeepStrictEqual(record, it.record)) as Job
     const detail = () =>
       `${job?.name ?? offset}, attempt ${deliveryCount}, fetched from ${exchange.sentMs} to ${this.#nowMs}`
-    checkInvariant(
-      job !== undefined && isDeepStrictEqual(record, job.record),
-      'delivered records match the committed log',
-      detail,
-    )
+    checkInvariant(job !== undefined, 'delivered records match the committed log', detail)
+    this.#skippedBefore ??= offset
     checkInvariant(
       !isReadCommitted || job.outcome === 'committed',
       'aborted and open records are never delivered',
@@ -98,7 +109,7 @@ export class DeliveryHistory {
     )
     checkInvariant(offset >= this.#resetOffset, 'delivery resumes at the reset offset', detail)
     const progress = this.#progressOf(job)
-    const { finished, backoff } = progress
+    const { finished, backoff }: Partial<Progress> = this.log.isRevoked(job) ? {} : progress
     checkInvariant(
       finished === undefined || exchange.sentMs <= finished.atMs,
       'a finished record is never delivered',
@@ -166,7 +177,7 @@ export class DeliveryHistory {
     const { job, deliveryCount } = hold
     this.#checkFencing(exchange)
     if (type === 'renew') hold.endMs = exchange.sentMs + lockDurationMs
-    else if (type !== 'release') this.#finish(job, `a confirmed ${type}`)
+    else if (type !== 'release') this.#onVerdict(job, type)
     else {
       const backoffMs = Math.min(retryBackoffMs << (deliveryCount - 1), retryBackoffMaxMs)
       const untilMs = exchange.sentMs + backoffMs - this.#toleranceMs
@@ -174,24 +185,21 @@ export class DeliveryHistory {
     }
   }
 
-  /** As in Kafka, anyone may acknowledge the offsets before the start offset, to no effect. */
-  onForeignAcknowledgementConfirmed(job: Job, type: AcknowledgeType): void {
-    checkInvariant(
-      type !== 'renew' && this.#isSettled(job),
-      'only the holder of a record can acknowledge it',
-      () => `${type} of ${job.name}`,
-    )
-    this.#finish(job, 'an ignored acknowledgement')
-  }
-
   onDeadLetter(letter: StoredRecord): void {
     const { deliveryCountLimit, copiesRecord } = this.#options
     const offset = BigInt(headerOf(letter, '__dlq.errors.offset') ?? -1)
     const deliveryCount = Number(headerOf(letter, '__dlq.errors.delivery.count'))
-    const job = this.log.jobs.get(offset) as Job
+    const jobs = this.log.allAt(offset)
+    const job = jobs[0] as Job
     const detail = () => `${job?.name ?? offset} after ${deliveryCount} attempts`
     checkInvariant(job !== undefined, 'a dead letter names a record', detail)
+    if (jobs.some((it) => this.log.isRevoked(it))) {
+      // The letter does not tell which of the records it is for.
+      for (const it of jobs) this.#progressOf(it).hasDeadLetter ||= this.#mayBeDiscarded(it)
+      return
+    }
     const progress = this.#progressOf(job)
+    checkInvariant(progress.verdict !== 'accept', 'a confirmed accept has taken effect', detail)
     checkInvariant(
       progress.reject > 0 || deliveryCount === deliveryCountLimit,
       'only rejected and exhausted records are dead-lettered',
@@ -209,8 +217,11 @@ export class DeliveryHistory {
     this.#finish(job, 'its dead letter')
   }
 
-  onStartOffset(startOffset: bigint): void {
-    if (startOffset <= this.startOffset) return
+  /** `leaderEpoch` is that of the leader which stored the offset. */
+  onStartOffset(startOffset: bigint, leaderEpoch: number): void {
+    const { uncleanEpoch } = this.log.committed
+    if (startOffset <= this.startOffset || leaderEpoch < uncleanEpoch) return
+    this.#skippedBefore ??= startOffset
     for (const [offset, job] of this.log.jobs) {
       if (offset < this.startOffset || offset >= startOffset) continue
       checkInvariant(
@@ -220,15 +231,15 @@ export class DeliveryHistory {
       )
       this.#finish(job, `the start offset ${startOffset}`)
     }
-    this.startOffset = startOffset
+    this.#reported = { startOffset, uncleanEpoch }
   }
 
   /** The records from `startOffset` on must be finished once more. */
   onReset(startOffset: bigint): void {
     this.#progress.clear()
-    this.resetCount++
+    this.#skippedBefore = 0n
     this.#resetOffset = startOffset
-    this.startOffset = startOffset
+    this.#reported = { ...this.#reported, startOffset }
   }
 
   get #nowMs(): number {
@@ -238,6 +249,19 @@ export class DeliveryHistory {
   /** Two brokers' wall clocks differ by up to twice the skew, and are rounded to milliseconds. */
   get #toleranceMs(): number {
     return 2 * this.#cluster.options.skewMs + 2
+  }
+
+  #onVerdict(job: Job, type: AcknowledgeType): void {
+    const progress = this.#progressOf(job)
+    const hasOwnLetter = progress.hasDeadLetter && this.log.allAt(job.record.offset).length === 1
+    const isFirst = progress.verdict === undefined && !(type === 'accept' && hasOwnLetter)
+    checkInvariant(
+      isFirst || this.log.isRevoked(job),
+      `a confirmed ${type} has taken effect`,
+      () => `${job.name}, after ${progress.finished?.proof}`,
+    )
+    progress.verdict = type
+    this.#finish(job, `a confirmed ${type}`)
   }
 
   #checkFencing({ sentMs, leaderEpoch }: Exchange): void {
@@ -264,7 +288,7 @@ export class DeliveryHistory {
   }
 
   #checkKeyOrder(job: Job): void {
-    if (!this.#options.isOrderedByKey || job.key === undefined) return
+    if (!this.#options.isOrderedByKey || job.key === undefined || this.log.isRevoked(job)) return
     for (const earlier of this.log.jobs.values()) {
       if (earlier === job) return
       if (earlier.key !== job.key) continue
@@ -273,18 +297,24 @@ export class DeliveryHistory {
         'a record waits for the earlier ones with its key',
         () => `${job.name} before ${earlier.name}`,
       )
-      this.#finish(earlier, `the delivery of ${job.name}`)
+      if (earlier.record.offset >= (this.#skippedBefore ?? 0n))
+        this.#finish(earlier, `the delivery of ${job.name}`)
     }
   }
 
   /** Whether the broker can have a reason to finish the record. */
   #isSettled(job: Job): boolean {
-    const { isReadCommitted, hasDeadLetterQueue, deliveryCountLimit } = this.#options
-    const { accept, reject, hasDeadLetter, deliveries } = this.#progressOf(job)
-    if (accept > 0 || hasDeadLetter || job.record.offset < this.#resetOffset) return true
-    const mayBeDiscarded = reject > 0 || deliveries + this.lostFetches >= deliveryCountLimit
-    if (mayBeDiscarded && !hasDeadLetterQueue) return true
+    const { isReadCommitted, hasDeadLetterQueue } = this.#options
+    const { accept, hasDeadLetter } = this.#progressOf(job)
+    const firstOffset = max(this.#resetOffset, this.#skippedBefore ?? 0n)
+    if (accept > 0 || hasDeadLetter || job.record.offset < firstOffset) return true
+    if (!hasDeadLetterQueue && this.#mayBeDiscarded(job)) return true
     return (isReadCommitted && job.outcome === 'aborted') || this.log.mayBeRemoved(job)
+  }
+
+  #mayBeDiscarded(job: Job): boolean {
+    const { reject, deliveries } = this.#progressOf(job)
+    return reject > 0 || deliveries + this.lostFetches >= this.#options.deliveryCountLimit
   }
 
   #finish(job: Job, proof: string): void {

@@ -9,6 +9,7 @@ import {
 } from '@naru/records'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import type { ShadowBatch } from '../replication/log-shadow.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 
 export interface Job {
@@ -16,6 +17,7 @@ export interface Job {
   readonly record: StoredRecord
   readonly key: string | undefined
   readonly producerId: bigint
+  readonly batch: ShadowBatch
   outcome: 'open' | 'committed' | 'aborted'
 }
 
@@ -25,7 +27,10 @@ export class JobLog {
   readonly #logName: string
   /** By offset, in order. */
   readonly #jobs = new Map<bigint, Job>()
+  /** By the prefix hash of their batch. Includes revoked ones, which can return. */
+  readonly #known = new Map<number, readonly Job[]>()
   #batchCount = 0
+  #lastBatch: ShadowBatch | undefined
 
   constructor(cluster: ReplicationCluster, { topic, topicId, partition }: TopicIdPartition) {
     this.#cluster = cluster
@@ -34,8 +39,27 @@ export class JobLog {
   }
 
   get jobs(): ReadonlyMap<bigint, Job> {
-    for (const { bytes } of this.committed.batches.slice(this.#batchCount)) this.#add(bytes)
+    const { batches } = this.committed
+    if (batches[this.#batchCount - 1] !== this.#lastBatch) {
+      this.#jobs.clear()
+      this.#batchCount = 0
+    }
+    while (this.#batchCount < batches.length) this.#add(batches[this.#batchCount++] as ShadowBatch)
+    this.#lastBatch = batches.at(-1)
     return this.#jobs
+  }
+
+  /** The records that have been committed at an offset. Only unclean elections cause several. */
+  allAt(offset: bigint): Job[] {
+    const revoked = this.committed.revoked.values().flatMap((batch) => this.#jobsOf(batch))
+    const jobs = new Set(revoked.filter(({ record }) => record.offset === offset))
+    const current = this.jobs.get(offset)
+    return [...(current === undefined ? jobs : jobs.add(current))]
+  }
+
+  /** Whether some leader has lacked the record, and may have forgotten its state. */
+  isRevoked({ batch }: Job): boolean {
+    return this.committed.revoked.has(batch.prefixHash)
   }
 
   /** Whether a replica has deleted the record, or has compacted a range that makes it obsolete. */
@@ -51,22 +75,30 @@ export class JobLog {
     return outcome === 'aborted' || this.jobs.values().some(supersedes)
   }
 
-  #add(batch: Buffer): void {
-    this.#batchCount++
-    const header = readBatchHeader(batch)
+  #add(batch: ShadowBatch): void {
+    const header = readBatchHeader(batch.bytes)
     const { producerId, attributes } = header
     if (isControl(attributes)) {
-      const outcome = decodeMarker(batch, header)?.isCommit ? 'committed' : 'aborted'
+      const outcome = decodeMarker(batch.bytes, header)?.isCommit ? 'committed' : 'aborted'
       for (const job of this.#jobs.values())
         if (job.outcome === 'open' && job.producerId === producerId) job.outcome = outcome
       return
     }
+    for (const job of this.#jobsOf(batch)) this.#jobs.set(job.record.offset, job)
+  }
+
+  #jobsOf(batch: ShadowBatch): readonly Job[] {
+    const known = this.#known.get(batch.prefixHash)
+    if (known !== undefined) return known
+    const header = readBatchHeader(batch.bytes)
+    const { producerId, attributes } = header
     const outcome = isTransactional(attributes) ? 'open' : 'committed'
-    for (const record of recordsOf(batch, header)) {
+    const jobs = recordsOf(batch.bytes, header).map((record): Job => {
       const name = `${this.#logName}@${record.offset}`
-      const key = record.key?.toString()
-      this.#jobs.set(record.offset, { name, record, key, producerId, outcome })
-    }
+      return { name, record, key: record.key?.toString(), producerId, batch, outcome }
+    })
+    this.#known.set(batch.prefixHash, jobs)
+    return jobs
   }
 }
 

@@ -1,8 +1,9 @@
 /** The clients of the share simulation that are not members. Each makes a single attempt. */
 import type { SeededRandom } from '@naru/fakes'
 import { apis } from '@naru/protocol'
-import { encodeBatch } from '@naru/records'
+import { compressionTypes, encodeBatch } from '@naru/records'
 import type { CoordinatorClient } from '../groups/coordinator-client.ts'
+import { checkInvariant } from '../raft/raft-history.ts'
 import { ClientConnection } from '../replication/client-connection.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { LeaderCache } from '../replication/leader-cache.ts'
@@ -31,7 +32,9 @@ export function produceJobs(
       timestamp: BigInt(nowMs),
     }
   })
-  const partitionData = [{ index: leader.name.partition, records: encodeBatch(records) }]
+  const compression = random.chance(0.8) ? 'none' : random.pick(compressionTypes)
+  const batch = encodeBatch(records, { compression })
+  const partitionData = [{ index: leader.name.partition, records: batch }]
   const topicData = [{ ...fixedTopic, partitionData }]
   const request = { transactionalId: null, acks: random.pick([-1, 1]), timeoutMs, topicData }
   const { connection } = leader
@@ -77,12 +80,13 @@ export function acknowledgeForeignRecord(context: ShareContext, random: SeededRa
     { topicId, partitions: [{ partitionIndex: partition, acknowledgementBatches: [batch] }] },
   ]
   const request = { ...member, shareSessionEpoch: 1, isRenewAck: type === 'renew', topics }
-  const { resetCount } = history
   connection.send(apis.shareAcknowledge, request, timeoutMs, (response) => {
     connection.close()
-    if (response?.responses[0]?.partitions[0]?.errorCode !== 0) return
-    context.readDeadLetters()
-    if (history.resetCount === resetCount) history.onForeignAcknowledgementConfirmed(job, type)
+    checkInvariant(
+      response?.responses[0]?.partitions[0]?.errorCode !== 0,
+      'only the holder of a record can acknowledge it',
+      () => `${type} of ${job.name}`,
+    )
   })
 }
 
@@ -98,9 +102,10 @@ export function describeOffsets(
     errorCode: ({ groups }) => groups[0]?.errorCode,
     onSuccess: ({ groups }) => {
       context.readDeadLetters()
-      for (const { partitionIndex, startOffset, errorCode } of groups[0]?.topics[0]?.partitions ??
-        [])
-        if (errorCode === 0) context.histories[partitionIndex]?.onStartOffset(startOffset)
+      for (const entry of groups[0]?.topics[0]?.partitions ?? []) {
+        const history = context.histories[entry.partitionIndex]
+        if (entry.errorCode === 0) history?.onStartOffset(entry.startOffset, entry.leaderEpoch)
+      }
       done()
     },
     onError: done,

@@ -7,20 +7,31 @@ import { ShareWorkload } from './share-workload.ts'
 
 /** Backoffs and delays are stored as wall-clock times, so a new leader is off by the skew. */
 const maxSkewMs = 40
+/** Time for several unclean elections, and a controller that their outages do not affect. */
+const uncleanOptions = {
+  faultPhaseMs: 6_000,
+  voters: 1,
+  observers: 2,
+  liveness: { sessionTimeoutMs: 600 },
+}
 
 /**
  * Simulates a share group under machine, disk and network faults. Once the faults stop, the group
- * must finish every record.
+ * must finish every record. Every tenth seed has unclean elections.
  */
 export function simulateShares(seed: number): Promise<ReplicationSummary> {
-  const options = { cluster: clusterOptions, data: dataOptions }
-  return simulateWorkload((cluster) => new ShareWorkload(cluster), seed, options)
+  const isUnclean = seed % 10 === 3
+  return simulateWorkload((cluster) => new ShareWorkload(cluster, isUnclean), seed, {
+    cluster: (random) => clusterOptions(random, isUnclean),
+    data: dataOptions,
+  })
 }
 
-function clusterOptions(random: SeededRandom): ClusterOptions {
+function clusterOptions(random: SeededRandom, isUnclean: boolean): ClusterOptions {
   const options = transactionOptions.cluster(random)
   const faultPhaseMs = random.pick([1_500, 3_000, 4_000])
-  return { ...options, faultPhaseMs, skewMs: Math.min(options.skewMs, maxSkewMs) }
+  const skewMs = Math.min(options.skewMs, maxSkewMs)
+  return { ...options, faultPhaseMs, skewMs, ...(isUnclean && uncleanOptions) }
 }
 
 function dataOptions(random: SeededRandom): ReplicationOptions {

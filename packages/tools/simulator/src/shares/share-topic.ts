@@ -8,8 +8,15 @@ import { InternalSegments, movePartition } from '../replication/partition-change
 import { deleteRecords } from '../replication/record-deletion.ts'
 import { TransactionHistory } from '../transactions/transaction-history.ts'
 import { TransactionalProducer } from '../transactions/transactional-producer.ts'
+import { AlternatingOutages } from './alternating-outages.ts'
 import { produceJobs } from './share-clients.ts'
-import { deadLetterTopic, groupConfigOf, groupId, topicConfigOf } from './share-options.ts'
+import {
+  deadLetterTopic,
+  groupConfigOf,
+  groupId,
+  randomWindowConfig,
+  topicConfigOf,
+} from './share-options.ts'
 import type { ShareContext } from './share-session.ts'
 
 export class ShareTopic {
@@ -18,6 +25,7 @@ export class ShareTopic {
   readonly #producers: readonly LeaderCache[]
   readonly #transactions: TransactionHistory
   readonly #segments: InternalSegments
+  readonly #outages: AlternatingOutages | undefined
   #transactionalProducer: TransactionalProducer | undefined
   #violation: unknown
 
@@ -28,6 +36,7 @@ export class ShareTopic {
     this.#producers = histories.map(({ name }) => new LeaderCache(cluster, random, name))
     this.#transactions = new TransactionHistory(cluster)
     this.#segments = new InternalSegments(cluster, random)
+    if (options.hasUncleanElections) this.#outages = new AlternatingOutages(cluster, random)
     if (options.cleanup !== 'retention') return
     for (const { name } of histories)
       cluster.expiringLogs.set(`${name.topic}-${name.partition}`, name)
@@ -42,12 +51,16 @@ export class ShareTopic {
       { name, topicId }: { name: string; topicId: string },
       partitions: number,
       config: object,
+      replicas?: readonly number[],
     ) => {
       const topic = {
         name,
-        partitions,
-        replicationFactor: 3,
-        assignments: [],
+        partitions: replicas ? -1 : partitions,
+        replicationFactor: replicas ? -1 : 3,
+        assignments: Array.from({ length: replicas ? partitions : 0 }, (_, partition) => ({
+          partition,
+          replicas: [...(replicas ?? [])],
+        })),
         configs: entriesOf(config),
       }
       cluster.submit({ type: 'createTopic', topic, topicId, validateOnly: false }, this.#random)
@@ -55,16 +68,8 @@ export class ShareTopic {
     if (!topics.has(deadLetterTopic.name))
       create(deadLetterTopic, 1, { 'errors.deadletterqueue.group.enable': true })
     else if (configs.has(configKey(resourceTypes.group, groupId)))
-      create(fixedTopic, options.partitionCount, topicConfigOf(options))
-    else {
-      const changes = entriesOf(groupConfigOf(options)).map(
-        (entry) => ({ ...entry, operation: 'set' }) as const,
-      )
-      cluster.submit(
-        { type: 'alterGroupConfig', group: groupId, changes, validateOnly: false },
-        this.#random,
-      )
-    }
+      create(fixedTopic, options.partitionCount, topicConfigOf(options), this.#outages?.replicas)
+    else this.#configureGroup({ ...groupConfigOf(options), ...randomWindowConfig(this.#random) })
     return false
   }
 
@@ -77,10 +82,13 @@ export class ShareTopic {
     if (options.hasTransactions && this.#transactionalProducer?.isClosed !== false)
       this.#startTransactions()
     if (random.chance(0.005)) this.#transactionalProducer?.close()
+    if (random.chance(0.01)) this.#configureGroup(randomWindowConfig(random))
+    this.#segments.shrink()
+    this.#outages?.step()
+    if (options.hasUncleanElections) return
     if (random.chance(0.03)) movePartition(cluster, random)
     const mayDelete = cluster.dataOptions.deletesRecords && options.cleanup !== 'compaction'
     if (mayDelete && random.chance(0.01)) deleteRecords(cluster, random, producer.name)
-    this.#segments.shrink()
   }
 
   check(): void {
@@ -90,6 +98,13 @@ export class ShareTopic {
   close(): void {
     for (const producer of this.#producers) producer.invalidate()
     this.#transactionalProducer?.close()
+    this.#outages?.end()
+  }
+
+  #configureGroup(config: object): void {
+    const changes = entriesOf(config).map((entry) => ({ ...entry, operation: 'set' }) as const)
+    const command = { type: 'alterGroupConfig', group: groupId, changes } as const
+    this.#context.cluster.submit({ ...command, validateOnly: false }, this.#random)
   }
 
   #startTransactions(): void {

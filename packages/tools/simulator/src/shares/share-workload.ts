@@ -3,7 +3,8 @@
  * compaction and retention. The group must drain the topic after the faults, and again after an
  * offset reset.
  */
-import type { SeededRandom } from '@naru/fakes'
+import { healthyNetwork, type SeededRandom } from '@naru/fakes'
+import { healthyDisk } from '../cluster/cluster-options.ts'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -31,16 +32,17 @@ export class ShareWorkload implements Workload, ShareContext {
   readonly #members = new Set<ShareMember>()
   readonly #formerMembers: ShareMember[] = []
   #deadLetterCount = 0
+  #hasFaults = false
   #isAdminBusy = false
   #needsReset: boolean
   /** Set from the first attempt of the reset until it is confirmed. */
   #resetOffsets: readonly bigint[] | undefined
 
-  constructor(cluster: ReplicationCluster) {
+  constructor(cluster: ReplicationCluster, hasUncleanElections: boolean) {
     const random = cluster.random.split()
     this.cluster = cluster
     this.#random = random
-    this.options = randomShareOptions(random)
+    this.options = randomShareOptions(random, hasUncleanElections)
     const names = Array.from({ length: this.options.partitionCount }, (_, partition) => ({
       topic: fixedTopic.name,
       topicId: fixedTopic.topicId,
@@ -52,6 +54,12 @@ export class ShareWorkload implements Workload, ShareContext {
     const { name: topic, topicId } = deadLetterTopic
     this.#deadLetters = new JobLog(cluster, { topic, topicId, partition: 0 })
     this.#needsReset = this.options.resetsOffsets
+    cluster.isDiskSlow = false
+    cluster.transport.lossChance = 0
+    // A faulty quorum makes the warm-up the longest part of a run, so only some runs have one.
+    if (random.chance(0.1)) return
+    cluster.network.faults = healthyNetwork
+    cluster.disk = healthyDisk
   }
 
   /** Until the internal topics exist, faults would hit no delivery. */
@@ -61,17 +69,23 @@ export class ShareWorkload implements Workload, ShareContext {
 
   step(): void {
     this.check()
-    if (!this.isDraining) {
-      const { cluster, isWarmingUp } = this
-      cluster.isDiskSlow = !isWarmingUp
-      cluster.transport.lossChance = isWarmingUp ? 0 : cluster.dataOptions.lossChance
-    }
+    if (!this.isDraining && !this.isWarmingUp) this.#beginFaults()
     if (!this.#topic.ensureCreated()) return
     if (!this.isDraining) this.#disturb()
     else if (this.#needsReset && this.#backlog().length === 0 && !this.#isAdminBusy)
       this.#resetOffsets ??= this.#beginReset()
     if (this.#resetOffsets === undefined) this.#consume()
     else this.#reset(this.#resetOffsets)
+  }
+
+  #beginFaults(): void {
+    if (this.#hasFaults) return
+    const { cluster } = this
+    this.#hasFaults = true
+    cluster.isDiskSlow = true
+    cluster.transport.lossChance = cluster.dataOptions.lossChance
+    cluster.network.faults = cluster.options.network
+    cluster.disk = cluster.options.disk
   }
 
   #consume(): void {
