@@ -13,6 +13,8 @@ it("copies overrides and inherited retention, but not the source cluster's own s
       'compression.type': 'zstd',
       'min.insync.replicas': '3',
       'remote.storage.enable': 'true',
+      'local.retention.ms': '1000',
+      'naru.remote.upload.interval.ms': '1000',
       'message.format.version': '2.8',
       'segment.bytes': '100',
       'naru.mirror.state': 'mirroring',

@@ -42,7 +42,7 @@ const batchLimits = ['max.message.bytes', 'segment.bytes']
 function isCopied(name: string, { isNaruTarget }: ConfigPolicy): boolean {
   // The target has a registry of its own, or none, and a prefixed topic has other subjects.
   if (name.startsWith('confluent.')) return false
-  if (name.startsWith('naru.')) return isNaruTarget && !name.startsWith('naru.mirror.')
+  if (name.startsWith('naru.')) return isNaruTarget && !/^naru\.(mirror|remote)\./.test(name)
   return topicConfigKey(name) !== undefined && !localConfigs.test(name)
 }
 

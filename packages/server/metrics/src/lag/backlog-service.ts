@@ -2,7 +2,7 @@
 import { type Clock, max, type TimeSlicer } from '@naru/base'
 import { isError } from '@naru/model'
 import { batchesOf, isControl, readBatchHeader } from '@naru/records'
-import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
+import { isRemoteOffset, type LocalReplica, logStartOffsetOf, type Partitions, readBatchesAt, storageError } from '@naru/replicas'
 import {
   type BacklogQuery,
   type BoundedBacklog,
@@ -15,10 +15,12 @@ import {
 const readLimits = { timeMs: 200, bytes: 16 << 20 }
 /** Covers a run of markers. A larger first batch is read whole. */
 const readBytes = 4_096
+/** What a read of the remote log may download. */
+const remoteReadBytes = 1 << 20
 
 export interface BacklogServiceOptions {
   readonly partitions: Pick<Partitions, 'getTrustedLeader' | 'topicName'>
-  readonly clock: Pick<Clock, 'monotonic'>
+  readonly clock: Pick<Clock, 'monotonic' | 'setTimer'>
   readonly slicer: TimeSlicer
 }
 
@@ -54,21 +56,23 @@ export class BacklogService {
       const highWatermark = committedEnd(replica)
       const timestamp =
         offset < 0n ? unknown : await this.#firstTimestamp(replica, offset, highWatermark, budget)
-      backlogs.push({ highWatermark, timestamp, logStartOffset: replica.log.logStartOffset })
+      backlogs.push({ highWatermark, timestamp, logStartOffset: logStartOffsetOf(replica) })
     }
     return backlogs
   }
 
   /** Skips markers: consumers commit the offset before a final one, and have nothing to read. */
   async #firstTimestamp(replica: LocalReplica, from: bigint, upTo: bigint, budget: Budget) {
-    const { log } = replica
-    let offset = max(from, log.logStartOffset)
+    let offset = max(from, logStartOffsetOf(replica))
     try {
       while (offset < upTo) {
         if (budget.bytes <= 0 || this.#options.clock.monotonic() > budget.deadlineMs) return unknown
         await replica.open()
-        const bytes = await log.read({ offset, upTo, maxBytes: readBytes, minOneBatch: true })
-        if (bytes.length === 0) return unknown
+        const isRemote = isRemoteOffset(replica, offset)
+        const read = readBatchesAt(replica, { offset, upTo, maxBytes: readBytes, minOneBatch: true })
+        if (isRemote) budget.bytes -= remoteReadBytes
+        const bytes = await (isRemote ? this.#withinBudget(read, budget) : read)
+        if (bytes === undefined || isError(bytes) || bytes.length === 0) return unknown
         budget.bytes -= bytes.length
         for (const batch of batchesOf(bytes)) {
           const { attributes, recordCount, maxTimestamp, lastOffset } = readBatchHeader(batch)
@@ -82,5 +86,14 @@ export class BacklogService {
       storageError(error)
       return unknown
     }
+  }
+
+  /** Leaves half of the remaining time to other partitions. A later request finds the download. */
+  #withinBudget<T>(read: Promise<T>, { deadlineMs }: Budget): Promise<T | undefined> {
+    const { clock } = this.#options
+    const timeout = Promise.withResolvers<undefined>()
+    const delayMs = Math.max(0, deadlineMs - clock.monotonic()) / 2
+    const timer = clock.setTimer(delayMs, () => timeout.resolve(undefined))
+    return Promise.race([read, timeout.promise]).finally(() => timer.cancel())
   }
 }

@@ -9,7 +9,7 @@ import type { ShareCoordinators, ShareProgress } from '@naru/shares'
 import type { LabelsOf } from '../catalog.ts'
 import type { Samples } from '../samples.ts'
 import { ageSeconds, BacklogLookups, maxGroupIdLength, type Position } from './backlog-lookups.ts'
-import { type BoundedBacklog, shareBacklogOperation } from './backlog-protocol.ts'
+import { type BoundedBacklog, shareBacklogOperation, unknown } from './backlog-protocol.ts'
 
 const names = [
   'naru_share_group_depth',
@@ -100,7 +100,7 @@ export function collectShareBacklog(samples: Samples, report: ShareReport): void
       logStartOffset >= endOffset
         ? logStartOffset - endOffset + unfinished
         : Number(logStartOffset > startOffset)
-    samples.add('naru_share_group_expired_offsets', labels, expired)
+    if (logStartOffset !== unknown) samples.add('naru_share_group_expired_offsets', labels, expired)
     const age = ageSeconds(depth, lookup, report.nowMs)
     if (age !== undefined) samples.add('naru_share_group_age_seconds', labels, age)
   }

@@ -1,6 +1,6 @@
 import type { TimeSlicer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
-import type { LocalReplica } from '@naru/replicas'
+import { type LocalReplica, logStartOffsetOf, unknownOffset } from '@naru/replicas'
 import { committedEnd } from '../lag/backlog-service.ts'
 import type { Samples } from '../samples.ts'
 
@@ -24,7 +24,9 @@ export async function collectReplicas(
     if (isr.length < state.minIsr) led.underMinIsr++
     if (addingReplicas.length + removingReplicas.length > 0) led.reassigning++
     samples.add('kafka_topic_partition_current_offset', labels, committedEnd(replica))
-    samples.add('kafka_topic_partition_oldest_offset', labels, log.logStartOffset)
+    const startOffset = logStartOffsetOf(replica)
+    if (startOffset !== unknownOffset)
+      samples.add('kafka_topic_partition_oldest_offset', labels, startOffset)
   }
   samples.set('kafka_server_replicamanager_partitioncount', replicas.length)
   samples.set('kafka_server_replicamanager_leadercount', led.total)

@@ -1,4 +1,5 @@
 import { DecodeError, type MemoryLease } from '@naru/base'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import {
   type BatchHeader,
   batchesOf,
@@ -7,7 +8,7 @@ import {
   RecordSelector,
   readBatchHeader,
 } from '@naru/records'
-import { type LocalReplica, scanBatch } from '@naru/replicas'
+import { isRemoteOffset, type LocalReplica, logStartOffsetOf, readBatchesAt, scanBatch } from '@naru/replicas'
 import type { DeadLetter } from './dead-letter.ts'
 
 export type CopyLease = Pick<MemoryLease, 'resize'>
@@ -28,7 +29,7 @@ const noRecord = 'The record was removed by retention or compaction'
 
 /** Adds the original records to a prefix of some dead letters, within bounded memory. */
 export class RecordCopier {
-  readonly #replica: Pick<LocalReplica, 'log' | 'deps'>
+  readonly #replica: LocalReplica
   readonly #letters: readonly DeadLetter[]
   readonly #limits: CopyLimits
   readonly #done: DeadLetter[] = []
@@ -37,7 +38,7 @@ export class RecordCopier {
 
   /** `letters` must be sorted, and their offsets must be written to the log. */
   constructor(
-    replica: Pick<LocalReplica, 'log' | 'deps'>,
+    replica: LocalReplica,
     letters: readonly DeadLetter[],
     limits: CopyLimits,
   ) {
@@ -46,16 +47,25 @@ export class RecordCopier {
     this.#limits = limits
   }
 
-  /** Returns at least one letter, each with a `copy` or a `copyError`. Rejects on I/O errors. */
-  async copy(lease: CopyLease): Promise<DeadLetter[]> {
-    const { log } = this.#replica
+  /**
+   * Returns at least one letter, each with a `copy` or a `copyError`. Rejects on disk errors, and
+   * returns an error while the remote log is unavailable.
+   */
+  async copy(lease: CopyLease): Promise<Result<DeadLetter[]>> {
+    const replica = this.#replica
     for (let next = this.#next; next !== undefined; next = this.#next) {
       const { offset } = next
-      if (offset >= log.logStartOffset) {
-        const request = { offset, maxBytes: readBytes, upTo: log.logEndOffset, minOneBatch: true }
-        const bytes = await log.read(request)
-        lease.resize(bytes.length + 2 * this.#limits.batchBytes)
-        for (const batch of batchesOf(bytes)) await this.#copyFrom(batch, readBatchHeader(batch))
+      if (offset >= logStartOffsetOf(replica)) {
+        const wasRemote = isRemoteOffset(replica, offset)
+        const upTo = replica.log.logEndOffset
+        const request = { offset, maxBytes: readBytes, upTo, minOneBatch: true }
+        const bytes = await readBatchesAt(replica, request)
+        if (wasRemote !== isRemoteOffset(replica, offset)) continue
+        if (!isError(bytes)) {
+          lease.resize(bytes.length + 2 * this.#limits.batchBytes)
+          for (const batch of batchesOf(bytes)) await this.#copyFrom(batch, readBatchHeader(batch))
+        } else if (bytes.code !== kafkaErrors.CORRUPT_MESSAGE.code) return bytes
+        else this.#omitBefore(offset + 1n, bytes.message)
       }
       this.#omitBefore(offset + 1n, noRecord)
     }

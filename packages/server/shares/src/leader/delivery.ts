@@ -1,6 +1,6 @@
 import { type Clock, type LogFields, max, type Timer } from '@naru/base'
 import { deliverAtHeader, isError, type KafkaError } from '@naru/model'
-import type { LocalReplica } from '@naru/replicas'
+import { isRemoteOffset, type LocalReplica } from '@naru/replicas'
 import {
   type Acknowledgement,
   type AcquireRequest,
@@ -127,6 +127,8 @@ export class Delivery {
     if (signal.aborted || fetch.isAborted()) return undefined
     if (isError(result)) {
       warn('share-read-failed', { offset: range.offset, reason: result.message })
+      // Clients fetch again at once, and an outage of the bucket may be long.
+      if (isRemoteOffset(replica, range.offset)) this.#pause()
       return result
     }
     const { endOffset, version } = partition
