@@ -84,12 +84,14 @@ export interface TieringConfig {
 /** The value of `local.retention.*` that stands for the corresponding `retention.*`. */
 const sameAsRetention = -2
 
+/** A demotion suspends local retention, because a replica with an empty log would miss it. */
 export function parseTiering(
   setting: (name: (typeof tieredStorageKeys)[number]['name']) => string,
   total: TieringConfig['localRetention'],
+  { isSuspended }: { isSuspended: boolean },
 ): TieringConfig {
   const orTotal = (value: string, limit: number) =>
-    Number(value) === sameAsRetention ? limit : Number(value)
+    isSuspended || Number(value) === sameAsRetention ? limit : Number(value)
   return {
     localRetention: {
       retentionMs: orTotal(setting('local.retention.ms'), total.retentionMs),

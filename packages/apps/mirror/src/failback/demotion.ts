@@ -133,7 +133,8 @@ async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTop
   const { target: former, store, clock } = mirror.context
   const { topic, epoch } = link
   const source = await mirror.source()
-  const isCompacted = hasPolicy(await former.admin.describeTopicConfigs(topic), 'compact')
+  const formerConfigs = await former.admin.describeTopicConfigs(topic)
+  const storage = { isCompacted: hasPolicy(formerConfigs, 'compact'), isTiered: isTiered(formerConfigs) }
   const configs = await source.admin.describeTopicConfigs(topic)
   const tombstonesSince = hasPolicy(configs, 'compact')
     ? clock.now() - Number(configValue(configs, 'delete.retention.ms'))
@@ -143,7 +144,7 @@ async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTop
     const primary = partition < link.partitions ? source : undefined
     const sides = { former, primary, promoted: promoted[partition] }
     partitions.push(
-      await findDivergence({ topic, partition, isCompacted, tombstonesSince, ...sides }),
+      await findDivergence({ topic, partition, tombstonesSince, ...storage, ...sides }),
     )
   }
   const used = new Set([
@@ -159,13 +160,15 @@ async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: 
   const { topic } = link
   const view = await target.admin.describeTopic(topic)
   if (view.topicId !== link.targetTopicId) throw deletedError(topic)
+  // The start of a tiered topic's local logs is not known here.
+  const hasRemoteLog = isTiered(await target.admin.describeTopicConfigs(topic))
   for (const { partition, isr, replicas } of view.partitions) {
     const start = await offsetOf(target, { topic, partition }, 'earliest')
     // A replica that has missed the barrier may have an empty log, which it would not truncate.
-    if ((partitions[partition]?.truncateTo ?? 0) < start && isr.length < replicas.length)
-      throw new Error(
-        `Partition ${topic}:${partition} must be copied again, which needs all its replicas in sync`,
-      )
+    const mustRestart = (partitions[partition]?.truncateTo ?? 0) < start
+    if (isr.length >= replicas.length || !(mustRestart || hasRemoteLog)) continue
+    const reason = mustRestart ? 'must be copied again' : 'uses tiered storage'
+    throw new Error(`Partition ${topic}:${partition} ${reason}, which needs all its replicas in sync`)
   }
   await target.admin.alterTopicConfigs(topic, {
     [mirrorStateConfig]: 'mirroring',

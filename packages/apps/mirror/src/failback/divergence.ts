@@ -18,6 +18,8 @@ export interface DivergedPartition extends TopicPartition {
   readonly primary: Client | undefined
   readonly promoted: PromotedPartition | undefined
   readonly isCompacted: boolean
+  /** Whether the former primary's topic uses tiered storage. */
+  readonly isTiered?: boolean
   /** The current primary still has every tombstone written since this time, in epoch ms. */
   readonly tombstonesSince: number
 }
@@ -49,10 +51,12 @@ export async function findDivergence(diverged: DivergedPartition): Promise<Diver
   const transactions = Array.from(open, ([id, first]): [string, number] => [`${id}`, Number(first)])
   const divergence = { offset: Number(offset), transactions }
   const records = await countCommitted(unmirroredBatches(former, at, divergence))
+  // A remote segment keeps the outcome of its transactions, which the promotion may have changed.
+  const keptEnd = diverged.isTiered ? open.values().reduce((a, b) => min(a, b), offset) : offset
   // Compaction may have replaced a common record by one that is about to be truncated.
   const mustRestart =
-    offset <= start || (isCompacted && offset < end) || (await mayLackTombstones(diverged, offset))
-  return { ...divergence, records, truncateTo: mustRestart ? 0 : Number(offset) }
+    keptEnd <= start || (isCompacted && offset < end) || (await mayLackTombstones(diverged, offset))
+  return { ...divergence, records, truncateTo: mustRestart ? 0 : Number(keptEnd) }
 }
 
 /**

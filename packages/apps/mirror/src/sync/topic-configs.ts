@@ -97,6 +97,10 @@ export function hasPolicy(
   return listOf(configValue(configs, 'cleanup.policy')).includes(policy)
 }
 
+export function isTiered(configs: readonly TopicConfigEntry[]): boolean {
+  return configValue(configs, 'remote.storage.enable') === 'true'
+}
+
 export async function mirrorStateOf({ admin }: Client, topic: string): Promise<string> {
   return configValue(await admin.describeTopicConfigs(topic), mirrorStateConfig)
 }

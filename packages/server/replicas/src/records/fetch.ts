@@ -252,9 +252,12 @@ async function readPartition(
       const remoteRead = { ...read, isReadCommitted, principal: memory.principal }
       return await readRemote(replica, base, remoteRead)
     }
-    return request.isReadCommitted
+    const result = request.isReadCommitted
       ? { ...base, ...(await readStableRecords(log, state.aborted, read, source)) }
       : { ...base, records: await readRecords(source, read) }
+    // Local retention may have deleted the records during the read.
+    const hasMoved = result.records.length === 0 && isRemoteOffset(replica, fetchOffset)
+    return hasMoved ? await readPartition(partition, request, limits) : result
   } catch (error) {
     return fetchError(replica.toClientError(error))
   }
