@@ -18,7 +18,7 @@ import {
   type PromotedPartition,
 } from '../store.ts'
 import { applyAlignment, type GroupReset, planDemotedOffsets } from '../sync/group-alignment.ts'
-import { configValue, hasPolicy, mirrorStateOf } from '../sync/topic-configs.ts'
+import { configValue, hasPolicy, isTiered, mirrorStateOf } from '../sync/topic-configs.ts'
 import { findDivergence } from './divergence.ts'
 import { savedTopicName, saveRecords } from './saved-topic.ts'
 
@@ -134,7 +134,10 @@ async function planDemotion(mirror: Mirror, { link, view, promoted }: DemotedTop
   const { topic, epoch } = link
   const source = await mirror.source()
   const formerConfigs = await former.admin.describeTopicConfigs(topic)
-  const storage = { isCompacted: hasPolicy(formerConfigs, 'compact'), isTiered: isTiered(formerConfigs) }
+  const storage = {
+    isCompacted: hasPolicy(formerConfigs, 'compact'),
+    isTiered: isTiered(formerConfigs),
+  }
   const configs = await source.admin.describeTopicConfigs(topic)
   const tombstonesSince = hasPolicy(configs, 'compact')
     ? clock.now() - Number(configValue(configs, 'delete.retention.ms'))
@@ -168,7 +171,9 @@ async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: 
     const mustRestart = (partitions[partition]?.truncateTo ?? 0) < start
     if (isr.length >= replicas.length || !(mustRestart || hasRemoteLog)) continue
     const reason = mustRestart ? 'must be copied again' : 'uses tiered storage'
-    throw new Error(`Partition ${topic}:${partition} ${reason}, which needs all its replicas in sync`)
+    throw new Error(
+      `Partition ${topic}:${partition} ${reason}, which needs all its replicas in sync`,
+    )
   }
   await target.admin.alterTopicConfigs(topic, {
     [mirrorStateConfig]: 'mirroring',

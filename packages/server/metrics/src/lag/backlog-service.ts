@@ -2,7 +2,14 @@
 import { type Clock, max, type TimeSlicer } from '@naru/base'
 import { isError } from '@naru/model'
 import { batchesOf, isControl, readBatchHeader } from '@naru/records'
-import { isRemoteOffset, type LocalReplica, logStartOffsetOf, type Partitions, readBatchesAt, storageError } from '@naru/replicas'
+import {
+  isRemoteOffset,
+  type LocalReplica,
+  logStartOffsetOf,
+  type Partitions,
+  readBatchesAt,
+  storageError,
+} from '@naru/replicas'
 import {
   type BacklogQuery,
   type BoundedBacklog,
@@ -69,7 +76,12 @@ export class BacklogService {
         if (budget.bytes <= 0 || this.#options.clock.monotonic() > budget.deadlineMs) return unknown
         await replica.open()
         const isRemote = isRemoteOffset(replica, offset)
-        const read = readBatchesAt(replica, { offset, upTo, maxBytes: readBytes, minOneBatch: true })
+        const read = readBatchesAt(replica, {
+          offset,
+          upTo,
+          maxBytes: readBytes,
+          minOneBatch: true,
+        })
         if (isRemote) budget.bytes -= remoteReadBytes
         const bytes = await (isRemote ? this.#withinBudget(read, budget) : read)
         if (bytes === undefined || isError(bytes) || bytes.length === 0) return unknown

@@ -8,7 +8,13 @@ import {
   RecordSelector,
   readBatchHeader,
 } from '@naru/records'
-import { isRemoteOffset, type LocalReplica, logStartOffsetOf, readBatchesAt, scanBatch } from '@naru/replicas'
+import {
+  isRemoteOffset,
+  type LocalReplica,
+  logStartOffsetOf,
+  readBatchesAt,
+  scanBatch,
+} from '@naru/replicas'
 import type { DeadLetter } from './dead-letter.ts'
 
 export type CopyLease = Pick<MemoryLease, 'resize'>
@@ -37,11 +43,7 @@ export class RecordCopier {
   #isFull = false
 
   /** `letters` must be sorted, and their offsets must be written to the log. */
-  constructor(
-    replica: LocalReplica,
-    letters: readonly DeadLetter[],
-    limits: CopyLimits,
-  ) {
+  constructor(replica: LocalReplica, letters: readonly DeadLetter[], limits: CopyLimits) {
     this.#replica = replica
     this.#letters = letters
     this.#limits = limits

@@ -22,6 +22,7 @@ const settings = {
   segmentBytes: 1_000,
   chunkBytes: 500,
   pageSize: 2,
+  cacheBytes: 1 << 20,
   taskIntervalMs: 100,
   sweepIntervalMs: 3_000,
 }

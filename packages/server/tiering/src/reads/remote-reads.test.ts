@@ -32,8 +32,8 @@ import { assignment, startReplica } from '@naru/replicas/testing'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
+import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { TieringSettings } from '../ports.ts'
-import { RemoteLogManager } from '../remote-log-manager.ts'
 import { readTimeoutMs } from './remote-log-reader.ts'
 
 const { CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, NONE, OFFSET_OUT_OF_RANGE } = kafkaErrors
@@ -56,13 +56,13 @@ type FetchOptions = Partial<FetchRequest> & { principal?: string; lastFetchedEpo
 class TestBroker {
   readonly clock = new SimulatedClock()
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
-  readonly manager: RemoteLogManager
+  readonly remoteLogs: LeaderRemoteLogs
   readonly errorsLogged: string[] = []
   readonly #memory = new MemoryPool(256 << 20, this.clock)
   #topics = 0
 
   constructor(settings: Partial<TieringSettings> = {}) {
-    this.manager = new RemoteLogManager({
+    this.remoteLogs = new LeaderRemoteLogs({
       bucket: { store: this.store.connect(), ownerEpoch: async () => 0 },
       settings: { ...defaultSettings, ...settings },
       clock: this.clock,
@@ -76,7 +76,7 @@ class TestBroker {
   /** Tiered replicas have the remote logs `t0`, `t1` and so on. */
   async start({ isTiered = true, role = soleLeader } = {}) {
     const id = isTiered ? `t${this.#topics++}` : undefined
-    const remoteLogs = { idOf: () => id, open: this.manager.open.bind(this.manager) }
+    const remoteLogs = { idOf: () => id, open: this.remoteLogs.open.bind(this.remoteLogs) }
     const configs = { 'naru.remote.upload.interval.ms': '100', 'retention.ms': '-1' }
     const overrides = { remoteLogs, topicDefaults: new Map(Object.entries(configs)) }
     return this.clock.drive(startReplica(this.clock, role, undefined, overrides))
@@ -201,7 +201,7 @@ function apply(replica: LocalReplica, step: Step): void {
   if (step === 'elect') replica.applyAssignment({ ...soleLeader, leaderEpoch })
   else if ('timestamps' in step) append(replica, step.timestamps, step.bytes, step.producerId)
   else if ('isCommit' in step)
-    appendMarker(replica, { ...step, producerEpoch: 0, coordinatorEpoch: 0 })
+    appendMarker(replica, { ...step, producerEpoch: 0, coordinatorEpoch: 0, transactionVersion: 1 })
   else appendFromCoordinator(replica, fillerBatch({ ...step, baseOffset: 0n, leaderEpoch: -1 }))
 }
 
@@ -245,7 +245,7 @@ it('answers like a partition that is not tiered', async () => {
     const firstEpoch = start === 0n ? 0 : plain.epochOf(start)
     for (let epoch = firstEpoch; epoch <= (plain.leader?.leaderEpoch ?? 0) + 1; epoch++)
       await expectSame((replica) => endOfLeaderEpoch(replica, epoch))
-    expect(broker.manager.cache.usedBytes).toBeLessThanOrEqual(settings.cacheBytes)
+    expect(broker.remoteLogs.cache.usedBytes).toBeLessThanOrEqual(settings.cacheBytes)
     expect(statsOf(tiered).failures).toBe(0)
   })
   await fc.assert(property, { numRuns: 40 })
@@ -351,7 +351,7 @@ describe('a cache that is too small', () => {
       expect(await broker.consume(replica, BigInt(from), { maxBytes: 1 })).toEqual(range(from, 33)),
     )
     await broker.clock.drive(Promise.all(readers))
-    expect(broker.manager.cache.usedBytes).toBeLessThanOrEqual(cacheBytes)
+    expect(broker.remoteLogs.cache.usedBytes).toBeLessThanOrEqual(cacheBytes)
   })
 
   it('serves a second user while the first queues downloads that it never reads', async () => {
@@ -370,7 +370,7 @@ describe('a cache that is too small', () => {
     await broker.fetch(replica, 0n)
     replica.applyAssignment({ ...soleLeader, leader: -1, leaderEpoch: 2 })
     await broker.wait(100)
-    expect(broker.manager.cache.usedBytes).toBe(0)
+    expect(broker.remoteLogs.cache.usedBytes).toBe(0)
   })
 })
 
