@@ -8,9 +8,10 @@ import {
 } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'
+import type { LogLineage } from '@naru/share-partition'
 import type { DeadLetterQueue, ShareGroupSettings, ShareStateStore } from '../ports.ts'
 import { Delivery } from './delivery.ts'
-import { restorePartition } from './initial-state.ts'
+import { lineageIn, restorePartition } from './initial-state.ts'
 import { TurnQueue } from './turn-queue.ts'
 
 const loadBackoff = { initialMs: 25, maxMs: 500 }
@@ -18,7 +19,7 @@ const loadBackoff = { initialMs: 25, maxMs: 500 }
 const maxUnattendedRetries = 8
 /** How long an unused share-partition stays loaded, so that its last counts can be scraped. */
 export const idleCheckIntervalMs = 60_000
-/** Failovers of the coordinator end sooner, and members need not hear of them. */
+/** Failovers of the coordinator end sooner, and are not reported to members. */
 export const outageReportMs = 30_000
 const notLeader = kafkaErrors.NOT_LEADER_OR_FOLLOWER
 
@@ -206,6 +207,21 @@ export class ShareLeader {
     this.#options.warn('share-partition-failed', { err: error })
     return kafkaErrors.UNKNOWN_SERVER_ERROR
   }
+}
+
+/** Validates the target of an offset reset. Beyond the log, it would skip future records. */
+export async function locateOffset(
+  replica: LocalReplica,
+  startOffset: bigint,
+): Promise<Result<LogLineage>> {
+  const error = await replica.open().catch((cause: unknown) => replica.toClientError(cause))
+  if (isError(error)) return error
+  if (replica.leader === undefined) return notLeader
+  // A new leader's high watermark may be below one that a client has seen (KIP-207).
+  const { logEndOffset } = replica.log
+  if (startOffset <= logEndOffset) return lineageIn(replica, startOffset)
+  const message = `StartOffset must be <= the log end offset ${logEndOffset}, got ${startOffset}`
+  return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(message)
 }
 
 /** Ties a share-partition to a session's partition. */

@@ -15,9 +15,8 @@ import type {
   StartOffset,
 } from '../ports.ts'
 import type { Acquisition, Delivery } from './delivery.ts'
-import { lineageIn } from './initial-state.ts'
 import { type Entry, type FetchLimits, type Session, ShareFetch } from './share-fetch.ts'
-import { LeaderLease, ShareLeader } from './share-leader.ts'
+import { LeaderLease, locateOffset, ShareLeader } from './share-leader.ts'
 import {
   finalEpoch,
   initialEpoch,
@@ -168,18 +167,10 @@ export class SharePartitions implements Disposable {
     return { lockDurationMs, partitions: [...results.values()] }
   }
 
-  /** Validates the target of an offset reset. Beyond the log, it would skip future records. */
+  /** See {@link locateOffset}. */
   async locate({ startOffset, ...id }: StartOffset): Promise<Result<LogLineage>> {
     const replica = this.#replicaOf(id, () => undefined)
-    if (isError(replica)) return replica
-    const error = await replica.open().catch((cause: unknown) => replica.toClientError(cause))
-    if (isError(error)) return error
-    if (replica.leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    // A new leader's high watermark may be below one that a client has seen (KIP-207).
-    const { logEndOffset } = replica.log
-    if (startOffset <= logEndOffset) return lineageIn(replica, startOffset)
-    const message = `StartOffset must be <= the log end offset ${logEndOffset}, got ${startOffset}`
-    return kafkaErrors.OFFSET_OUT_OF_RANGE.withMessage(message)
+    return isError(replica) ? replica : await locateOffset(replica, startOffset)
   }
 
   /** Loads a share-partition without a session, so that its dead letters are written. */

@@ -8,7 +8,7 @@ export const endlessLockMs = 60_000
 
 export type ShareOptions = ReturnType<typeof randomShareOptions>
 
-/** The models of deletion, transactions and resets need a log that unclean elections leave alone. */
+/** The models of deletion, transactions and resets do not allow for unclean elections. */
 export function randomShareOptions(random: SeededRandom, hasUncleanElections: boolean) {
   const isClean = !hasUncleanElections
   return {

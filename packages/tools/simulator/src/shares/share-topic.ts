@@ -2,7 +2,6 @@
 import type { SeededRandom } from '@naru/fakes'
 import { configKey } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
-import { fixedTopic } from '../replication/fixed-topic.ts'
 import { LeaderCache } from '../replication/leader-cache.ts'
 import { InternalSegments, movePartition } from '../replication/partition-changes.ts'
 import { deleteRecords } from '../replication/record-deletion.ts'
@@ -46,7 +45,9 @@ export class ShareTopic {
   ensureCreated(): boolean {
     const { cluster, options } = this.#context
     const { topics, configs } = cluster.committedMetadata.image
-    if (topics.has(fixedTopic.name)) return true
+    const first = (this.#producers[0] as LeaderCache).name
+    const jobTopic = { name: first.topic, topicId: first.topicId }
+    if (topics.has(jobTopic.name)) return true
     const create = (
       { name, topicId }: { name: string; topicId: string },
       partitions: number,
@@ -68,7 +69,7 @@ export class ShareTopic {
     if (!topics.has(deadLetterTopic.name))
       create(deadLetterTopic, 1, { 'errors.deadletterqueue.group.enable': true })
     else if (configs.has(configKey(resourceTypes.group, groupId)))
-      create(fixedTopic, options.partitionCount, topicConfigOf(options), this.#outages?.replicas)
+      create(jobTopic, options.partitionCount, topicConfigOf(options), this.#outages?.replicas)
     else this.#configureGroup({ ...groupConfigOf(options), ...randomWindowConfig(this.#random) })
     return false
   }

@@ -8,7 +8,6 @@ import { healthyDisk } from '../cluster/cluster-options.ts'
 import { CoordinatorClient } from '../groups/coordinator-client.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
-import type { Workload } from '../replication/workload.ts'
 import { DeliveryHistory } from './delivery-history.ts'
 import { headerOf, JobLog } from './job-log.ts'
 import { acknowledgeForeignRecord, describeOffsets, resetOffsets } from './share-clients.ts'
@@ -19,7 +18,7 @@ import { ShareTopic } from './share-topic.ts'
 
 const maxMembers = 4
 
-export class ShareWorkload implements Workload, ShareContext {
+export class ShareWorkload implements ShareContext {
   readonly cluster: ReplicationCluster
   readonly options: ShareOptions
   readonly histories: readonly DeliveryHistory[]
