@@ -13,7 +13,7 @@ import {
 } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
-import type { Client } from '@naru/client'
+import { type Client, type FetchFrom, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { deadLetterConfigs } from '../queues/queue-view.ts'
 import { MissingRecordError, Redrive, type RedriveCounts } from '../queues/redrive.ts'
@@ -70,6 +70,7 @@ command.action((groupId, options) => {
       isDryRun,
       skipsMissing,
       signal,
+      onWait: warnOfWait,
     })
     const { counts } = redrive
     try {
@@ -95,6 +96,11 @@ async function deadLetterTopicOf({ admin }: Client, name: string, operation: str
   if (config?.value) return config.value
   const hint = `Specify one with --from, or set one with \`naru queue set ${name} --dead-letters dlq.NAME\``
   throw usageError(`Cannot ${operation}: the queue has no dead-letter topic`, hint)
+}
+
+function warnOfWait(from: FetchFrom): void {
+  const position = `offset ${from.offset} of ${formatPartition(from)}`
+  warn(`Waiting to read ${position}, which an open transaction or a quota holds back`)
 }
 
 function totalOf({ sent }: RedriveCounts): number {

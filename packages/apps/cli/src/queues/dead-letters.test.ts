@@ -12,7 +12,8 @@ function recover(...responses: object[]) {
     admin: { findTopic: async () => ({ partitions: [{}] }) },
     fetch: async () => responses.shift(),
   } as unknown as Client
-  return new SourceRecords(client, new Set(['jobs'])).recover({ source, record: letter })
+  const waiting = { signal: new AbortController().signal, onWait() {} }
+  return new SourceRecords(client, new Set(['jobs']), waiting).recover({ source, record: letter })
 }
 
 it('a record is recovered after an empty fetch', async () => {

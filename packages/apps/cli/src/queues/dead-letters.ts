@@ -1,6 +1,7 @@
 /** Reads the dead letters of KIP-1191, and finds the records that they stand for. */
 import type { BatchRecord, Client, FetchFrom, ProducerRecord } from '@naru/client'
 import { formatPartition, NaruError } from '@naru/client'
+import { nextRecords, type Waiting } from './next-records.ts'
 
 const headerPrefix = '__dlq.errors.'
 
@@ -31,14 +32,16 @@ export type Recovery =
 export class SourceRecords {
   readonly #client: Client
   readonly #topics: ReadonlySet<string>
+  readonly #waiting: Waiting
   /** Partition counts by topic; 0 for a deleted one. */
   readonly #partitionCounts = new Map<string, number>()
   #fetched: { from: FetchFrom; nextOffset: bigint; records: readonly BatchRecord[] } | undefined
 
   /** Anyone who may write to the dead-letter topic can forge a letter, so `topics` limits them. */
-  constructor(client: Client, topics: ReadonlySet<string>) {
+  constructor(client: Client, topics: ReadonlySet<string>, waiting: Waiting) {
     this.#client = client
     this.#topics = topics
+    this.#waiting = waiting
   }
 
   /** Prefers the original, because Kafka's copy has only the key and the value. */
@@ -97,13 +100,12 @@ export class SourceRecords {
   }
 
   /** A throttled fetch is empty, which does not show that the record is gone. */
-  async #fetch(source: FetchFrom) {
-    const limits = { maxBytes: 64 << 10, isolationLevel: 'read_uncommitted' } as const
-    for (let maxWaitMs = 0; ; maxWaitMs = 500) {
-      const fetched = await this.#client.fetch(source, { ...limits, maxWaitMs })
-      const isPastEnd = fetched.highWatermark >= 0n && source.offset >= fetched.highWatermark
-      if (fetched.nextOffset > source.offset || isPastEnd) return fetched
-    }
+  #fetch(source: FetchFrom) {
+    return nextRecords(this.#client, source, {
+      ...this.#waiting,
+      limits: { maxBytes: 64 << 10, isolationLevel: 'read_uncommitted' },
+      isFinal: ({ highWatermark }) => highWatermark >= 0n && source.offset >= highWatermark,
+    })
   }
 }
 

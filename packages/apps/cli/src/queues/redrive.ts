@@ -6,12 +6,13 @@
 import type { BatchRecord, Client, Producer, ProducerRecord, TopicView } from '@naru/client'
 import { NaruError } from '@naru/client'
 import { deadLetterOf, SourceRecords } from './dead-letters.ts'
+import { nextRecords, type Waiting } from './next-records.ts'
 
 /** The limits of a transaction. They bound what an interruption can repeat, and its duration. */
 const maxRecords = 500
 const maxBytes = 4 << 20
 
-export interface RedriveOptions {
+export interface RedriveOptions extends Waiting {
   readonly groupId: string
   readonly deadLetters: TopicView
   /** The topics that the group reads. */
@@ -19,8 +20,6 @@ export interface RedriveOptions {
   readonly isDryRun: boolean
   /** Whether to pass over a letter whose record cannot be recovered, instead of stopping at it. */
   readonly skipsMissing: boolean
-  /** Stops the redrive after the current transaction. */
-  readonly signal: AbortSignal
 }
 
 export interface RedriveCounts {
@@ -53,7 +52,7 @@ export class Redrive {
   constructor(client: Client, options: RedriveOptions) {
     this.#client = client
     this.#options = options
-    this.#sources = new SourceRecords(client, options.topics)
+    this.#sources = new SourceRecords(client, options.topics, options)
     this.#checkpointTopic = `${options.deadLetters.name}.redriven`
     this.#producer = client.producer({
       transactionalId: `naru-redrive-${options.groupId}`,
@@ -61,9 +60,19 @@ export class Redrive {
     })
   }
 
-  /** Stops at the end offsets of its start, so that records which fail again are not chased. */
+  /** Resolves early if `signal` aborts, but completes a transaction that has begun. */
   async run(): Promise<void> {
-    const { deadLetters, isDryRun, signal } = this.#options
+    try {
+      await this.#redriveAll()
+    } catch (error) {
+      const { signal } = this.#options
+      if (!signal.aborted || error !== signal.reason) throw error
+    }
+  }
+
+  /** Stops at the end offsets of its start, so that records which fail again are not chased. */
+  async #redriveAll(): Promise<void> {
+    const { deadLetters, isDryRun } = this.#options
     const ends = await this.#client.offsets(deadLetters.name, 'latest')
     if (!isDryRun) {
       await this.#createCheckpointTopic()
@@ -76,14 +85,13 @@ export class Redrive {
       const start = starts.get(partition) ?? 0n
       const checkpoint = checkpoints.get(this.#keyOf(partition)) ?? start
       await this.#redrivePartition(partition, checkpoint > start ? checkpoint : start, end)
-      if (signal.aborted) return
     }
   }
 
   async #redrivePartition(partition: number, start: bigint, end: bigint): Promise<void> {
     const { deadLetters, groupId, skipsMissing, signal } = this.#options
-    for await (const record of read(this.#client, deadLetters.name, partition, start, end)) {
-      if (signal.aborted) return this.#commit(partition, record.offset)
+    for await (const record of this.#read(deadLetters.name, partition, start, end)) {
+      signal.throwIfAborted()
       const letter = deadLetterOf(record, groupId)
       if (letter === undefined) continue
       const recovery = await this.#sources.recover(letter)
@@ -155,36 +163,33 @@ export class Redrive {
     if (this.#options.isDryRun && !(await client.admin.findTopic(topic))) return checkpoints
     const start = (await client.offsets(topic, 'earliest', [0])).get(0) ?? 0n
     const end = (await client.offsets(topic, 'latest', [0])).get(0) ?? 0n
-    for await (const { key, value, offset } of read(client, topic, 0, start, end)) {
+    for await (const { key, value, offset } of this.#read(topic, 0, start, end)) {
       if (value === null) checkpoints.delete(String(key))
       else if (/^\d+$/.test(String(value))) checkpoints.set(String(key), BigInt(String(value)))
       else throw new NaruError('NARU_INVALID', `offset ${offset} of ${topic} is not a checkpoint`)
     }
     return checkpoints
   }
+
+  /**
+   * Yields the committed records below `end`. Unlike `consume`, it does not stop at the last stable
+   * offset, where another group's open transaction would hide this group's latest checkpoint.
+   */
+  async *#read(
+    topic: string,
+    partition: number,
+    start: bigint,
+    end: bigint,
+  ): AsyncGenerator<BatchRecord> {
+    const options = { ...this.#options, limits: { isolationLevel: 'read_committed' } } as const
+    for (let offset = start; offset < end; ) {
+      const fetched = await nextRecords(this.#client, { topic, partition, offset }, options)
+      yield* fetched.records.filter((record) => record.offset < end)
+      offset = fetched.nextOffset
+    }
+  }
 }
 
 function emptyPending(): Pending {
   return { records: [], bytes: 0, copies: 0, skipped: 0 }
-}
-
-/**
- * Yields the committed records below `end`. Unlike `consume`, it does not stop at the last stable
- * offset, where another group's open transaction would hide this group's latest checkpoint.
- */
-async function* read(
-  client: Client,
-  topic: string,
-  partition: number,
-  start: bigint,
-  end: bigint,
-): AsyncGenerator<BatchRecord> {
-  let maxWaitMs = 0
-  for (let offset = start; offset < end; ) {
-    const limits = { isolationLevel: 'read_committed', maxWaitMs } as const
-    const { records, nextOffset } = await client.fetch({ topic, partition, offset }, limits)
-    yield* records.filter((record) => record.offset < end)
-    maxWaitMs = nextOffset > offset ? 0 : 500
-    offset = nextOffset
-  }
 }

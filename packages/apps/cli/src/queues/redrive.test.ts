@@ -1,0 +1,44 @@
+import type { Client, FetchFrom, TopicView } from '@naru/client'
+import { expect, it, vi } from 'vitest'
+import { Redrive } from './redrive.ts'
+
+const context = { group: 'g', topic: 'jobs', partition: '0', offset: '0' }
+const headers = Object.entries(context).map(([name, text]) => ({
+  key: `__dlq.errors.${name}`,
+  value: Buffer.from(text),
+}))
+const letter = { offset: 0n, key: null, value: Buffer.from('job'), headers }
+
+it.each(['dlq.jobs.redriven', 'dlq.jobs', 'jobs'])(
+  'a redrive reports a wait for %s, and an interruption ends it without a checkpoint',
+  async (stalledTopic) => {
+    const interruption = new AbortController()
+    const transaction = vi.fn()
+    const onWait = vi.fn()
+    let emptyFetches = 0
+    const client = {
+      admin: { findTopic: async () => ({ partitions: [{}] }) },
+      producer: () => ({ initTransactions: async () => {}, transaction }),
+      offsets: async (_: string, position: string) =>
+        new Map([[0, position === 'latest' ? 2n : 0n]]),
+      async fetch({ topic, offset }: FetchFrom) {
+        if (topic === 'dlq.jobs' && offset === 0n) return { records: [letter], nextOffset: 1n }
+        if (topic !== stalledTopic) return { records: [], nextOffset: 2n }
+        if (interruption.signal.aborted) throw new Error('A fetch follows the interruption')
+        if (++emptyFetches === 10) interruption.abort()
+        return { records: [], nextOffset: offset, highWatermark: 2n }
+      },
+    } as unknown as Client
+    await new Redrive(client, {
+      groupId: 'g',
+      deadLetters: { name: 'dlq.jobs' } as TopicView,
+      topics: new Set(['jobs']),
+      isDryRun: false,
+      skipsMissing: false,
+      signal: interruption.signal,
+      onWait,
+    }).run()
+    expect(onWait.mock.calls).toMatchObject([[{ topic: stalledTopic }]])
+    expect(transaction).not.toHaveBeenCalled()
+  },
+)
