@@ -267,6 +267,15 @@ describeOnNaruAndKafka((broker) => {
     await expect(client.producer().send(record)).rejects.toThrow('deliverAtMs must be')
   })
 
+  it("autoOffsetReset yields to the group's config", async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap)
+    await jobs.send(['job'])
+    await jobs.work()
+    await jobs.confirmed(1)
+    await jobs.work(undefined, { autoOffsetReset: 'latest' })
+    await jobs.until('the report', () => /reset=earliest/.test(jobs.errorsOf('membership').join()))
+  })
+
   it('a worker fails if its group is a consumer group', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap)
     await jobs.send(['job'])

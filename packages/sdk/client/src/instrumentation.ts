@@ -11,6 +11,7 @@ export type BackgroundTask =
   | 'auto-commit'
   | 'acknowledge'
   | 'fetch'
+  | 'deserialize'
   | 'metadata'
   | 'transform'
   | 'abort'

@@ -20,7 +20,8 @@ export interface Serializer<T> {
 export interface Deserializer<T> {
   /**
    * Returns the value of `data`, which is a view of a fetch response. A consumer wraps an error in
-   * a `DeserializationError`. Return a promise only when necessary, such as on a schema cache miss.
+   * a `DeserializationError`. An error with `retriable: true` stands for an outage, and never makes
+   * a consumer skip the record. Return a promise only when necessary, such as on a cache miss.
    */
   deserialize(data: Buffer, context: SerdeContext): T | Promise<T>
 }

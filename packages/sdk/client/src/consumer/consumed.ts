@@ -1,7 +1,7 @@
 /** What consumers deliver, and the errors that name a position in a partition. */
 import { kafkaErrors } from '@naru/model'
 import type { StoredRecord } from '@naru/records'
-import { NaruError } from '../errors.ts'
+import { isOutage, NaruError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 
 /**
@@ -55,6 +55,12 @@ export class DeserializationError extends NaruError implements TopicPartition {
     this.isKey = isKey
     this.record = record
   }
+}
+
+/** Whether a deserializer has failed because of an outage, which says nothing about its record. */
+export function isDeserializerOutage(error: unknown): boolean {
+  if (!(error instanceof DeserializationError)) return false
+  return isOutage(error.cause) || Object(error.cause).retriable === true
 }
 
 /** An unclean leader election removed records that were already consumed (KIP-320). */

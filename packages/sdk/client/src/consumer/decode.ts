@@ -12,7 +12,7 @@ import {
 import { brokerError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
-import { type BatchRecord, DeserializationError } from './consumed.ts'
+import { type BatchRecord, DeserializationError, isDeserializerOutage } from './consumed.ts'
 import type { Deserializers } from './read-options.ts'
 
 /** A batch with more records is delivered in parts, which bounds the time to decode each. */
@@ -115,7 +115,7 @@ export function* deserializeChunks<K, V>(
       } catch (cause) {
         if (records.length > 0) yield { records: records.splice(0), leaderEpoch }
         const error = new DeserializationError(source, raw, isKey, cause)
-        if (onDeserializationError === undefined) throw error
+        if (onDeserializationError === undefined || isDeserializerOutage(error)) throw error
         yield* awaited(Promise.resolve(onDeserializationError(error)))
       }
     }

@@ -37,7 +37,10 @@ export interface Deserializers<K, V> {
   readonly keyDeserializer?: Deserializer<K> | undefined
   /** Decodes non-null values. Default: values are buffers. */
   readonly valueDeserializer?: Deserializer<V> | undefined
-  /** Return to skip the record, or throw to stop at it. By default the error is thrown. */
+  /**
+   * Return to skip the record, or throw to stop at it. By default the error is thrown, as it always
+   * is if the deserializer's error is `retriable`.
+   */
   readonly onDeserializationError?: ((error: DeserializationError) => unknown) | undefined
 }
 

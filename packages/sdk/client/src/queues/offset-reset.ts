@@ -1,20 +1,22 @@
-import { kafkaErrors, resourceTypes } from '@naru/model'
+import { configSources, kafkaErrors, resourceTypes } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
-import type { Connection } from '../connection/connection.ts'
-import { brokerError, checkErrorCode } from '../errors.ts'
+import { brokerError, checkErrorCode, isOutage, NaruError } from '../errors.ts'
 
 const name = 'share.auto.offset.reset'
 const setOperation = 0
 
 /**
- * Sets a group's `share.auto.offset.reset`, and resolves once every broker has the value. A leader
- * that still had `latest` would skip the existing records for good.
+ * Sets a group's `share.auto.offset.reset` unless it is set already, and reports a different value.
+ * Resolves once the brokers agree, because a leader that still had `latest` would skip the existing
+ * records for good. Only the call that sets the value waits for unreachable brokers.
  */
-export async function setOffsetReset(cluster: Cluster, groupId: string, value: string) {
+export async function initOffsetReset(cluster: Cluster, groupId: string, value: string) {
   const resource = { resourceType: resourceTypes.group, resourceName: groupId }
   const operation = `set ${name} of group ${groupId}`
-  const hasValue = async (connection: Connection) => {
+  let hasAltered = false
+  const describe = async (nodeId: number) => {
+    const connection = await cluster.broker(nodeId)
     connection.versionOf(apis.shareFetch)
     const { results } = await connection.request(apis.describeConfigs, {
       resources: [{ ...resource, configurationKeys: [name] }],
@@ -22,24 +24,42 @@ export async function setOffsetReset(cluster: Cluster, groupId: string, value: s
       includeDocumentation: false,
     })
     checkErrorCode(results[0]?.errorCode ?? -1, operation, { message: results[0]?.errorMessage })
-    return results[0]?.configs.find((config) => config.name === name)?.value === value
+    const config = results[0]?.configs.find((entry) => entry.name === name)
+    const isDefault = config?.configSource !== configSources.dynamicGroup
+    return isDefault && config?.value !== value ? undefined : config?.value
   }
-  const isSetEverywhere = async () => {
+  /** The values of the brokers, each undefined if it is a default that has to change. */
+  const describeAll = async () => {
     const { brokers } = await cluster.metadata([])
-    const checks = brokers.map(async ({ nodeId }) => hasValue(await cluster.broker(nodeId)))
-    return checks.length > 0 && (await Promise.all(checks)).every(Boolean)
+    const results = await Promise.allSettled(brokers.map(({ nodeId }) => describe(nodeId)))
+    const values = results.flatMap((result) =>
+      result.status === 'fulfilled' ? [result.value] : [],
+    )
+    for (const result of results) {
+      if (result.status === 'fulfilled') continue
+      if (hasAltered || values.length === 0 || !isOutage(result.reason)) throw result.reason
+    }
+    return values
   }
-  await cluster.retry(async () => {
-    if (await isSetEverywhere()) return
-    const { responses } = await cluster.sendToAnyBroker(apis.incrementalAlterConfigs, {
-      resources: [{ ...resource, configs: [{ name, configOperation: setOperation, value }] }],
-      validateOnly: false,
-    })
-    checkErrorCode(responses[0]?.errorCode ?? -1, operation, {
-      message: responses[0]?.errorMessage,
-    })
-    if (await isSetEverywhere()) return
+  const actual = await cluster.retry(async () => {
+    let values = await describeAll()
+    if (values.length > 0 && values.every((entry) => entry === undefined)) {
+      hasAltered = true
+      const { responses } = await cluster.sendToAnyBroker(apis.incrementalAlterConfigs, {
+        resources: [{ ...resource, configs: [{ name, configOperation: setOperation, value }] }],
+        validateOnly: false,
+      })
+      checkErrorCode(responses[0]?.errorCode ?? -1, operation, {
+        message: responses[0]?.errorMessage,
+      })
+      values = await describeAll()
+    }
+    const [first] = values
+    if (first !== undefined && values.every((entry) => entry === first)) return first
     const message = 'a broker does not have the new value yet'
     throw brokerError(kafkaErrors.REQUEST_TIMED_OUT, operation, { message })
   })
+  if (actual === value) return
+  const message = `autoOffsetReset "${value}" has no effect: group ${groupId} has ${name}=${actual}`
+  cluster.report('membership', new NaruError('NARU_INVALID', message), groupId)
 }

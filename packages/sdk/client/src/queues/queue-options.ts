@@ -13,6 +13,7 @@ export interface QueueOptions<K = Buffer, V = Buffer> {
   readonly valueDeserializer?: Deserializer<V> | undefined
   /**
    * Return to reject the record, or throw to release it and stop. By default the error is thrown.
+   * Not called if the deserializer's error is `retriable`: the worker keeps the record and retries.
    */
   readonly onDeserializationError?: ((error: DeserializationError) => unknown) | undefined
   /** `fetch.max.bytes`, per broker. A larger batch is still returned. Default: 1 MiB. */
@@ -30,10 +31,11 @@ export interface QueueProcessOptions {
   /** Maximum number of handlers that run at a time, and of records acquired. Default: 16. */
   readonly concurrency?: number | undefined
   /**
-   * Sets the group config `share.auto.offset.reset`, which decides where the group starts in a
-   * topic that it has never read. Needs the DESCRIBE_CONFIGS permission on the group, and
-   * ALTER_CONFIGS if the value differs. Default: the group's config, which is `latest` unless it
-   * was changed, so that **records produced before the group's first worker are skipped**.
+   * Initializes the group config `share.auto.offset.reset`, which decides where the group starts in
+   * a topic that it has never read. A value that is already set stays, and is reported as a
+   * `background-error` if it differs. Needs the DESCRIBE_CONFIGS permission on the group, and
+   * ALTER_CONFIGS to set the value. Default: the group's config, which is `latest` unless it was
+   * changed, so that **records produced before the group's first worker are skipped**.
    */
   readonly autoOffsetReset?: 'earliest' | 'latest' | undefined
   /**

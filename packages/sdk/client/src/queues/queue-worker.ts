@@ -2,11 +2,11 @@
 import { unlessAborted } from '@naru/async'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
-import type { BatchRecord } from '../consumer/consumed.ts'
+import { type BatchRecord, isDeserializerOutage } from '../consumer/consumed.ts'
 import { deserializeChunks } from '../consumer/decode.ts'
 import { Handlers } from '../groups/handlers.ts'
 import { resolvesWithin } from '../resources.ts'
-import { setOffsetReset } from './offset-reset.ts'
+import { initOffsetReset } from './offset-reset.ts'
 import {
   type QueueContext,
   type QueueOptions,
@@ -38,6 +38,7 @@ export class QueueWorker<K, V> {
   readonly #handlerEnded = new Condition()
   #consumer: ShareConsumer | undefined
   #runningCount = 0
+  #outageReportedAtMs = Number.NEGATIVE_INFINITY
   #failure: { readonly error: unknown } | undefined
 
   constructor(cluster: Cluster, settings: WorkerSettings<K, V>, handle: QueueHandler<K, V>) {
@@ -89,7 +90,7 @@ export class QueueWorker<K, V> {
     const { signal } = this.#stopping
     if (autoOffsetReset !== undefined) {
       const cluster = this.#cluster.withSignal(signal)
-      const configure = () => setOffsetReset(cluster, groupId, autoOffsetReset)
+      const configure = () => initOffsetReset(cluster, groupId, autoOffsetReset)
       await cluster.persist(configure, { task: 'membership', groupId, signal })
     }
     if (signal.aborted) return
@@ -121,12 +122,14 @@ export class QueueWorker<K, V> {
   async #process(acquired: AcquiredRecord): Promise<void> {
     let record: QueueRecord<K, V> | undefined
     try {
-      record = await this.#deserialize(acquired)
+      record = await this.#deserializeThroughOutage(acquired)
     } catch (error) {
       this.#acknowledge(acquired, 'release')
-      this.#fail(error)
+      if (!isDeserializerOutage(error)) this.#fail(error)
       return
     }
+    // Another worker may have the record by now. The acknowledgement only reports the loss.
+    if (acquired.isLost) return this.#acknowledge(acquired, 'release')
     if (record === undefined) return this.#acknowledge(acquired, 'reject')
     try {
       await this.#handle(record, {
@@ -140,6 +143,25 @@ export class QueueWorker<K, V> {
       const { groupId, onError } = this.#settings
       const report = (cause: unknown) => this.#cluster.report('handler', cause, groupId)
       await Promise.try(onError ?? report, error, record).catch(report)
+    }
+  }
+
+  /** Retries until the lock is lost or the worker stops, because a release costs an attempt. */
+  async #deserializeThroughOutage(acquired: AcquiredRecord) {
+    const { signal } = this.#stopping
+    const { clock, retryTimeoutMs } = this.#cluster
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.#deserialize(acquired)
+      } catch (error) {
+        if (!isDeserializerOutage(error)) throw error
+        if (clock.monotonic() - this.#outageReportedAtMs >= retryTimeoutMs) {
+          this.#outageReportedAtMs = clock.monotonic()
+          this.#cluster.report('deserialize', error, this.#settings.groupId)
+        }
+        await this.#cluster.backOff(retries, signal)
+        if (signal.aborted || acquired.isLost) throw error
+      }
     }
   }
 

@@ -61,6 +61,21 @@ it('retries a renewal after a transient error, until the lock expires', () => {
   expect(signal.reason.message).toMatch('the lock has expired')
 })
 
+it.each([
+  ['Renewing acquisition locks is not enabled for the group.', false],
+  ['The group does not allow renewals (share.renew.acknowledge.enable)', false],
+  [kafkaErrors.INVALID_RECORD_STATE.message, true],
+  ['Any other text', true],
+])('a renewal that is refused with "%s" loses its lock early: %s', (message, isLost) => {
+  const { locks, add, take } = setUp()
+  const { signal } = add(0n)
+  locks.check(1_000)
+  locks.fail(take(), kafkaErrors.INVALID_RECORD_STATE.withMessage(message), 1_000)
+  expect(signal.aborted).toBe(isLost)
+  locks.check(lockMs)
+  expect([signal.aborted, locks.hasDue]).toEqual([true, false])
+})
+
 it('the outcome of an acknowledgement is unknown only if it was sent', async () => {
   const { locks, add, take } = setUp()
   const sent = locks.acknowledge(add(0n), 'accept')

@@ -184,7 +184,8 @@ export class RecordLocks {
         lock.isSuspect = true
         this.#due.add(lock)
       } else if (type !== 'renew') this.#drop(lock, isInvalid ? error : error.withUnknownOutcome())
-      // Only the message distinguishes a group that disables renewals from a lost lock.
+      // Only the message distinguishes a group that disables renewals from a lost lock. An unknown
+      // message gives up the lock, which is the safe mistake.
       else if (isInvalid && /enable/i.test(kafka.message)) renewalError = error
       else if (!kafka.retriable || isLeaderError(kafka)) this.#drop(lock, error)
       else {

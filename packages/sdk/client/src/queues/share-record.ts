@@ -32,6 +32,11 @@ export class AcquiredRecord implements TopicPartition {
     return this.#lock.signal
   }
 
+  /** Like `signal.aborted`, without creating the signal. */
+  get isLost(): boolean {
+    return this.#lock.lostError !== undefined
+  }
+
   /**
    * Resolves once the broker has confirmed the acknowledgement. Rejects with INVALID_RECORD_STATE
    * if the lock is lost, with the broker's error, or with NARU_INVALID on a second call. The record

@@ -176,7 +176,10 @@ export class ShareSession implements FetchSource {
     }
   }
 
-  /** Closing the connection makes the broker release the records at once. */
+  /**
+   * After a failed request, the session's epoch and what it has acquired are unknown. Closing the
+   * connection makes the broker release all its records at once.
+   */
   #reset(cause: Error): void {
     this.#connection?.close()
     this.#connection = undefined
