@@ -310,3 +310,22 @@ describe.each([
     expect(onDeserializationError).toHaveBeenCalledOnce()
   })
 })
+
+it('an outage of a deserializer skips no record, even with an error handler', async () => {
+  logs[0].append('a')
+  const deserialize = vi.fn(String).mockImplementationOnce(() => {
+    throw Object.assign(new Error('The registry is down'), { retriable: true })
+  })
+  await start({ valueDeserializer: { deserialize }, onDeserializationError: () => {} })
+  logs[0].append('b')
+  await expect(next()).rejects.toThrow('The registry is down')
+  expect((await next())[0]).toBe('a')
+})
+
+it('commit rejects a negative offset', async () => {
+  await start()
+  const member = { groupId: 'g', memberId: '', generationId: -1, groupInstanceId: null }
+  await expect(consumer.commit([{ ...p0, offset: -5n }], member)).rejects.toThrow(
+    'offset of t:0 must be >= 0, got -5',
+  )
+})

@@ -3,7 +3,7 @@ import { closedError, NaruError } from '../errors.ts'
 import {
   type CommittedOffset,
   type ConsumerGroupMetadata,
-  checkOffsets,
+  checkPositions,
   nonMember,
   type OffsetToCommit,
 } from '../groups/committed-offsets.ts'
@@ -232,13 +232,14 @@ export class PartitionConsumer<K = Buffer, V = Buffer> implements AsyncDisposabl
   /**
    * Commits offsets, by default the positions, which cover every record that `poll` has returned.
    * Commits apply in call order, and may move an offset backward. If the group has members,
-   * `member` must be one of them, or the coordinator rejects the commit.
+   * `member` must be one of them, or the coordinator rejects the commit. Rejects with NARU_INVALID
+   * if an offset is negative.
    */
   async commit(
     offsets: readonly OffsetToCommit[] = this.positions(),
     member = this.groupMetadata,
   ): Promise<void> {
-    checkOffsets(offsets)
+    checkPositions(offsets)
     const group = this.#group
     await group.inOrder(async () => group.commit(await group.connection(), offsets, member))
   }
