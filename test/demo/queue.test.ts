@@ -26,4 +26,6 @@ it('fails the audit if workers accept jobs before they are done', async () => {
   const report = await demo('--accept-early')
   expect(report).toMatchObject({ code: 1, errors: [{ reason: 'GUARANTEE_VIOLATED' }] })
   expect(report.unaccounted).not.toEqual([])
+  const lostPoison = report.unaccounted.filter((job: number) => job % 50 === 1)
+  expect(lostPoison).toHaveLength(report.poison)
 }, 240_000)

@@ -1,5 +1,5 @@
 // The metrics of three brokers. test/monitoring/prometheus.test.ts adds a real Prometheus.
-import { type Client, connect } from '@naru/client'
+import { type Client, connect, RejectError } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startScrapedCluster, valuesOf } from '../support/scraped-cluster.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
@@ -115,6 +115,37 @@ it('reports the depth and age of a queue with and without workers', async () => 
     stop.abort()
     await worker
   }
+})
+
+it('reports pending dead letters, a full window and adjusted delays', async () => {
+  const [topic, group, letters] = ['reminders', 'notifiers', 'dlq.reminders']
+  const totals = (...names: string[]) =>
+    Promise.all(names.map((name) => total(`naru_share_group_${name}{sharegroup="${group}"`)))
+  await client.admin.createTopic(topic, { partitions: 1 })
+  await client.admin.configs.alter(
+    { kind: 'group', name: group },
+    {
+      'errors.deadletterqueue.topic.name': letters,
+      'share.partition.max.record.locks': '100',
+      'naru.share.partition.max.waiting.records': '0',
+      'naru.share.delivery.delay.max.ms': String(hourMs),
+    },
+  )
+  await using producer = client.producer()
+  const delayed = { topic, value: 'delayed', deliverAtMs: Date.now() + 2 * hourMs }
+  await producer.sendAll([
+    { topic, value: 'rejected', headers: { 'naru.deliver.at.ms': 'soon' } },
+    ...Array.from({ length: 99 }, () => delayed),
+  ])
+  await using queue = client.queue(group)
+  const reject = () => Promise.reject(new RejectError('The job has failed'))
+  void queue.process(topic, reject, { autoOffsetReset: 'earliest' })
+  const state = () => totals('pending_dead_letters', 'window_full', 'failed_total')
+  await expect.poll(state, poll).toEqual([1, 1, 0])
+  expect(await totals('invalid_delays_total', 'clamped_delays_total')).toEqual([1, 99])
+  const configs = { 'errors.deadletterqueue.group.enable': 'true' }
+  await client.admin.createTopic(letters, { partitions: 1, configs })
+  await expect.poll(state, poll).toEqual([0, 0, 1])
 })
 
 it('caps the series of partitions, and counts the rest', async () => {

@@ -1,6 +1,6 @@
 // `admin.queues` and `naru queue`, against Naru and Apache Kafka.
 import type { Client } from '@naru/client'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
@@ -95,6 +95,19 @@ describeOnNaruAndKafka((broker) => {
     await expect(groups.describe(group)).rejects.toThrow('GROUP_ID_NOT_FOUND')
   })
 
+  it('delete --topic removes the state of one topic', async () => {
+    const { client } = broker
+    const { topic, group } = await backlog(client)
+    const { topic: kept } = await backlog(client)
+    await client.admin.queues.seek(group, { to: 0n, topics: [{ topic }, { topic: kept }] })
+    const topics = async () =>
+      new Set((await client.admin.queues.describe(group)).partitions.map((entry) => entry.topic))
+    await expect.poll(topics, poll).toEqual(new Set([topic, kept]))
+    const { items } = await json('queue', 'delete', group, '--topic', topic, '--yes')
+    expect(items).toMatchObject([{ group, topics: [topic] }])
+    await expect.poll(topics, poll).toEqual(new Set([kept]))
+  })
+
   it('queue operations leave a consumer group alone', async () => {
     const { admin } = broker.client
     const { topic, group } = await backlog(broker.client)
@@ -124,19 +137,24 @@ describeOnNaruAndKafka((broker) => {
           [0n, 1n, 5],
           [0n, 0n, 0],
         ])
-      const [described, listed, lag, seek, deletion] = await Promise.all([
-        run('queue', 'describe', group),
-        json('queue', 'list'),
-        json('group', 'lag', group),
+      // Kafka may report an unknown lag to any one request.
+      const [seek, deletion] = await Promise.all([
         run('queue', 'seek', group, '--to', 'latest'),
         run('group', 'delete', group, '--yes'),
+        vi.waitFor(async () => {
+          const { stdout } = await run('queue', 'describe', group)
+          expect(stdout).toContain(`${group} · Stable · 1 member · depth 1`)
+          expect(stdout).toMatch(/ 0 +0 +5 +1 +5 h ago +1\n/)
+        }, poll),
+        expect
+          .poll(async () => (await json('queue', 'list')).items, poll)
+          .toContainEqual(
+            expect.objectContaining({ group, members: 1, depth: '1', topics: [topic] }),
+          ),
+        expect
+          .poll(async () => (await json('group', 'lag', group)).items, poll)
+          .toMatchObject([{ topic, lag: '1' }]),
       ])
-      expect(described.stdout).toContain(`${group} · Stable · 1 member · depth 1`)
-      expect(described.stdout).toMatch(/ 0 +0 +5 +1 +5 h ago +1\n/)
-      expect(listed.items).toContainEqual(
-        expect.objectContaining({ group, members: 1, depth: '1', topics: [topic] }),
-      )
-      expect(lag.items).toMatchObject([{ topic, lag: '1' }])
       expect(seek).toMatchObject({ code: 1, stderr: expect.stringContaining('NON_EMPTY_GROUP') })
       expect(deletion.stderr).toContain(`naru queue delete ${group}`)
     } finally {

@@ -1,11 +1,20 @@
 // ShareFetch and ShareAcknowledge between users: sessions, ACLs, quotas and the memory budget.
-import type { Client } from '@naru/client'
+import { writeFileSync } from 'node:fs'
+import { type Client, RejectError } from '@naru/client'
 import { kafkaErrorByCode, resourceTypes } from '@naru/model'
 import { apis, type RequestOf } from '@naru/protocol'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
+import {
+  allow,
+  basicAuth,
+  clientProperties,
+  connectAs,
+  startAclBroker,
+  superUser,
+} from '../support/acl-broker.ts'
 import { requireResponse } from '../support/broker-driver.ts'
 import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
 import { alter, metadata, operations } from '../support/requests.ts'
 import type { SecuredBroker } from '../support/secured-broker.ts'
 import { WireClient } from '../support/wire-client.ts'
@@ -14,6 +23,7 @@ type Fetch = RequestOf<typeof apis.shareFetch>
 
 const poolBytes = 16 << 20
 const maxSessions = 16
+const poll = { timeout: 60_000 }
 const users = ['alice', 'bob', 'greedy', 'guest', 'limited']
 const stack = new AsyncDisposableStack()
 let broker: SecuredBroker
@@ -21,7 +31,7 @@ let root: Client
 
 beforeAll(async () => {
   broker = stack.use(
-    await startAclBroker(users, {
+    await startAclBroker([...users, 'worker', 'redriver'], {
       'queued.max.request.bytes': `${poolBytes}`,
       'group.share.max.share.sessions': `${maxSessions}`,
       'share.coordinator.state.topic.num.partitions': '1',
@@ -216,4 +226,79 @@ it('responses shrink to the memory budget, and return their memory', async () =>
     const text = await (await fetch(`http://${broker.addresses.HTTP}/metrics`, { headers })).text()
     return /^naru_memory_pool_used_bytes\S* 0$/m.test(text) || undefined
   })
+})
+
+it("a worker and a redrive of its dead letters need only the guide's ACLs", async () => {
+  const [topic, group, letters] = ['emails', 'mailers', 'dlq.mailers']
+  const { admin } = root
+  await admin.createTopic(topic, { partitions: 1 })
+  const configs = { 'errors.deadletterqueue.group.enable': 'true' }
+  await admin.createTopic(letters, { partitions: 1, configs })
+  const resource = { kind: 'group', name: group } as const
+  await admin.configs.alter(resource, { 'errors.deadletterqueue.topic.name': letters })
+  await admin.acls.create([
+    allow('worker', 'READ', 'GROUP', group),
+    allow('worker', 'DESCRIBE_CONFIGS', 'GROUP', group),
+    allow('worker', 'ALTER_CONFIGS', 'GROUP', group),
+    allow('worker', 'READ', 'TOPIC', topic),
+    allow('redriver', 'DESCRIBE', 'GROUP', group),
+    allow('redriver', 'DESCRIBE_CONFIGS', 'GROUP', group),
+    allow('redriver', 'READ', 'TOPIC', letters),
+    allow('redriver', 'READ', 'TOPIC', topic),
+    allow('redriver', 'WRITE', 'TOPIC', topic),
+    allow('redriver', 'CREATE', 'TOPIC', `${letters}.redriven`),
+    allow('redriver', 'READ', 'TOPIC', `${letters}.redriven`),
+    allow('redriver', 'WRITE', 'TOPIC', `${letters}.redriven`),
+    allow('redriver', 'WRITE', 'TRANSACTIONAL_ID', `naru-redrive-${group}`),
+  ])
+  await root.producer().send({ topic, value: 'job' })
+  await using client = await connectAs('worker', broker.addresses.SASL_PLAINTEXT)
+  const redelivery = Promise.withResolvers<string>()
+  client
+    .queue(group)
+    .process(
+      topic,
+      ({ offset, value }) => {
+        if (offset === 0n) throw new RejectError('The job has failed')
+        redelivery.resolve(String(value))
+      },
+      { autoOffsetReset: 'earliest' },
+    )
+    .catch(redelivery.reject)
+  await expect.poll(async () => (await root.offsets(letters, 'latest')).get(0), poll).toBe(1n)
+
+  const file = `${broker.pki.directory}/redriver.properties`
+  writeFileSync(file, clientProperties('redriver').join('\n'))
+  const { code, stderr } = await naru(['queue', 'redrive', group, '--yes', '--timeout', '1m'], {
+    env: { NARU_COMMAND_CONFIG: file, NARU_BOOTSTRAP: broker.addresses.SASL_PLAINTEXT },
+    timeoutMs: 120_000,
+  })
+  expect(code, stderr).toBe(0)
+  expect(await redelivery.promise).toBe('job')
+})
+
+it('changes of start offsets are audited with their outcome', async () => {
+  const [topic, group] = ['invoices', 'auditors']
+  await root.admin.createTopic(topic, { partitions: 1 })
+  const offsets = [{ topic, partition: 0, offset: 0n }]
+  await root.admin.queues.setOffsets(group, offsets)
+  await using guest = await connectAs('guest', broker.addresses.SASL_PLAINTEXT)
+  await root.admin.acls.create([allow('guest', 'DESCRIBE', 'GROUP', group)])
+  await expect(guest.admin.queues.setOffsets(group, offsets)).rejects.toThrow('AUTHORIZATION')
+  await root.admin.queues.deleteOffsets(group, [topic])
+  const changes = () =>
+    broker.process.log
+      .split('\n')
+      .filter((line) => line.includes('admin-change') && line.includes(`${group}: ${topic}`))
+      .map((line) => JSON.parse(line))
+      .map(({ api, principal, outcome }) => `${api} ${principal} ${outcome}`)
+  await expect
+    .poll(changes, poll)
+    .toEqual(
+      expect.arrayContaining([
+        'AlterShareGroupOffsets User:root completed',
+        'AlterShareGroupOffsets User:guest GROUP_AUTHORIZATION_FAILED',
+        'DeleteShareGroupOffsets User:root completed',
+      ]),
+    )
 })

@@ -1,6 +1,7 @@
 // Workers on three brokers, and the group configs that only Naru has.
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { naru } from '../support/naru.ts'
 import { numbered, QueueFixture } from '../support/queue-fixture.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -41,9 +42,15 @@ it('a worker with one handler serves all partitions of all brokers in turn', asy
   expect(jobs.started.filter(({ deliveryCount }) => deliveryCount > 1)).toEqual([])
 })
 
+async function configure({ groupId }: QueueFixture, ...flags: string[]): Promise<void> {
+  const command = ['queue', 'set', groupId, ...flags, '-b', cluster.bootstrap, '--timeout', '1m']
+  const { code, stderr } = await naru(command, { timeoutMs: 120_000 })
+  expect(code, stderr).toBe(0)
+}
+
 it('retries back off exponentially, and end in the dead-letter topic', async () => {
-  const configs = { 'naru.share.retry.backoff.ms': '200', 'share.delivery.count.limit': '4' }
-  const jobs = await create({ configs, hasDeadLetters: true })
+  const jobs = await create({ hasDeadLetters: true })
+  await configure(jobs, '--backoff', '200ms', '--max-backoff', '1s', '--attempts', '4')
   await jobs.send(['poison'])
   const times: number[] = []
   await jobs.work(() => {
@@ -69,7 +76,8 @@ it('a slow record does not stall its partition', async () => {
 })
 
 it('the records of a key run in order across workers, also through retries', async () => {
-  const jobs = await create({ configs: { 'naru.share.ordering': 'key' } })
+  const jobs = await create({})
+  await configure(jobs, '--order', 'key')
   const keys = numbered(6, 'key')
   const finished = new Map(keys.map((key) => [key, [] as string[]]))
   const running = new Set<string | null>()
@@ -119,23 +127,32 @@ it('a delayed record waits for its time, and does not hold back later ones', asy
 
 it('a worker resumes after its leader is killed, and after all brokers are', async () => {
   const jobs = await create({})
-  await jobs.send(['done', 'running'])
-  let hasLostLock = false
+  // A failover can time out an acknowledgement, which then repeats its job or goes unconfirmed.
+  const finishedBefore = (startOffset: bigint) =>
+    expect
+      .poll(() => jobs.client.admin.queues.describe(jobs.groupId), { timeout: 60_000 })
+      .toMatchObject({ partitions: [{ startOffset }] })
+  const startedSince = (index: number) => new Set(jobs.started.slice(index).map((job) => job.value))
+  let isKilled = false
   await jobs.work(async ({ value }, { signal }) => {
-    if (value !== 'running' || hasLostLock) return
-    await once(signal, 'abort')
-    hasLostLock = true
+    if (value === 'running' && !isKilled && !signal.aborted) await once(signal, 'abort')
   })
-  await jobs.confirmed(1)
-  await jobs.until('the second job', () => jobs.started.length === 2)
+  await jobs.send(['done'])
+  await finishedBefore(1n)
+  await jobs.send(['running'])
+  await jobs.until('the second job', () => jobs.started.at(-1)?.value === 'running')
   const { partitions } = await jobs.client.admin.describeTopic(jobs.topic)
+  const beforeFailover = jobs.started.length
+  isKilled = true
   await cluster.broker(Number(partitions[0]?.leader)).kill()
-  await jobs.confirmed(2)
-  expect(jobs.errorsOf('acknowledge').map(String)).toEqual([expect.stringMatching(/Lost the lock/)])
+  await finishedBefore(2n)
+  expect(startedSince(beforeFailover)).toEqual(new Set(['running']))
+  expect(jobs.errorsOf('acknowledge').join()).toMatch(/Lost the lock of .* at offset 1/)
 
+  const beforeRestart = jobs.started.length
   await cluster.killAll()
   await cluster.startAll()
   await jobs.send(['later'])
-  await jobs.confirmed(3)
-  expect(jobs.started.map(({ value }) => value)).toEqual(['done', 'running', 'running', 'later'])
+  await finishedBefore(3n)
+  expect(startedSince(beforeRestart)).toEqual(new Set(['later']))
 })

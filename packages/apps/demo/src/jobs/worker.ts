@@ -35,6 +35,7 @@ async function work(settings: QueueSettings): Promise<void> {
   const options = { clientId: 'naru-demo', retryTimeoutMs: 60_000 }
   await using client = await connect(settings.bootstrap, options)
   const detached: Promise<unknown>[] = []
+  // A failed job reports no completion, so the audit finds it although its error is ignored.
   const detach = (record: QueueRecord<Buffer, number>) =>
     detached.push(runJob(record).catch(() => {}))
   await client
