@@ -275,8 +275,17 @@ describe('snapshot encoding', () => {
     const state = { ...epochs, initialPartitionCount: 4, owner: 'a', snapshot }
     const record = shareStateRecordCodec.encode({ key, state })
     expect(record.key.toString('hex')).toBe('03e80167066f726465727300')
-    expect(record.value?.toString('hex')).toBe('00000204060108016100140a0404010214000215c801')
-    expect(() => decodeSnapshot(Buffer.from([1, 0, 0, 0]))).toThrow(DecodeError)
+    expect(record.value?.toString('hex')).toBe('00000204060108016101140a0404010214000215c801')
+    expect(() => decodeSnapshot(Buffer.from([2, 0, 0, 0]))).toThrow(DecodeError)
     expect(() => shareStateRecordCodec.decode(record.key, Buffer.from([0, 1]))).toThrow(/version/)
+  })
+
+  it('reads version 0, whose lineage is the epoch of its writer', () => {
+    const range = { firstOffset: 5n, lastOffset: 6n, deliveryCount: 2, notBeforeMs: 100 }
+    expect(decodeSnapshot(Buffer.from('00140a04000215c801', 'hex'), 3)).toEqual({
+      endOffset: 10n,
+      ranges: [{ ...range, deadLetterCause: 'rejected' }],
+      lineage: [{ epoch: 3, startOffset: 10n }],
+    })
   })
 })

@@ -7,7 +7,8 @@
  *     range:    distance from the previous range, size - 1, attributes, [not-before time]
  *
  * The attributes are `deliveryCount << 3 | hasTime << 2 | cause`. A time is relative to the
- * previous one. A range takes 3 bytes, or about 8 with a time.
+ * previous one. A range takes 3 bytes, or about 8 with a time. Version 0 has neither the number of
+ * dead letters nor the epochs.
  */
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { type StoredSnapshot, sizeOf, startOffsetOf, type UnfinishedRange } from '../snapshot.ts'
@@ -20,7 +21,7 @@ export interface SnapshotSummary {
   readonly archivingCount: number
 }
 
-const version = 0
+const version = 1
 const causes = [undefined, 'rejected', 'deliveryCountExceeded'] as const
 const hasTimeBit = 4
 
@@ -53,14 +54,15 @@ export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
   return writer.finish()
 }
 
-/** Throws DecodeError. */
-export function decodeSnapshot(bytes: Buffer): StoredSnapshot {
+/** The epoch of the snapshot's writer is all the lineage of version 0. Throws DecodeError. */
+export function decodeSnapshot(bytes: Buffer, leaderEpoch = -1): StoredSnapshot {
   const reader = new ByteReader(bytes)
   const { startOffset, endOffset } = readSummary(reader)
-  const lineage = Array.from({ length: reader.unsignedVarint() }, () => ({
-    epoch: reader.varint(),
-    startOffset: endOffset - reader.varlong(),
-  }))
+  const readEpoch = () => ({ epoch: reader.varint(), startOffset: endOffset - reader.varlong() })
+  const lineage =
+    bytes[0] === 0
+      ? [{ epoch: leaderEpoch, startOffset: endOffset }]
+      : Array.from({ length: reader.unsignedVarint() }, readEpoch)
   const ranges: UnfinishedRange[] = []
   let nextOffset = startOffset
   let previousMs = 0
@@ -89,12 +91,13 @@ export function summarizeSnapshot(bytes: Buffer): SnapshotSummary {
 
 function readSummary(reader: ByteReader): SnapshotSummary {
   const stored = reader.int8()
-  if (stored !== version)
-    throw new DecodeError(`A share snapshot's version must be ${version}, got ${stored}`)
+  if (stored < 0 || stored > version)
+    throw new DecodeError(`A share snapshot's version must be in [0, ${version}], got ${stored}`)
   const endOffset = reader.varlong()
   const startOffset = endOffset - reader.varlong()
   const unfinishedCount = Number(reader.varlong())
-  return { startOffset, endOffset, unfinishedCount, archivingCount: Number(reader.varlong()) }
+  const archivingCount = stored === 0 ? 0 : Number(reader.varlong())
+  return { startOffset, endOffset, unfinishedCount, archivingCount }
 }
 
 function countOf(ranges: readonly UnfinishedRange[]): bigint {

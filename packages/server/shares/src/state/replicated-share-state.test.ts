@@ -257,7 +257,7 @@ it('the state of a deleted topic is removed once the metadata is known to be cur
   }
 })
 
-it.each(['resetShareState', 'deleteShareState'])(
+it.each(['resetShareStateV1', 'deleteShareStateV1'])(
   'a message of %s that arrives after members have rejoined changes nothing',
   async (operation) => {
     const cluster = new Cluster()

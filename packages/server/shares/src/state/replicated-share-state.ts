@@ -45,9 +45,10 @@ export class ReplicatedShareState implements ShareStateStore {
     if (isError(loaded)) return loaded
     const { groupId, topicId, partition } = request
     const grant = { groupId, topicId, partition, stateEpoch: loaded.stateEpoch }
+    const { snapshot: stored, snapshotLeaderEpoch } = loaded
     let sequence = 0n
     const state = {
-      snapshot: loaded.snapshot.length === 0 ? undefined : decodeSnapshot(loaded.snapshot),
+      snapshot: stored.length === 0 ? undefined : decodeSnapshot(stored, snapshotLeaderEpoch),
       isAddedPartition: partition >= loaded.initialPartitionCount,
       isOverLimit: loaded.isOverLimit,
       write: async (snapshot) => {

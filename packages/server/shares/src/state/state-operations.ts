@@ -33,10 +33,11 @@ export function registerStateOperations(
   const route = ({ groupId }: { groupId: string }) => topic.findLeader(groupId)
   return {
     load: channel.register({
-      name: 'loadShareState',
+      name: 'loadShareStateV1',
       request: struct({ ...key, leaderEpoch: int32, partitionCount: int32, principal: string }),
       response: struct({
         stateEpoch: int64,
+        snapshotLeaderEpoch: int32,
         initialPartitionCount: int32,
         isOverLimit: boolean,
         snapshot: bytes,
@@ -78,7 +79,7 @@ export function registerStateOperations(
       handle: ({ groupId }) => local.version(groupId),
     }),
     reset: channel.register({
-      name: 'resetShareState',
+      name: 'resetShareStateV1',
       request: struct({
         groupId: string,
         version: int64,
@@ -90,7 +91,7 @@ export function registerStateOperations(
       handle: (request) => local.reset(request),
     }),
     delete: channel.register({
-      name: 'deleteShareState',
+      name: 'deleteShareStateV1',
       request: struct({ groupId: string, version: int64, topicIds: nullableArray(uuid) }),
       sizeOf: ({ groupId, topicIds }) => groupId.length + keyBytes * (1 + (topicIds?.length ?? 0)),
       route,
