@@ -25,6 +25,8 @@ if (!isCheckout) {
   // Worker threads find the cache only through the environment.
   process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node')
   module.enableCompileCache()
+  const { registerCheckoutLoader } = await import('../src/checkout-loader.ts')
+  registerCheckoutLoader(new URL('../../..', import.meta.url).href)
   await import('../src/main.ts')
 } else {
   if (!existsSync(node24)) {
