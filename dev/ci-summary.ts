@@ -27,7 +27,7 @@ function readCoverage(): Map<string, Map<string, boolean>> {
   return packages
 }
 
-console.log('\nLine coverage, without the code that runs in child processes and worker threads:')
+console.log('\nLine coverage of the unit tests, without child processes and worker threads:')
 for (const [name, lines] of [...readCoverage()].sort(([a], [b]) => a.localeCompare(b))) {
   const percent = (100 * [...lines.values()].filter(Boolean).length) / lines.size
   console.log(`  ${name.padEnd(30)}${percent.toFixed(0).padStart(3)}% of ${lines.size}`)
