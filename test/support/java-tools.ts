@@ -34,7 +34,13 @@ const tools = {
 /** Saves CPU time in a short-lived JVM, whose optimized code would never repay its compilation. */
 export const quickJvm = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-XX:-UsePerfData']
 
+/** `quickJvm` for the JDK's own programs, such as javac. */
+export const quickJdkTool = quickJvm.map((option) => `-J${option}`)
+
 export const libraries = join(root, 'node_modules', '.cache', 'kafka-tools')
+
+/** The parsed and verified classes of a client. They save a third of the CPU time of a tool. */
+export const classArchive = join(libraries, 'clients.jsa')
 
 export const flinkLibraries = join(root, 'node_modules', '.cache', 'flink')
 
@@ -73,7 +79,9 @@ export function javaTool(
 export function javaOptions(classes: readonly string[] = []): string[] {
   const path = [`${libraries}/*`, ...classes].join(':')
   const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error'
-  return ['-Xmx256M', ...quickJvm, '-cp', path, quiet]
+  // A JVM ignores the archive of another version, about which it would warn on stdout.
+  const archive = [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off']
+  return ['-Xmx256M', ...quickJvm, ...(existsSync(classArchive) ? archive : []), '-cp', path, quiet]
 }
 
 /** The `java` arguments that run a tool. */

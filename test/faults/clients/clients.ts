@@ -1,7 +1,7 @@
 /** Runs every available third-party client against one topic. */
 import { join } from 'node:path'
 import { isInstalled } from '../../support/installed.ts'
-import { hasJavaTools, javaOptions, libraries } from '../../support/java-tools.ts'
+import { hasJavaTools, javaOptions, libraries, quickJdkTool } from '../../support/java-tools.ts'
 import { run } from '../../support/run.ts'
 import { root } from '../../support/sources.ts'
 import type { HistoryLine } from '../checker/history.ts'
@@ -109,7 +109,8 @@ export function javaCommand(main: string, classes: readonly string[] = []): Comm
 export async function compileJava(names: readonly string[]): Promise<string> {
   const classes = join(libraries, 'faults')
   const sources = names.map((name) => source(`java/${name}.java`))
-  await run('javac', ['-cp', `${libraries}/*`, '-d', classes, ...sources], { timeoutMs: 300_000 })
+  const options = [...quickJdkTool, '-cp', `${libraries}/*`, '-d', classes]
+  await run('javac', [...options, ...sources], { timeoutMs: 300_000 })
   return classes
 }
 
