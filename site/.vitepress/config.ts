@@ -25,6 +25,18 @@ function extendMarkdown({ renderer: { rules }, utils }: MarkdownRenderer): void 
   }
 }
 
+/** The search index and each bundle render every page, and highlighting is most of that work. */
+function cacheHighlighting({ options }: MarkdownRenderer): void {
+  const { highlight } = options
+  const blocks = new Map<string, string>()
+  options.highlight = (...block) => {
+    const key = JSON.stringify(block)
+    const html = blocks.get(key) ?? highlight?.(...block) ?? ''
+    blocks.set(key, html)
+    return html
+  }
+}
+
 export default defineConfig({
   title: 'Naru',
   description: 'A Kafka-compatible event-streaming platform written in TypeScript',
@@ -39,6 +51,7 @@ export default defineConfig({
     anchor: { slugify },
     // Braces have no special meaning in plain Markdown. The API pages set anchors with `%{#id}`.
     attrs: { leftDelimiter: '%{' },
+    preConfig: cacheHighlighting,
     config: extendMarkdown,
   },
   vite: { build: { chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
