@@ -461,7 +461,7 @@ describe('without a terminal', () => {
     const { stdout, stderr } = await naru(['topic', 'list'], { env, node })
     expect(stdout).toContain('sales')
     expect(stderr).toContain('/packages/sdk/client/')
-    expect(stderr).not.toMatch(/\/packages\/(broker|services|log|network|kafka-api|consensus)\//)
+    expect(stderr).not.toMatch(/\/packages\/server\//)
     expect(stderr).not.toMatch(/\/node_modules\/(pino|level|classic-level)\//)
   })
 })
