@@ -11,6 +11,7 @@ import { corrupt, runUseCase, useCaseTimeoutMs } from '../support/use-case.ts'
 
 const timeout = useCaseTimeoutMs + 60_000
 const example = (name: string) => join(root, 'examples', name, 'main.ts')
+const ordersSuccess = 'each of 800 orders in sequence'
 
 beforeAll(() => Promise.all([installOpenSearch(), installPostgres(), installSeaweedFs()]))
 
@@ -18,7 +19,7 @@ describe.each([
   {
     name: 'orders',
     script: example('orders'),
-    success: 'each of 800 orders in sequence',
+    success: ordersSuccess,
     midway: 'started the outbox relay',
     corruption: corrupt('parse', '"status": "ticketed"', '"status": "refunded"'),
   },
@@ -45,32 +46,38 @@ describe.each([
     corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
   },
 ])('$name', { timeout }, ({ name, script, args = [], success, midway, corruption }) => {
-  it('verifies its result', async () => {
-    const result = await runUseCase(args, { script })
-    expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
-    expect(result.stdout).toContain(success)
-  })
+  // The last test of this file verifies the result of orders too.
+  if (isExtended || name !== 'orders') {
+    it('verifies its result', async () => {
+      const result = await runUseCase(args, { script })
+      expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
+      expect(result.stdout).toContain(success)
+    })
+  }
 
+  // All examples compare, report and clean up through examples/support/example.ts.
+  if (!isExtended && name !== 'orders') return
   it('exits with 1 on a mismatch', async () => {
     const result = await runUseCase(args, { script, node: corruption })
     expect(result, result.stderr).toMatchObject({ code: 1, leftovers: [] })
     expect(result.stderr).toMatch(/Mismatch in .* is .*, expected /)
   })
 
-  // All examples clean up through examples/support/example.ts.
-  if (!isExtended && name !== 'orders') return
   it('leaves nothing behind after Ctrl-C', async () => {
     const result = await runUseCase(args, { script, interruptAt: midway })
     expect(result, result.stderr).toMatchObject({ code: 130, leftovers: [] })
   })
 })
 
-it('orders leaves an existing PostgreSQL server as it was', { timeout }, async () => {
+it('orders succeeds on an existing PostgreSQL server, and leaves it as it was', {
+  timeout,
+}, async () => {
   await using server = await startPostgres()
   const { user, password, host, port } = server.connection
   const url = `postgresql://${user}:${password}@${host}:${port}/postgres`
   const result = await runUseCase(['--postgres', url], { script: example('orders') })
   expect(result, result.stderr).toMatchObject({ code: 0, leftovers: [] })
+  expect(result.stdout).toContain(ordersSuccess)
   const db = new pg.Client(url)
   await db.connect()
   const { rows } = await db.query(`

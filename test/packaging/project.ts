@@ -7,6 +7,8 @@ import { expect } from 'vitest'
 
 const env = {
   ...process.env,
+  npm_config_audit: 'false',
+  npm_config_update_notifier: 'false',
   PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter),
 }
 

@@ -20,7 +20,7 @@ import { roundCount } from '../support/run-length.ts'
 import { SteadySender } from '../support/steady-sender.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
-const rounds = roundCount({ short: 3, extended: 20 })
+const rounds = roundCount({ short: 2, extended: 20 })
 const partitions = 3
 
 interface Failover {

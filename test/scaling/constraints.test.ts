@@ -1,4 +1,4 @@
-// Scaling with a failed broker, with racks, and on a secured cluster.
+// Scaling with a failed broker and with racks.
 import { connect } from '@naru/client'
 import { reassignmentThrottleKey } from '@naru/model'
 import { expect, it } from 'vitest'
@@ -52,17 +52,6 @@ it(
     expect(
       await Array.fromAsync(client.consume('orders', { from: 'earliest', untilEnd: true })),
     ).toHaveLength(4)
-  },
-  timeoutMs,
-)
-
-it(
-  'naru demo scale-out runs on a secured cluster',
-  async () => {
-    expect(await naru(['demo', 'scale-out', '--secure'], { timeoutMs })).toMatchObject({
-      code: 0,
-      stderr: '',
-    })
   },
   timeoutMs,
 )

@@ -6,6 +6,7 @@ import { eventually } from '../support/eventually.ts'
 import { runConsoleExamples } from '../support/guide-examples.ts'
 import { naru, startNaru } from '../support/naru.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { isExtended } from '../support/run-length.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 
 const timeoutMs = 400_000
@@ -120,12 +121,12 @@ it(
   timeoutMs,
 )
 
-it(
-  'naru demo scale-out balances five and then three brokers despite kills, and loses nothing',
-  async () => {
-    const { code, stdout, stderr } = await naru('demo scale-out --kill --json'.split(' '), {
-      timeoutMs,
-    })
+// The secured run takes every step of the plaintext one.
+it.each(isExtended ? ['--kill --secure', '--kill'] : ['--kill --secure'])(
+  'naru demo scale-out %s balances five and then three brokers, and loses nothing',
+  async (flags) => {
+    const command = `demo scale-out ${flags} --json`.split(' ')
+    const { code, stdout, stderr } = await naru(command, { timeoutMs })
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(JSON.parse(stdout).items).toMatchObject([
       {
