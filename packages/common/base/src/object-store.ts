@@ -1,6 +1,7 @@
 /**
  * A bucket with S3's guarantees: each operation on a key is atomic and linearizable, and a listing
- * has every object that was written before it began and not deleted. Keys are relative paths.
+ * has every object that was written before it began and not deleted. Keys are relative paths,
+ * and no key is a directory of another.
  *
  * Every call settles within the store's timeout, and rejects only with an {@link ObjectStoreError}.
  * A write or deletion that was rejected may still take effect, at any later time.
@@ -22,7 +23,10 @@ export interface ObjectStore {
    * the new version. Rejects with CONFLICT otherwise, which may follow a retry of this very write.
    */
   replace(key: string, bytes: Buffer, version: string | undefined): Promise<string>
-  /** Lists the keys that start with `prefix`, in ascending order, after `startAfter`. */
+  /**
+   * Lists the keys that start with `prefix`, in ascending order, after `startAfter`. The prefix is
+   * empty or ends with a slash: SeaweedFS skips keys when it resumes the listing of any other.
+   */
   list(prefix: string, startAfter?: string): Promise<ObjectListing>
   /** Deletes at most {@link maxKeysPerRequest} objects. Ignores those that do not exist. */
   delete(keys: readonly string[]): Promise<void>

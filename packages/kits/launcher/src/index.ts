@@ -1,4 +1,5 @@
 // Re-exported because the launcher's errors are failures, with a process's output as the hint.
+
 export { Failure } from '@naru/cli-kit'
 export type { BrokerControl } from './brokers/broker-control.ts'
 export {
@@ -16,6 +17,7 @@ export { brokerCount, checkNotRunning, findBrokers, firstPort } from './brokers/
 export { logFileName, type ReadyBroker } from './brokers/local-broker.ts'
 export { LocalCluster } from './brokers/local-cluster.ts'
 export { environmentWithRegistry } from './brokers/registry-link.ts'
+export { prepareTieredStorage } from './brokers/tiered-storage.ts'
 export { ControlClient } from './control/control-client.ts'
 export { ControlServer } from './control/control-server.ts'
 export { defaultPort, maxBrokers, type Ports, portsOf, servicePort } from './ports/port-layout.ts'

@@ -105,7 +105,10 @@ export class SimulatedObjectStore {
           return replace()
         })
       },
-      list: (prefix, startAfter = '') => send('list', prefix, () => this.#list(prefix, startAfter)),
+      list: (prefix, startAfter = '') => {
+        assert(/^$|\/$/.test(prefix), `A prefix must end with a slash, got ${prefix}`)
+        return send('list', prefix, () => this.#list(prefix, startAfter))
+      },
       delete: ([...keys]) => {
         assert(keys.length <= maxKeysPerRequest, `Cannot delete ${keys.length} objects at once`)
         return send('delete', keys[0] ?? '', () => this.#delete(keys, process))

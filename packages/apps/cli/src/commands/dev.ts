@@ -17,6 +17,7 @@ import {
   planBrokers,
   planControllers,
   prepareSecurity,
+  prepareTieredStorage,
   selectServices,
   shutdownTimeoutMs,
   writeFiles,
@@ -59,6 +60,7 @@ export const command = new Command('dev')
   .option('--with <services>', `also run services: ${serviceChoices.join(', ')}`, collectServices)
   .option('--no-console', 'do not run the web console')
   .option('--secure', 'create the cluster with TLS, an admin user and ACLs')
+  .option('--tiered', 'enable tiered storage, in a directory (default: previous value)')
   .option('--json', 'print a line of JSON for each event (the default without a terminal)')
   .option('--no-json', 'print text')
   .addHelpText(
@@ -67,6 +69,7 @@ export const command = new Command('dev')
       'naru dev',
       'naru dev -n 1',
       'naru dev --secure',
+      'naru dev --tiered',
       'naru dev --controllers 3 --directory /tmp/dedicated',
       'naru dev --port 19092 --directory /tmp/try',
     ),
@@ -83,14 +86,14 @@ command.action(async (options) => {
   await checkNotRunning(existing, options.port)
   const isNew = existing.length === 0
   const security = await prepareSecurity(directory, { isRequested: options.secure === true, isNew })
+  const defaults = prepareTieredStorage(directory, options.tiered === true)
   const securitySettings = security?.brokerSettings
-  const plan = { count, controllers, port: options.port, securitySettings }
+  const plan = { count, controllers, port: options.port, securitySettings, defaults }
   const specs = planBrokers(directory, existing, plan)
   const controllerSpecs = planControllers(directory, existing, plan)
   writeFiles([...controllerSpecs, ...specs])
   installServices(options.with ?? [])
-  const isJson = options.json ?? !process.stdout.isTTY
-  const report = (isJson ? jsonReport : textReport)(directory, security?.directory)
+  const report = reportFor(options.json)(directory, security?.directory)
   let isStopping = false
   let keys: DevKeys | undefined
   let control: ControlServer | undefined
@@ -154,6 +157,10 @@ command.action(async (options) => {
   report.onStopped()
   process.exit(exitCodes.ok)
 })
+
+function reportFor(isJson = !process.stdout.isTTY) {
+  return isJson ? jsonReport : textReport
+}
 
 /** One Ctrl-C may arrive twice, from the terminal and from npm. */
 function stopRequested(): Promise<{ readonly state: 'stop' }> {

@@ -31,6 +31,8 @@ export interface ClusterPlan {
   /** The Kafka port of broker 1, from which all others are derived. Default: as configured. */
   readonly port: number | undefined
   readonly securitySettings?: readonly string[] | undefined
+  /** Settings of this run, for each broker whose file does not have the key. */
+  readonly defaults?: Properties
 }
 
 interface Plan {
@@ -58,7 +60,7 @@ const replicationFactorKeys = [
 export function planBrokers(
   directory: string,
   existing: readonly ExistingBroker[],
-  { count, controllers = 0, port, securitySettings }: ClusterPlan,
+  { count, controllers = 0, port, securitySettings, defaults = {} }: ClusterPlan,
 ): BrokerSpec[] {
   const basePort = port ?? firstPort(existing)
   const protocol = securitySettings === undefined ? 'PLAINTEXT' : 'SASL_SSL'
@@ -87,12 +89,14 @@ export function planBrokers(
       // As in Kafka's sample config. The default delays every new group and service by 3 s.
       'group.initial.rebalance.delay.ms': '0',
     }
+    const unset = Object.entries(defaults).filter(([key]) => current?.get(key) === undefined)
+    const overrides = { ...Object.fromEntries(unset), ...overridesFor(nodeId, current, plan) }
     return {
       nodeId,
       file: configPath(directory, nodeId),
       lines:
         current === undefined ? [...linesOf(properties), ...(securitySettings ?? [])] : undefined,
-      settings: linesOf({ 'naru.log.format': 'json', ...overridesFor(nodeId, current, plan) }),
+      settings: linesOf({ 'naru.log.format': 'json', ...overrides }),
     }
   })
 }

@@ -14,7 +14,7 @@ export interface StoreUnderTest {
 const conflict = { name: 'ObjectStoreError', code: 'CONFLICT' }
 const bytesOf = (text: string) => Buffer.from(text)
 
-async function keysOf(store: ObjectStore, prefix: string): Promise<string[]> {
+export async function keysOf(store: ObjectStore, prefix: string): Promise<string[]> {
   return (await Array.fromAsync(listObjects(store, prefix))).flat().map(({ key }) => key)
 }
 
@@ -41,7 +41,7 @@ export function objectStoreContract(create: () => StoreUnderTest): void {
   test('reports what does not exist as absent', async (store) => {
     expect(await store.list('')).toEqual({ objects: [], isTruncated: false })
     await store.put('a/b', [bytesOf('x')])
-    for (const key of ['b', 'a', 'a/c', 'a/b/c']) {
+    for (const key of ['b', 'a/c', 'a/b/c']) {
       expect(await store.get(key), key).toBeUndefined()
       expect(await store.getRange(key, { position: 0, length: 1 }), key).toBeUndefined()
     }
@@ -111,9 +111,14 @@ export function objectStoreContract(create: () => StoreUnderTest): void {
   test('lists by prefix, in ascending order, after a key', async (store) => {
     const keys = ['ab', 'logs/a/0/1', 'logs/a/0/m', 'logs/a/1/1', 'logs/a/10/1', 'logs/ab/0/1', 'm']
     for (const key of keys.toReversed()) await store.put(key, [bytesOf(key)])
-    for (const prefix of ['', 'lo', 'logs/', 'logs/a', 'logs/a/', 'logs/a/1/', 'm', 'none/']) {
+    for (const prefix of ['', 'logs/', 'logs/a/', 'logs/a/1/', 'none/']) {
       const matching = keys.filter((key) => key.startsWith(prefix))
-      for (const after of [undefined, ...matching, ...matching.map((key) => `${key}x`)]) {
+      const absent = matching.flatMap((key) => [`${key}x`, key.replace(/(?<=^logs\/\w+\/).*/, '~')])
+      for (const after of [
+        undefined,
+        ...matching,
+        ...absent.filter((key) => key.startsWith(prefix)),
+      ]) {
         const objects = matching
           .filter((key) => key > (after ?? ''))
           .map((key) => ({ key, sizeBytes: key.length }))

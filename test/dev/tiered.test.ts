@@ -1,0 +1,41 @@
+import { globSync, mkdtempDisposableSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { commandsOf, runCommands } from '../support/guide-examples.ts'
+import { startNaru } from '../support/naru.ts'
+import { reservePort } from '../support/reserved-ports.ts'
+
+it('naru dev --tiered moves records to its bucket, and keeps that without the flag', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'naru dev%-'))
+  const port = await reservePort()
+  const start = async (...flags: string[]) => {
+    const common = ['-n', '1', '--no-console', '--no-json', '--directory', directory.path]
+    const { child, exited, until } = startNaru(['dev', ...common, ...flags], { timeoutMs: 240_000 })
+    onTestFinished(() => void child.kill('SIGINT'))
+    await until('Press Ctrl-C to stop')
+    return () => child.kill('SIGINT') && exited
+  }
+  const env = { NARU_BOOTSTRAP: `localhost:${port}` }
+  const commands = commandsOf('docs/guides/TIERED-STORAGE.md', 'Try it').filter((line) =>
+    line.includes('naru '),
+  )
+  const find = (pattern: string) => globSync(pattern, { cwd: directory.path })
+  const isEmpty = (path: string) =>
+    !statSync(join(directory.path, path), { throwIfNoEntry: false })?.size
+
+  const stop = await start('--tiered', '--port', String(port))
+  await runCommands(commands.slice(0, -1), { env })
+  await eventually('an upload', () => find('bucket/logs/*/0/*.segment')[0])
+  await eventually(
+    'no local records',
+    () => find('*/data/history-0/*.log').every(isEmpty) || undefined,
+  )
+  await stop()
+
+  const stopAgain = await start()
+  const output = await runCommands([`${commands.at(-1)} -f '%v\\n'`], { env })
+  expect(output).toBe(Array.from({ length: 1_000 }, (_, index) => `${index + 1}\n`).join(''))
+  expect(await stopAgain()).toMatchObject({ code: 0 })
+})

@@ -1,0 +1,275 @@
+// Tiered storage on a real S3 server.
+import { spawn } from 'node:child_process'
+import { hash } from 'node:crypto'
+import { createInterface } from 'node:readline'
+import type { ObjectStore } from '@naru/base'
+import { resolveConfig } from '@naru/broker'
+import { openObjectStore } from '@naru/broker/node'
+import { connect } from '@naru/client'
+import { manifestName } from '@naru/remote-log'
+import { PartitionObjects } from '@naru/tiering'
+import { afterAll, beforeAll, describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
+import {
+  keysOf,
+  objectStoreContract,
+} from '../../packages/server/tiering/src/stores/object-store.contract.ts'
+import { startSeaweedFs } from '../connectors/servers/seaweedfs.ts'
+import { hasLibrdkafka, python } from '../faults/clients/librdkafka-consumer.ts'
+import type { ClusterBroker } from '../support/cluster-broker.ts'
+import { eventually } from '../support/eventually.ts'
+import { hasJavaTools, javaArguments } from '../support/java-tools.ts'
+import { contentOf, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
+import { TestCluster } from '../support/test-cluster.ts'
+
+const hasClients = hasJavaTools() && (await hasLibrdkafka())
+let server: Awaited<ReturnType<typeof startSeaweedFs>>
+
+beforeAll(async () => {
+  server = await startSeaweedFs()
+  await server.createBuckets()
+})
+
+afterAll(() => server?.[Symbol.asyncDispose]())
+
+function settingsOf(url: string): Record<string, string> {
+  return {
+    'remote.log.storage.system.enable': 'true',
+    'naru.remote.storage.url': url,
+    'naru.remote.storage.s3.endpoint': server.url,
+    'naru.remote.storage.s3.access.key.id': server.credentials.accessKeyId,
+    'naru.remote.storage.s3.secret.access.key': server.credentials.secretAccessKey,
+  }
+}
+
+async function openStore(url: string): Promise<ObjectStore> {
+  const settings = { ...settingsOf(url), 'naru.remote.storage.request.timeout.ms': '120000' }
+  const store = await openObjectStore(
+    resolveConfig(Object.entries(settings).map(([name, value]) => ({ name, value, where: name }))),
+  )
+  onTestFinished(async () => store[Symbol.asyncDispose]())
+  return store
+}
+
+describe('S3Store', () => {
+  let count = 0
+  objectStoreContract(() => {
+    const url = `s3://files/contract/${count++}`
+    return { connect: () => openStore(url) }
+  })
+})
+
+it('a broker names what is wrong with its store, and serves plain topics meanwhile', async () => {
+  const url = 's3://files/errors'
+  await using cluster = await TestCluster.start({ size: 1, settings: settingsOf(url) })
+  const broker = cluster.broker(1)
+  const logs = (event: string) =>
+    eventually(
+      () => `${event} in\n${broker.report}`,
+      () => broker.process.log.split('\n').find((line) => line.includes(event)),
+    )
+  const errorWith = async (changes: Record<string, string>) => {
+    await broker.stop()
+    for (const [key, value] of Object.entries({ ...settingsOf(url), ...changes }))
+      broker.settings.set(key, value)
+    await broker.start()
+    return logs('remote-storage-misconfigured')
+  }
+  await logs('remote-storage-ready')
+
+  expect(await errorWith({ 'naru.remote.storage.s3.secret.access.key': 'wrong-secret' })).toMatch(
+    /s3:\/\/files\/errors.*SignatureDoesNotMatch.*Check .*secret\.access\.key/,
+  )
+  await using client = await connect(cluster.bootstrap)
+  await client.admin.createTopic('plain', { partitions: 1, replicas: 1 })
+  await client.producer().send({ topic: 'plain', value: 'served' })
+  expect(await errorWith({ 'naru.remote.storage.url': 's3://missing/errors' })).toMatch(
+    /s3:\/\/missing\/errors.*Create the bucket/,
+  )
+  expect(await errorWith({ 'naru.remote.storage.url': 's3://files/typo' })).toMatch(
+    /s3:\/\/files\/typo has no object 'cluster'. Set naru.remote.storage.url/,
+  )
+  await broker.kill()
+  broker.wipe()
+  expect(await errorWith({})).toMatch(/s3:\/\/files\/errors belongs to cluster .*cluster restore/)
+  expect(broker.log).not.toMatch(/wrong-secret|naru-s3-secret/)
+})
+
+const topic = 'history'
+const partitions = [0, 1]
+const localBytes = 1 << 20
+const valueBytes = 4_096
+/** Per partition. */
+const recordCount = (21 * localBytes) / valueBytes
+
+const valueAt = (partition: number, offset: number) =>
+  hash('sha256', `${partition}/${offset}`).repeat(valueBytes / 64)
+
+const librdkafkaReader = `
+import sys
+from confluent_kafka import Consumer, TopicPartition
+consumer = Consumer({"bootstrap.servers": sys.argv[1], "group.id": "unused",
+    "enable.auto.commit": False, "auto.offset.reset": "error", "check.crcs": True,
+    "queued.max.messages.kbytes": 1024, "fetch.queue.backoff.ms": 10})
+consumer.assign([TopicPartition("${topic}", partition, 0) for partition in [${partitions}]])
+while True:
+    m = consumer.poll()
+    if m.error(): print(m.error(), file=sys.stderr)
+    else: print(f"Partition:{m.partition()}\\tOffset:{m.offset()}\\t{m.value().decode()}", flush=True)
+`
+
+/** Runs a consumer that prints the topic. It stalls on its output between calls of `verify`. */
+function startReader(program: string, args: readonly string[]) {
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  let stderr = ''
+  child.stderr.on('data', (data) => (stderr += data))
+  const positions = partitions.map(() => 0)
+  onTestFinished(() => void child.kill('SIGKILL'))
+  onTestFailed(() => console.error(`${program} is at ${positions}\n${stderr.slice(-4_000)}`))
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  return {
+    /** Expects each of the next records to follow its predecessor, and to have its value. */
+    async verify(count: number): Promise<void> {
+      for (let index = 0; index < count; index++) {
+        const { value: line = 'the end of the output' } = await lines.next()
+        const partition = Number(/^Partition:(\d)/.exec(line)?.[1])
+        const offset = positions[partition] as number
+        expect(line).toBe(`Partition:${partition}\tOffset:${offset}\t${valueAt(partition, offset)}`)
+        positions[partition] = offset + 1
+      }
+    },
+  }
+}
+
+/** The keys of the manifests and of the objects that they list, if each lists every record. */
+async function referencedKeys(store: ObjectStore, remoteLogId: string) {
+  const keys: string[] = []
+  for (const partition of partitions) {
+    const objects = new PartitionObjects(store, remoteLogId, partition)
+    const { manifest } = (await objects.readManifest()) ?? {}
+    if (manifest?.endOffset !== BigInt(recordCount)) return undefined
+    const names = [manifestName, ...manifest.extents.map(({ name }) => name)]
+    keys.push(...names.map((name) => objects.keyOf(name)))
+  }
+  return keys.sort()
+}
+
+it.skipIf(!hasClients)(
+  'Java and librdkafka read 20 times the local retention while brokers and the store are killed',
+  async () => {
+    const url = 's3://files/history'
+    const settings = {
+      ...settingsOf(url),
+      'naru.remote.storage.segment.bytes': String(2 * localBytes),
+      'naru.remote.storage.cache.bytes': String(8 * localBytes),
+      'naru.remote.storage.sweep.interval.ms': '2000',
+      'naru.remote.upload.interval.ms': '1000',
+      'remote.log.manager.task.interval.ms': '200',
+      'log.retention.check.interval.ms': '500',
+    }
+    await using cluster = await TestCluster.start({ settings })
+    onTestFailed(() => console.error(cluster.report))
+    await using client = await connect(cluster.bootstrap)
+    const configs = {
+      'remote.storage.enable': 'true',
+      'local.retention.bytes': String(localBytes),
+      'segment.bytes': String(localBytes),
+    }
+    await client.admin.createTopic(topic, { partitions: partitions.length, replicas: 3, configs })
+    const producer = client.producer()
+    const produceThird = async (third: number) => {
+      const step = 64
+      for (
+        let from = (third * recordCount) / 3;
+        from < ((third + 1) * recordCount) / 3;
+        from += step
+      ) {
+        const offsets = Array.from({ length: step }, (_, index) => from + index)
+        const sends = partitions.flatMap((partition) =>
+          offsets.map((offset) =>
+            producer.send({ topic, partition, value: valueAt(partition, offset) }),
+          ),
+        )
+        await Promise.all(sends)
+      }
+    }
+    const killLeader = async (partition: number) => {
+      await waitForFullIsr(cluster, topic)
+      await (await leaderOf(cluster, topic, partition)).kill()
+    }
+    const store = await openStore(url)
+    const remoteLogId = await eventually('a manifest', async () =>
+      (await keysOf(store, 'logs/'))[0]?.split('/').at(1),
+    )
+
+    await produceThird(0)
+    await server.kill()
+    await killLeader(0)
+    await produceThird(1)
+    await Promise.all([server.start(), cluster.startAll()])
+    await produceThird(2)
+    await killLeader(1)
+    await cluster.startAll()
+    const hasOnlyTail = (broker: ClusterBroker) =>
+      partitions.every((partition) => sizeOf(broker, partition) <= 2 * localBytes)
+    await eventually(
+      'only the tails are local',
+      () => cluster.brokers.every(hasOnlyTail) || undefined,
+      120_000,
+    )
+
+    const javaFlags = [
+      ...['--bootstrap-server', cluster.bootstrap, '--topic', topic, '--from-beginning'],
+      // A member that is evicted during the faults would start over.
+      ...['--command-property', 'session.timeout.ms=600000'],
+      ...['--command-property', 'max.poll.interval.ms=600000'],
+      ...[
+        '--formatter-property',
+        'print.partition=true',
+        '--formatter-property',
+        'print.offset=true',
+      ],
+    ]
+    const readers = [
+      startReader('java', javaArguments('console-consumer', javaFlags)),
+      startReader(python, ['-c', librdkafkaReader, cluster.bootstrap]),
+    ]
+    const verify = (count: number) => Promise.all(readers.map((reader) => reader.verify(count)))
+    const quarter = (partitions.length * recordCount) / 4
+    await verify(quarter)
+    await server.kill()
+    await killLeader(0)
+    // The readers meet a new leader that cannot read its manifest yet.
+    const rest = verify(3 * quarter)
+    await Promise.all([
+      rest,
+      leaderOf(cluster, topic).then(() => server.start()),
+      cluster.startAll(),
+    ])
+
+    // The kills need not have interrupted an upload, so this stands in for one.
+    await store.put(
+      `logs/${remoteLogId}/0/${'9'.padStart(20, '0')}-2-${'a'.repeat(16)}.segment`,
+      [],
+    )
+    let difference = ''
+    const isSwept = async () => {
+      const [expected, actual] = [
+        await referencedKeys(store, remoteLogId),
+        await keysOf(store, 'logs/'),
+      ]
+      difference = `only ${expected} remain, got ${actual}`
+      return String(actual) === String(expected) || undefined
+    }
+    await eventually(() => difference, isSwept)
+  },
+  600_000,
+)
+
+/** Infinite if a segment is deleted during the call. */
+function sizeOf(broker: ClusterBroker, partition: number): number {
+  try {
+    return contentOf(broker, `${topic}-${partition}`).length
+  } catch {
+    return Number.POSITIVE_INFINITY
+  }
+}
