@@ -14,8 +14,8 @@ export interface ObjectStore {
   /** Like `get`, for part of an object. Returns fewer bytes if the object ends within the range. */
   getRange(key: string, range: ByteRange): Promise<Buffer | undefined>
   /**
-   * Writes the concatenation of `parts`. The store may take over their `ArrayBuffer`s, which empties
-   * every view of those, including views that are not among the parts.
+   * Writes the concatenation of `parts`. The store may take over their `ArrayBuffer`s, which
+   * empties every view of those, including views that are not among the parts.
    */
   put(key: string, parts: readonly Buffer[]): Promise<void>
   /**

@@ -148,7 +148,7 @@ function unavailable(id: number, reason: string): Reply {
   return { id, failure: { code: 'UNAVAILABLE', reason } }
 }
 
-/** A transfer takes the whole `ArrayBuffer`. A small part of one is cheaper to copy than to keep. */
+/** A transfer takes the whole `ArrayBuffer`. A small part of one is copied instead. */
 function isTransferable({ buffer, length }: Buffer): boolean {
   const isMost = buffer instanceof ArrayBuffer && 2 * length > buffer.byteLength
   return isMost && !isMarkedAsUntransferable(buffer)

@@ -1,4 +1,4 @@
-/** The object that names the owner of a store (rule T1). It is JSON, so that operators can read it. */
+/** The object that names the owner of a store (rule T1). It is JSON, for operators to read. */
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
 
 export const markerKey = 'cluster'

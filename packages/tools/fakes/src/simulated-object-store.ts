@@ -1,4 +1,4 @@
-/** An object store in virtual time. Each request takes effect atomically, in an event of its own. */
+/** An object store in virtual time. Each request takes effect atomically, in its own event. */
 import { hash } from 'node:crypto'
 import {
   assert,

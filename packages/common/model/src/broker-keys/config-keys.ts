@@ -11,7 +11,6 @@ import { quorumKeys } from './quorum-keys.ts'
 import { remoteStorageKeys } from './remote-storage-keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
 import { shareKeys } from './share-keys.ts'
-import { tieredTopicKeys } from './tiered-topic-keys.ts'
 import { transactionKeys } from './transaction-keys.ts'
 
 const int = { type: 'int', effect: 'supported' } as const
@@ -434,7 +433,6 @@ const keys = [
   },
   ...groupKeys,
   ...shareKeys,
-  ...tieredTopicKeys,
   ...transactionKeys,
   ...authorizationKeys,
   ...schemaRegistryKeys,

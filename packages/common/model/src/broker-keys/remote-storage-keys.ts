@@ -1,5 +1,6 @@
-/** The object store of tiered storage (KIP-405). */
+/** The broker keys of tiered storage (KIP-405). */
 import type { ConfigKey } from '../config-key.ts'
+import { tieredTopicKeys } from './tiered-topic-keys.ts'
 
 const int = { type: 'int', effect: 'supported' } as const
 const long = { type: 'long', effect: 'supported' } as const
@@ -89,4 +90,5 @@ export const remoteStorageKeys = [
     documentation:
       'How often the leader of a tiered partition lists its objects, to delete those of failed uploads.',
   },
+  ...tieredTopicKeys,
 ] as const satisfies readonly ConfigKey[]

@@ -20,7 +20,7 @@ import {
 
 export const stagingName = '.staging'
 
-/** An entry of this age is taken for that of a crashed process. Removing an entry is always safe. */
+/** An older entry is taken to be left by a crash. Removing an entry is always safe. */
 const maxEntryAgeMs = 600_000
 /** `FILE_HASH-CREATED_MS-RANDOM.KIND`. The entry of a deletion is a directory. */
 const entryName = /^([0-9a-f]{32})-(\d+)-[0-9a-f]{16}\.(write|delete)$/
