@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { connect } from '@naru/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { codeBlocksOf, scratchDirectory } from '../docs/programs.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -34,4 +35,24 @@ it('the examples of QUEUES.md print what the guide says', async () => {
     expect(output).toBe(expected)
   })
   await Promise.all(runs)
+})
+
+it("the first worker's process outlives an outage of all brokers", async () => {
+  await using broker = await BrokerProcess.start()
+  using directory = scratchDirectory()
+  const file = join(directory.path, 'worker.ts')
+  writeFileSync(file, String(programs[0]).replace('localhost:9092', broker.bootstrap))
+  const child = spawn(process.execPath, [file])
+  onTestFinished(() => void child.kill('SIGKILL'))
+  let output = ''
+  child.stdout.on('data', (text) => (output += text))
+  const printed = (text: string) =>
+    eventually(text, () => output.includes(text) || child.exitCode !== null || undefined)
+  await printed('ada@example.com')
+  await broker.kill()
+  await broker.restart()
+  await using client = await connect(broker.bootstrap)
+  await client.producer().send({ topic: 'emails', value: 'bob@example.com' })
+  await printed('bob@example.com')
+  expect(child.exitCode).toBeNull()
 })

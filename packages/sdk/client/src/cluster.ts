@@ -378,11 +378,16 @@ export class Cluster {
     return this.#wait(retryBackoff, retries, signal)
   }
 
+  /** Unlike `clock`, its timers keep the process alive, also while no connection is open. */
+  get foregroundClock(): Clock {
+    return this.#options.backoffClock ?? this.clock
+  }
+
   #wait(policy: BackoffPolicy, retries: number, signal?: AbortSignal): Promise<void> {
     const delayMs = backoffMs({ ...policy, random: this.random }, retries)
     const signals = [this.closed, this.#scope.signal, signal].filter((entry) => entry !== undefined)
     const any = signals.length === 1 ? this.closed : AbortSignal.any(signals)
-    return sleep(this.#options.backoffClock ?? this.clock, delayMs, any)
+    return sleep(this.foregroundClock, delayMs, any)
   }
 
   /** Concurrent callers share each attempt and its backoff, but have their own deadlines. */

@@ -48,7 +48,8 @@ export class ShareMember {
     try {
       while (!signal.aborted) {
         try {
-          await sleep(this.#cluster.clock, await this.#sendHeartbeat(), signal)
+          // If all brokers go down meanwhile, only this timer keeps a worker's process alive.
+          await sleep(this.#cluster.foregroundClock, await this.#sendHeartbeat(), signal)
         } catch (error) {
           this.#hasSentFullState = false
           if (!signal.aborted) await this.#coordinator.backOff(error, signal)
