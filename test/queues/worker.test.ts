@@ -71,6 +71,19 @@ describeOnNaruAndKafka((broker) => {
     expect(accepted).toMatchObject({ outcome: 'accept', deliveryCount: jobs.started.length })
   })
 
+  it('the event loop runs between handlers that block it', async () => {
+    const jobs = await QueueFixture.create(broker.bootstrap)
+    await jobs.send(numbered(4))
+    const steps: string[] = []
+    await jobs.work(() => {
+      steps.push('job')
+      setImmediate(() => steps.push('loop'))
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+    })
+    await jobs.confirmed(4)
+    expect(steps.join()).not.toContain('job,job')
+  })
+
   it('a lost lock aborts the signal, and the failed acknowledgement is reported', async () => {
     const jobs = await QueueFixture.create(broker.bootstrap, {
       configs: {

@@ -1,5 +1,6 @@
 /** One call of `Queue.process`: a member of the group, with one credit for each free handler. */
 import { unlessAborted } from '@naru/async'
+import { TimeSlicer } from '@naru/base'
 import type { Cluster } from '../cluster.ts'
 import { Condition } from '../consumer/condition.ts'
 import { type BatchRecord, isDeserializerOutage } from '../consumer/consumed.ts'
@@ -33,6 +34,7 @@ export class QueueWorker<K, V> {
   readonly #settings: WorkerSettings<K, V>
   readonly #handle: QueueHandler<K, V>
   readonly #handlers: Handlers
+  readonly #slicer: TimeSlicer
   readonly #stopping = new AbortController()
   readonly #closed = Promise.withResolvers<void>()
   readonly #handlerEnded = new Condition()
@@ -44,6 +46,7 @@ export class QueueWorker<K, V> {
   constructor(cluster: Cluster, settings: WorkerSettings<K, V>, handle: QueueHandler<K, V>) {
     this.#cluster = cluster
     this.#settings = settings
+    this.#slicer = new TimeSlicer(cluster.clock)
     this.#handle = cluster.tracing?.forConsumer(settings)?.wrap(handle) ?? handle
     this.#handlers = new Handlers((error) => cluster.report('handler', error, settings.groupId))
   }
@@ -131,6 +134,11 @@ export class QueueWorker<K, V> {
     // Another worker may have the record by now. The acknowledgement only reports the loss.
     if (acquired.isLost) return this.#acknowledge(acquired, 'release')
     if (record === undefined) return this.#acknowledge(acquired, 'reject')
+    // Synchronous handlers would otherwise run back to back, with no renewal between them.
+    if (this.#slicer.shouldYield()) {
+      await this.#slicer.yield()
+      if (acquired.signal.aborted) return this.#acknowledge(acquired, 'release')
+    }
     try {
       await this.#handle(record, {
         get signal() {
