@@ -4,24 +4,42 @@ import { type DeliveredRange, sizeOf } from './snapshot.ts'
 
 /** Decides, in offset order, which ranges may be delivered. It must see every unfinished range. */
 export class DeliveryOrder {
-  readonly #isOrderedByKey: boolean
+  readonly #settings: DeliverySettings
+  readonly #ranges: readonly Range[]
   readonly #timestampMs: number
   readonly #unfinishedKeys = new Set<number>()
+  #isSuspectAcquired: boolean | undefined
 
-  constructor({ isOrderedByKey }: DeliverySettings, timestampMs: number) {
-    this.#isOrderedByKey = isOrderedByKey
+  constructor(settings: DeliverySettings, ranges: readonly Range[], timestampMs: number) {
+    this.#settings = settings
+    this.#ranges = ranges
     this.#timestampMs = timestampMs
   }
 
   /** A range whose keys are `unread` could have any key, so nothing after it may be delivered. */
-  next({ state, notBeforeMs, keyHash }: Range): 'deliverable' | 'waiting' | 'unread' {
+  next(range: Range): 'deliverable' | 'waiting' | 'unread' {
+    const { state, notBeforeMs, keyHash } = range
     if (state === 'finished') return 'waiting'
-    if (this.#isOrderedByKey && keyHash !== null) {
+    if (this.#settings.isOrderedByKey && keyHash !== null) {
       if (keyHash === undefined) return 'unread'
       if (this.#unfinishedKeys.has(keyHash)) return 'waiting'
       this.#unfinishedKeys.add(keyHash)
     }
+    if (this.#waitsForSuspect(range)) return 'waiting'
     return state === 'available' && notBeforeMs <= this.#timestampMs ? 'deliverable' : 'waiting'
+  }
+
+  /**
+   * Abandoned records make their last attempts one at a time. A `RecordBudget` alone would not
+   * separate them, because a concurrent worker fetches again while it holds the first.
+   */
+  #waitsForSuspect({ wasAbandoned, deliveryCount }: Range): boolean {
+    const limit = this.#settings.deliveryCountLimit
+    if (!wasAbandoned || deliveryCount + 1 < limit) return false
+    this.#isSuspectAcquired ??= this.#ranges.some(
+      (other) => other.state === 'acquired' && other.wasAbandoned && other.deliveryCount >= limit,
+    )
+    return this.#isSuspectAcquired
   }
 }
 

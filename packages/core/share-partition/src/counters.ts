@@ -9,7 +9,7 @@ export interface DeliveryCounters {
   lockExpired: number
   /** Rejected or out of attempts, and finished with or without a dead letter. */
   archived: number
-  /** Offsets that retention or DeleteRecords removed before they were finished. */
+  /** Offsets that were deleted before they were finished. Of compacted ones, only those once read. */
   deleted: number
 }
 

@@ -7,6 +7,7 @@ import type { DeadLetterCause, OffsetRange } from './snapshot.ts'
 
 interface Unfinished {
   attempts: number
+  wasAbandoned: boolean
   lock: { readonly memberId: string; readonly deadlineMs: number } | undefined
   notBeforeMs: number
   cause: DeadLetterCause | undefined
@@ -125,7 +126,7 @@ export class OffsetModel {
       if (!this.records.has(offset)) continue
       const deadlineMs = time.nowMs + this.settings.lockDurationMs
       if (type === 'renew') this.#at(offset).lock = { memberId, deadlineMs }
-      else if (type === 'release') this.#fail(offset, time)
+      else if (type === 'release') this.#fail(offset, time, false)
       else if (type === 'reject') this.#giveUp(offset, 'rejected')
       else this.records.delete(offset)
     }
@@ -164,6 +165,7 @@ export class OffsetModel {
       if (record.lock) record.attempts--
       record.lock = undefined
       record.key = undefined
+      record.wasAbandoned = false
     }
   }
 
@@ -186,8 +188,12 @@ export class OffsetModel {
   }
 
   #isReady(offset: number, { timestampMs }: Time): boolean {
-    const { lock, cause, notBeforeMs, key } = this.#at(offset)
+    const { lock, cause, notBeforeMs, key, attempts, wasAbandoned } = this.#at(offset)
     if (lock || cause || notBeforeMs > timestampMs) return false
+    const limit = this.settings.deliveryCountLimit
+    const isOnTrial = (other: Unfinished) =>
+      other.lock && other.wasAbandoned && other.attempts >= limit
+    if (wasAbandoned && attempts >= limit - 1 && this.records.values().some(isOnTrial)) return false
     if (!this.settings.isOrderedByKey || key === null) return true
     return ![...this.records].some(([earlier, other]) => earlier < offset && other.key === key)
   }
@@ -230,6 +236,7 @@ export class OffsetModel {
       for (const offset of offsets) {
         this.records.set(offset, {
           attempts: 0,
+          wasAbandoned: false,
           lock: undefined,
           notBeforeMs,
           cause: undefined,
@@ -248,10 +255,11 @@ export class OffsetModel {
     else this.records.delete(offset)
   }
 
-  #fail(offset: number, { timestampMs }: Time): void {
+  #fail(offset: number, { timestampMs }: Time, wasAbandoned = true): void {
     const { deliveryCountLimit, retryBackoffMs, retryBackoffMaxMs } = this.settings
     const record = this.#at(offset)
     record.lock = undefined
+    record.wasAbandoned = wasAbandoned
     const waitMs = Math.min(retryBackoffMs << (record.attempts - 1), retryBackoffMaxMs)
     if (record.attempts >= deliveryCountLimit) this.#giveUp(offset, 'deliveryCountExceeded')
     else if (waitMs > 0) record.notBeforeMs = timestampMs + waitMs

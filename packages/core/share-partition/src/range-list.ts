@@ -9,6 +9,8 @@ export interface Range {
   state: 'available' | 'acquired' | 'archiving' | 'finished'
   /** Includes the current attempt of an acquired range. */
   deliveryCount: number
+  /** Whether the last failed attempt ended without an acknowledgement, as in a crash. Not stored. */
+  wasAbandoned: boolean
   /** Set while acquired. */
   memberId: string | undefined
   /** Monotonic time. Infinite unless acquired. */
@@ -27,6 +29,7 @@ export function availableRange({ firstOffset, lastOffset }: OffsetRange): Range 
     lastOffset,
     state: 'available',
     deliveryCount: 0,
+    wasAbandoned: false,
     memberId: undefined,
     lockDeadlineMs: Number.POSITIVE_INFINITY,
     notBeforeMs: 0,
@@ -100,6 +103,7 @@ function canMerge(a: Range, b: Range): boolean {
     a.keyHash === b.keyHash &&
     a.state === b.state &&
     a.deliveryCount === b.deliveryCount &&
+    a.wasAbandoned === b.wasAbandoned &&
     a.memberId === b.memberId &&
     a.lockDeadlineMs === b.lockDeadlineMs &&
     a.notBeforeMs === b.notBeforeMs &&

@@ -147,6 +147,7 @@ describe('offsets without records', () => {
     queue.runs.shift()
     expect(queue.fetch('a')).toBe('')
     expect(queue.partition.startOffset).toBe(10n)
+    expect(queue.partition.counters.deleted).toBe(5)
   })
 
   it('passes markers and aborted or empty batches, also at the end of the log', () => {
@@ -209,6 +210,28 @@ describe('acknowledgements', () => {
     const queue = new Queue([run(0)], { deliveryCountLimit: 3 })
     while (queue.fetch('a') !== '') queue.partition.releaseMember('a', queue.time)
     expect(queue.partition.counters).toMatchObject({ delivered: 3, archived: 1 })
+  })
+
+  it.each<[string, (queue: Queue) => unknown]>([
+    ['their session has ended', (queue) => queue.partition.releaseMember('a', queue.time)],
+    ['their locks have expired', (queue) => queue.wait(100)],
+  ])('gives records their last attempts one at a time after %s', (_, crash) => {
+    const queue = new Queue([run(0, 3)], { deliveryCountLimit: 2 })
+    queue.fetch('a', 3)
+    crash(queue)
+    expect([queue.fetch('a'), queue.fetch('a'), queue.fetch('b')]).toEqual(['0-0#2', '3-3#1', ''])
+    queue.acknowledge('a', 'accept', 0)
+    expect([queue.fetch('a'), queue.fetch('a')]).toEqual(['1-1#2', ''])
+    crash(queue)
+    expect(queue.partition.counters.archived).toBe(1)
+    expect(queue.fetch('b')).toBe('2-2#2')
+  })
+
+  it('lets the last attempts of released records overlap', () => {
+    const queue = new Queue([run(0, 1)], { deliveryCountLimit: 2 })
+    queue.fetch('a')
+    queue.acknowledge('a', 'release', 0, 1)
+    expect([queue.fetch('a'), queue.fetch('a')]).toEqual(['0-0#2', '1-1#2'])
   })
 
   it.each<[string, (queue: Queue) => unknown]>([

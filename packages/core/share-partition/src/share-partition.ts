@@ -21,6 +21,8 @@ export interface Time {
   readonly timestampMs: number
 }
 
+type AttemptFailure = 'released' | 'sessionEnded' | 'lockExpired'
+
 export interface AcquireRequest {
   readonly memberId: string
   /** At least 1. */
@@ -97,7 +99,7 @@ export class SharePartition {
   /** Where to read in order to acquire, or undefined if no read could yield a record now. */
   nextReadOffset({ timestampMs }: Time): bigint | undefined {
     if (this.#acquiredCount >= this.settings.maxRecordLocks) return undefined
-    const order = new DeliveryOrder(this.settings, timestampMs)
+    const order = new DeliveryOrder(this.settings, this.#list.ranges, timestampMs)
     const range = this.#list.ranges.find((entry) => order.next(entry) !== 'waiting')
     return range?.firstOffset ?? (this.isWindowFull ? undefined : this.#endOffset)
   }
@@ -121,7 +123,7 @@ export class SharePartition {
     const acquired: DeliveredRange[] = []
     const freeLocks = this.settings.maxRecordLocks - this.#acquiredCount
     const budget = new RecordBudget(Math.min(request.maxRecords, freeLocks), this.settings)
-    const order = new DeliveryOrder(this.settings, time.timestampMs)
+    const order = new DeliveryOrder(this.settings, this.#list.ranges, time.timestampMs)
     for (let index = 0; !budget.isExhausted; index++) {
       const range = this.#list.ranges[index] ?? this.#admit(read, time)
       if (range === undefined || range.firstOffset >= read.endOffset) break
@@ -185,7 +187,7 @@ export class SharePartition {
    */
   releaseMember(memberId: string, time: Time): void {
     const held = this.#list.ranges.filter((range) => range.memberId === memberId)
-    for (const range of held) this.#failAttempt(range, 'released', time)
+    for (const range of held) this.#failAttempt(range, 'sessionEnded', time)
     if (held.length > 0) this.#onChanged()
   }
 
@@ -229,13 +231,12 @@ export class SharePartition {
    */
   advanceLogStart(logStartOffset: bigint): void {
     if (logStartOffset <= this.startOffset) return
-    const unfinishedCount = this.#unfinishedCount
     const unread = max(0n, logStartOffset - this.#endOffset)
     this.#endOffset += unread
     const hasChanged = this.#forget({ firstOffset: 0n, lastOffset: logStartOffset - 1n })
     if (hasChanged || unread > 0n) this.#onChanged()
     else this.#list.compact()
-    this.counters.deleted += unfinishedCount - this.#unfinishedCount + Number(unread)
+    this.counters.deleted += Number(unread)
   }
 
   /** Forgets the offsets from `endOffset` on, which an unclean election gave to other records. */
@@ -290,7 +291,9 @@ export class SharePartition {
     for (const range of this.#list.isolate(bounds)) {
       hasChanged ||= range.state === 'available' || range.keyHash === undefined
       range.keyHash ??= null
-      if (range.state === 'available') range.state = 'finished'
+      if (range.state !== 'available') continue
+      range.state = 'finished'
+      this.counters.deleted += sizeOf(range)
     }
     return hasChanged
   }
@@ -359,9 +362,10 @@ export class SharePartition {
     }
   }
 
-  #failAttempt(range: Range, reason: 'released' | 'lockExpired', { timestampMs }: Time): void {
+  #failAttempt(range: Range, reason: AttemptFailure, { timestampMs }: Time): void {
     const { deliveryCountLimit, retryBackoffMs, retryBackoffMaxMs } = this.settings
-    this.counters[reason] += sizeOf(range)
+    this.counters[reason === 'lockExpired' ? reason : 'released'] += sizeOf(range)
+    range.wasAbandoned = reason !== 'released'
     if (range.deliveryCount >= deliveryCountLimit) {
       this.#beginArchiving(range, 'deliveryCountExceeded')
       return

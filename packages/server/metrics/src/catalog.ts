@@ -146,7 +146,7 @@ const shareDeliveries = {
     ...share,
   ),
   naru_share_group_expired_total: counter(
-    'Offsets that retention or DeleteRecords removed before they were finished.',
+    'Unfinished offsets removed by retention or DeleteRecords, or by compaction after being read.',
     ...share,
   ),
   naru_share_group_invalid_delays_total: counter('Delay headers ignored as malformed.', ...share),
