@@ -145,6 +145,14 @@ it("a dead letter has Kafka's headers and partition, and by default no copy", as
   )
 })
 
+it("a record of the group's own dead-letter topic gets no further letter", async () => {
+  const fixture = new Fixture()
+  fixture.replica.topic = 'dlq.jobs'
+  fixture.produce([record('a'), record('b')])
+  expect(await fixture.write([0, 1])).toBe(1n)
+  expect(fixture.letters).toEqual([])
+})
+
 it('a copy keeps its key and headers, except those that pose as the context', async () => {
   const fixture = new Fixture()
   const value = Buffer.from('original')
