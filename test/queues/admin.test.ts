@@ -214,6 +214,21 @@ describeOnNaruAndKafka((broker) => {
     }
   })
 
+  it('set refuses a compacted dead-letter topic, and describe warns of an unusable one', async () => {
+    const { admin } = broker.client
+    const { topic, group } = await backlog(broker.client)
+    const letters = `dlq.${group}`
+    const set = ['queue', 'set', group, '--dead-letters', letters]
+    const warnings = async () => (await run('queue', 'describe', group)).stderr
+    await admin.queues.seek(group, { to: 'latest', topics: [{ topic }] })
+    await json(...set)
+    await admin.alterTopicConfigs(letters, { 'cleanup.policy': 'compact' })
+    await expect.poll(warnings, poll).toContain(`${letters} is compacted`)
+    expect((await run(...set)).stderr).toContain('must have cleanup.policy=delete')
+    await admin.deleteTopic(letters)
+    await expect.poll(warnings, poll).toContain(`${letters} does not exist`)
+  })
+
   /** Writes dead letters as a broker would. */
   async function writeLetters(
     letters: string,
@@ -256,6 +271,18 @@ describeOnNaruAndKafka((broker) => {
     await expect
       .poll(() => recordsOf(client, topic, 5n), poll)
       .toEqual(['key-2 job-2 trace=2', ' copy-0', 'key-4 job-4 trace=4'])
+  })
+
+  it('redrive sends a record that fits its topic only when compressed', async () => {
+    const { client } = broker
+    const [topic, group] = [uniqueName('jobs'), uniqueName('workers')]
+    const letters = `dlq.${group}`
+    for (const name of [topic, letters]) await client.admin.createTopic(name, { partitions: 1 })
+    await using producer = client.producer({ compression: 'zstd' })
+    await producer.send({ topic, value: 'x'.repeat(2 << 20) })
+    await writeLetters(letters, [{ group, topic, offset: 0 }])
+    const { items } = await json('queue', 'redrive', group, '--from', letters, '--yes')
+    expect(items).toEqual([{ topic, records: 1 }])
   })
 
   it('concurrent redrives and a killed one commit each record once', async () => {

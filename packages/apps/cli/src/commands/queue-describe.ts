@@ -19,7 +19,8 @@ import {
   type QueuePartition,
   type QueueView,
 } from '@naru/client'
-import { ageField, backlogOf, tableWithAge } from '../queues/queue-view.ts'
+import { deadLetterWarning } from '../queues/config-warnings.ts'
+import { ageField, backlogOf, deadLetterConfigs, tableWithAge } from '../queues/queue-view.ts'
 import { requireQueue } from '../queues/require-queue.ts'
 import { view as memberView } from './group-members.ts'
 
@@ -84,6 +85,9 @@ command.action((group, options) => {
       return { ...entry, members: readers.get(formatPartition(entry))?.length ?? 0 }
     })
     const configs = await overridesOf(client, group)
+    const topic = configs?.[deadLetterConfigs.topic]
+    const warning = topic && (await deadLetterWarning(client, group, topic))
+    if (warning) warn(warning)
     const description = { ...queue, ...backlogOf(queue), partitions, configs }
     await printRows(view, [description], { format, text: () => formatText(description, format) })
   })

@@ -1,4 +1,4 @@
-import { printRows, usageError, type View } from '@naru/cli-kit'
+import { printRows, usageError, type View, warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import {
   clientCommand,
@@ -16,6 +16,7 @@ import {
   changesOf,
   formatChanges,
 } from '../cluster/config-changes.ts'
+import { backoffWarning, deadLetterTopicConfigs, isCompacted } from '../queues/config-warnings.ts'
 import { deadLetterConfigs } from '../queues/queue-view.ts'
 import { rejectOtherGroup } from '../queues/require-queue.ts'
 
@@ -88,6 +89,9 @@ command.action((group, assignments, options) => {
     await configs.alter(resource, topic ? others : settings, { validateOnly: true })
     const enabled = topic ? await enableDeadLetters(client, topic, isDryRun) : undefined
     if (!isDryRun) await configs.alter(resource, settings)
+    const before = Object.fromEntries(current.map(({ name, value }) => [name, value]))
+    const warning = backoffWarning({ ...before, ...settings })
+    if (warning) warn(warning)
     const rows: Change[] = [
       ...(enabled ? [enabled] : []),
       ...changes.map((change) => ({ resource: 'group' as const, name: group, ...change })),
@@ -122,8 +126,15 @@ async function enableDeadLetters(
     if (!validateOnly) await admin.describeTopic(name)
     return { ...change, before: null }
   }
-  const [config] = await admin.configs.describe({ kind: 'topic', name }, [setting])
-  if (config?.value === 'true') return undefined
+  const configs = await deadLetterTopicConfigs(client, name)
+  if (isCompacted(configs)) {
+    const hint = 'Compaction would keep only the last dead letter of each key'
+    throw usageError(
+      `--dead-letters must have cleanup.policy=delete, got the compacted ${name}`,
+      hint,
+    )
+  }
+  if (configs[setting] === 'true') return undefined
   await admin.alterTopicConfigs(name, { [setting]: 'true' }, { validateOnly })
   return { ...change, before: 'false' }
 }

@@ -57,6 +57,8 @@ export class Redrive {
     this.#producer = client.producer({
       transactionalId: `naru-redrive-${options.groupId}`,
       allowAutoTopicCreation: false,
+      // A record may fit its topic only when compressed. Every client can read gzip.
+      compression: 'gzip',
     })
   }
 
