@@ -9,7 +9,7 @@ export interface DeliveryCounters {
   lockExpired: number
   /** Rejected or out of attempts, and finished with or without a dead letter. */
   archived: number
-  /** Offsets that were deleted before they were finished. Of compacted ones, only those once read. */
+  /** Unfinished offsets that were deleted, or were compacted after they had been read. */
   deleted: number
 }
 

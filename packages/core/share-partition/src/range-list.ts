@@ -9,7 +9,7 @@ export interface Range {
   state: 'available' | 'acquired' | 'archiving' | 'finished'
   /** Includes the current attempt of an acquired range. */
   deliveryCount: number
-  /** Whether the last failed attempt ended without an acknowledgement, as in a crash. Not stored. */
+  /** Whether the last failed attempt had no acknowledgement, as in a crash. Not stored. */
   wasAbandoned: boolean
   /** Set while acquired. */
   memberId: string | undefined

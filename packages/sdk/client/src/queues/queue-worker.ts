@@ -131,14 +131,11 @@ export class QueueWorker<K, V> {
       if (!isDeserializerOutage(error)) this.#fail(error)
       return
     }
+    // Synchronous handlers would otherwise run back to back, with no renewal between them.
+    if (this.#slicer.shouldYield()) await this.#slicer.yield()
     // Another worker may have the record by now. The acknowledgement only reports the loss.
     if (acquired.isLost) return this.#acknowledge(acquired, 'release')
     if (record === undefined) return this.#acknowledge(acquired, 'reject')
-    // Synchronous handlers would otherwise run back to back, with no renewal between them.
-    if (this.#slicer.shouldYield()) {
-      await this.#slicer.yield()
-      if (acquired.signal.aborted) return this.#acknowledge(acquired, 'release')
-    }
     try {
       await this.#handle(record, {
         get signal() {

@@ -72,7 +72,7 @@ export class DeadLetterWriter implements DeadLetterQueue {
 
   async #write(request: DeadLetterRequest): Promise<Result<bigint>> {
     const { groupId, replica, ranges, settings } = request
-    // These records are dead letters already. A letter for each would be delivered in turn, forever.
+    // These records are dead letters already. A new letter would be delivered too, forever.
     if (replica.topic === settings.topic) return (ranges.at(-1) as UnfinishedRange).lastOffset
     const source = { groupId, topic: replica.topic, partition: replica.partition }
     const target = await this.#options.topics.resolve(settings.topic, source.partition)
