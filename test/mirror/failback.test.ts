@@ -1,5 +1,9 @@
 // Fails over from a primary of three brokers to a standby, and back.
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { type Client, connect } from '@naru/client'
+import { apis } from '@naru/protocol'
 import { type Cluster, startCluster } from '@naru/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -15,8 +19,10 @@ import {
   untilCommitted,
   untilStatus,
 } from '../support/mirrors.ts'
+import { listOffsets } from '../support/requests.ts'
 import { callJson, type ServiceProcess } from '../support/service-process.ts'
 import { root } from '../support/sources.ts'
+import { WireClient } from '../support/wire-client.ts'
 
 interface Site {
   readonly cluster: Cluster
@@ -29,13 +35,20 @@ let primary: Site
 let standby: Site
 
 beforeAll(async () => {
-  const start = async (brokers: number) => {
-    const config = { ...fastCoordinators, 'log.cleaner.backoff.ms': 100 }
+  const start = async (brokers: number, overrides = {}) => {
+    const config = { ...fastCoordinators, ...overrides, 'log.cleaner.backoff.ms': 100 }
     const cluster = resources.use(await startCluster({ brokers, config }))
     const client = resources.use(await connect(cluster.bootstrap))
     return { cluster, client, worker: resources.use(await startWorker(cluster.bootstrap)) }
   }
-  ;[primary, standby] = await Promise.all([start(3), start(1)])
+  const store = resources.use(mkdtempDisposableSync(join(tmpdir(), 'naru-store-')))
+  const tiering = {
+    'log.retention.check.interval.ms': 200,
+    'naru.remote.storage.url': `file://${store.path}`,
+    'remote.log.manager.task.interval.ms': 200,
+    'remote.log.storage.system.enable': true,
+  }
+  ;[primary, standby] = await Promise.all([start(3, tiering), start(1)])
 }, 180_000)
 afterAll(() => resources.disposeAsync())
 
@@ -78,6 +91,23 @@ function untilInSync(topic: string) {
   })
 }
 
+/** Waits until the primary's leader has deleted its local records below `offset`. */
+function untilRemote(topic: string, offset: bigint) {
+  return eventually(`the local log of ${topic} starts at ${offset}`, async () => {
+    for (const { kafka } of primary.cluster.brokers) {
+      await using wire = new WireClient(kafka)
+      const response = await wire.request(
+        apis.listOffsets,
+        9,
+        listOffsets(topic, [{ timestamp: -4n }]),
+      )
+      if (typeof response !== 'string' && response.topics[0]?.partitions[0]?.offset === offset)
+        return true
+    }
+    return undefined
+  })
+}
+
 describe('a failback', { timeout: 180_000 }, () => {
   it('runs as the guide prints it, and rejects the stale direction', async () => {
     await primary.client.admin.createTopic('orders', { partitions: 1 })
@@ -99,6 +129,29 @@ describe('a failback', { timeout: 180_000 }, () => {
     const { message } = await reverse('dr', standby, primary)
     expect(message).toContain('reverse the mirror on the source instead')
     expect((await reverse('dr', standby, standby)).message).toContain("this worker's own cluster")
+  })
+
+  it('copies a tiered topic from its start, and replaces its diverging remote records', async () => {
+    const topic = 'archive'
+    const configs = { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }
+    await primary.client.admin.createTopic(topic, { partitions: 1, replicas: 3, configs })
+    await write(primary, topic, ['first', 'second'])
+    await untilRemote(topic, 2n)
+    await using spanning = primary.client.producer({ transactionalId: 'archiver' })
+    const transaction = await spanning.beginTransaction()
+    await transaction.send({ topic, value: 'open' })
+    await write(primary, topic, ['between'])
+    // The standby has no store. Its promotion aborts the transaction that the primary commits.
+    await failOver(topic)
+    await transaction.commit()
+    await write(primary, topic, ['stranded'])
+    await untilRemote(topic, 6n)
+    await write(standby, topic, ['new'])
+    await untilInSync(topic)
+    expect(await reverse(topic)).toMatchObject([{ savedRecords: 2, resumeOffsets: [2] }])
+    await untilRemote(topic, 7n)
+    await expectIdentical(topic)
+    expect(await valuesIn(primary, topic)).toEqual(['first', 'second', 'between', 'new'])
   })
 
   it('saves whole transactions, moves groups, and truncates a replica that was down', async () => {
