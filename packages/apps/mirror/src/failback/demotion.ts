@@ -170,7 +170,7 @@ async function truncate(mirror: Mirror, { link }: DemotedTopic, { partitions }: 
     // A replica that has missed the barrier may have an empty log, which it would not truncate.
     const mustRestart = (partitions[partition]?.truncateTo ?? 0) < start
     if (isr.length >= replicas.length || !(mustRestart || hasRemoteLog)) continue
-    const reason = mustRestart ? 'must be copied again' : 'uses tiered storage'
+    const reason = mustRestart ? 'must be copied again' : 'must be truncated in both tiers'
     throw new Error(
       `Partition ${topic}:${partition} ${reason}, which needs all its replicas in sync`,
     )

@@ -17,6 +17,8 @@ import type { Ports } from '../ports.ts'
 
 /** The timeout of request versions without a timeout field. */
 const defaultTimeoutMs = 30_000
+/** Each search may wait for a stalled bucket, so a request starts none after this time. */
+const maxSearchDelayMs = 15_000
 
 type PartitionRequest = RequestOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
 type PartitionResult = ResponseOf<typeof apis.listOffsets>['topics'][number]['partitions'][number]
@@ -29,10 +31,12 @@ const earliestLocal = -4n
 const latestTiered = -5n
 const earliestPendingUpload = -6n
 
-export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | 'partitions'>) {
+export function listOffsets(ports: Pick<Ports, 'executor' | 'partitions' | 'clock'>) {
+  const { executor, partitions, clock } = ports
   return defineHandler(apis.listOffsets, async (request, { apiVersion, principal }) => {
     const { isolationLevel: isolation } = request
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : defaultTimeoutMs
+    const deadlineMs = clock.monotonic() + maxSearchDelayMs
     const requestedTopics = request.topics.map((topic) => ({
       name: topic.name,
       partitions: [...Map.groupBy(topic.partitions, ({ partitionIndex }) => partitionIndex)],
@@ -47,6 +51,9 @@ export function listOffsets({ executor, partitions }: Pick<Ports, 'executor' | '
           requested.timestamp === latest
             ? partitions.getTrustedLeader(name, index)
             : partitions.getLeader(name, index)
+        const isSearch = requested.timestamp >= 0n || requested.timestamp === maxTimestamp
+        if (isSearch && !isError(replica) && replica.isTiered && clock.monotonic() > deadlineMs)
+          return errorResult(index, kafkaErrors.KAFKA_STORAGE_ERROR)
         return listOffset(replica, requested, { apiVersion, isolation, timeoutMs, principal })
       },
     )
