@@ -22,7 +22,7 @@ export interface ReadableReplica {
    * -1 if unknown.
    */
   endOfEpoch(leaderEpoch: number): Result<EpochEnd>
-  /** Rejects the positions that a follower of a tiered partition cannot judge. */
+  /** Rejects the positions that a follower of a tiered partition cannot validate. */
   checkPosition?(position: ReadPosition): KafkaError | undefined
 }
 

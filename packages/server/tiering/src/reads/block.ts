@@ -5,6 +5,8 @@ import { type Chunk, type Extent, isChunkIntact, type SegmentIndex } from '@naru
 
 /** The heap size of a decoded extent, chunk or transaction. */
 export const decodedItemBytes = 200
+/** A smaller buffer may be part of a pool. */
+const minFreedBytes = 64 << 10
 
 /** Consecutive chunks of one segment, which one request downloads. */
 export interface BlockPlan {
@@ -72,6 +74,15 @@ export class Block {
 
   get sizeBytes(): number {
     return this.#bytes.length + (this.aborted.length + this.#chunks.length) * decodedItemBytes
+  }
+
+  /**
+   * Frees the batches now, which makes the block unreadable. A fast reader would otherwise leave
+   * twice the size of the cache to the garbage collector.
+   */
+  free(): void {
+    const { buffer, length } = this.#bytes
+    if (length >= minFreedBytes && buffer.byteLength === length) (buffer as ArrayBuffer).transfer(0)
   }
 
   /** Like `Log.read`, for an offset in this block. The result is shared and must not be changed. */

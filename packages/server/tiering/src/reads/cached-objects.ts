@@ -20,6 +20,8 @@ export interface BlockSlot {
   endOffset: bigint
   readonly downloaded: Promise<void>
   cached?: CachedBlock
+  /** Set if a caller may read the block after its eviction. */
+  isBorrowed?: boolean
 }
 
 export interface CachedBlock extends CacheEntry {
@@ -32,7 +34,7 @@ export interface CachedBlock extends CacheEntry {
 
 export interface BlockRequest {
   readonly offset: bigint
-  /** 0 asks for a single chunk. */
+  /** 0 asks for a single chunk, and keeps the result readable after its eviction. */
   readonly maxBytes: number
   /** Called before the batches are downloaded. */
   readonly onPlanned?: (endOffset: bigint) => void
@@ -99,6 +101,7 @@ export class CachedObjects {
         located = await this.#locate(manifest, offset)
         continue
       }
+      if (request.maxBytes === 0) slot.isBorrowed = true
       request.onPlanned?.(slot.endOffset)
       await slot.downloaded.catch((error: unknown) => {
         // A damaged chunk before the offset is another reader's problem.
@@ -134,7 +137,11 @@ export class CachedObjects {
     const onDownloaded = (block: Block) => {
       const { sizeBytes, endOffset } = block
       slot.endOffset = endOffset
-      slot.cached = { block, sizeBytes, onEvicted: remove, maxHoldMs: 0, lastReadOffset: undefined }
+      const onEvicted = () => {
+        remove()
+        if (!slot.isBorrowed) block.free()
+      }
+      slot.cached = { block, sizeBytes, onEvicted, maxHoldMs: 0, lastReadOffset: undefined }
       this.#cache.add(slot.cached)
       onCached?.(slot.cached)
     }

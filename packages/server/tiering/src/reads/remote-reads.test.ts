@@ -354,6 +354,26 @@ describe('a cache that is too small', () => {
     expect(broker.remoteLogs.cache.usedBytes).toBeLessThanOrEqual(cacheBytes)
   })
 
+  it('frees large blocks while searches and single reads use them', async () => {
+    const settings = { cacheBytes: 200_000, chunkBytes: 70_000, segmentBytes: 140_000 }
+    const broker = new TestBroker(settings)
+    const { replica } = await broker.start()
+    for (let offset = 0; offset < 12; offset++) append(replica, [offset], 70_000)
+    await broker.evict(replica, 11n)
+    const readers = range(0, 11).map(async (offset) => {
+      const request = { offset, upTo: 12n, maxBytes: 1, minOneBatch: true }
+      const [offsets, found, bytes] = await Promise.all([
+        broker.consume(replica, offset),
+        offsetForTimestamp(replica, offset, 12n),
+        readBatchesAt(replica, request),
+      ])
+      expect(offsets).toEqual(range(Number(offset), 12))
+      expect(found).toMatchObject({ offset })
+      expect(isError(bytes) || endOffsetOf(bytes)).toBe(offset + 1n)
+    })
+    await broker.clock.drive(Promise.all(readers))
+  })
+
   it('serves a second user while the first queues downloads that it never reads', async () => {
     const broker = new TestBroker()
     const [flooded, other] = [await broker.fill(400), await broker.fill(3)]
