@@ -309,6 +309,8 @@ describe.for(consumers)('the $name consumer', ({ name, isAvailable, corruption, 
       const result = (await leader.request(apis.fetch, 12, request))?.responses[0]?.partitions[0]
       expect(result?.errorCode).toBe(kafkaErrors.KAFKA_STORAGE_ERROR.code)
     } finally {
+      // A write that was in flight may have created the directory again.
+      rmSync(store, { recursive: true, force: true })
       renameSync(`${store}.away`, store)
     }
     expect(await consumed).toEqual(values)

@@ -11,6 +11,7 @@ export { HighWatermarkCheckpoint } from './partitions/high-watermarks.ts'
 export { IsrProposals } from './partitions/isr-proposals.ts'
 export type { Acks } from './partitions/leader-append.ts'
 export { appendFromCoordinator, appendMarker } from './partitions/leader-append.ts'
+export type { ReplicaDependencies } from './partitions/local-replica.ts'
 export { LocalReplica } from './partitions/local-replica.ts'
 export { fetchCandidates, ReplicaLogEnds } from './partitions/log-ends.ts'
 export { LostReplicas } from './partitions/lost-replicas.ts'
@@ -28,8 +29,8 @@ export type {
   RemoteSearch,
   TieredReplica,
 } from './partitions/remote-log.ts'
-export type { ReplicaDependencies, TrafficObserver } from './partitions/replica-dependencies.ts'
 export { isAssignedLog } from './partitions/replica-logs.ts'
+export type { TrafficObserver } from './partitions/replica-roles.ts'
 export type { PartitionsOptions } from './partitions/replica-set.ts'
 export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
 export {

@@ -18,17 +18,27 @@ import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replica
 import { storageError } from '../storage-error.ts'
 import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
-import { type ReadableReplica, readableFollower, readableLeader } from './readable-replica.ts'
-import { deleteRecordsBefore } from './record-deletion.ts'
-import { type RemoteLog, RemoteLogHandle, restartLog } from './remote-log.ts'
-import type { CommittedPrefix, ReplicaDependencies } from './replica-dependencies.ts'
 import {
+  clientView,
+  type ReadableReplica,
+  readableFollower,
+  readableLeader,
+} from './readable-replica.ts'
+import { deleteRecordsBefore } from './record-deletion.ts'
+import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
+import {
+  type CommittedPrefix,
   createFollower,
   createLeader,
   type PartitionAssignment,
+  type ReplicaOwner,
   type RoleStart,
 } from './replica-roles.ts'
-import { clientView } from './tiered-offsets.ts'
+
+/** Dependencies shared by all replicas on this broker. */
+export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
+  readonly remoteLogs?: RemoteLogs
+}
 
 /** How long a pause waits for pending writes to be acknowledged, which spares them a retry. */
 const drainTimeoutMs = 1_000

@@ -3,6 +3,13 @@ import { clamp, min } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader, ProducerState } from '@naru/partition'
 import type { FollowerReplica } from '@naru/replication'
+import {
+  type EpochEnd,
+  endOfLeaderEpoch,
+  logStartOffsetOf,
+  predatesLocalLog,
+  type ReplicaTiers,
+} from './tiered-offsets.ts'
 
 export interface ReadableReplica {
   readonly isLeader: boolean
@@ -24,11 +31,6 @@ export interface ReadableReplica {
   endOfEpoch(leaderEpoch: number): Result<EpochEnd>
   /** Rejects the positions that a follower of a tiered partition cannot validate. */
   checkPosition?(position: ReadPosition): KafkaError | undefined
-}
-
-export interface EpochEnd {
-  readonly epoch: number
-  readonly endOffset: bigint
 }
 
 type EndOfEpoch = (leaderEpoch: number) => EpochEnd
@@ -68,6 +70,28 @@ export function readableFollower(
     endOfEpoch: (leaderEpoch) => {
       const { epoch, endOffset } = endOfEpoch(leaderEpoch)
       return { epoch, endOffset: min(endOffset, highWatermark) }
+    },
+  }
+}
+
+/** Extends the view of a tiered replica's local log to the whole partition. */
+export function clientView(replica: ReplicaTiers, local: ReadableReplica): ReadableReplica {
+  if (!replica.isTiered) return local
+  const logStartOffset = logStartOffsetOf(replica)
+  if (local.isLeader)
+    return { ...local, logStartOffset, endOfEpoch: (epoch) => endOfLeaderEpoch(replica, epoch) }
+  return {
+    ...local,
+    logStartOffset,
+    // Every client returns to the leader after NOT_LEADER_OR_FOLLOWER.
+    checkPosition({ fetchOffset, lastFetchedEpoch }) {
+      if (fetchOffset < local.logStartOffset) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+      if (lastFetchedEpoch < 0) return undefined
+      const end = local.endOfEpoch(lastFetchedEpoch)
+      // An empty local log has no epochs.
+      if (isError(end) || end.epoch < 0) return kafkaErrors.OFFSET_NOT_AVAILABLE
+      const hasDiverged = predatesLocalLog(replica, lastFetchedEpoch) && end.endOffset < fetchOffset
+      return hasDiverged ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : undefined
     },
   }
 }

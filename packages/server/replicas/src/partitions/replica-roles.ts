@@ -10,6 +10,7 @@ import {
   type PartitionRegistration,
 } from '@naru/partition'
 import { type BatchCacheBudget, FollowerReplica, LeaderReplica } from '@naru/replication'
+import type { BatchDependencies } from './batch-dependencies.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
 import type { Truncation } from './superseded-records.ts'
@@ -40,6 +41,38 @@ export interface RoleDependencies {
     leader: NodeId,
     request: ProducerSnapshotRequest,
   ): Promise<Buffer | undefined>
+}
+
+/** Counts the record batches that clients write and read. */
+export interface TrafficObserver {
+  onAppend(topic: string, bytes: number, records: number): void
+  onFetch(topic: string, bytes: number): void
+}
+
+/** The records below `endOffset`. The leader epoch of the last one identifies them (KIP-101). */
+export interface CommittedPrefix {
+  readonly epoch: number
+  readonly endOffset: bigint
+}
+
+/** The broker, as a replica of type `R` sees it. */
+export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
+  readonly traffic?: TrafficObserver
+  /** What the replica knew to be committed before the broker restarted. */
+  savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
+  /** False while this broker may have been fenced and replaced without knowing it. */
+  isTrusted(): boolean
+  follow(replica: FollowerReplica): void
+  unfollow(replica: FollowerReplica): void
+  /** Called when the replica becomes leader, or its assignment changes while it is leader. */
+  onLeadership(replica: R): void
+  /** Called when the leader has an ISR change for the controller. */
+  onProposalDue(replica: R): void
+  /** Called when corruption is detected in the log. */
+  onCorruption(replica: R): void
+  /** Called when dynamic broker configs change. */
+  onBrokerSettings(): void
+  isReassignmentThrottled(): boolean
 }
 
 interface Replica {

@@ -25,8 +25,7 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import type { Deletion } from './deletion-confirmations.ts'
-import { LocalReplica } from './local-replica.ts'
-import type { CommittedPrefix, ReplicaDependencies } from './replica-dependencies.ts'
+import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
 import { ReplicaLoader } from './replica-loader.ts'
 import {
   getOrCreateLog,
@@ -35,7 +34,7 @@ import {
   removeMisplacedLogs,
   type UncommittedMove,
 } from './replica-logs.ts'
-import type { PartitionAssignment } from './replica-roles.ts'
+import type { CommittedPrefix, PartitionAssignment } from './replica-roles.ts'
 
 type Truncations = ReturnType<typeof parseMirrorTruncations>
 

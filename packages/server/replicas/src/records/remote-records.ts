@@ -20,8 +20,8 @@ export interface ClientRead extends ReadRequest {
 }
 
 /**
- * Like {@link readStableRecords} or {@link readRecords}, at any offset of the partition. Never waits
- * for the bucket: it resolves with undefined, and the replica wakes its watchers later.
+ * Like {@link readStableRecords} or {@link readRecords}, at any offset of the partition. Never
+ * waits for the bucket: it resolves with undefined, and the replica wakes its watchers later.
  */
 export async function readAvailableRecords(
   replica: LocalReplica,

@@ -82,7 +82,7 @@ class TestBroker {
     return this.clock.drive(startReplica(this.clock, role, undefined, overrides))
   }
 
-  /** A leader with `count` records, whose timestamps are their offsets. All but the last are remote. */
+  /** A leader with `count` records, all remote but the last. A timestamp equals its offset. */
   async fill(count: number, options = {}): Promise<LocalReplica> {
     const { replica } = await this.start(options)
     for (let offset = 0; offset < count; offset++) append(replica, [offset], 1_000)
@@ -205,7 +205,7 @@ function apply(replica: LocalReplica, step: Step): void {
   else appendFromCoordinator(replica, fillerBatch({ ...step, baseOffset: 0n, leaderEpoch: -1 }))
 }
 
-it('answers like a partition that is not tiered', async () => {
+it('responds like a partition that is not tiered', async () => {
   const fraction = fc.double({ min: 0, max: 1, noNaN: true })
   const shape = fc.record({
     segmentBytes: fc.integer({ min: 100, max: 3_000 }),
@@ -227,8 +227,8 @@ it('answers like a partition that is not tiered', async () => {
     const start = BigInt(Math.floor((Number(end) * read.deleted) / 2))
     for (const replica of [plain, tiered]) await clock.drive(replica.deleteRecords(start))
     const expectSame = async (query: (replica: LocalReplica) => unknown) => {
-      const answer = async (replica: LocalReplica) => query(replica)
-      expect(await clock.drive(answer(tiered))).toEqual(await clock.drive(answer(plain)))
+      const resultOf = async (replica: LocalReplica) => query(replica)
+      expect(await clock.drive(resultOf(tiered))).toEqual(await clock.drive(resultOf(plain)))
     }
 
     const from = start + BigInt(Math.floor(Number(end - start) * read.from ** 2))
