@@ -160,6 +160,29 @@ tests:
           - { labels: '{alertname="NaruQueueRecordsExpired",sharegroup="stopped"}', value: 1 }
           - { labels: '{alertname="NaruQueueRecordsExpired",sharegroup="resumed"}', value: 1 }
 
+  - name: tiered storage that lags, fails or loses objects
+    interval: 1m
+    input_series:
+      - { series: 'naru_remote_logs{instance="healthy",state="ok"}', values: 3+0x10 }
+      - { series: 'naru_remote_logs{instance="healthy",state="paused"}', values: 1+0x10 }
+      - { series: 'naru_remote_logs{instance="healthy",state="starting"}', values: 0+0x6 3 0+0x2 }
+      - { series: 'naru_remote_logs{instance="healthy",state="missing"}', values: 0+0x10 }
+      - { series: 'naru_remote_logs{instance="slow",state="lagging"}', values: 1+0x10 }
+      - { series: 'naru_remote_store_failing{instance="idle",state="unavailable"}', values: 1+0x10 }
+      - { series: 'naru_remote_store_failing{instance="denied",state="misconfigured"}', values: 0+0x10 }
+      - { series: 'naru_remote_logs{instance="denied",state="misconfigured"}', values: 1+0x10 }
+      - { series: 'naru_remote_logs{instance="unclean",state="recovering"}', values: 1+0x10 }
+      - { series: 'naru_remote_logs{instance="lost",state="corrupt"}', values: 0+0x6 1+0x3 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruRemoteUploadLagging",instance="slow"}', value: 1 }
+          - { labels: '{alertname="NaruRemoteStoreFailing",instance="idle"}', value: 1 }
+          - { labels: '{alertname="NaruRemoteStoreFailing",instance="denied"}', value: 1 }
+          - { labels: '{alertname="NaruRemoteLogBlocked",instance="unclean"}', value: 1 }
+          - { labels: '{alertname="NaruRemoteObjectLost",instance="lost"}', value: 1 }
+
   - name: failed tasks and queries
     interval: 1m
     input_series:

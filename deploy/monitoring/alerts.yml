@@ -136,6 +136,42 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} omits series; see naru.metrics.max.series'
 
+  - name: naru-tiered-storage
+    rules:
+      - alert: NaruRemoteUploadLagging
+        expr: naru_remote_logs{state="lagging"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is behind with its uploads; see naru storage status'
+
+      - alert: NaruRemoteStoreFailing
+        # A store that passes the broker's check can still reject uploads or downloads.
+        expr: |
+          max by (job, instance) (
+            naru_remote_store_failing > 0 or naru_remote_logs{state=~"unavailable|misconfigured"} > 0
+          )
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The object store is unavailable or misconfigured for {{ $labels.instance }}'
+
+      - alert: NaruRemoteLogBlocked
+        expr: |
+          sum by (job, instance) (
+            naru_remote_logs{state=~"starting|recovering|conflict|fenced|diverged|disk-error"}
+          ) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use a remote log; see naru storage status'
+
+      - alert: NaruRemoteObjectLost
+        expr: naru_remote_logs{state=~"missing|corrupt"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has found a {{ $labels.state }} object; run naru storage verify'
+
   - name: naru-consumers
     rules:
       - alert: NaruConsumerLagging

@@ -193,6 +193,10 @@ it.each([
     ['partition-failover', '--topics', '3', '--rounds', '2'],
     { wasController: true, maxMs: aNumber },
   ],
+  [
+    'tiering --megabytes 4 --background 1 --rounds 1 --warm-up 100ms --duration 500ms'.split(' '),
+    { measurement: 'cold-read', ratio: aNumber },
+  ],
   [['transaction-failover', '--rounds', '2'], { wasController: true, stallMs: aNumber }],
   [
     ['queue', '--records', '2000', '--backlog', '1000', '--rounds', '1'],

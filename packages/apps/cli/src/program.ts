@@ -128,6 +128,13 @@ export const sections: Readonly<Record<string, CommandTable>> = {
         move: () => import('./commands/partition-move.ts'),
       },
     },
+    storage: {
+      description: 'tiered storage: status, verify',
+      commands: {
+        status: () => import('./commands/storage-status.ts'),
+        verify: () => import('./commands/storage-verify.ts'),
+      },
+    },
     group: {
       description:
         'consumer groups: list, describe, lag, members, seek, delete, delete-offsets, kick',

@@ -157,7 +157,20 @@ export interface Partition {
   readonly diskBytes: Measure
 }
 
+export interface PartitionStorage {
+  readonly partition: number
+  /** As in `naru storage status`. */
+  readonly state: string
+  readonly reason: string
+  readonly localBytes: Measure
+  readonly remoteBytes: Measure
+  readonly lagBytes: Measure
+  readonly lagMs: Measure
+}
+
 export interface Topic {
+  /** Absent unless the topic is tiered, and the user may describe the cluster. */
+  readonly storage?: readonly PartitionStorage[]
   readonly partitions: readonly Partition[]
   readonly records: Measure
   readonly sizeBytes: Measure

@@ -13,7 +13,8 @@ export async function fetchClusterState(
   // Without a controller, listing the reassignments would only time out.
   const isControllerDown = 'reason' in quorum && quorum.isFailure
   const topics = isControllerDown ? listed : await client.admin.partitions.withAdding(listed)
-  return { quorum, cluster, topics, nowMs: clock.now() }
+  const storage = cluster.usesTieredStorage && { storage: await fetchStorage(client) }
+  return { quorum, cluster, topics, ...storage, nowMs: clock.now() }
 }
 
 export async function sampleCluster(client: Client, clock = systemClock): Promise<ClusterSample> {
@@ -48,6 +49,17 @@ async function fetchDirectories(
 /** What a cluster does not support, or the user may not describe, is unknown. */
 function undefinedOnClientError(error: unknown): undefined {
   if (!NaruError.is(error)) throw error
+}
+
+async function fetchStorage({ admin }: Client): Promise<NonNullable<ClusterState['storage']>> {
+  try {
+    return await admin.storage.status()
+  } catch (error) {
+    if (!NaruError.is(error)) throw error
+    if (error.kafka?.name === 'CLUSTER_AUTHORIZATION_FAILED')
+      return { reason: 'not authorized to describe tiered storage', isFailure: false }
+    return { reason: `the state of tiered storage is unknown: ${error.message}`, isFailure: true }
+  }
 }
 
 /** An unresponsive quorum is a health check result, not a command error. */

@@ -5,13 +5,19 @@ import {
   formatPartition,
   isUnderReplicated,
   type QuorumView,
+  type StorageStatus,
   type TopicView,
 } from '@naru/client'
 import { groupOutages } from './outages.ts'
 import { impairedText, quorumRows, votersText } from './quorum-rows.ts'
 
 export interface HealthCheck {
-  readonly check: 'quorum' | 'brokers' | 'offline-partitions' | 'under-replicated-partitions'
+  readonly check:
+    | 'quorum'
+    | 'brokers'
+    | 'offline-partitions'
+    | 'under-replicated-partitions'
+    | 'tiered-storage'
   /** `unknown` means that the check could not be evaluated, which is not a failure. */
   readonly status: 'ok' | 'failing' | 'unknown'
   readonly detail: string
@@ -22,6 +28,8 @@ export interface ClusterState {
   readonly topics: readonly TopicView[]
   /** The quorum state, or the reason it is unavailable. */
   readonly quorum: QuorumView | { readonly reason: string; readonly isFailure: boolean }
+  /** Likewise for tiered storage. Absent unless the cluster uses it. */
+  readonly storage?: StorageStatus | { readonly reason: string; readonly isFailure: boolean }
   readonly nowMs: number
 }
 
@@ -31,7 +39,23 @@ const maxListed = 3
 export function healthChecks(state: ClusterState): HealthCheck[] {
   const quorum = quorumCheck(state)
   const others = [brokersCheck(state), offlineCheck(state), underReplicatedCheck(state)]
-  return [quorum, ...(hasController(state) ? others : others.map(asLastKnown))]
+  return [
+    quorum,
+    ...(hasController(state) ? others : others.map(asLastKnown)),
+    ...storageChecks(state),
+  ]
+}
+
+function storageChecks({ storage }: ClusterState): HealthCheck[] {
+  const check = 'tiered-storage'
+  if (storage === undefined) return []
+  if ('reason' in storage)
+    return [{ check, status: storage.isFailure ? 'failing' : 'unknown', detail: storage.reason }]
+  const { partitions, problems } = storage
+  if (problems.length > 0) return [{ check, status: 'failing', detail: problems.join('; ') }]
+  return [
+    { check, status: 'ok', detail: `0 of ${pluralize(partitions.length, 'remote log')} failing` },
+  ]
 }
 
 function hasController({ quorum }: ClusterState): boolean {

@@ -66,6 +66,12 @@ export type {
   RecordDeletionRequest,
 } from './admin/record-deletion.ts'
 export type {
+  PartitionStorage,
+  StorageAdmin,
+  StorageStatus,
+  StorageVerification,
+} from './admin/storage-admin.ts'
+export type {
   ProducerView,
   TransactionAdmin,
   TransactionFilter,

@@ -187,7 +187,7 @@ async function startBroker(
   })
   await logDirs.start()
   gate.open()
-  health.onJoined(services)
+  health.onJoined({ ...services, storageProblems: () => services.storageAdmin.problems() })
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
   await services.groups.start()

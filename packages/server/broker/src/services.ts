@@ -7,6 +7,7 @@ import {
   MetadataWatches,
   PartitionAdmin,
   type PartitionHistory,
+  StorageAdmin,
   Topics,
 } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
@@ -30,13 +31,14 @@ export interface Services extends Dependencies {
   readonly topics: Topics
   readonly logEnds: ReplicaLogEnds
   readonly partitionAdmin: PartitionAdmin
+  readonly storageAdmin: StorageAdmin
   readonly events: EventWatches
   readonly watches: MetadataWatches
   readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
 
 export function createServices(
-  { config, clock, random, fileSystem, operations }: BrokerContext,
+  { config, clock, random, fileSystem, operations, objectStore }: BrokerContext,
   dependencies: Dependencies,
 ): Services {
   const { metadata, partitions, history, topicConfigs, markers, logDirs, storage } = dependencies
@@ -55,6 +57,14 @@ export function createServices(
       history,
       topicConfigs,
       partitions,
+    }),
+    storageAdmin: new StorageAdmin({
+      metadata,
+      operations,
+      partitions,
+      clock,
+      bucket: dependencies.tiering.bucket,
+      hasStore: objectStore !== undefined,
     }),
     events: new EventWatches({ nodeId: config.nodeId, metadata, clock, sharePercent }),
     watches: new MetadataWatches(metadata.image, clock, sharePercent),

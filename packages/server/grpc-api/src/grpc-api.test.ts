@@ -104,6 +104,7 @@ async function serve(
     acceptKafka: () => {},
     localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
+    storage: {} as AdminPorts['storage'],
     localAdmin: {} as AdminPorts['localAdmin'],
     ...overrides,
   })
@@ -642,6 +643,7 @@ describe('the server', () => {
       acceptKafka: () => {},
       localMetadata: {} as LocalMetadata,
       health: {} as AdminPorts['health'],
+      storage: {} as AdminPorts['storage'],
       localAdmin: {} as AdminPorts['localAdmin'],
     })
     await expect(conflicting).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })

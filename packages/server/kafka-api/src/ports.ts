@@ -41,6 +41,7 @@ export interface Ports {
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin
   readonly partitionAdmin: Pick<PartitionAdmin, 'elect' | 'reassign' | 'reassignments'>
+  readonly storageAdmin?: { readonly isInUse: boolean }
   readonly topics: Topics
   readonly topicConfigs: TopicConfigs
   readonly fetchSessions: FetchSessions

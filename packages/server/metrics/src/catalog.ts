@@ -69,6 +69,36 @@ const storage = {
   ),
 }
 
+const tiering = {
+  naru_remote_logs: gauge('Tiered partitions that this broker leads.', 'state'),
+  naru_remote_store_failing: gauge("1 if the broker's last check of the store failed so.", 'state'),
+  kafka_server_brokertopicmetrics_remotelogsizebytes: gauge(
+    'Batch bytes of a led partition in the object store.',
+    ...partition,
+  ),
+  kafka_server_brokertopicmetrics_remotecopylagbytes: gauge(
+    'Batch bytes of a led partition that are not uploaded yet.',
+    ...partition,
+  ),
+  naru_remote_copy_lag_seconds: gauge(
+    'Upper bound of the time for which they have waited under this leader.',
+    ...partition,
+  ),
+  kafka_server_brokertopicmetrics_remotecopybytes_total: counter('Uploaded batch bytes.', 'topic'),
+  kafka_server_brokertopicmetrics_remotecopyerrors_total: counter(
+    'Failed attempts to claim, extend or clean up a remote log.',
+    'topic',
+  ),
+  kafka_server_brokertopicmetrics_remotefetchbytes_total: counter(
+    'Batch bytes that fetches have read from remote logs or their cache.',
+    'topic',
+  ),
+  kafka_server_brokertopicmetrics_remotefetcherrors_total: counter('Failed downloads.', 'topic'),
+  naru_remote_downloaded_bytes_total: counter('Downloaded batch and index bytes.', 'topic'),
+  naru_remote_lost_reads_total: counter('Downloads of a missing or corrupt object.', 'topic'),
+  naru_remote_cache_used_bytes: gauge('Memory of the read cache and of running downloads.'),
+}
+
 const quorum = {
   naru_broker_info: gauge('Always 1.', 'node_id', 'cluster_id', 'rack'),
   naru_controller_info: gauge(
@@ -163,6 +193,7 @@ export const sections = {
   'Requests and traffic': requests,
   Replication: replication,
   Storage: storage,
+  'Tiered storage': tiering,
   'Broker and quorum': quorum,
   'Cluster, from the active controller only': controller,
   "Consumer groups, from each group's coordinator only": groups,
@@ -175,6 +206,7 @@ export const catalog = {
   ...requests,
   ...replication,
   ...storage,
+  ...tiering,
   ...quorum,
   ...controller,
   ...groups,

@@ -9,9 +9,10 @@ import type { Samples } from './samples.ts'
 import { type DiskOptions, diskCollector } from './scrape/disk-gauges.ts'
 import { collectReplicas } from './scrape/replica-gauges.ts'
 import { collectSharePartitions } from './scrape/share-gauges.ts'
+import { collectTiering, type TieringSources } from './scrape/tiering-gauges.ts'
 
 /** The components that exist once a broker has recovered its logs. */
-export interface ClusterSources extends Omit<DiskOptions, 'clock'> {
+export interface ClusterSources extends Omit<DiskOptions, 'clock'>, TieringSources {
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly groups: GroupCoordinators
@@ -49,6 +50,7 @@ export class ClusterMetrics {
     await this.#collectLag(samples)
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
+    await collectTiering(samples, this.#options, image)
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
   }
 }

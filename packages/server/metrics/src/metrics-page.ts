@@ -15,6 +15,7 @@ those of the process and the services. Metrics with a \`topic\` or \`consumergro
 | \`status\` | \`completed\`, \`denied\`, \`failed\` or \`cancelled\`; a Kafka response with error codes is \`completed\` |
 | \`error\` | The name of a Kafka error code, counted once per occurrence |
 | \`shard\` | The number of a [shard](../guides/SHARDS.md#monitoring); on a host with shards, every metric has it |
+| \`state\` | The [state of a remote log](../guides/TIERED-STORAGE.md#monitoring) |
 | \`kind\` | \`journal\` or \`segment\` |
 `
 

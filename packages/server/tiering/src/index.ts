@@ -1,6 +1,7 @@
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
 export { LeaderRemoteLogs } from './leader-remote-logs.ts'
+export { listObjects } from './list-objects.ts'
 export {
   type Marker,
   markerKey,
@@ -11,4 +12,16 @@ export {
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, TieringSettings } from './ports.ts'
+export {
+  type Condition,
+  conditionOf,
+  type RemoteLogStatus,
+  remoteLogStates,
+  remoteLogStatus,
+} from './status/remote-log-status.ts'
+export {
+  type Verification,
+  type VerificationOptions,
+  verifyRemoteLog,
+} from './status/verification.ts'
 export { DirectoryStore } from './stores/directory-store.ts'

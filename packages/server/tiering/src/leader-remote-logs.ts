@@ -2,7 +2,7 @@ import { Semaphore } from '@naru/async'
 import type { Clock, Logger, Random } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
-import { LeaderRemoteLog } from './leader/leader-remote-log.ts'
+import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
 import { PartitionObjects } from './partition-objects.ts'
 import type { Bucket, TieringSettings } from './ports.ts'
 import { ReadCache } from './reads/read-cache.ts'
@@ -28,7 +28,9 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly #options: LeaderRemoteLogsOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
-  readonly #running = new Set<LeaderRemoteLog>()
+  readonly #running = new Map<LeaderRemoteLog, TopicId>()
+  /** The traffic of the remote logs that have ended, while their topic is tiered. */
+  readonly #pastTraffic = new Map<TopicId, Traffic>()
   #isDisposed = false
 
   constructor(options: LeaderRemoteLogsOptions) {
@@ -52,14 +54,35 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       objects,
     })
     if (this.#isDisposed) remoteLog.close()
-    this.#running.add(remoteLog)
-    remoteLog.run().then(() => this.#running.delete(remoteLog), onFatal)
+    this.#running.set(remoteLog, replica.topicId)
+    remoteLog.run().then(() => this.#retire(remoteLog, replica.topicId), onFatal)
     return remoteLog
+  }
+
+  /** The totals of each topic, which a change of leader does not reset. */
+  traffic(): ReadonlyMap<TopicId, Traffic> {
+    const totals = new Map(this.#pastTraffic)
+    for (const [{ traffic }, topicId] of this.#running) addTraffic(totals, topicId, traffic)
+    return totals
   }
 
   /** Does not wait for requests in flight, which the next leader's claim fences. */
   [Symbol.dispose](): void {
     this.#isDisposed = true
-    for (const remoteLog of this.#running) remoteLog.close()
+    for (const remoteLog of this.#running.keys()) remoteLog.close()
   }
+
+  #retire(remoteLog: LeaderRemoteLog, topicId: TopicId): void {
+    const past = this.#pastTraffic
+    this.#running.delete(remoteLog)
+    addTraffic(past, topicId, remoteLog.traffic)
+    for (const id of past.keys()) if (this.idOf(id) === undefined) past.delete(id)
+  }
+}
+
+function addTraffic(totals: Map<TopicId, Traffic>, topicId: TopicId, traffic: Traffic): void {
+  const sum = { ...traffic }
+  for (const [name, value] of Object.entries(totals.get(topicId) ?? {}))
+    sum[name as keyof Traffic] += value as number
+  totals.set(topicId, sum)
 }

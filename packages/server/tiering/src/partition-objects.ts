@@ -1,7 +1,8 @@
-import { DecodeError, type ListedObject, type ObjectStore } from '@naru/base'
+import { DecodeError, type ListedObject, min, type ObjectStore } from '@naru/base'
 import {
   clipExtents,
   type Extent,
+  extentOf,
   isPage,
   type Manifest,
   manifestCodec,
@@ -54,6 +55,25 @@ export class PartitionObjects {
     const page = this.decode(extent.name, pageCodec, stored.bytes)
     if (page.name !== extent.name) throw this.corrupt(extent.name, `It holds page ${page.name}`)
     return clipExtents(page.extents, extent.endOffset)
+  }
+
+  /** Whether the manifest that is now in the store still needs the object of `extent`. */
+  async isListed({ name, endOffset }: Pick<Extent, 'name' | 'endOffset'>): Promise<boolean> {
+    const stored = await this.readManifest()
+    if (stored === undefined) throw this.missing(manifestName)
+    const { manifest } = stored
+    // A page still names the segments that end at or below the start offset.
+    const lastOffset = min(endOffset, manifest.endOffset) - 1n
+    if (manifest.isDeleted || lastOffset < manifest.startOffset) return false
+    const extent = extentOf(manifest.extents, lastOffset)
+    if (extent === undefined || extent.name === name) return extent !== undefined
+    try {
+      return (await this.segmentsOf(extent)).some((segment) => segment.name === name)
+    } catch (error) {
+      if (!(error instanceof RemoteLogError)) throw error
+      // Unless the page is lost, retention has just moved its segments into the manifest.
+      return !(await this.isListed(extent)) && this.isListed({ name, endOffset })
+    }
   }
 
   /** Yields all objects by name, one request at a time. */

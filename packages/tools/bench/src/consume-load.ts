@@ -34,7 +34,7 @@ export async function measureReads(
 }
 
 /** Adds workers that repeatedly fetch the topic from start to end. */
-async function addConsumers(
+export async function addConsumers(
   load: Load,
   { topic, leaders }: BenchContext,
   starts: ReadonlyMap<number, bigint>,

@@ -29,6 +29,7 @@ export function program(): Program {
     shards: () => import('./commands/shards.ts'),
     platform: () => import('./commands/platform.ts'),
     mirror: () => import('./commands/mirror.ts'),
+    tiering: () => import('./commands/tiering.ts'),
     metrics: () => import('./commands/metrics.ts'),
     'schema-validation': () => import('./commands/schema-validation.ts'),
     micro: () => import('./commands/micro.ts'),

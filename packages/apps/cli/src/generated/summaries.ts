@@ -56,6 +56,8 @@ export const summaries = {
   'partition why': {"arguments":"<topic:partition>","description":"explain the current leader and ISR of a partition"},
   'partition elect': {"arguments":"[topic:partition...]","description":"run a preferred or unclean leader election"},
   'partition move': {"arguments":"<topic:partition>","description":"reassign a partition, or cancel its reassignment"},
+  'storage status': {"arguments":"[topic]","description":"show the sizes and upload lag of tiered partitions; exits with 10 if unhealthy"},
+  'storage verify': {"arguments":"[topic]","description":"check the object store; exits with 1 if an object is missing or corrupt"},
   'group list': {"arguments":"","description":"list groups"},
   'group describe': {"arguments":"<group>","description":"show the committed offset, lag and owner of each partition"},
   'group lag': {"arguments":"[group...]","description":"show consumer lag per topic (default: all groups)"},

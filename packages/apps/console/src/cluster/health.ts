@@ -39,6 +39,9 @@ export function healthOf(
     outage('Broker', nodeIds.map(String)),
     offline > 0 && `${offline} of ${total} ${verb(offline)} offline`,
     lagging > 0 && `${lagging} of ${total} ${verb(lagging)} under-replicated`,
+    ...failing.flatMap(({ check, detail }) =>
+      check === 'tiered-storage' ? [`Tiered storage is failing: ${detail}`] : [],
+    ),
   ].filter((problem) => problem !== false)
   return {
     health: offline > 0 ? 'critical' : 'degraded',

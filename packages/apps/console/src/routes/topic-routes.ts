@@ -1,7 +1,7 @@
 import type { Client } from '@naru/client'
-import { measured, sumOf } from '@naru/monitoring'
+import { type ClusterState, measured, sumOf } from '@naru/monitoring'
 import { HttpError, Type } from '@naru/service-kit'
-import type { Config, Topic, TopicSummary } from '../api-types.ts'
+import type { Config, PartitionStorage, Topic, TopicSummary } from '../api-types.ts'
 import type { Monitor } from '../cluster/monitor.ts'
 import { topicSummaries } from '../cluster/summaries.ts'
 import { type ConsoleContext, requires } from '../context.ts'
@@ -85,7 +85,7 @@ export function addTopicRoutes({ app, monitors }: ConsoleContext): void {
 async function describeTopic({ admin }: Client, monitor: Monitor, name: string): Promise<Topic> {
   const view = await admin.findTopic(name)
   if (view === undefined) throw new HttpError(404, `Topic ${name} does not exist`)
-  const [[{ partitions } = view], bounds, { snapshot }] = await Promise.all([
+  const [[{ partitions } = view], bounds, { sample, snapshot }] = await Promise.all([
     admin.partitions.withAdding([view]),
     admin.availableOffsets(view),
     monitor.observe(),
@@ -100,11 +100,28 @@ async function describeTopic({ admin }: Client, monitor: Monitor, name: string):
     return { ...entry, ...offsets, records, sizeBytes, diskBytes }
   })
   const rate = snapshot.topics.find(({ topic }) => topic === view.name)?.rate
+  const storage = storageOf(sample, view.name)
   return {
+    ...(storage.length > 0 && { storage }),
     partitions: rows,
     records: sumOf(rows.map(({ records }) => records)),
     sizeBytes: sumOf(rows.map(({ sizeBytes }) => sizeBytes)),
     diskBytes: sumOf(rows.map(({ diskBytes }) => diskBytes)),
     rate: rate ?? { records: null, bytes: null },
   }
+}
+
+function storageOf({ storage }: ClusterState, name: string): PartitionStorage[] {
+  const partitions = storage === undefined || 'reason' in storage ? [] : storage.partitions
+  return partitions
+    .filter(({ topic }) => topic === name)
+    .map(({ partition, state, reason, localBytes, remoteBytes, lagBytes, lagMs }) => ({
+      partition,
+      state,
+      reason,
+      localBytes: measured(localBytes),
+      remoteBytes: measured(remoteBytes),
+      lagBytes: measured(lagBytes),
+      lagMs: measured(lagMs),
+    }))
 }

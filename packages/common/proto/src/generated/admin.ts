@@ -255,6 +255,15 @@ export interface GetQuorumResponse {
   readonly observers: readonly QuorumReplica[]
 }
 
+export interface GetStorageStatusRequest {
+  readonly topic: string
+}
+
+export interface GetStorageStatusResponse {
+  readonly partitions: readonly PartitionStorage[]
+  readonly problems: readonly string[]
+}
+
 export interface IsrChange {
   readonly leftIds: readonly number[]
   readonly joinedIds: readonly number[]
@@ -343,6 +352,22 @@ export interface PartitionProgress {
   readonly followers: readonly FollowerProgress[]
 }
 
+export interface PartitionStorage {
+  readonly topic: string
+  readonly partition: number
+  readonly leaderId?: number | undefined
+  readonly state: string
+  readonly reason: string
+  readonly localBytes?: string | undefined
+  readonly remoteBytes?: string | undefined
+  readonly logStartOffset?: string | undefined
+  readonly localStartOffset?: string | undefined
+  readonly uploadedEndOffset?: string | undefined
+  readonly logEndOffset?: string | undefined
+  readonly lagBytes?: string | undefined
+  readonly lagMs?: string | undefined
+}
+
 export interface QuorumLeaderElected {
   readonly nodeId: number
   readonly leaderEpoch: number
@@ -390,6 +415,12 @@ export type ReplicaState =
   | 'REPLICA_STATE_ELIGIBLE'
   | 'REPLICA_STATE_LAST_KNOWN_ELIGIBLE'
   | 'REPLICA_STATE_OUT_OF_SYNC'
+
+export interface StorageFinding {
+  readonly kind: string
+  readonly key: string
+  readonly reason: string
+}
 
 export interface TopicCreated {
   readonly topic: string
@@ -462,6 +493,22 @@ export interface UpdateTopicRequest {
 }
 
 export interface UpdateTopicResponse {
+}
+
+export interface VerifyStorageRequest {
+  readonly topic: string
+  readonly deep: boolean
+}
+
+export interface VerifyStorageResponse {
+  readonly topic: string
+  readonly partition: number
+  readonly segments: number
+  readonly sizeBytes: string
+  readonly missing: number
+  readonly corrupt: number
+  readonly unreferenced: number
+  readonly findings: readonly StorageFinding[]
 }
 
 export interface WatchEventsRequest {

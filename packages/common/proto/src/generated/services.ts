@@ -34,6 +34,10 @@ export interface Services {
     GetProgress: { kind: 'Unary'; request: admin.GetProgressRequest; response: admin.GetProgressResponse }
     MovePartition: { kind: 'Unary'; request: admin.MovePartitionRequest; response: admin.MovePartitionResponse }
   }
+  'naru.admin.v1.StorageService': {
+    GetStorageStatus: { kind: 'Unary'; request: admin.GetStorageStatusRequest; response: admin.GetStorageStatusResponse }
+    VerifyStorage: { kind: 'ServerStreaming'; request: admin.VerifyStorageRequest; response: admin.VerifyStorageResponse }
+  }
   'naru.admin.v1.TopicService': {
     CreateTopic: { kind: 'Unary'; request: admin.CreateTopicRequest; response: admin.CreateTopicResponse }
     DeleteTopic: { kind: 'Unary'; request: admin.DeleteTopicRequest; response: admin.DeleteTopicResponse }
@@ -89,6 +93,7 @@ export const serviceFiles = {
   'naru.admin.v1.ConfigService': 'naru/admin/v1/config.proto',
   'naru.admin.v1.OperationService': 'naru/admin/v1/operation.proto',
   'naru.admin.v1.PartitionService': 'naru/admin/v1/partition.proto',
+  'naru.admin.v1.StorageService': 'naru/admin/v1/storage.proto',
   'naru.admin.v1.TopicService': 'naru/admin/v1/topic.proto',
   'naru.internal.v1.PeerService': 'naru/internal/v1/peer.proto',
   'naru.internal.v1.ReplicationService': 'naru/internal/v1/replication.proto',

@@ -6,6 +6,7 @@ import * as s from '../schema.ts'
 const hostIdTag = 10_000
 const shardIdTag = 10_001
 const dedicatedControllerIdTag = 10_000
+const usesTieredStorageTag = 10_001
 
 export const describeClusterApi = defineApi({
   key: 60,
@@ -39,5 +40,6 @@ export const describeClusterApi = defineApi({
     clusterAuthorizedOperations: s.int32,
     /** The active controller if it is no broker, in which case `controllerId` is any broker. */
     dedicatedControllerId: s.tagged(dedicatedControllerIdTag, 2, s.int32, -1),
+    usesTieredStorage: s.tagged(usesTieredStorageTag, 2, s.boolean, false),
   }),
 })

@@ -51,6 +51,8 @@ export interface Document {
   readonly applied?: boolean
   /** For health checks: the overall result. */
   readonly healthy?: boolean
+  /** The reasons of an unhealthy result, if the items do not show them all. */
+  readonly problems?: readonly string[]
   readonly errors?: readonly unknown[]
   /** What a successful command has left out. */
   readonly warnings?: readonly string[]

@@ -22,6 +22,7 @@ import {
   type RecordDeletion,
   type RecordDeletionRequest,
 } from './record-deletion.ts'
+import { StorageAdmin } from './storage-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { UserAdmin } from './user-admin.ts'
 
@@ -58,6 +59,8 @@ export class Admin {
   readonly partitions: PartitionAdmin
   /** Moves between the log directories of a broker. */
   readonly logDirectories: LogDirectoryAdmin
+  /** The state of tiered storage. */
+  readonly storage: StorageAdmin
   /** Consumer groups, their offsets and their lag. */
   readonly groups: GroupAdmin
   /** Share groups, their start offsets and their backlog. */
@@ -79,6 +82,7 @@ export class Admin {
     this.cluster = new ClusterAdmin(cluster)
     this.partitions = new PartitionAdmin(cluster)
     this.logDirectories = new LogDirectoryAdmin(cluster)
+    this.storage = new StorageAdmin(cluster)
     this.groups = new GroupAdmin(cluster)
     this.queues = new QueueAdmin(cluster)
     this.configs = new ConfigAdmin(cluster)

@@ -69,9 +69,9 @@ export class ClusterAdmin {
       return { nodeId, host, port, rack, hostId, shardId, isFenced }
     })
     brokers.sort((a, b) => a.nodeId - b.nodeId)
-    const { clusterId, controllerId, dedicatedControllerId } = response
+    const { clusterId, controllerId, dedicatedControllerId, usesTieredStorage } = response
     const controller = dedicatedControllerId < 0 ? controllerId : dedicatedControllerId
-    return { clusterId, controller, brokers }
+    return { clusterId, controller, brokers, ...(usesTieredStorage && { usesTieredStorage }) }
   }
 
   /**

@@ -31,6 +31,8 @@ export interface ClusterView {
    */
   readonly controller: number
   readonly brokers: readonly BrokerView[]
+  /** Set if a Naru cluster has an object store or a tiered topic. */
+  readonly usesTieredStorage?: true
 }
 
 /** The progress of a voter or an observer, as the quorum leader knows it. */

@@ -1,5 +1,6 @@
 /** Calls `naru.admin.v1` on the brokers of a cluster. */
 
+import type { Address } from '@naru/base'
 import type { MethodName, ResponseOf, ServiceName } from '@naru/proto'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
@@ -13,10 +14,37 @@ export async function callAnyBroker<S extends ServiceName, M extends MethodName<
 ): Promise<ResponseOf<S, M>> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, security, requestTimeoutMs: timeoutMs, closed: signal } = cluster
+  return onAnyBroker(cluster, (address) =>
+    callService(address, { ...call, clock, security, timeoutMs, signal }),
+  )
+}
+
+/** Like `callAnyBroker`, for a stream that ends. Resolves early if the client is closed. */
+export async function collectFromAnyBroker<
+  S extends ServiceName,
+  M extends MethodName<S, 'ServerStreaming'>,
+>(
+  cluster: Cluster,
+  call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs' | 'signal'>,
+): Promise<ResponseOf<S, M>[]> {
+  const { watchService } = await import('./grpc-client.ts')
+  const { clock, security, requestTimeoutMs: timeoutMs, closed: signal } = cluster
+  const options = { ...call, clock, security, timeoutMs, signal, onOpen: () => {} }
+  return onAnyBroker(cluster, async (address) => {
+    const messages: ResponseOf<S, M>[] = []
+    for await (const message of watchService(address, options)) messages.push(message)
+    return messages
+  })
+}
+
+async function onAnyBroker<T>(
+  cluster: Cluster,
+  send: (address: Address) => Promise<T>,
+): Promise<T> {
   let lastError: NaruError | undefined
   for await (const address of grpcAddresses(cluster)) {
     try {
-      return await callService(address, { ...call, clock, security, timeoutMs, signal })
+      return await send(address)
     } catch (error) {
       const isUnsent = NaruError.is(error, 'NARU_UNREACHABLE') && error.outcome === 'not-applied'
       if (!isUnsent) throw error

@@ -42,6 +42,8 @@ interface BrokerHealthOptions {
 interface ClusterAccess {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'isRegistered' | 'impairedVoters'>
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
+  /** Describes the failures of tiered storage in the whole cluster. */
+  readonly storageProblems?: () => Promise<readonly string[]>
 }
 
 export class BrokerHealth {
@@ -99,10 +101,13 @@ export class BrokerHealth {
     return this.#hasCaughtUp ? readiness : { isHealthy: false, status: 'catching-up', reasons }
   }
 
-  /** Whether the quorum and all partitions have leaders, and every voter can use its vote. */
+  /**
+   * Whether the quorum and all partitions have leaders, every voter can use its vote, and
+   * tiered storage works.
+   */
   async clusterHealth(): Promise<HealthReport> {
     if (this.#access === undefined) return this.readiness()
-    const { metadata, cluster } = this.#access
+    const { metadata, cluster, storageProblems } = this.#access
     const { leaderId, offlinePartitions } = await cluster.health()
     const reasons: string[] = []
     if (leaderId < 0) reasons.push('The quorum has no leader')
@@ -112,6 +117,8 @@ export class BrokerHealth {
     const quorum = leaderId < 0 ? undefined : await cluster.quorum()
     const isKnown = quorum !== undefined && !isError(quorum) && quorum.impairedVoters.length > 0
     reasons.push(...(isKnown ? quorum : metadata).impairedVoters.map(reducedTolerance))
+    for (const problem of (await storageProblems?.()) ?? [])
+      reasons.push(`Tiered storage: ${problem}`)
     const isHealthy = reasons.length === 0
     return { isHealthy, status: isHealthy ? 'healthy' : failure, reasons }
   }

@@ -49,6 +49,7 @@ export async function startGrpcListener(
       health: services.health,
       events: services.events,
       partitions: services.partitionAdmin,
+      storage: services.storageAdmin,
       localAdmin: { ...services, clock, random, localMetadata },
       cluster,
       acceptKafka,

@@ -1,5 +1,5 @@
 /** What a dedicated controller runs besides the metadata log: its registration and its storage. */
-import { Cluster } from '@naru/admin'
+import { Cluster, fetchStorageStatus, usesRemoteStorage } from '@naru/admin'
 import { type Address, sleep } from '@naru/base'
 import { type MetadataRuntime, SessionError } from '@naru/consensus'
 import { isControllerRegistered, validateController } from '@naru/metadata'
@@ -60,7 +60,10 @@ export class ControllerRole implements NodeRole {
     if (generations.restoredReason !== undefined) await skipProducerIds(metadata, clock)
     await this.#register()
     await generations.onRegistered(metadata)
-    health.onJoined({ metadata, cluster: new Cluster(metadata) })
+    const sources = { metadata, operations: this.#context.operations }
+    const storageProblems = async () =>
+      usesRemoteStorage(metadata.image) ? (await fetchStorageStatus(sources)).problems : []
+    health.onJoined({ metadata, cluster: new Cluster(metadata), storageProblems })
   }
 
   /** Registers again if this running controller was unregistered or replaced. */

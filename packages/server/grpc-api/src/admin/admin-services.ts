@@ -8,12 +8,14 @@ import { configService } from './config-service.ts'
 import { type AdminFor, LocalAdmin, type LocalAdminPorts } from './local-admin.ts'
 import { operationService } from './operation-service.ts'
 import { type PartitionExplainer, partitionService } from './partition-service.ts'
+import { type StorageInspector, storageService } from './storage-service.ts'
 import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
   readonly localMetadata: LocalMetadata
   readonly localAdmin: LocalAdminPorts
   readonly partitions: PartitionExplainer
+  readonly storage: StorageInspector
   readonly health: Pick<BrokerHealth, 'checkSafeToStop'>
 }
 
@@ -27,6 +29,7 @@ export function adminServices(ports: AdminPorts): AnyService[] {
     configService({ nodeId, image, adminFor }),
     brokerService({ nodeId, image, health, adminFor }),
     partitionService({ partitions, image, adminFor }),
+    storageService(ports.storage),
     operationService(localMetadata, adminFor),
   ]
 }

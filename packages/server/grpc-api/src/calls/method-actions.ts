@@ -111,6 +111,11 @@ const naruServices: ActionTable = {
     ElectLeaders: alterCluster,
     MovePartition: alterCluster,
   },
+  'naru.admin.v1.StorageService': {
+    GetStorageStatus: describeCluster,
+    // A verification changes nothing, but it can download the whole store.
+    VerifyStorage: alterCluster,
+  },
   'naru.admin.v1.OperationService': {
     ListOperations: describeCluster,
     GetOperation: describeCluster,

@@ -13,7 +13,8 @@ export function describeCluster({
   metadata,
   cluster,
   access,
-}: Pick<Ports, 'nodeId' | 'metadata' | 'cluster' | 'access'>) {
+  storageAdmin,
+}: Pick<Ports, 'nodeId' | 'metadata' | 'cluster' | 'access' | 'storageAdmin'>) {
   return defineHandler(apis.describeCluster, (request, context) => {
     const { listener } = context
     const { image } = metadata
@@ -37,6 +38,7 @@ export function describeCluster({
         ? advertisedControllerId(listedBrokers(image, listener, nodeId), controllerId)
         : controllerId,
       dedicatedControllerId: isDedicated ? controllerId : -1,
+      usesTieredStorage: storageAdmin?.isInUse ?? false,
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(access, context)
@@ -59,6 +61,7 @@ function errorResponse(
     clusterId: '',
     controllerId: -1,
     dedicatedControllerId: -1,
+    usesTieredStorage: false,
     brokers: [],
     clusterAuthorizedOperations: authorizedOperationsOmitted,
   }

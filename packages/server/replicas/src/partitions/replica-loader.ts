@@ -7,7 +7,7 @@ const maxConcurrentLoads = 16
 /** Backoff for a log that could not be loaded for lack of descriptors. */
 const retryBackoffMs = 1_000
 
-/** Loads the logs of replicated partitions ahead of their first use, a few at a time. */
+/** Loads the logs of replicated and tiered partitions ahead of their first use, a few at a time. */
 export class ReplicaLoader {
   readonly #clock: Clock
   readonly #logger: Logger

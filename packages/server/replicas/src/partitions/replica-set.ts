@@ -237,7 +237,7 @@ export class ReplicaSet {
         continue
       }
       replica.applyAssignment(this.#assignmentOf(partition, truncations))
-      if (partition.replicas.length > 1) this.#loader.add(replica)
+      if (partition.replicas.length > 1 || replica.isTiered) this.#loader.add(replica)
     }
     return isComplete
   }
@@ -258,7 +258,7 @@ export class ReplicaSet {
       replica.applyAssignment(this.#assignmentOf(partition, truncations))
       if (replicas[number] === undefined) this.#options.onCreated?.(replica)
       replicas[number] = replica
-      if (partition.replicas.length > 1) this.#loader.add(replica)
+      if (partition.replicas.length > 1 || replica.isTiered) this.#loader.add(replica)
     })
     const removed = topic.partitions.filter(({ removedReplicas }) =>
       removedReplicas.includes(nodeId),
@@ -278,6 +278,7 @@ export class ReplicaSet {
       replica.log.config = config
       await ignoreDirectoryFailure(() => replica.directory.setFlushMode(replica.log, config.flush))
       replica.onConfigChanged()
+      if (replica.isTiered) this.#loader.add(replica)
     })
   }
 

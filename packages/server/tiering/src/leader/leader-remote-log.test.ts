@@ -11,8 +11,9 @@ import {
 } from '@naru/replicas'
 import { assignment, startReplica } from '@naru/replicas/testing'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
+import { remoteLogStatus } from '../status/remote-log-status.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
 const prefix = 'logs/id/0/'
@@ -102,6 +103,22 @@ it('keeps every local record during an outage, and uploads them afterwards', asy
   expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 20n })
   expect(replica.log.logStartOffset).toBe(18n)
   expect(failureOf(replica)).toBeUndefined()
+})
+
+it('reports a partition as lagging while an open transaction holds back its uploads', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1, { 'naru.remote.upload.interval.ms': 1_000 })
+  const status = () => test.clock.drive(remoteLogStatus(replica, {}))
+  await test.write(replica, 2)
+  vi.spyOn(replica, 'lastStableOffset', 'get').mockReturnValue(2n)
+  await test.write(replica, 1)
+  const sizes = { remoteBytes: BigInt(2 * batchBytes), lagBytes: BigInt(batchBytes) }
+  expect(await status()).toMatchObject({ state: 'ok', uploadedEndOffset: 2n, ...sizes })
+  await test.run(replica, 61_000)
+  expect(await status()).toMatchObject({ state: 'lagging', ...sizes })
+  vi.restoreAllMocks()
+  await test.run(replica, 1_000)
+  expect(await status()).toMatchObject({ state: 'ok', lagBytes: 0n, lagMs: 0n })
 })
 
 it('uploads a small segment after the upload interval', async () => {
@@ -195,6 +212,7 @@ it('an unclean leader waits for the manifest, and continues after the remote log
   const replica = await test.lead(2, {}, { isRecovering: true })
   await test.run(replica, 5_000)
   expect(replica.leader).toBeUndefined()
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'recovering', lagBytes: -1n })
   test.store.isDown = false
   await test.run(replica, 10_000)
   await test.write(replica, 2)

@@ -37,6 +37,17 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly onFatal: (error: unknown) => void
 }
 
+/** The counters of uploads, and those of `ReadStats`. */
+export type Traffic = Record<
+  | 'uploadedBytes'
+  | 'uploadFailures'
+  | 'fetchedBytes'
+  | 'downloadedBytes'
+  | 'readFailures'
+  | 'losses',
+  number
+>
+
 export class LeaderRemoteLog implements RemoteLog {
   readonly reader: RemoteLogReader
   readonly #options: LeaderRemoteLogOptions
@@ -48,6 +59,7 @@ export class LeaderRemoteLog implements RemoteLog {
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
   #failure: TieringError | undefined
+  #failureCount = 0
   #isRetentionDue = true
   #hasExpiredObjects = false
   #nextSweepMs = 0
@@ -75,6 +87,15 @@ export class LeaderRemoteLog implements RemoteLog {
   /** See {@link Uploader.lagMs}. */
   get uploadLagMs(): number {
     return this.#uploader.lagMs
+  }
+
+  get traffic(): Traffic {
+    const { fetchedBytes, downloadedBytes, failures: readFailures, losses } = this.reader.stats
+    const uploads = {
+      uploadedBytes: this.#uploader.uploadedBytes,
+      uploadFailures: this.#failureCount,
+    }
+    return { ...uploads, fetchedBytes, downloadedBytes, readFailures, losses }
   }
 
   recovery(): ReturnType<RemoteLog['recovery']> {
@@ -284,6 +305,7 @@ export class LeaderRemoteLog implements RemoteLog {
     const { logger, replica } = this.#options
     const hasChanged = failure?.code !== this.#failure?.code
     this.#failure = failure
+    if (failure !== undefined) this.#failureCount++
     if (!hasChanged) return
     const log = replica.log.name
     const isTransient = ['UNAVAILABLE', 'CONFLICT', 'FENCED'].includes(failure?.code ?? '')

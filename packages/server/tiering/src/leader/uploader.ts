@@ -29,6 +29,8 @@ export interface UploaderOptions {
 
 /** Copies the records after the manifest's end offset to the store. */
 export class Uploader {
+  /** The size of the batches that this leader has added to the manifest. */
+  uploadedBytes = 0
   readonly #options: UploaderOptions
   /** Monotonic time since which the records that are still local have been waiting. */
   #pendingSinceMs: number | undefined
@@ -66,6 +68,7 @@ export class Uploader {
     const segments = await this.#uploadSegments(manifest, upTo, await this.#dueCount(manifest))
     if (segments.length === 0) return false
     const { endOffset } = await commit(segments)
+    for (const { extent } of segments) this.uploadedBytes += Number(extent.sizeBytes)
     if (endOffset >= upTo) this.#pendingSinceMs = startedMs
     this.observe(endOffset)
     return true

@@ -1,11 +1,10 @@
-import { firstIndexWhere, min, ObjectStoreError } from '@naru/base'
+import { firstIndexWhere, ObjectStoreError } from '@naru/base'
 import {
   type Chunk,
   type Extent,
   extentOf,
   isPage,
   type Manifest,
-  manifestName,
   type SegmentIndex,
   segmentIndexCodec,
 } from '@naru/remote-log'
@@ -203,25 +202,9 @@ export class CachedObjects {
     try {
       return await download()
     } catch (error) {
-      if (!(error instanceof RemoteLogError) || (await this.#isListed(extent))) throw error
+      if (!(error instanceof RemoteLogError) || (await this.#objects.isListed(extent))) throw error
       throw unlisted(extent.baseOffset)
     }
-  }
-
-  async #isListed({ name, endOffset }: Extent): Promise<boolean> {
-    const stored = await this.#objects.readManifest()
-    if (stored === undefined) throw this.#objects.missing(manifestName)
-    const { manifest } = stored
-    // A page still names the segments that end at or below the start offset.
-    const lastOffset = min(endOffset, manifest.endOffset) - 1n
-    if (manifest.isDeleted || lastOffset < manifest.startOffset) return false
-    const extent = extentOf(manifest.extents, lastOffset)
-    if (extent === undefined || extent.name === name) return extent !== undefined
-    const segments = await this.#objects.segmentsOf(extent).catch((error: unknown) => {
-      if (error instanceof RemoteLogError) return []
-      throw error
-    })
-    return segments.some((segment) => segment.name === name)
   }
 
   #slotIndexOf(offset: bigint): number {

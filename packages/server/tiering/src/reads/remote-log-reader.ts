@@ -20,6 +20,8 @@ const maxHoldMs = 3_000
 const refetchHoldMs = 500
 const prefetchBlocks = 4
 const maxRememberedFailures = 64
+/** For how long a failed download that nobody retries counts as the reader's `failure`. */
+const failureTtlMs = 60_000
 const logIntervalMs = 60_000
 /** Fairness between principals covers the broker's own reads as those of one more. */
 const brokerPrincipal = ''
@@ -83,6 +85,9 @@ export class RemoteLogReader implements RemoteReader {
   /** By offset. Kept until a retry succeeds, so that a client that rarely fetches sees them too. */
   readonly #failures = new Map<bigint, { error: KafkaError; retryAtMs: number }>()
   readonly #counters = { fetchedBytes: 0, failures: 0, losses: 0 }
+  /** By offset, oldest first. Each is kept until its offset is read or deleted. */
+  readonly #losses = new Map<bigint, TieringError>()
+  #outage: { error: TieringError; untilMs: number } | undefined
   #lastFailure: ReadFailure | undefined
   #nextLogMs = 0
   #isClosed = false
@@ -96,6 +101,15 @@ export class RemoteLogReader implements RemoteReader {
   get stats(): ReadStats {
     const { downloadedBytes } = this.#objects
     return { ...this.#counters, downloadedBytes, lastFailure: this.#lastFailure }
+  }
+
+  /** A loss that a read has found, or else why the latest download failed, if it did recently. */
+  get failure(): TieringError | undefined {
+    const { clock, source } = this.#options
+    for (const [offset, error] of this.#losses)
+      if (offset >= (source.manifest?.startOffset ?? 0n)) return error
+    const outage = this.#outage
+    return outage !== undefined && clock.monotonic() < outage.untilMs ? outage.error : undefined
   }
 
   poll(request: ReadRequest, principal: string): Result<RemoteRecords> | undefined {
@@ -238,6 +252,9 @@ export class RemoteLogReader implements RemoteReader {
   #onLoaded(offset: bigint, cached: CachedBlock): void {
     const { cache, clock } = this.#options
     this.#failures.delete(offset)
+    this.#outage = undefined
+    for (const lost of this.#losses.keys())
+      if (lost >= offset && lost < cached.block.endOffset) this.#losses.delete(lost)
     cached.maxHoldMs = clock.monotonic() + maxHoldMs
     cache.hold(cached, cached.maxHoldMs)
   }
@@ -293,13 +310,21 @@ export class RemoteLogReader implements RemoteReader {
     const isNews = error.code !== this.#lastFailure?.error.code
     this.#lastFailure = { offset, error, timestampMs: clock.now() }
     this.#counters.failures++
-    if (isLoss(error)) this.#counters.losses++
+    if (isLoss(error)) this.#rememberLoss(offset, error)
+    else this.#outage = { error, untilMs: clock.monotonic() + failureTtlMs }
     if (isNews || clock.monotonic() >= this.#nextLogMs) {
       this.#nextLogMs = clock.monotonic() + logIntervalMs
       const fields = { log: replica.log.name, offset, err: error }
       logger[isLoss(error) ? 'error' : 'warn']('remote-read-failed', fields)
     }
     return toKafkaError(error)
+  }
+
+  #rememberLoss(offset: bigint, error: TieringError): void {
+    const losses = this.#losses
+    this.#counters.losses++
+    losses.set(offset, error)
+    if (losses.size > maxRememberedFailures) losses.delete(losses.keys().next().value ?? 0n)
   }
 }
 

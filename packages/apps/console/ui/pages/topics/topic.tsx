@@ -10,6 +10,7 @@ import { DeleteTopic } from './delete-topic.tsx'
 import { Partitions } from './partitions.tsx'
 import { TopicConfigs } from './topic-configs.tsx'
 import { TopicStats } from './topic-stats.tsx'
+import { TopicStorage } from './topic-storage.tsx'
 
 export function Topic({ name }: { name: string }) {
   const query = useQuery<TopicDetails>(path`/topics/${name}`)
@@ -29,6 +30,7 @@ export function Topic({ name }: { name: string }) {
               tabs={{
                 Messages: <Messages topic={{ name, partitions: topic.partitions }} />,
                 Partitions: <Partitions topic={name} partitions={topic.partitions} />,
+                ...(topic.storage && { Storage: <TopicStorage partitions={topic.storage} /> }),
                 Consumers: <TopicConsumers topic={name} />,
                 Configuration: <TopicConfigs topic={name} />,
               }}

@@ -1,0 +1,134 @@
+import type { PartitionStorage as PartitionMessage } from '@naru/proto/admin'
+import type { Cluster } from '../cluster.ts'
+import { closedError } from '../errors.ts'
+import { callAnyBroker, collectFromAnyBroker } from '../grpc/grpc-broker.ts'
+import type { TopicPartition } from '../partition-views.ts'
+import { checkOptions, checkValue, is } from '../validation.ts'
+
+const service = 'naru.admin.v1.StorageService'
+
+/** The local and the remote log of a tiered partition. A number is undefined if it is unknown. */
+export interface PartitionStorage extends TopicPartition {
+  /** -1 if there is none. */
+  readonly leader: number
+  /** `ok` or `paused` if healthy, and `unknown` without a report from the leader. */
+  readonly state: string
+  /** Empty if the state is `ok`. */
+  readonly reason: string
+  /** The size of the leader's log. */
+  readonly localBytes: bigint | undefined
+  readonly remoteBytes: bigint | undefined
+  /** The first offset that clients can read. */
+  readonly logStart: bigint | undefined
+  readonly localStart: bigint | undefined
+  /** The offset after the last uploaded record. */
+  readonly uploadedEnd: bigint | undefined
+  readonly logEnd: bigint | undefined
+  /** The size of the batches that are not uploaded yet. */
+  readonly lagBytes: bigint | undefined
+  /** An upper bound of the time for which they have waited under this leader. */
+  readonly lagMs: number | undefined
+}
+
+/** The state of tiered storage. */
+export interface StorageStatus {
+  /** Sorted by topic and partition. */
+  readonly partitions: readonly PartitionStorage[]
+  /** A sentence for each kind of failure. Empty if tiered storage is healthy. */
+  readonly problems: readonly string[]
+}
+
+/** The objects of one remote log, compared with its manifest. */
+export interface StorageVerification extends TopicPartition {
+  /** The segments that have passed the checks, and the size of their batches. */
+  readonly segments: number
+  readonly sizeBytes: bigint
+  /** Numbers of objects. Records are lost if any is missing or corrupt. */
+  readonly missing: number
+  readonly corrupt: number
+  readonly unreferenced: number
+  /** The first 100 objects of each `kind`, which is the name of its count. */
+  readonly findings: readonly {
+    readonly kind: string
+    readonly key: string
+    readonly reason: string
+  }[]
+}
+
+/**
+ * Inspects tiered storage. Methods cover all tiered topics unless one is given, and reject with
+ * UNKNOWN_TOPIC_OR_PARTITION or INVALID_REQUEST if that does not exist or is not tiered. They use
+ * gRPC, and reject with NARU_UNSUPPORTED unless a Naru broker with a gRPC listener is reachable.
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@naru/client'
+ *
+ * await using client = await connect('localhost:9092')
+ * const { partitions, problems } = await client.admin.storage.status()
+ * console.log(`${partitions.length} tiered partitions`, problems)
+ * ```
+ */
+export class StorageAdmin {
+  readonly #cluster: Cluster
+
+  /** @internal */
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Returns the state of each partition, including those whose leader does not respond. */
+  async status(topic = ''): Promise<StorageStatus> {
+    checkValue('topic', topic, is.string)
+    const { partitions, problems } = await callAnyBroker(this.#cluster, {
+      service,
+      method: 'GetStorageStatus',
+      request: { topic },
+      operation: 'get the storage status',
+    })
+    return { partitions: partitions.map(toPartitionStorage), problems }
+  }
+
+  /**
+   * Has a broker check that the objects of each manifest exist, with the right size and index.
+   * With `deep`, it also downloads all records and compares their checksums. Changes nothing, and
+   * has no time limit. The caller must check the sorted results. Rejects with KAFKA_STORAGE_ERROR
+   * if the object store fails.
+   */
+  async verify(
+    topic = '',
+    options: { readonly deep?: boolean } = {},
+  ): Promise<StorageVerification[]> {
+    checkValue('topic', topic, is.string)
+    const { deep = false } = checkOptions('verify', options, { deep: is.boolean })
+    const results = await collectFromAnyBroker(this.#cluster, {
+      service,
+      method: 'VerifyStorage',
+      request: { topic, deep },
+      operation: 'verify the storage',
+    })
+    // Closing the client ends the stream without an error.
+    if (this.#cluster.closed.aborted) throw closedError('client')
+    return results.map((result) => ({ ...result, sizeBytes: BigInt(result.sizeBytes) }))
+  }
+}
+
+function toPartitionStorage(message: PartitionMessage): PartitionStorage {
+  const { topic, partition, leaderId: leader = -1, state, reason, lagMs } = message
+  const parse = (text: string | undefined) => (text === undefined ? undefined : BigInt(text))
+  return {
+    topic,
+    partition,
+    leader,
+    state,
+    reason,
+    localBytes: parse(message.localBytes),
+    remoteBytes: parse(message.remoteBytes),
+    logStart: parse(message.logStartOffset),
+    localStart: parse(message.localStartOffset),
+    uploadedEnd: parse(message.uploadedEndOffset),
+    logEnd: parse(message.logEndOffset),
+    lagBytes: parse(message.lagBytes),
+    lagMs: lagMs === undefined ? undefined : Number(lagMs),
+  }
+}

@@ -1,0 +1,134 @@
+/** Reports and verifies the remote logs of tiered topics. */
+import { type Clock, ObjectStoreError, TimeSlicer } from '@naru/base'
+import { remoteLogIdOf } from '@naru/metadata'
+import { type KafkaError, kafkaErrors, type Result, type TopicPartition } from '@naru/model'
+import type { Partitions } from '@naru/replicas'
+import type { BrokerOperations } from '@naru/rpc/operations'
+import {
+  type Bucket,
+  type Condition,
+  conditionOf,
+  PartitionObjects,
+  remoteLogStatus,
+  type Verification,
+  type VerificationOptions,
+  verifyRemoteLog,
+} from '@naru/tiering'
+import {
+  fetchStorageStatus,
+  type StorageSources,
+  type StorageStatus,
+  storageStatusOperation,
+  tieredTopics,
+  usesRemoteStorage,
+} from './storage-status.ts'
+
+/** Bounds the memory and the requests of verifications. */
+const maxVerifications = 2
+
+export interface StorageAdminOptions extends StorageSources {
+  readonly operations: Pick<BrokerOperations, 'call' | 'register'>
+  readonly partitions: Pick<Partitions, 'all'>
+  readonly bucket: Bucket
+  /** Whether this broker is configured with an object store. */
+  readonly hasStore: boolean
+  readonly clock: Clock
+}
+
+export type PartitionVerification = TopicPartition & Verification
+
+export class StorageAdmin {
+  readonly #options: StorageAdminOptions
+  #verifications = 0
+
+  constructor(options: StorageAdminOptions) {
+    this.#options = options
+    options.operations.register(storageStatusOperation, async ({ topic }) => ({
+      store: this.store,
+      partitions: await this.ledPartitions(topic),
+    }))
+  }
+
+  get isInUse(): boolean {
+    return this.#options.hasStore || usesRemoteStorage(this.#options.metadata.image)
+  }
+
+  /** The result of this broker's last check of the store (T1). */
+  get store(): Condition {
+    const { bucket, hasStore, metadata } = this.#options
+    const isNeeded = hasStore || metadata.image.remoteLogIds.size > 0
+    return conditionOf(isNeeded ? bucket.failure : undefined)
+  }
+
+  /** The tiered partitions that this broker leads. An empty `selected` topic selects all. */
+  async ledPartitions(selected = '') {
+    const { partitions, bucket, clock } = this.#options
+    const slicer = new TimeSlicer(clock)
+    const statuses = []
+    for (const replica of this.isInUse ? [...partitions.all()] : []) {
+      const { topic, topicId, partition, isTiered, isLeading } = replica
+      if (!isTiered || !isLeading || (selected !== '' && topic !== selected)) continue
+      statuses.push({ topic, topicId, partition, ...(await remoteLogStatus(replica, bucket)) })
+      if (slicer.shouldYield()) await slicer.yield()
+    }
+    return statuses
+  }
+
+  /** Covers the whole cluster. An empty `topic` selects all tiered topics. */
+  async status(topic: string): Promise<Result<StorageStatus>> {
+    if (!this.isInUse && topic === '') return { partitions: [], problems: [] }
+    return this.#validate(topic) ?? fetchStorageStatus(this.#options, topic)
+  }
+
+  /** The failures in the whole cluster. Sends no request unless it uses tiered storage. */
+  async problems(): Promise<readonly string[]> {
+    return this.isInUse ? (await fetchStorageStatus(this.#options)).problems : []
+  }
+
+  /** Yields a result for each partition, or an error that ends the verification. */
+  async *verify(
+    topic: string,
+    options: VerificationOptions,
+  ): AsyncGenerator<Result<PartitionVerification>> {
+    const rejection = this.#validate(topic)
+    if (rejection !== undefined) return yield rejection
+    if (this.#verifications >= maxVerifications) {
+      const message = `This broker already runs ${maxVerifications} verifications`
+      return yield kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(message)
+    }
+    this.#verifications++
+    try {
+      yield* this.#verifyTopics(topic, options)
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError)) throw error
+      yield kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(error.message)
+    } finally {
+      this.#verifications--
+    }
+  }
+
+  async *#verifyTopics(topic: string, options: VerificationOptions) {
+    const { bucket, metadata } = this.#options
+    for (const { name, topicId, remoteLogId, partitions } of tieredTopics(metadata.image, topic)) {
+      // In the wrong store, every object would appear to be missing.
+      await bucket.ownerEpoch()
+      for (const { partition } of partitions) {
+        const objects = new PartitionObjects(bucket.store, remoteLogId, partition)
+        const verification = await verifyRemoteLog(objects, options)
+        if (options.signal.aborted) return
+        // The objects of a deleted remote log are gone for a reason.
+        if (remoteLogIdOf(metadata.image, topicId) !== remoteLogId) break
+        yield { topic: name, partition, ...verification }
+      }
+    }
+  }
+
+  #validate(topic: string): KafkaError | undefined {
+    const { image } = this.#options.metadata
+    if (topic === '' || tieredTopics(image, topic).length > 0) return undefined
+    if (!image.topics.has(topic))
+      return kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.withMessage(`Topic ${topic} does not exist`)
+    const message = `Topic ${topic} is not tiered: remote.storage.enable is false`
+    return kafkaErrors.INVALID_REQUEST.withMessage(message)
+  }
+}

@@ -1,0 +1,33 @@
+import type { PartitionStorage, StorageAdmin } from '@naru/admin'
+import { isError } from '@naru/model'
+import type { PartitionStorage as PartitionMessage } from '@naru/proto/admin'
+import type { Service } from '../calls/service.ts'
+import { nodeIdOf } from '../data/topic-message.ts'
+
+export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify'>
+
+export function storageService(storage: StorageInspector): Service<'naru.admin.v1.StorageService'> {
+  return {
+    name: 'naru.admin.v1.StorageService',
+    unary: {
+      GetStorageStatus: async ({ topic }) => {
+        const status = await storage.status(topic)
+        if (isError(status)) return status
+        return { problems: status.problems, partitions: status.partitions.map(partitionMessage) }
+      },
+    },
+    streams: {
+      async *VerifyStorage({ topic, deep }, { signal }) {
+        for await (const result of storage.verify(topic, { isDeep: deep, signal }))
+          yield isError(result) ? result : { ...result, sizeBytes: String(result.sizeBytes) }
+      },
+    },
+  }
+}
+
+function partitionMessage(status: PartitionStorage): PartitionMessage {
+  const { topic, partition, leader, state, reason, ...numbers } = status
+  const known = Object.entries(numbers).filter(([, value]) => value >= 0n)
+  const fields = Object.fromEntries(known.map(([name, value]) => [name, String(value)]))
+  return { ...fields, topic, partition, leaderId: nodeIdOf(leader), state, reason }
+}

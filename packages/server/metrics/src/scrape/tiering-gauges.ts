@@ -1,0 +1,42 @@
+import type { StorageAdmin } from '@naru/admin'
+import type { MetadataImage } from '@naru/metadata'
+import { type LeaderRemoteLogs, remoteLogStates } from '@naru/tiering'
+import type { Samples } from '../samples.ts'
+
+export interface TieringSources {
+  readonly storageAdmin: Pick<StorageAdmin, 'store' | 'ledPartitions'>
+  readonly tiering: { readonly remoteLogs: Pick<LeaderRemoteLogs, 'cache' | 'traffic'> }
+}
+
+const prefix = 'kafka_server_brokertopicmetrics_remote'
+
+/** Omits an unknown number. The counts by state have no topic, so no cap hides a failure. */
+export async function collectTiering(
+  samples: Samples,
+  { storageAdmin, tiering: { remoteLogs } }: TieringSources,
+  image: MetadataImage,
+): Promise<void> {
+  const statuses = await storageAdmin.ledPartitions()
+  for (const { topic, partition, remoteBytes, lagBytes, lagMs } of statuses) {
+    const labels = { topic, partition }
+    if (remoteBytes >= 0n) samples.add(`${prefix}logsizebytes`, labels, remoteBytes)
+    if (lagBytes >= 0n) samples.add(`${prefix}copylagbytes`, labels, lagBytes)
+    if (lagMs >= 0n) samples.add('naru_remote_copy_lag_seconds', labels, Number(lagMs) / 1000)
+  }
+  const byState = Map.groupBy(statuses, ({ state }) => state)
+  for (const state of remoteLogStates)
+    samples.add('naru_remote_logs', { state }, byState.get(state)?.length ?? 0)
+  for (const state of ['unavailable', 'misconfigured'])
+    samples.add('naru_remote_store_failing', { state }, Number(storageAdmin.store.state === state))
+  samples.set('naru_remote_cache_used_bytes', remoteLogs.cache.usedBytes)
+  for (const [topicId, traffic] of remoteLogs.traffic()) {
+    const topic = image.topicsById.get(topicId)?.name
+    if (topic === undefined) continue
+    samples.add(`${prefix}copybytes_total`, { topic }, traffic.uploadedBytes)
+    samples.add(`${prefix}copyerrors_total`, { topic }, traffic.uploadFailures)
+    samples.add(`${prefix}fetchbytes_total`, { topic }, traffic.fetchedBytes)
+    samples.add(`${prefix}fetcherrors_total`, { topic }, traffic.readFailures)
+    samples.add('naru_remote_downloaded_bytes_total', { topic }, traffic.downloadedBytes)
+    samples.add('naru_remote_lost_reads_total', { topic }, traffic.losses)
+  }
+}

@@ -1,0 +1,111 @@
+/** What the leader of a tiered partition knows about its remote log. */
+import { ObjectStoreError } from '@naru/base'
+import { bytesFrom, LogDirectoryError } from '@naru/log'
+import { sizeOf } from '@naru/remote-log'
+import { type LocalReplica, logStartOffsetOf } from '@naru/replicas'
+import { type TieringError, toTieringError } from '../errors.ts'
+import { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
+import type { Bucket } from '../ports.ts'
+
+/** How long an upload may take after it is due. */
+const uploadGraceMs = 60_000
+
+/** See "Monitoring" in docs/guides/TIERED-STORAGE.md. Only `ok` and `paused` are healthy. */
+export const remoteLogStates = [
+  'ok',
+  'paused',
+  'starting',
+  'recovering',
+  'lagging',
+  'unavailable',
+  'misconfigured',
+  'conflict',
+  'fenced',
+  'diverged',
+  'missing',
+  'corrupt',
+  'disk-error',
+] as const
+
+export type RemoteLogState = (typeof remoteLogStates)[number]
+
+export interface Condition {
+  readonly state: RemoteLogState
+  /** Empty if the state is `ok`. */
+  readonly reason: string
+}
+
+/** An unknown number is -1. */
+export interface RemoteLogStatus extends Condition {
+  readonly localBytes: bigint
+  readonly remoteBytes: bigint
+  readonly logStartOffset: bigint
+  readonly localStartOffset: bigint
+  readonly uploadedEndOffset: bigint
+  readonly logEndOffset: bigint
+  readonly lagBytes: bigint
+  /** An upper bound, counted from the leader's election at the earliest. */
+  readonly lagMs: bigint
+}
+
+/** `replica` must be the leader of a tiered partition, according to the metadata. */
+export async function remoteLogStatus(
+  replica: LocalReplica,
+  bucket: Pick<Bucket, 'failure'>,
+): Promise<RemoteLogStatus> {
+  const { log } = replica
+  const remoteLog = replica.remoteLog instanceof LeaderRemoteLog ? replica.remoteLog : undefined
+  const manifest = remoteLog?.manifest
+  return {
+    ...remoteLogCondition(replica, remoteLog, bucket),
+    localBytes: BigInt(log.sizeBytes),
+    remoteBytes: manifest === undefined ? -1n : sizeOf(manifest.extents),
+    logStartOffset: logStartOffsetOf(replica),
+    localStartOffset: log.logStartOffset,
+    uploadedEndOffset: manifest?.endOffset ?? -1n,
+    logEndOffset: log.logEndOffset,
+    lagMs: BigInt(Math.ceil(remoteLog?.uploadLagMs ?? -1)),
+    lagBytes: manifest === undefined ? -1n : await bytesAfter(replica, manifest.endOffset),
+  }
+}
+
+/** The condition that `failure` causes. */
+export function conditionOf(failure: TieringError | undefined): Condition {
+  if (failure === undefined) return { state: 'ok', reason: '' }
+  const reason = failure.message
+  if (failure instanceof LogDirectoryError) return { state: 'disk-error', reason }
+  return { state: failure.code.toLowerCase() as Lowercase<typeof failure.code>, reason }
+}
+
+function remoteLogCondition(
+  replica: LocalReplica,
+  remoteLog: LeaderRemoteLog | undefined,
+  bucket: Pick<Bucket, 'failure'>,
+): Condition {
+  if (!replica.isOnline) return { state: 'disk-error', reason: 'The log directory is offline' }
+  // An idle leader sends no request, so only the bucket's own check notices an outage.
+  const failures = [remoteLog?.failure, bucket.failure, remoteLog?.reader.failure]
+  // An outage must not hide a loss.
+  const failure =
+    failures.find((error) => error !== undefined && !(error instanceof ObjectStoreError)) ??
+    failures.find((error) => error !== undefined)
+  if (remoteLog !== undefined && replica.leader === undefined) {
+    const reason = 'The partition is offline until its uncleanly elected leader reads the manifest'
+    return { state: 'recovering', reason: failure ? `${reason}. ${failure.message}` : reason }
+  }
+  if (failure !== undefined) return conditionOf(failure)
+  if (remoteLog?.manifest === undefined)
+    return { state: 'starting', reason: 'The leader has not read the manifest yet' }
+  const { isCopyDisabled, uploadIntervalMs } = replica.config.tiering
+  if (isCopyDisabled) return { state: 'paused', reason: 'remote.log.copy.disable is true' }
+  const lagMs = Math.ceil(remoteLog.uploadLagMs)
+  if (lagMs <= uploadIntervalMs + uploadGraceMs) return conditionOf(undefined)
+  const reason = `Records have waited for up to ${lagMs} ms, but naru.remote.upload.interval.ms is ${uploadIntervalMs}`
+  return { state: 'lagging', reason }
+}
+
+async function bytesAfter({ log }: LocalReplica, offset: bigint): Promise<bigint> {
+  if (offset >= log.logEndOffset) return 0n
+  const bytes = await bytesFrom(log, offset).catch(toTieringError)
+  return typeof bytes === 'number' ? BigInt(bytes) : -1n
+}

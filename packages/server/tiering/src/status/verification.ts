@@ -1,0 +1,225 @@
+/** Checks the objects of a remote log against its manifest. Never writes or deletes. */
+import { max, min } from '@naru/base'
+import {
+  type Extent,
+  isChunkIntact,
+  isGarbage,
+  isPage,
+  type Manifest,
+  manifestName,
+  parseObjectName,
+  type SegmentIndex,
+  segmentIndexCodec,
+} from '@naru/remote-log'
+import { RemoteLogError } from '../errors.ts'
+import { listedNames } from '../leader/garbage.ts'
+import type { PartitionObjects } from '../partition-objects.ts'
+
+const maxConcurrentSegments = 4
+const maxListingAttempts = 3
+/** Further findings of a kind are only counted. */
+const maxFindingsPerKind = 100
+
+export type FindingKind = 'missing' | 'corrupt' | 'unreferenced'
+
+export interface Finding {
+  readonly kind: FindingKind
+  readonly key: string
+  readonly reason: string
+}
+
+export interface Verification extends Record<FindingKind, number> {
+  /** The segments that are intact, and the size of their batches. */
+  segments: number
+  sizeBytes: bigint
+  readonly findings: Finding[]
+}
+
+export interface VerificationOptions {
+  /** Also downloads every chunk, one at a time for each segment, and compares its checksum. */
+  readonly isDeep: boolean
+  /** Ends the verification early, with a partial result. */
+  readonly signal: AbortSignal
+}
+
+/** Covers the records that are uploaded when it begins. Rejects with ObjectStoreError. */
+export function verifyRemoteLog(
+  objects: PartitionObjects,
+  options: VerificationOptions,
+): Promise<Verification> {
+  return new Verifier(objects, options).run()
+}
+
+class Verifier {
+  readonly #objects: PartitionObjects
+  readonly #options: VerificationOptions
+  readonly #result: Verification = {
+    segments: 0,
+    sizeBytes: 0n,
+    missing: 0,
+    corrupt: 0,
+    unreferenced: 0,
+    findings: [],
+  }
+  #hasLostPage = false
+
+  constructor(objects: PartitionObjects, options: VerificationOptions) {
+    this.#objects = objects
+    this.#options = options
+  }
+
+  async run(): Promise<Verification> {
+    try {
+      await this.#verifyExtents()
+      // The segments of a lost page would look unreferenced.
+      if (!this.#hasLostPage) await this.#findUnreferenced()
+    } catch (error) {
+      this.#reportLoss(manifestName, error)
+    }
+    return this.#result
+  }
+
+  async #readManifest(): Promise<Manifest> {
+    const stored = await this.#objects.readManifest()
+    if (stored === undefined) throw this.#objects.missing(manifestName)
+    return stored.manifest
+  }
+
+  async #verifyExtents(): Promise<void> {
+    let manifest = await this.#readManifest()
+    const gap = findGap(manifest.extents, manifest.startOffset, manifest.endOffset)
+    if (gap !== undefined) this.#reportLoss(manifestName, this.#objects.corrupt(manifestName, gap))
+    const upTo = manifest.endOffset
+    let offset = manifest.startOffset
+    while (offset < upTo && !manifest.isDeleted && !this.#options.signal.aborted) {
+      const pending = manifest.extents.filter(({ endOffset }) => endOffset > offset)
+      const [first] = pending
+      if (first === undefined) return
+      const pageIndex = pending.findIndex(isPage)
+      const inline = pageIndex < 0 ? pending : pending.slice(0, pageIndex)
+      const segments = isPage(first) ? await this.#readPage(first) : inline
+      if (segments === undefined) {
+        manifest = await this.#readManifest()
+        offset = max(offset, manifest.startOffset)
+        continue
+      }
+      await this.#verifySegments(segments.filter(({ endOffset }) => endOffset > offset))
+      offset = (inline.at(-1) ?? first).endOffset
+    }
+  }
+
+  /** Resolves with undefined if retention has replaced the page, whose segments may remain. */
+  async #readPage(page: Extent): Promise<readonly Extent[] | undefined> {
+    try {
+      const segments = await this.#objects.segmentsOf(page)
+      const gap = findGap(segments, page.baseOffset, page.endOffset)
+      if (gap !== undefined) throw this.#objects.corrupt(page.name, gap)
+      return segments
+    } catch (error) {
+      if (!(await this.#confirmLoss(page, error))) return undefined
+      this.#hasLostPage = true
+      return []
+    }
+  }
+
+  async #verifySegments(segments: readonly Extent[]): Promise<void> {
+    const verify = (segment: Extent) =>
+      this.#verifySegment(segment).catch((error: unknown) => this.#confirmLoss(segment, error))
+    for (let from = 0; from < segments.length; from += maxConcurrentSegments) {
+      if (this.#options.signal.aborted) return
+      await Promise.all(segments.slice(from, from + maxConcurrentSegments).map(verify))
+    }
+  }
+
+  async #verifySegment(segment: Extent): Promise<void> {
+    const objects = this.#objects
+    const { name, sizeBytes, indexBytes } = segment
+    // The extra byte exposes an object that is too long.
+    const tail = await this.#getRange(name, Number(sizeBytes), indexBytes + 1)
+    if (tail.length !== indexBytes)
+      throw objects.corrupt(name, `Its size is not ${Number(sizeBytes) + indexBytes} bytes`)
+    const index = objects.decode(name, segmentIndexCodec, tail)
+    const mismatch = findMismatch(segment, index)
+    if (mismatch !== undefined) throw objects.corrupt(name, mismatch)
+    for (const chunk of this.#options.isDeep ? index.chunks : []) {
+      if (this.#options.signal.aborted) return
+      if (isChunkIntact(chunk, await this.#getRange(name, chunk.position, chunk.sizeBytes)))
+        continue
+      const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
+      throw objects.corrupt(name, reason)
+    }
+    this.#result.segments++
+    this.#result.sizeBytes += sizeBytes
+  }
+
+  async #getRange(name: string, position: number, length: number): Promise<Buffer> {
+    const objects = this.#objects
+    const bytes = await objects.store.getRange(objects.keyOf(name), { position, length })
+    if (bytes === undefined) throw objects.missing(name)
+    return bytes
+  }
+
+  /** An upload in progress is not garbage (T7), so it is not reported. */
+  async #findUnreferenced(attempt = 1): Promise<void> {
+    const manifest = await this.#readManifest()
+    if (manifest.isDeleted || this.#options.signal.aborted) return
+    const listed = await listedNames(this.#objects, manifest).catch((error: unknown) => {
+      // Retention may have replaced a page.
+      if (!(error instanceof RemoteLogError) || attempt === maxListingAttempts) throw error
+    })
+    if (listed === undefined) return this.#findUnreferenced(attempt + 1)
+    for await (const listing of this.#objects.list()) {
+      if (this.#options.signal.aborted) return
+      for (const { name, key } of listing) {
+        const isForeign = name !== manifestName && parseObjectName(name) === undefined
+        if (!isForeign && !isGarbage(manifest, listed, name)) continue
+        const fate = isForeign ? 'is not a segment or a page' : 'awaits deletion by the leader'
+        this.#report({ kind: 'unreferenced', key, reason: `Object ${key} ${fate}` })
+      }
+    }
+  }
+
+  /** Reports `error` and resolves with true, unless the object has become garbage meanwhile. */
+  async #confirmLoss(extent: Extent, error: unknown): Promise<boolean> {
+    if (error instanceof RemoteLogError && !(await this.#objects.isListed(extent))) return false
+    this.#reportLoss(extent.name, error)
+    return true
+  }
+
+  /** Rethrows any other error. */
+  #reportLoss(name: string, error: unknown): void {
+    if (!(error instanceof RemoteLogError)) throw error
+    const kind = error.code === 'MISSING' ? 'missing' : 'corrupt'
+    this.#report({ kind, key: this.#objects.keyOf(name), reason: error.message })
+  }
+
+  #report(finding: Finding): void {
+    if (this.#result[finding.kind]++ < maxFindingsPerKind) this.#result.findings.push(finding)
+  }
+}
+
+/** Why `extents` do not cover exactly the offsets up to `endOffset`, from `startOffset` or below. */
+function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: bigint) {
+  let next = min(startOffset, extents[0]?.baseOffset ?? startOffset)
+  for (const extent of extents) {
+    if (extent.baseOffset !== next)
+      return `${extent.name} must start at offset ${next}, got ${extent.baseOffset}`
+    next = extent.endOffset
+  }
+  return next === endOffset ? undefined : `Its objects must end at offset ${endOffset}, got ${next}`
+}
+
+function findMismatch(segment: Extent, { name, chunks }: SegmentIndex): string | undefined {
+  if (name !== segment.name) return `It holds segment ${name}`
+  let position = 0
+  let offset = segment.baseOffset
+  for (const chunk of chunks) {
+    if (chunk.position !== position || chunk.endOffset <= offset)
+      return `Its index has a gap at offset ${offset}`
+    position += chunk.sizeBytes
+    offset = chunk.endOffset
+  }
+  // A truncation may have cut the extent short.
+  if (offset >= segment.endOffset && position === Number(segment.sizeBytes)) return undefined
+  return `Its index must reach offset ${segment.endOffset} in ${segment.sizeBytes} bytes, got ${offset} in ${position}`
+}

@@ -1,0 +1,187 @@
+// What operators see of tiered storage: its commands, health checks, metrics and the console.
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Client, connect } from '@naru/client'
+import { webConsole } from '@naru/console'
+import { startService } from '@naru/service-kit'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { audit, openBrowser } from '../support/console/browser.ts'
+import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
+import { reservePorts } from '../support/reserved-ports.ts'
+import { httpAddress, valuesOf } from '../support/scraped-cluster.ts'
+import { TestCluster } from '../support/test-cluster.ts'
+
+const polling = { timeout: 90_000, interval: 100 }
+const topic = 'history'
+const recordCount = 40
+const resources = new AsyncDisposableStack()
+let cluster: TestCluster
+let client: Client
+let bucket: string
+
+const status = () => client.admin.storage.status()
+const states = async () => (await status()).partitions.map(({ state }) => state)
+const metric = async (name: string) => (await valuesOf(cluster, name)).reduce((a, b) => a + b, 0)
+const cli = (...args: string[]) =>
+  naru([...args, '-b', cluster.broker(1).bootstrap, '--timeout=60s'])
+
+async function cliJson(...args: string[]) {
+  const { code, stdout } = await cli(...args, '--format=json')
+  return { code, ...JSON.parse(stdout) }
+}
+
+async function write(count: number): Promise<void> {
+  await using producer = client.producer({ compression: 'none' })
+  for (let index = 0; index < count; index++)
+    await producer.send({ topic, partition: 0, value: Buffer.alloc(5_000) })
+}
+
+/** The paths of the segments, in offset order. */
+function segments(): string[] {
+  const keys = readdirSync(join(bucket, 'logs'), { recursive: true, encoding: 'utf8' })
+  return keys.flatMap((key) => (key.endsWith('.segment') ? [join(bucket, 'logs', key)] : [])).sort()
+}
+
+async function readAll(signal: AbortSignal): Promise<number> {
+  const records = client.consume(topic, { from: 'earliest', untilEnd: true, signal })
+  return (await Array.fromAsync(records)).length
+}
+
+beforeAll(async () => {
+  const settings = {
+    'remote.log.storage.system.enable': 'true',
+    'remote.log.manager.task.interval.ms': '50',
+    'naru.remote.storage.segment.bytes': '20000',
+    'naru.remote.upload.interval.ms': '1000',
+    'log.retention.check.interval.ms': '100',
+  }
+  cluster = resources.use(await TestCluster.prepare({ size: 3, settings }))
+  bucket = mkdtempSync(join(cluster.directory, 'bucket-'))
+  for (const broker of cluster.brokers) {
+    broker.settings.set('naru.remote.storage.url', pathToFileURL(bucket).href)
+    broker.settings.set('naru.http.listeners', `127.0.0.1:${await reservePorts(1)}`)
+  }
+  await cluster.enableGrpc()
+  await cluster.startAll()
+  client = resources.use(await connect(cluster.bootstrap))
+  const configs = { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }
+  await client.admin.createTopic(topic, { partitions: 3, replicas: 1, configs })
+  await write(recordCount)
+  const isUploaded = async () => {
+    const { partitions, problems } = await status()
+    return (problems.length === 0 && partitions[0]?.localStart === BigInt(recordCount)) || undefined
+  }
+  await eventually('all records have left the disk', isUploaded, polling.timeout)
+})
+afterAll(() => resources.disposeAsync())
+
+it('the status, the metrics and the verification agree on an uploaded partition', async () => {
+  const { code, healthy, items } = await cliJson('storage', 'status', topic)
+  expect({ code, healthy, count: items.length }).toEqual({ code: 0, healthy: true, count: 3 })
+  const offsets = { logStart: '0', localStart: '40', uploadedEnd: '40', logEnd: '40' }
+  expect(items[0]).toMatchObject({ ...offsets, localBytes: '0', lagBytes: '0', state: 'ok' })
+  const remoteBytes = Number(items[0].remoteBytes)
+  expect(remoteBytes).toBeGreaterThan(recordCount * 5_000)
+  expect((await client.admin.storage.verify(topic, { deep: true }))[0]).toMatchObject({
+    segments: segments().length,
+    sizeBytes: BigInt(remoteBytes),
+    findings: [],
+  })
+  for (const name of ['remotelogsizebytes', 'remotecopybytes_total'])
+    await expect
+      .poll(() => metric(`kafka_server_brokertopicmetrics_${name}`), polling)
+      .toBe(remoteBytes)
+  const oldest = `kafka_topic_partition_oldest_offset{topic="${topic}",partition="0"}`
+  expect(await valuesOf(cluster, oldest)).toEqual([0])
+  await expect(client.admin.storage.status('absent')).rejects.toThrow('does not exist')
+})
+
+it('a deleted and a corrupted object are reported until they are restored', async () => {
+  const [, deleted = '', corrupted = ''] = segments()
+  const originals = [deleted, corrupted].map((path) => [path, readFileSync(path)] as const)
+  const stray = join(dirname(deleted), 'notes.txt')
+  rmSync(deleted)
+  writeFileSync(corrupted, readFileSync(corrupted).fill(1, 100, 101))
+  writeFileSync(stray, '')
+  const [shallow] = await client.admin.storage.verify()
+  expect(shallow).toMatchObject({ missing: 1, corrupt: 0, unreferenced: 1 })
+  const { code, stdout } = await cli('storage', 'verify', '--deep')
+  expect(code).toBe(1)
+  expect(stdout).toContain(`${deleted} is missing`)
+  expect(stdout).toContain(`${corrupted} is corrupt`)
+  expect(existsSync(stray)).toBe(true)
+
+  const stop = new AbortController()
+  const reading = readAll(stop.signal).catch(() => {})
+  await expect.poll(states, polling).toEqual(['missing', 'ok', 'ok'])
+  await expect.poll(() => metric('naru_remote_logs{state="missing"}'), polling).toBe(1)
+  expect(await metric('naru_remote_lost_reads_total')).toBeGreaterThan(0)
+  stop.abort()
+  await reading
+
+  for (const [path, bytes] of originals) writeFileSync(path, bytes)
+  await expect.poll(() => readAll(new AbortController().signal), polling).toBe(recordCount)
+  expect(await states()).toEqual(['ok', 'ok', 'ok'])
+  expect(await cliJson('storage', 'verify', '--deep')).toMatchObject({ code: 0, healthy: true })
+})
+
+it('no health report is healthy during an outage of the store', async () => {
+  const config = { 'bootstrap.servers': cluster.bootstrap, listeners: 'http://127.0.0.1:0' }
+  await using service = await startService(webConsole(), { config })
+  renameSync(bucket, `${bucket}-unmounted`)
+  await write(2)
+  // Idle partitions too.
+  await expect.poll(states, polling).toEqual(Array(3).fill('misconfigured'))
+  const problem = expect.stringContaining(`3 remote logs in state misconfigured (${topic}:0`)
+  const [storage, health] = await Promise.all([
+    cliJson('storage', 'status'),
+    cliJson('cluster', 'health'),
+  ])
+  expect(storage).toMatchObject({ code: 10, problems: expect.arrayContaining([problem]) })
+  expect(Number(storage.items[0].lagBytes)).toBeGreaterThan(10_000)
+  expect(health.code).toBe(10)
+  expect(health.items).toContainEqual({
+    check: 'tiered-storage',
+    status: 'failing',
+    detail: problem,
+  })
+  const probe = await fetch(`http://${httpAddress(cluster.broker(2))}/healthz/cluster`)
+  expect(probe.status).toBe(503)
+  expect(await probe.json()).toMatchObject({ reasons: expect.arrayContaining([problem]) })
+  await expect.poll(() => metric('naru_remote_store_failing'), polling).toBe(3)
+  await expect.poll(() => metric('naru_remote_copy_lag_seconds'), polling).toBeGreaterThan(0)
+  await expect(client.admin.storage.verify()).rejects.toThrow('the directory does not exist')
+
+  await using browser = await openBrowser(service.url)
+  const page = await browser.context.newPage()
+  await page.goto(`/#/topics/${topic}?tab=storage`)
+  const row = page.getByRole('row').filter({ hasText: 'Misconfigured' }).first()
+  await expect
+    .poll(() => row.innerText(), polling)
+    .toMatch(/([\d.]+ KiB\s+){3}[\d.]+ (second|minute)/)
+  await audit(page, 'topic-storage')
+  expect(browser.problems).toEqual([])
+
+  renameSync(`${bucket}-unmounted`, bucket)
+  await expect.poll(status, polling).toMatchObject({ problems: [] })
+})
+
+it('a partition is unknown while its leader is down, and resumes unused after a restart', async () => {
+  const { leader, partition } = (await status()).partitions.findLast((entry) => entry.leader !== 1)!
+  await cluster.broker(leader).kill()
+  const { code, items } = await cliJson('storage', 'status')
+  expect(code).toBe(10)
+  expect(items[partition]).toMatchObject({ state: 'unknown', remoteBytes: null })
+  await cluster.startAll()
+  await expect.poll(status, polling).toMatchObject({ problems: [] })
+})
