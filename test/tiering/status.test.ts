@@ -63,6 +63,8 @@ beforeAll(async () => {
     'remote.log.manager.task.interval.ms': '50',
     'naru.remote.storage.segment.bytes': '20000',
     'naru.remote.upload.interval.ms': '1000',
+    // A pause must not start a new leader epoch, which forgets the failures of reads.
+    'broker.session.timeout.ms': '60000',
     'log.retention.check.interval.ms': '100',
   }
   cluster = resources.use(await TestCluster.prepare({ size: 3, settings }))

@@ -67,6 +67,8 @@ command.action(async (options) => {
   const settings = [
     'remote.log.storage.system.enable=true',
     'log.retention.check.interval.ms=1000',
+    // The loads do not retry, so a saturated machine must not move leaders.
+    'broker.session.timeout.ms=60000',
     ...temporary.settings,
   ]
   await using cluster = await launchTemporaryCluster({
