@@ -1,4 +1,4 @@
-import { globSync, mkdtempDisposableSync, statSync } from 'node:fs'
+import { globSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -22,16 +22,12 @@ it('naru dev --tiered moves records to its bucket, and keeps that without the fl
     line.includes('naru '),
   )
   const find = (pattern: string) => globSync(pattern, { cwd: directory.path })
-  const isEmpty = (path: string) =>
-    !statSync(join(directory.path, path), { throwIfNoEntry: false })?.size
+  const log = () => readFileSync(join(directory.path, 'broker-1/broker.log'), 'utf8')
 
   const stop = await start('--tiered', '--port', String(port))
   await runCommands(commands.slice(0, -1), { env })
   await eventually('an upload', () => find('bucket/logs/*/0/*.segment')[0])
-  await eventually(
-    'no local records',
-    () => find('*/data/history-0/*.log').every(isEmpty) || undefined,
-  )
+  await eventually('no local records', () => /"start":1000,.*segments-deleted/.exec(log())?.[0])
   await stop()
 
   const stopAgain = await start()

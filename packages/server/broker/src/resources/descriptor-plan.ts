@@ -18,10 +18,14 @@ export interface DescriptorDemand {
   readonly maxSegments: number
   /** `naru.journal.files.max` */
   readonly maxJournalFiles: number
+  /** Whether tiered storage is enabled. */
+  readonly hasObjectStore?: boolean
 }
 
 /** Node itself, worker threads, listening sockets and the metadata stores. */
 const runtime = 80
+/** The 32 sockets and the thread of an S3 store. */
+const objectStore = 40
 const directoryLock = 4
 const transientFiles = 16
 const minShare = 16
@@ -32,9 +36,9 @@ export function planDescriptors(limit: number, demand: DescriptorDemand): Descri
   const journalFiles = share(limit / 16 / logDirs, 3, maxJournalFiles)
   const peer = share(limit / 16, minShare, 1_024)
   const probe = share(limit / 32, 8, 256)
+  const fixed = runtime + transientFiles + (demand.hasObjectStore ? objectStore : 0)
   // Peers count twice, for inbound and outbound connections.
-  const reserved =
-    runtime + transientFiles + logDirs * (directoryLock + journalFiles) + 2 * peer + probe
+  const reserved = fixed + logDirs * (directoryLock + journalFiles) + 2 * peer + probe
   const segments = share((limit - reserved) / 2, minShare, maxSegments)
   const client = Math.max(limit - reserved - segments, minShare)
   return {

@@ -36,6 +36,7 @@ export function createResources(options: ResourceOptions, current: CurrentConfig
     logDirs: config.logDirs.length,
     maxSegments: config.get('naru.log.max.open.files'),
     maxJournalFiles: config.get('naru.journal.files.max'),
+    hasObjectStore: config.get('remote.log.storage.system.enable'),
   })
   if (descriptors.total > limit) {
     logger.warn('descriptor-limit-too-low', { limit, required: descriptors.total })

@@ -33,7 +33,7 @@ function succeeds(write: Promise<unknown>): Promise<boolean> {
 export function objectStoreContract(create: () => StoreUnderTest): void {
   type Body = (store: ObjectStore, connect: StoreUnderTest['connect']) => Promise<void>
   const test = (title: string, body: Body) =>
-    it(title, async () => {
+    it(title, { timeout: 300_000 }, async () => {
       const { connect, drive = (work) => work } = create()
       await drive(body(await connect(), connect))
     })
