@@ -20,7 +20,7 @@ const maxHoldMs = 3_000
 const refetchHoldMs = 500
 const prefetchBlocks = 4
 const maxRememberedFailures = 64
-/** For how long a failed download that nobody retries counts as the reader's `failure`. */
+/** For how long a failed download that is not retried counts as the reader's `failure`. */
 const failureTtlMs = 60_000
 const logIntervalMs = 60_000
 /** Fairness between principals covers the broker's own reads as those of one more. */

@@ -173,8 +173,8 @@ class Verifier {
       for (const { name, key } of listing) {
         const isForeign = name !== manifestName && parseObjectName(name) === undefined
         if (!isForeign && !isGarbage(manifest, listed, name)) continue
-        const fate = isForeign ? 'is not a segment or a page' : 'awaits deletion by the leader'
-        this.#report({ kind: 'unreferenced', key, reason: `Object ${key} ${fate}` })
+        const detail = isForeign ? 'is not a segment or a page' : 'awaits deletion by the leader'
+        this.#report({ kind: 'unreferenced', key, reason: `Object ${key} ${detail}` })
       }
     }
   }

@@ -78,7 +78,7 @@ command.action(async (options) => {
   })
   const { bootstrap } = cluster
   await using client = await connect(bootstrap)
-  const run = { ...options, client, bootstrap, signal, store: temporary.store }
+  const run = { ...options, client, bootstrap, signal, bucket: temporary }
   printHint(`writing, reading and replicating ${options.megabytes} MB`)
   // First, while the store has no other topic and the brokers have used no other memory.
   const history = await measureHistory(run)

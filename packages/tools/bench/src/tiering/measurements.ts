@@ -1,10 +1,8 @@
 /** Each measurement compares a tiered topic with a plain one, or with the store itself. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ObjectStore } from '@naru/base'
 import { Failure } from '@naru/cli-kit'
 import type { Client, PartitionStorage } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { listObjects } from '@naru/tiering'
 import { type BenchContext, withNewTopic } from '../bench-context.ts'
 import { type BenchStats, medianOf } from '../bench-stats.ts'
 import { addConsumers, fill } from '../consume-load.ts'
@@ -12,6 +10,7 @@ import { interleave } from '../interleaved-runs.ts'
 import { interrupted, Load } from '../load.ts'
 import { residentMb } from '../process-usage.ts'
 import { addProducers, measureProduce } from '../produce-load.ts'
+import type { TemporaryStore } from './temporary-store.ts'
 
 const writes = { size: 1_000, batch: 100, acks: 'all', timeout: 60_000 } as const
 const modes = ['baseline', 'tiered'] as const
@@ -33,7 +32,7 @@ export interface Row {
 export interface Run {
   readonly client: Client
   readonly bootstrap: string
-  readonly store: ObjectStore
+  readonly bucket: TemporaryStore
   readonly signal: AbortSignal
   readonly megabytes: number
   /** In MB/s. */
@@ -145,13 +144,13 @@ async function waitForUpload(context: BenchContext, maxLocalBytes: number, signa
 }
 
 /** Downloads whole segments, one at a time. Resolves with MB/s. */
-async function measureDownload({ store, signal }: Run, sizeBytes: number): Promise<number> {
-  const objects = (await Array.fromAsync(listObjects(store, 'logs/'))).flat()
+async function measureDownload({ bucket, signal }: Run, sizeBytes: number): Promise<number> {
+  const objects = await bucket.list('logs/')
   const startMs = performance.now()
   let bytes = 0
   for (const { key } of objects.filter((object) => object.key.endsWith('.segment'))) {
     if (signal.aborted) throw interrupted()
-    if (bytes < sizeBytes) bytes += (await store.get(key))?.bytes.length ?? 0
+    if (bytes < sizeBytes) bytes += (await bucket.store.get(key))?.bytes.length ?? 0
   }
   return bytes / 1e3 / (performance.now() - startMs)
 }

@@ -14,13 +14,15 @@ interface StoreOptions {
   readonly set: readonly string[]
 }
 
+export type TemporaryStore = Awaited<ReturnType<typeof openTemporaryStore>>
+
 /** Opens a new prefix below the given store, and empties it on disposal. */
 export async function openTemporaryStore(options: StoreOptions) {
   const { store: parent = pathToFileURL(tmpdir()).href, endpoint } = options
   const url = `${parent.replace(/\/$/, '')}/naru-bench-${randomUUID()}`
   const settings = [
     ...options.set,
-    // It comes last, so that disposal cannot reach another prefix.
+    // The URL overrides `--set`, so that disposal cannot reach another prefix.
     `naru.remote.storage.url=${url}`,
     ...(endpoint === undefined ? [] : [`naru.remote.storage.s3.endpoint=${endpoint}`]),
   ]
@@ -36,7 +38,8 @@ export async function openTemporaryStore(options: StoreOptions) {
     for await (const objects of listObjects(store, ''))
       if (objects.length > 0) await store.delete(objects.map(({ key }) => key))
   })
-  return Object.assign(stack.move(), { store, settings })
+  const list = async (prefix: string) => (await Array.fromAsync(listObjects(store, prefix))).flat()
+  return Object.assign(stack.move(), { store, settings, list })
 }
 
 async function open(settings: readonly string[]) {

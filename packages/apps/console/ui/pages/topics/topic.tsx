@@ -7,10 +7,9 @@ import { TopicConsumers } from '../groups/groups.tsx'
 import { Messages } from '../messages/messages.tsx'
 import { Produce } from '../messages/produce.tsx'
 import { DeleteTopic } from './delete-topic.tsx'
-import { Partitions } from './partitions.tsx'
+import { Partitions, TopicStorage } from './partitions.tsx'
 import { TopicConfigs } from './topic-configs.tsx'
 import { TopicStats } from './topic-stats.tsx'
-import { TopicStorage } from './topic-storage.tsx'
 
 export function Topic({ name }: { name: string }) {
   const query = useQuery<TopicDetails>(path`/topics/${name}`)
