@@ -175,7 +175,7 @@ export const sections: Readonly<Record<string, CommandTable>> = {
       },
     },
     cluster: {
-      description: 'the cluster: info, health, id, features, upgrade, rebalance',
+      description: 'the cluster: info, health, id, features, upgrade, rebalance, restore',
       commands: {
         info: () => import('./commands/cluster-info.ts'),
         health: () => import('./commands/cluster-health.ts'),
@@ -183,6 +183,7 @@ export const sections: Readonly<Record<string, CommandTable>> = {
         features: () => import('./commands/cluster-features.ts'),
         upgrade: () => import('./commands/cluster-upgrade.ts'),
         rebalance: () => import('./commands/cluster-rebalance.ts'),
+        restore: () => import('./commands/cluster-restore.ts'),
       },
     },
     broker: {

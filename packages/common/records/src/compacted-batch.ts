@@ -125,6 +125,13 @@ export function emptiedBatch(header: BatchHeader): Buffer {
   return assembleBatch({ ...header, attributes, baseTimestamp: noTimestamp, recordCount: 0 }, [])
 }
 
+/** A copy of a data batch that belongs to no producer, and hence to no transaction. */
+export function withoutProducer(batch: Buffer, header: BatchHeader): Buffer {
+  const attributes = header.attributes & ~attributeBits.transactional
+  const producer = { producerId: noProducerId, producerEpoch: -1, baseSequence: noSequence }
+  return assembleBatch({ ...header, ...producer, attributes }, [batch.subarray(batchHeaderBytes)])
+}
+
 /** An empty batch that replaces removed batches, so that the log's offsets stay contiguous. */
 export function fillerBatch(
   range: Pick<BatchHeader, 'baseOffset' | 'lastOffsetDelta' | 'leaderEpoch'>,

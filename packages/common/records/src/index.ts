@@ -25,7 +25,7 @@ export {
   timestampOf,
 } from './batch-header.ts'
 export { DecompressionLimitError, slicesOf } from './codec.ts'
-export { emptiedBatch, fillerBatch, retainRecords } from './compacted-batch.ts'
+export { emptiedBatch, fillerBatch, retainRecords, withoutProducer } from './compacted-batch.ts'
 export type { CompressionType } from './compression.ts'
 export {
   compress,

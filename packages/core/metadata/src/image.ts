@@ -33,6 +33,8 @@ export interface DeletedTopic {
 /** A remote log whose objects may still be in the bucket (rule T9 of tiered storage). */
 export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
 
+export type ClusterRestore = Omit<RecordOf<'clusterRestore'>, 'type'>
+
 /** The cluster metadata. Only `replay` may mutate it. */
 export interface MetadataImage {
   clusterId: string
@@ -71,6 +73,8 @@ export interface MetadataImage {
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
   remoteStoreId: string | undefined
+  /** Set if this cluster was, or is being, restored from the bucket of another. */
+  restore: ClusterRestore | undefined
 }
 
 export function emptyImage(): MetadataImage {
@@ -95,6 +99,7 @@ export function emptyImage(): MetadataImage {
     remoteLogIds: new Map(),
     deletedRemoteLogs: new Map(),
     remoteStoreId: undefined,
+    restore: undefined,
   }
 }
 
@@ -125,6 +130,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     remoteLogIds: new Map(image.remoteLogIds),
     deletedRemoteLogs: new Map(image.deletedRemoteLogs),
     remoteStoreId: image.remoteStoreId,
+    restore: image.restore,
   }
 }
 

@@ -27,6 +27,7 @@ export { replayWithEvents } from './events/events.ts'
 export { leaderRecords } from './events/quorum-leader.ts'
 export type {
   BrokerImage,
+  ClusterRestore,
   DeletedRemoteLog,
   DeletedTopic,
   MetadataImage,
@@ -70,6 +71,9 @@ export {
   NewerMetadataError,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
+export { isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
+export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
+export { backUpMetadata, metadataBackup, recordSourceOf } from './restore/metadata-backup.ts'
 export {
   brokerSetting,
   dynamicBrokerSetting,
@@ -101,7 +105,7 @@ export {
   remoteStorageKey,
   schemaRegistryKey,
 } from './settings/static-configs.ts'
-export { mirrorStateOf, validateMirrorState } from './topics/mirror-state.ts'
+export { mirrorStateOf, mirrorTruncationOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
 export { remoteLogIdOf } from './topics/remote-logs.ts'
 export type { NewTopic } from './topics/topics.ts'

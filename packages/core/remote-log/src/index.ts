@@ -2,11 +2,14 @@ export { compareLog, type Lineage, type LocalLog } from './lineage.ts'
 export type { Extent, Manifest, WriterEpoch } from './manifest.ts'
 export { extentOf, isPage, manifestCodec, pageCodec, sizeOf } from './manifest.ts'
 export {
+  backupsRoot,
   isGarbage,
+  logsRoot,
   manifestName,
   newObjectName,
   parseObjectName,
   partitionPrefix,
+  type Root,
   remoteLogPrefix,
 } from './object-names.ts'
 export { type SealedCodec, sealedCodec } from './sealed-codec.ts'
@@ -17,6 +20,7 @@ export {
   advanceStart,
   append,
   claim,
+  clear,
   clipExtents,
   emptyManifest,
   inlineFirstPage,

@@ -9,13 +9,20 @@ export const manifestName = 'manifest'
 
 const objectName = /^(\d{20})-(\d+)-[0-9a-f]{16}\.(?:segment|page)$/
 
+/** Holds the remote logs of tiered topics, by remote log id. */
+export const logsRoot = 'logs/'
+/** Holds the backups of compacted topics, by topic id. They have the format of remote logs. */
+export const backupsRoot = 'backups/topics/'
+
+export type Root = typeof logsRoot | typeof backupsRoot
+
 /** The prefix of all partitions of the remote log `id`. */
-export function remoteLogPrefix(id: string): string {
-  return `logs/${id}/`
+export function remoteLogPrefix(id: string, root: Root = logsRoot): string {
+  return `${root}${id}/`
 }
 
-export function partitionPrefix(id: string, partition: number): string {
-  return `${remoteLogPrefix(id)}${partition}/`
+export function partitionPrefix(id: string, partition: number, root?: Root): string {
+  return `${remoteLogPrefix(id, root)}${partition}/`
 }
 
 export interface ObjectName {

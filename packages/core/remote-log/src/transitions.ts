@@ -86,6 +86,11 @@ export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
   return next(manifest, { startOffset, endOffset, initialEndOffset, epochs, extents })
 }
 
+/** The base for an {@link append} that replaces all segments. It is not a version of its own. */
+export function clear(manifest: Manifest, startOffset: bigint): Manifest {
+  return { ...manifest, startOffset, endOffset: startOffset, epochs: [], extents: [] }
+}
+
 /** The part of `extents` below `endOffset`. A truncation may have cut a page or a segment short. */
 export function clipExtents(extents: readonly Extent[], endOffset: bigint): Extent[] {
   return extents

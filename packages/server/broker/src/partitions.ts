@@ -75,6 +75,7 @@ export async function startPartitions(
       traffic: metrics.traffic,
       schemas,
       remoteLogs: tiering.remoteLogs,
+      loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>
         saveSupersededRecords({ ...options, isRejoining }, truncation),

@@ -2,10 +2,15 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import { remoteLogIdOf, validateTieringEnabled } from '@naru/metadata'
 import { isError } from '@naru/model'
+import { type Partitions, TopicConfigs } from '@naru/replicas'
 import {
+  BackupLoader,
+  Backups,
   type Bucket,
   ClusterBucket,
   LeaderRemoteLogs,
+  type ClusterPorts,
+  ClusterRestorer,
   missingBucket,
   type StoreOwner,
   type TieringSettings,
@@ -21,6 +26,10 @@ const tasksPerMarkerCheck = 10
 export interface Tiering {
   readonly bucket: Bucket
   readonly remoteLogs: LeaderRemoteLogs
+  readonly backupLoader: BackupLoader
+  readonly restorer: ClusterRestorer
+  /** Starts the backups and the deletion of remote logs, once the broker has joined. */
+  startBackups(partitions: Partitions): void
 }
 
 /** Does not wait for the store. Without one, it starts no timer until it leads a tiered topic. */
@@ -49,7 +58,28 @@ export function startTiering(
     onFatal,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
   })
-  return { bucket, remoteLogs: disposables.use(remoteLogs) }
+  const stopping = disposables.adopt(new AbortController(), (controller) => controller.abort())
+  const topicConfigs = new TopicConfigs(metadata.image, options.config)
+  const ports: ClusterPorts = {
+    nodeId: options.config.nodeId,
+    bucket,
+    metadata,
+    topicDefault: (name) => topicConfigs.setting('', name),
+    settings,
+    clock,
+    random,
+    logger,
+    signal: stopping.signal,
+  }
+  return {
+    bucket,
+    remoteLogs: disposables.use(remoteLogs),
+    backupLoader: new BackupLoader(ports),
+    restorer: new ClusterRestorer(ports),
+    startBackups: (partitions) => {
+      if (store !== undefined) new Backups(ports).run(partitions).catch(onFatal)
+    },
+  }
 }
 
 function tieringSettings({ config, testHooks }: BrokerContext): TieringSettings {

@@ -1,3 +1,4 @@
+export { Backups } from './backup/backups.ts'
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
 export { LeaderRemoteLogs } from './leader-remote-logs.ts'
@@ -11,7 +12,6 @@ export {
   writeMarker,
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
-export type { Bucket, TieringSettings } from './ports.ts'
 export {
   type Condition,
   conditionOf,
@@ -25,3 +25,6 @@ export {
   verifyRemoteLog,
 } from './status/verification.ts'
 export { DirectoryStore } from './stores/directory-store.ts'
+export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
+export { BackupLoader } from './restore/backup-loader.ts'
+export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'

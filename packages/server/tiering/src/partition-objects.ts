@@ -9,6 +9,7 @@ import {
   manifestName,
   pageCodec,
   partitionPrefix,
+  type Root,
   type SealedCodec,
 } from '@naru/remote-log'
 import { RemoteLogError } from './errors.ts'
@@ -24,9 +25,9 @@ export class PartitionObjects {
   readonly store: ObjectStore
   readonly #prefix: string
 
-  constructor(store: ObjectStore, remoteLogId: string, partition: number) {
+  constructor(store: ObjectStore, remoteLogId: string, partition: number, root?: Root) {
     this.store = store
-    this.#prefix = partitionPrefix(remoteLogId, partition)
+    this.#prefix = partitionPrefix(remoteLogId, partition, root)
   }
 
   keyOf(name: string): string {

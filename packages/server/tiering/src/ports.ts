@@ -1,4 +1,6 @@
-import type { ObjectStore, ObjectStoreError } from '@naru/base'
+import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
+import type { MetadataRuntime } from '@naru/consensus'
+import type { NodeId, TopicConfigName } from '@naru/model'
 
 /** The object store of this cluster. */
 export interface Bucket {
@@ -27,4 +29,21 @@ export interface TieringSettings {
   readonly taskIntervalMs: number
   /** How often a leader lists all its objects, to remove those of failed uploads. */
   readonly sweepIntervalMs: number
+}
+
+/** What backups, restores and deletions need from their broker. */
+export interface ClusterPorts {
+  readonly nodeId: NodeId
+  readonly bucket: Bucket
+  readonly metadata: Pick<MetadataRuntime, 'image' | 'lastIndex' | 'submit' | 'dryRun'> & {
+    readonly membership: Pick<MetadataRuntime['membership'], 'brokerEpoch'>
+  }
+  /** This broker's default for a topic config. */
+  readonly topicDefault: (name: TopicConfigName) => string
+  readonly settings: Omit<TieringSettings, 'pageSize' | 'cacheBytes'>
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** Aborts when the broker stops. */
+  readonly signal: AbortSignal
 }

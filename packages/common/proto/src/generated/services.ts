@@ -15,6 +15,7 @@ export interface Services {
     GetHealth: { kind: 'Unary'; request: admin.GetHealthRequest; response: admin.GetHealthResponse }
     GetQuorum: { kind: 'Unary'; request: admin.GetQuorumRequest; response: admin.GetQuorumResponse }
     RemoveVoter: { kind: 'Unary'; request: admin.RemoveVoterRequest; response: admin.RemoveVoterResponse }
+    RestoreCluster: { kind: 'Unary'; request: admin.RestoreClusterRequest; response: admin.RestoreClusterResponse }
     TransferQuorumLeader: { kind: 'Unary'; request: admin.TransferQuorumLeaderRequest; response: admin.TransferQuorumLeaderResponse }
     WatchEvents: { kind: 'ServerStreaming'; request: admin.WatchEventsRequest; response: admin.WatchEventsResponse }
   }

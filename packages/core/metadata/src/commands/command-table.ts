@@ -6,6 +6,7 @@ import { credentialCommands } from './credential-commands.ts'
 import { featureCommands } from './feature-commands.ts'
 import { partitionCommands } from './partition-commands.ts'
 import { producerIdCommands } from './producer-id-commands.ts'
+import { restoreCommands } from './restore-commands.ts'
 import { tieringCommands } from './tiering-commands.ts'
 import { topicCommands } from './topic-commands.ts'
 
@@ -21,4 +22,5 @@ export const definitions = {
   ...accessCommands,
   ...credentialCommands,
   ...tieringCommands,
+  ...restoreCommands,
 }

@@ -67,6 +67,7 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
 function tieringRecords(image: MetadataImage): MetadataRecord[] {
   const { remoteStoreId: storeId } = image
   const records: MetadataRecord[] = storeId === undefined ? [] : [{ type: 'remoteStore', storeId }]
+  if (image.restore !== undefined) records.push({ type: 'clusterRestore', ...image.restore })
   for (const [topicId, remoteLogId] of image.remoteLogIds)
     records.push({ type: 'remoteLog', remoteLogId, topicId })
   for (const deleted of image.deletedRemoteLogs.values())
@@ -85,6 +86,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.nextProducerId = 0n
   image.recovery = undefined
   image.remoteStoreId = undefined
+  image.restore = undefined
   image.remoteLogIds.clear()
   image.deletedRemoteLogs.clear()
   image.controllers.clear()

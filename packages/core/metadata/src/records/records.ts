@@ -23,6 +23,7 @@ import {
   type ValueOf,
 } from '@naru/protocol'
 import { scramCredential } from '../access/scram-credentials.ts'
+import { enumeration } from '../enumeration.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { acl, quotaEntity } from './access-codecs.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
@@ -152,6 +153,14 @@ const schemas = {
   removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
   remoteLogDeletionConfirmed: struct({ remoteLogId: string }),
   remoteStore: struct({ storeId: string }),
+  clusterRestore: struct({
+    /** `creating`: topics are missing. `loading`: their leaders are reading the bucket. */
+    phase: enumeration(['creating', 'loading', 'complete']),
+    /** The owner epoch under which this cluster takes the bucket over. */
+    ownerEpoch: int32,
+    /** The first leader epoch of every restored partition. */
+    leaderEpoch: int32,
+  }),
 }
 
 type Schemas = typeof schemas
@@ -194,6 +203,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   removeRemoteLog: [10],
   remoteLogDeletionConfirmed: [10],
   remoteStore: [10],
+  clusterRestore: [10],
 }
 
 /** The newest level of `naru.version` that has records. */

@@ -124,7 +124,9 @@ const handlers: ReplayHandlers = {
     // A snapshot at a lower level cannot hold them.
     if (!isRecoveryEnabled(image)) image.storageGenerations.clear()
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
-    if (validateTieringEnabled(image) !== undefined) image.remoteStoreId = undefined
+    if (validateTieringEnabled(image) === undefined) return
+    image.remoteStoreId = undefined
+    image.restore = undefined
   },
   storageGenerations(image, { nodeId, generations }) {
     image.storageGenerations.set(nodeId, generations)
@@ -169,6 +171,9 @@ const handlers: ReplayHandlers = {
   },
   remoteStore(image, { storeId }) {
     image.remoteStoreId = storeId
+  },
+  clusterRestore(image, { type: _, ...restore }) {
+    image.restore = restore
   },
   change() {},
   quorumLeader() {},

@@ -97,6 +97,7 @@ function validateTieringUnused(
   { name, level }: FeatureUpdate,
 ): string | undefined {
   if (name !== naruVersion || level >= tieringLevel) return undefined
+  if ((image.restore?.phase ?? 'complete') !== 'complete') return 'a restore is in progress'
   const tiered = image.topics.values().find(({ topicId }) => image.remoteLogIds.has(topicId))
   if (tiered !== undefined)
     return `older brokers cannot read the remote records of topic ${tiered.name}`

@@ -4,8 +4,10 @@ import {
   type KafkaError,
   kafkaErrors,
   type MirrorState,
+  type MirrorTruncation,
   mirrorStateConfig,
   mirrorTruncationConfig,
+  parseMirrorTruncations,
   type Result,
   resourceTypes,
 } from '@naru/model'
@@ -28,6 +30,15 @@ const maxValueLength = 32_767
 
 export function mirrorStateOf(image: MetadataImage, topic: string): MirrorState {
   return (overrideOf(image, topic, mirrorStateConfig) ?? 'none') as MirrorState
+}
+
+/** Where the latest demotion of the topic has truncated a partition, if there was one. */
+export function mirrorTruncationOf(
+  image: MetadataImage,
+  topic: string,
+  partition: number,
+): MirrorTruncation | undefined {
+  return parseMirrorTruncations(overrideOf(image, topic, mirrorTruncationConfig) ?? '')[partition]
 }
 
 /** Whether brokers below `recoveryLevel` would mishandle the topic. */

@@ -19,7 +19,7 @@ import { validateDistinctHosts } from '../brokers/hosts.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
-import type { MetadataRecord } from '../records/records.ts'
+import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
 import { validateMirrorState } from './mirror-state.ts'
@@ -55,6 +55,11 @@ export function decideCreateTopic(
   options: DecideContext & { topicId: TopicId },
 ): Result<CreatedTopic> {
   const { name } = topic
+  // The new topic could take the name of one that is yet to be restored.
+  if (image.restore?.phase === 'creating') {
+    const message = `Cannot create topic ${name} until naru cluster restore has finished`
+    return kafkaErrors.REPLICA_NOT_AVAILABLE.withMessage(message)
+  }
   const rejection = validateName(image, name)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(image, topic, options)
@@ -201,7 +206,7 @@ function validateAssignment(
   return undefined
 }
 
-function newPartition(
+export function newPartition(
   image: MetadataImage,
   entry: {
     topicId: TopicId
@@ -210,7 +215,7 @@ function newPartition(
     /** Returns the effective value of a topic config. */
     settingOf: (key: TopicConfigName) => string
   },
-): MetadataRecord {
+): RecordOf<'partition'> {
   const { topicId, partition, replicas, settingOf } = entry
   const isr = replicas.filter((nodeId) => isActive(image.brokers.get(nodeId) as BrokerImage))
   return {

@@ -7,6 +7,7 @@ import type { ClusterEvent } from '../events/cluster-events.ts'
 import { type EventsRequest, watchEvents } from '../events/event-watch.ts'
 import { callAnyBroker } from '../grpc/grpc-broker.ts'
 import { checkOptions, checkValue, is } from '../validation.ts'
+import { type RestoreOptions, type RestoreReport, restoreCluster } from './cluster-restore.ts'
 import {
   type ClusterView,
   type Endpoint,
@@ -162,6 +163,15 @@ export class ClusterAdmin {
       request: { nodeId },
       operation: `transfer leadership to voter ${nodeId}`,
     })
+  }
+
+  /**
+   * Fills this new, empty cluster from the object store of another, which it fences. Resolves when
+   * every partition has its records. After a failure or an interruption, call it again to continue.
+   * Uses gRPC. Rejects with INVALID_REQUEST if the cluster has a topic, or the store has no backup.
+   */
+  restore(options: RestoreOptions = {}): Promise<RestoreReport> {
+    return restoreCluster(this.#cluster, options)
   }
 
   /** Describes the log directories of a broker. Rejects with NARU_UNREACHABLE if it is unknown. */

@@ -101,6 +101,6 @@ export function toPartitionExplanation(response: ExplainPartitionResponse): Part
   }
 }
 
-function toEpochMs(time: Timestamp | null | undefined): number | undefined {
+export function toEpochMs(time: Timestamp | null | undefined): number | undefined {
   return time == null ? undefined : Number(time.seconds) * 1_000 + Math.floor(time.nanos / 1e6)
 }

@@ -6,6 +6,7 @@ import {
   isBrokerOnly,
   type MetadataRecord,
   needsReport,
+  remoteStorageKey,
   rolesKey,
   schemaRegistryKey,
   validateControllersEnabled,
@@ -113,6 +114,7 @@ export class BrokerRole implements NodeRole, Disposable {
     if (this.#metadata.image.controllers.size > 0) {
       for (const key of inheritedKeys) if (config.isSet(key)) entries.push([key, config.text(key)])
       if (config.text(schemaRegistryKey) !== '') entries.push([schemaRegistryKey, ''])
+      if (config.get(remoteStorageKey)) entries.push([remoteStorageKey, 'true'])
       entries.push(...config.topicDefaults)
     }
     return entries.map(([name, value]) => ({ name, value }))

@@ -24,7 +24,7 @@ export function adminServices(ports: AdminPorts): AnyService[] {
   const { nodeId, image } = localMetadata
   const adminFor: AdminFor = (call) => new LocalAdmin(ports.localAdmin, call)
   return [
-    clusterService({ admin, events }, localMetadata),
+    clusterService({ admin, events }, localMetadata, adminFor),
     topicService({ image, adminFor }),
     configService({ nodeId, image, adminFor }),
     brokerService({ nodeId, image, health, adminFor }),

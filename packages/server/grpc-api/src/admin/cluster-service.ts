@@ -4,6 +4,8 @@ import type { GetQuorumResponse, QuorumReplica } from '@naru/proto/admin'
 import { type LocalMetadata, visibilityFor } from '../calls/local-metadata.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import type { Service, UnaryHandlers } from '../calls/service.ts'
+import type { AdminFor } from './local-admin.ts'
+import { restoreMessage } from './restore-message.ts'
 import { watchEvents } from './watch-events.ts'
 
 /** The components that ClusterService delegates to. */
@@ -20,11 +22,12 @@ export type QuorumAdmin = Pick<
 
 export function clusterService(
   { admin, events }: ClusterServices,
-  metadata: Pick<LocalMetadata, 'access'> = {},
+  metadata: Pick<LocalMetadata, 'access'>,
+  adminFor: AdminFor,
 ): Service<'naru.admin.v1.ClusterService'> {
   return {
     name: 'naru.admin.v1.ClusterService',
-    unary: clusterHandlers(admin),
+    unary: clusterHandlers(admin, adminFor),
     streams: {
       WatchEvents: (request, { caller, signal }) =>
         watchEvents(events, request, {
@@ -36,7 +39,10 @@ export function clusterService(
   }
 }
 
-function clusterHandlers(admin: QuorumAdmin): UnaryHandlers<'naru.admin.v1.ClusterService'> {
+function clusterHandlers(
+  admin: QuorumAdmin,
+  adminFor: AdminFor,
+): UnaryHandlers<'naru.admin.v1.ClusterService'> {
   return {
     GetHealth: async () => {
       const { leaderId, ...rest } = await admin.health()
@@ -51,6 +57,10 @@ function clusterHandlers(admin: QuorumAdmin): UnaryHandlers<'naru.admin.v1.Clust
     AddVoter: async (voter) => toResponse(validateVoterKey(voter) ?? (await admin.addVoter(voter))),
     RemoveVoter: async (voter) =>
       toResponse(validateVoterKey(voter) ?? (await admin.removeVoter(voter))),
+    RestoreCluster: async ({ validateOnly }, call) => {
+      const status = await adminFor(call).restoreCluster(validateOnly)
+      return isError(status) ? status : restoreMessage(status)
+    },
   }
 }
 

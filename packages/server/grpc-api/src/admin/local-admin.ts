@@ -28,6 +28,7 @@ import {
 } from '@naru/model'
 import { type Action, onTopic, onTopicConfigKeys, type RequestContext } from '@naru/pipeline'
 import type { TopicConfigs } from '@naru/replicas'
+import type { ClusterRestorer, RestoreStatus } from '@naru/tiering'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { ConfigChanges, ConfigResource } from './config-changes.ts'
 
@@ -42,6 +43,7 @@ export interface LocalAdminPorts {
   readonly partitionAdmin: Pick<PartitionAdmin, 'elect' | 'reassign'>
   readonly topicConfigs: Pick<TopicConfigs, 'describe'>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
+  readonly restorer: Pick<ClusterRestorer, 'restore'>
   readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
 
@@ -224,6 +226,15 @@ export class LocalAdmin {
       description: `unregister broker ${nodeId}`,
       audit: { api: 'UnregisterBroker', change: `broker ${nodeId}` },
       run: () => this.#ports.cluster.unregisterBroker(nodeId),
+    })
+  }
+
+  restoreCluster(validateOnly: boolean): Promise<Result<RestoreStatus>> {
+    return this.#perform<RestoreStatus>({
+      description: 'restore the cluster',
+      audit: { api: 'RestoreCluster', change: '*' },
+      validateOnly,
+      run: () => this.#ports.restorer.restore(validateOnly),
     })
   }
 

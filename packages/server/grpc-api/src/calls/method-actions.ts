@@ -135,6 +135,7 @@ const naruServices: ActionTable = {
     TransferQuorumLeader: alterCluster,
     AddVoter: alterCluster,
     RemoveVoter: alterCluster,
+    RestoreCluster: alterCluster,
   },
 }
 

@@ -38,6 +38,11 @@ import {
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
   readonly remoteLogs?: RemoteLogs
+  /**
+   * Called before an uncleanly elected replica leads, until it returns undefined. During a restore
+   * of the cluster, each call appends a part of the partition's backup to the log.
+   */
+  loadBackup?(replica: LocalReplica): Promise<void> | undefined
 }
 
 /** How long a pause waits for pending writes to be acknowledged, which spares them a retry. */
@@ -437,6 +442,11 @@ export class LocalReplica {
 
   #makeLeader(start: RoleStart): void {
     if (this.#leaderReplica !== undefined) return
+    const loading = start.assignment.isRecovering ? this.deps.loadBackup?.(this) : undefined
+    if (loading !== undefined) {
+      this.#transitionAfter(loading)
+      return
+    }
     const remoteLog = this.#remote.open(start.assignment)
     // Rule T6: only an unclean leader can lack records that are in the bucket.
     const recovery = start.assignment.isRecovering ? remoteLog?.recovery() : undefined

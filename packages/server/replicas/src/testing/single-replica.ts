@@ -36,6 +36,7 @@ export interface SingleReplica {
 
 export interface ReplicaOverrides {
   readonly remoteLogs?: RemoteLogs
+  readonly loadBackup?: (replica: LocalReplica) => Promise<void> | undefined
   /** By topic config name. */
   readonly topicDefaults?: Map<string, string>
 }
@@ -45,7 +46,7 @@ export async function startReplica(
   clock: SimulatedClock,
   initialAssignment: typeof assignment,
   subscribe = () => {},
-  { remoteLogs, topicDefaults = new Map() }: ReplicaOverrides = {},
+  { topicDefaults = new Map(), ...overrides }: ReplicaOverrides = {},
 ): Promise<SingleReplica> {
   const disk = new SimulatedDisk(clock, new SeededRandom(5))
   const config = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults }).of('orders')
@@ -88,7 +89,7 @@ export async function startReplica(
     isReassignmentThrottled: () => false,
     onCorruption() {},
     onDiverged() {},
-    ...(remoteLogs && { remoteLogs }),
+    ...overrides,
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
   const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })

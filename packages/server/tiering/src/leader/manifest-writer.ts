@@ -80,13 +80,18 @@ export class ManifestWriter {
   /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
   async #firstManifest(local: LocalLog): Promise<Manifest> {
     if (this.#manifest !== undefined) throw this.#objects.missing(manifestName)
-    for await (const objects of this.#objects.list()) {
-      // Another leader has just created the manifest, so this one's write will fail.
-      if (objects.some(({ name }) => name === manifestName)) break
-      if (objects.some(({ name }) => parseObjectName(name) !== undefined))
-        throw this.#objects.missing(manifestName)
-    }
+    await assertManifestNotLost(this.#objects)
     return emptyManifest(local)
+  }
+}
+
+/** Called when there is no manifest. Throws if there has been one. */
+export async function assertManifestNotLost(partition: PartitionObjects): Promise<void> {
+  for await (const objects of partition.list()) {
+    // Another leader has just created the manifest, so the caller's write will fail.
+    if (objects.some(({ name }) => name === manifestName)) break
+    if (objects.some(({ name }) => parseObjectName(name) !== undefined))
+      throw partition.missing(manifestName)
   }
 }
 

@@ -1,0 +1,108 @@
+import { pluralize } from '@naru/base'
+import {
+  confirm,
+  parts,
+  planLine,
+  printRows,
+  styled,
+  successLine,
+  table,
+  type View,
+} from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
+import { formatPartition, type RestoredPartition, type RestoreReport } from '@naru/client'
+
+const partitionView: View<RestoredPartition> = {
+  kind: 'RestoredPartition',
+  name: formatPartition,
+  fields: [
+    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'partition', type: 'int32', value: ({ partition }) => partition },
+    { name: 'source', type: 'string', value: ({ source }) => source },
+    { name: 'replicas', type: 'int32', value: ({ replicationFactor }) => replicationFactor },
+    { name: 'startOffset', type: 'int64', value: ({ startOffset }) => startOffset },
+    { name: 'endOffset', type: 'int64', value: ({ endOffset }) => endOffset },
+    { name: 'lastRecord', type: 'string', value: ({ lastRecordMs }) => formatTime(lastRecordMs) },
+  ],
+}
+
+const view: View<RestoreReport> = {
+  kind: 'ClusterRestore',
+  name: ({ previousClusterId }) => previousClusterId,
+  parts: parts('partitions', partitionView, ({ partitions }) => partitions),
+  fields: [
+    { name: 'previousClusterId', type: 'string', value: (it) => it.previousClusterId },
+    { name: 'metadataTime', type: 'string', value: ({ metadataMs }) => formatTime(metadataMs) },
+    { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
+    { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
+  ],
+}
+
+export const command = clientCommand('restore', view)
+  .description('fill a new, empty cluster from the object store of a lost one, and fence that one')
+  .addOption(yesOption())
+  .addOption(dryRunOption('print what the object store has, without taking it over'))
+  .addHelpText('after', examples('naru cluster restore --dry-run', 'naru cluster restore'))
+
+command.action((options) => {
+  const { format, dryRun: isDryRun = false, yes = false } = options
+  return withClient(options, 'restore the cluster', async ({ admin: { cluster } }) => {
+    const isAsking = !isDryRun && !yes
+    if (isAsking) process.stderr.write(formatReport(await cluster.restore({ validateOnly: true })))
+    const plan = 'take the object store over, so that its cluster can no longer write to it'
+    await confirm(options, plan, {
+      expectedInput: 'restore',
+      prompt: 'Type "restore" to continue:',
+    })
+    const report = await cluster.restore({ validateOnly: isDryRun, onProgress })
+    const result = isDryRun
+      ? planLine(plan)
+      : successLine(`restored cluster ${report.previousClusterId}`)
+    const text = () => `${formatReport(report)}${result}`
+    await printRows(view, [report], { format, text, document: { applied: !isDryRun } })
+  })
+})
+
+function onProgress(count: number, partitions: readonly string[]): void {
+  const names = `${partitions.join(', ')}${count > partitions.length ? ', ...' : ''}`
+  const status =
+    count === 0 ? 'reading the object store' : `loading ${pluralize(count, 'partition')}: ${names}`
+  process.stderr.write(`${status}\n`)
+}
+
+function formatReport(report: RestoreReport): string {
+  const { previousClusterId, metadataMs, partitions, unknownRemoteLogIds } = report
+  // Most of the coordinators' partitions are empty.
+  const listed = partitions.filter(
+    (it) => !isUntiered(it) && (it.endOffset > 0n || !it.topic.startsWith('__')),
+  )
+  const isReduced = (it: RestoredPartition) => it.replicationFactor < it.previousReplicationFactor
+  const warnings = Object.entries({
+    'not tiered, and therefore empty': topicsWhere(report, isUntiered),
+    'fewer replicas than before, for lack of hosts': topicsWhere(report, isReduced),
+    'remote logs that the metadata does not know, left in the store': unknownRemoteLogIds,
+  }).filter(([, names]) => names.length > 0)
+  return [
+    `${styled('bold', `cluster ${previousClusterId}`)} · metadata last changed ${formatTime(metadataMs)}\n`,
+    table(partitionView, listed, 'table'),
+    'Records from each end offset on are lost. Groups that were further continue there.\n',
+    ...warnings.map(([label, names]) => `${styled('yellow', `! ${label}: ${names.join(', ')}`)}\n`),
+  ].join('')
+}
+
+function isUntiered({ source }: RestoredPartition): boolean {
+  return source === 'none'
+}
+
+function topicsWhere(
+  { partitions }: RestoreReport,
+  test: (it: RestoredPartition) => boolean,
+): string[] {
+  return [...new Set(partitions.filter(test).map(({ topic }) => topic))]
+}
+
+/** Undefined also for a record timestamp that is no valid date. */
+function formatTime(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : (new Date(ms).toJSON() ?? undefined)
+}

@@ -1,0 +1,132 @@
+/** The part of the metadata that outlives its cluster. Brokers, replicas and leaders do not. */
+import {
+  listOf,
+  reassignmentThrottleKey,
+  resourceTypes,
+  type TopicConfigName,
+  transactionStateTopic,
+} from '@naru/model'
+import {
+  array,
+  bytes,
+  int16,
+  int32,
+  int64,
+  nullableString,
+  string,
+  struct,
+  uuid,
+  type ValueOf,
+} from '@naru/protocol'
+import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
+import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
+import type { ReadonlyDeep } from '../readonly-deep.ts'
+import { imageRecords } from '../records/image-records.ts'
+import { encodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
+import { encodingLevel } from '../settings/feature-levels.ts'
+
+/** Keeps a command that restores settings far below the size limit of a log entry. */
+const settingsPerBatch = 100
+/** The defaults that decide which records a topic keeps. */
+const cleanupKeys = ['cleanup.policy', 'retention.bytes', 'retention.ms'] as const
+
+export const configList = array(struct({ name: string, value: string }))
+export const featureList = array(struct({ name: string, level: int16 }))
+export const deletedRemoteLogList = array(
+  struct({ remoteLogId: string, topicId: uuid, topic: string }),
+)
+
+export const backupTopic = struct({
+  topicId: uuid,
+  name: string,
+  partitions: int32,
+  replicationFactor: int16,
+  remoteLogId: nullableString,
+  configs: configList,
+})
+
+export const metadataBackup = struct({
+  clusterId: string,
+  /** Exceeds every leader epoch. It is rounded up, so that an election does not change it. */
+  leaderEpoch: int32,
+  nextProducerId: int64,
+  features: featureList,
+  /** The brokers' defaults for the cleanup of topics. */
+  topicDefaults: configList,
+  /** Encoded batches of the records for which {@link isRestorableSetting} holds. */
+  settings: array(bytes),
+  topics: array(backupTopic),
+  deletedRemoteLogs: deletedRemoteLogList,
+})
+
+export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
+export type MetadataBackup = ValueOf<typeof metadataBackup>
+
+/** Where the bucket has the records of a topic. */
+export type RecordSource = 'remote-log' | 'backup' | 'none'
+
+/** Omits `__transaction_state`: its transactions could not be completed on the restored logs. */
+export function backUpMetadata(
+  image: MetadataImage,
+  defaultOf: (name: TopicConfigName) => string,
+): MetadataBackup {
+  const topics = [...image.topics.values()]
+  let leaderEpoch = 0
+  for (const { partitions } of topics)
+    for (const partition of partitions) leaderEpoch = Math.max(leaderEpoch, partition.leaderEpoch)
+  const withoutTopics = { ...image, topics: new Map(), deletedIds: new Set<string>() }
+  const records = imageRecords(withoutTopics).filter(isRestorableSetting)
+  const settings: Buffer[] = []
+  for (let from = 0; from < records.length; from += settingsPerBatch) {
+    const batch = records.slice(from, from + settingsPerBatch)
+    settings.push(encodeMetadataRecords(batch, encodingLevel(image, [])))
+  }
+  return {
+    clusterId: image.clusterId,
+    leaderEpoch: (Math.floor(leaderEpoch / recoveryEpochGap) + 1) * recoveryEpochGap,
+    nextProducerId: image.nextProducerId,
+    features: Array.from(image.features, ([name, level]) => ({ name, level })),
+    topicDefaults: cleanupKeys.map((name) => ({ name, value: defaultOf(name) })),
+    settings,
+    topics: topics
+      .filter(({ name }) => name !== transactionStateTopic)
+      .map((it) => backUp(image, it)),
+    deletedRemoteLogs: [...image.deletedRemoteLogs.values()],
+  }
+}
+
+/** ACLs, quotas, users, and the configs of groups and of all brokers. */
+export function isRestorableSetting(record: MetadataRecord): boolean {
+  if (record.type !== 'config')
+    return ['acl', 'clientQuota', 'scramCredential'].includes(record.type)
+  const { resourceType, resourceName, name } = record
+  if (resourceType === resourceTypes.group) return true
+  return (
+    resourceType === resourceTypes.broker && resourceName === '' && name !== reassignmentThrottleKey
+  )
+}
+
+export function recordSourceOf(
+  { topicDefaults }: Pick<MetadataBackup, 'topicDefaults'>,
+  { remoteLogId, configs }: BackupTopic,
+): RecordSource {
+  if (remoteLogId !== null) return 'remote-log'
+  const policy = [...configs, ...topicDefaults].find(({ name }) => name === 'cleanup.policy')
+  return listOf(policy?.value ?? '').includes('compact') ? 'backup' : 'none'
+}
+
+function backUp(image: MetadataImage, { topicId, name, partitions }: TopicImage) {
+  const [first] = partitions
+  const overrides = image.configs.get(configKey(resourceTypes.topic, name)) ?? []
+  return {
+    topicId,
+    name,
+    partitions: partitions.length,
+    replicationFactor: first ? first.replicas.length - first.removingReplicas.length : 1,
+    remoteLogId: image.remoteLogIds.get(topicId) ?? null,
+    // The lists of throttled replicas name brokers.
+    configs: [...overrides]
+      .filter(([key]) => !key.endsWith('.throttled.replicas'))
+      .map(([key, value]) => ({ name: key, value })),
+  }
+}

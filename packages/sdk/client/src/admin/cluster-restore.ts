@@ -1,0 +1,84 @@
+import type { RecordSource, RestoreReport as ReportMessage } from '@naru/proto/admin'
+import type { Cluster } from '../cluster.ts'
+import { callAnyBroker } from '../grpc/grpc-broker.ts'
+import { checkOptions, is } from '../validation.ts'
+import { toEpochMs } from './partition-explanation.ts'
+
+/** Options of `ClusterAdmin.restore`. */
+export interface RestoreOptions {
+  /** Only reads the object store, and reports what a restore would yield now. Default: false. */
+  readonly validateOnly?: boolean
+  /** Called every few seconds with the number of partitions still loading, and the first few. */
+  readonly onProgress?: (count: number, partitions: readonly string[]) => void
+}
+
+/** The restored records of a partition. */
+export interface RestoredPartition {
+  readonly topic: string
+  readonly partition: number
+  /** `none`: the topic was neither tiered nor compacted, and comes back empty. */
+  readonly source: 'remote-log' | 'backup' | 'none'
+  readonly startOffset: bigint
+  /** The previous cluster's records from here on are lost, and new ones take their offsets. */
+  readonly endOffset: bigint
+  /** The largest timestamp among the last records, in epoch milliseconds. */
+  readonly lastRecordMs: number | undefined
+  readonly replicationFactor: number
+  /** Higher than `replicationFactor` if the new cluster has too few hosts. */
+  readonly previousReplicationFactor: number
+}
+
+/** What a cluster was restored to. */
+export interface RestoreReport {
+  readonly previousClusterId: string
+  /** When the backup of the metadata last changed, in epoch milliseconds. */
+  readonly metadataMs: number
+  /** Sorted by topic and partition. */
+  readonly partitions: readonly RestoredPartition[]
+  /** The remote logs of topics that were tiered after `metadataMs`. They stay in the store. */
+  readonly unknownRemoteLogIds: readonly string[]
+}
+
+const sources: Partial<Record<RecordSource, RestoredPartition['source']>> = {
+  RECORD_SOURCE_REMOTE_LOG: 'remote-log',
+  RECORD_SOURCE_BACKUP: 'backup',
+}
+
+export async function restoreCluster(
+  cluster: Cluster,
+  options: RestoreOptions,
+): Promise<RestoreReport> {
+  const { validateOnly = false, onProgress } = checkOptions('restore', options, {
+    validateOnly: is.boolean,
+    onProgress: is.function,
+  })
+  for (;;) {
+    const { report, loadingPartitionCount, loadingPartitions } = await callAnyBroker(cluster, {
+      service: 'naru.admin.v1.ClusterService',
+      method: 'RestoreCluster',
+      request: { validateOnly },
+      operation: 'restore the cluster',
+    })
+    if (report) return reportOf(report)
+    onProgress?.(loadingPartitionCount, loadingPartitions)
+  }
+}
+
+function reportOf(message: ReportMessage): RestoreReport {
+  const { previousClusterId, metadataTime, unknownRemoteLogIds } = message
+  const topics = message.topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const partitions = topics.flatMap((topic) =>
+    topic.partitions.map(({ startOffset, endOffset, lastRecordTime }, partition) => ({
+      topic: topic.name,
+      partition,
+      source: sources[topic.source] ?? 'none',
+      startOffset: BigInt(startOffset),
+      endOffset: BigInt(endOffset),
+      lastRecordMs: toEpochMs(lastRecordTime),
+      replicationFactor: topic.replicationFactor,
+      previousReplicationFactor: topic.previousReplicationFactor,
+    })),
+  )
+  const metadataMs = toEpochMs(metadataTime) ?? 0
+  return { previousClusterId, metadataMs, partitions, unknownRemoteLogIds }
+}

@@ -1,0 +1,35 @@
+import type { RecordSource, RestoreClusterResponse } from '@naru/proto/admin'
+import type { RestoreStatus } from '@naru/tiering'
+import { timestampOf } from '../calls/proto-time.ts'
+
+const maxListedPartitions = 10
+const sources: Readonly<Record<string, RecordSource>> = {
+  'remote-log': 'RECORD_SOURCE_REMOTE_LOG',
+  backup: 'RECORD_SOURCE_BACKUP',
+}
+
+export function restoreMessage({
+  report,
+  loadingPartitions,
+}: RestoreStatus): RestoreClusterResponse {
+  return {
+    loadingPartitionCount: loadingPartitions.length,
+    loadingPartitions: loadingPartitions.slice(0, maxListedPartitions),
+    report: report && {
+      previousClusterId: report.previousClusterId,
+      metadataTime: timestampOf(Number(report.metadataTimestampMs)),
+      unknownRemoteLogIds: report.unknownRemoteLogIds,
+      topics: report.topics.map((topic) => ({
+        name: topic.name,
+        source: sources[topic.source] ?? 'RECORD_SOURCE_NONE',
+        replicationFactor: topic.replicationFactor,
+        previousReplicationFactor: topic.previousReplicationFactor,
+        partitions: topic.partitions.map(({ startOffset, endOffset, lastTimestampMs }) => ({
+          startOffset: String(startOffset),
+          endOffset: String(endOffset),
+          lastRecordTime: timestampOf(Number(lastTimestampMs)),
+        })),
+      })),
+    },
+  }
+}

@@ -1,0 +1,45 @@
+import { AbortedBatches, readConsistently } from '@naru/log'
+import {
+  batchesOf,
+  endOffsetOf,
+  fillerBatch,
+  isControl,
+  noProducerId,
+  readBatchHeader,
+  withoutProducer,
+} from '@naru/records'
+import type { LocalReplica } from '@naru/replicas'
+
+export interface CommittedChunk {
+  readonly bytes: Buffer
+  /** Whether compaction has removed records from it. */
+  readonly isCompacted: boolean
+}
+
+/**
+ * Reads batches below the last stable offset, as ones without a producer. Markers and aborted
+ * batches become empty, so any prefix can be restored without an open transaction. Resolves with
+ * undefined if the records are gone.
+ */
+export function readCommittedChunk(
+  { log, state }: Pick<LocalReplica, 'log' | 'state'>,
+  request: { readonly offset: bigint; readonly upTo: bigint; readonly maxBytes: number },
+): Promise<CommittedChunk | undefined> {
+  const { offset } = request
+  return readConsistently(log, async () => {
+    const bytes = await log.read({ ...request, minOneBatch: true })
+    const { aborted } = await state.aborted.overlapping(offset, endOffsetOf(bytes) ?? offset)
+    // A deletion also removes entries from the abort index.
+    if (bytes.length === 0 || offset < log.logStartOffset) return undefined
+    const transactions = new AbortedBatches(aborted)
+    let isCompacted = false
+    const batches = Array.from(batchesOf(bytes), (batch) => {
+      const header = readBatchHeader(batch)
+      isCompacted ||= header.recordCount <= header.lastOffsetDelta
+      if (isControl(header.attributes) || transactions.transactionOf(header))
+        return fillerBatch(header)
+      return header.producerId === noProducerId ? batch : withoutProducer(batch, header)
+    })
+    return { bytes: Buffer.concat(batches), isCompacted }
+  })
+}

@@ -1,0 +1,213 @@
+/** The backup of a compacted partition, during one leader epoch. */
+import type { Semaphore } from '@naru/async'
+import { max } from '@naru/base'
+import { mirrorTruncationOf } from '@naru/metadata'
+import {
+  advanceStart,
+  append,
+  backupsRoot,
+  clear,
+  compareLog,
+  type LocalLog,
+  type Manifest,
+  newObjectName,
+  SegmentBuilder,
+  sizeOf,
+  type UploadedSegment,
+} from '@naru/remote-log'
+import type { LocalReplica } from '@naru/replicas'
+import { RemoteLogError } from '../errors.ts'
+import { sweep } from '../leader/garbage.ts'
+import { ManifestWriter } from '../leader/manifest-writer.ts'
+import { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { TaskStatus } from '../task-status.ts'
+import { readCommittedChunk } from './committed-batches.ts'
+
+/** The small segments that may accumulate before the backup is rewritten. */
+const maxSmallSegments = 256
+const maxBackoffMs = 5_000
+
+type Leader = NonNullable<LocalReplica['leader']>
+
+export interface PartitionBackupOptions extends ClusterPorts {
+  readonly replica: LocalReplica
+  readonly leader: Leader
+  /** Bounds the requests of all backups, and the segments that they hold in memory. */
+  readonly slots: Semaphore
+}
+
+/**
+ * New records are appended to the backup. It is rewritten if compaction has reached them first,
+ * which may have removed a tombstone, or if it has grown much larger than the log.
+ */
+export class PartitionBackup {
+  readonly status: TaskStatus
+  readonly leader: Leader
+  readonly #options: PartitionBackupOptions
+  readonly #objects: PartitionObjects
+  #writer: ManifestWriter
+  #isRunning = false
+  #isSweepDue = true
+  /** Monotonic. */
+  #nextUpdateMs = 0
+
+  constructor(options: PartitionBackupOptions) {
+    const { bucket, replica, logger } = options
+    this.#options = options
+    this.leader = options.leader
+    this.status = new TaskStatus(logger, 'topic-backup', { log: replica.log.name })
+    this.#objects = new PartitionObjects(
+      bucket.store,
+      replica.topicId,
+      replica.partition,
+      backupsRoot,
+    )
+    this.#writer = new ManifestWriter(this.#objects)
+  }
+
+  /** Updates the backup, unless it is current, recent or being updated. */
+  async runOnce(): Promise<void> {
+    const { replica, clock, settings, signal } = this.#options
+    const startedMs = clock.monotonic()
+    // Until then, a new leader does not know what is committed (KIP-207).
+    const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
+    if (this.#isRunning || startedMs < this.#nextUpdateMs || !isReadable) return
+    if (!this.#isSweepDue && !this.#isBehind(this.#writer.manifest as Manifest)) return
+    this.#isRunning = true
+    const isDone = await this.status.attempt(() => this.#update(), signal)
+    this.#isRunning = false
+    const { uploadIntervalMs } = replica.config.tiering
+    this.#nextUpdateMs = isDone
+      ? startedMs + uploadIntervalMs - settings.taskIntervalMs
+      : clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
+    if (isDone) return
+    // Also starts afresh after an operator has deleted the backup.
+    this.#writer = new ManifestWriter(this.#objects)
+    this.#isSweepDue = true
+  }
+
+  #isBehind({ startOffset, endOffset }: Manifest): boolean {
+    const { lastStableOffset, log } = this.#options.replica
+    return lastStableOffset > endOffset || log.logStartOffset > startOffset
+  }
+
+  async #update(): Promise<void> {
+    const claimed = await this.#claim()
+    if (this.#isBehind(claimed)) {
+      const manifest = (await this.#extend(claimed)) ?? (await this.#rewrite(claimed))
+      await this.#withSlot(() => this.#writer.write(manifest))
+    }
+    if (this.#isSweepDue)
+      await this.#withSlot(() => sweep(this.#objects, this.#writer.manifest as Manifest))
+    this.#isSweepDue = false
+  }
+
+  /** Rule B2: returns the claimed manifest, provided that the log has all its records. */
+  async #claim(): Promise<Manifest> {
+    const { bucket, replica, metadata } = this.#options
+    const ownerEpoch = await bucket.ownerEpoch()
+    if (!this.#writer.isClaimed) {
+      const { leaderEpoch } = this.leader
+      const truncation = mirrorTruncationOf(metadata.image, replica.topic, replica.partition)
+      const claimant = { ownerEpoch, leaderEpoch, truncation, local: this.#local() }
+      await this.#withSlot(() => this.#writer.claim(claimant))
+    }
+    const manifest = this.#writer.manifest as Manifest
+    const local = this.#local()
+    if (local.startOffset > manifest.endOffset || compareLog(manifest, local) !== 'diverged')
+      return manifest
+    throw new RemoteLogError(
+      'DIVERGED',
+      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept. To resume backups, delete ${bucket.store.location}/${this.#objects.keyOf('')}`,
+    )
+  }
+
+  /** Returns the successor of `manifest`, or undefined if the backup must be rewritten. */
+  async #extend(manifest: Manifest): Promise<Manifest | undefined> {
+    const { replica, settings } = this.#options
+    const { logStartOffset, sizeBytes } = replica.log
+    const backupBytes = Number(sizeOf(manifest.extents))
+    const maxSegments = maxSmallSegments + (2 * backupBytes) / settings.segmentBytes
+    const isBloated = backupBytes > 2 * sizeBytes || manifest.extents.length > maxSegments
+    if (isBloated || logStartOffset >= manifest.endOffset) return undefined
+    const segments = await this.#upload(manifest, manifest.endOffset, { allowsCompacted: false })
+    if (segments === undefined) return undefined
+    const retained = advanceStart(manifest, logStartOffset)
+    this.#isSweepDue ||= retained.extents.length < manifest.extents.length
+    return append({ ...retained, sequence: manifest.sequence }, segments)
+  }
+
+  async #rewrite(manifest: Manifest): Promise<Manifest> {
+    const { log } = this.#options.replica
+    const { logStartOffset } = log
+    this.#isSweepDue = true
+    const segments: UploadedSegment[] = []
+    let endOffset = logStartOffset
+    // A record may have been removed in favor of a later one, up to `compactedOffset`.
+    do {
+      const more = await this.#upload(manifest, endOffset, { allowsCompacted: true })
+      if (more === undefined || (more.length === 0 && segments.length > 0)) throw this.#changed()
+      segments.push(...more)
+      endOffset = segments.at(-1)?.extent.endOffset ?? endOffset
+    } while (segments.length > 0 && endOffset < log.compactedOffset)
+    if (endOffset < max(manifest.endOffset, log.compactedOffset)) throw this.#changed()
+    return append(clear(manifest, logStartOffset), segments)
+  }
+
+  /** Uploads the committed records from `from` on. Resolves with undefined if some are gone. */
+  async #upload(
+    manifest: Manifest,
+    from: bigint,
+    { allowsCompacted }: { allowsCompacted: boolean },
+  ) {
+    const { replica, settings, clock, random } = this.#options
+    const upTo = replica.lastStableOffset
+    const segments: UploadedSegment[] = []
+    for (let offset = from; offset < upTo; ) {
+      const segment = await this.#withSlot(async () => {
+        const builder = new SegmentBuilder(offset)
+        while (builder.endOffset < upTo && builder.sizeBytes < settings.segmentBytes) {
+          const request = { offset: builder.endOffset, upTo, maxBytes: settings.chunkBytes }
+          const chunk = await readCommittedChunk(replica, request)
+          if (chunk === undefined || (chunk.isCompacted && !allowsCompacted)) return undefined
+          builder.addChunk(chunk.bytes)
+        }
+        const name = newObjectName(
+          manifest,
+          { kind: 'segment', endOffset: builder.endOffset },
+          random,
+        )
+        const { parts, ...built } = builder.build(name, [], clock.now())
+        await this.#objects.store.put(this.#objects.keyOf(name), parts)
+        return built
+      })
+      if (segment === undefined) return undefined
+      segments.push(segment)
+      offset = segment.extent.endOffset
+    }
+    return segments
+  }
+
+  async #withSlot<T>(task: () => Promise<T>): Promise<T> {
+    const { slots, replica, signal } = this.#options
+    await slots.acquire()
+    try {
+      if (signal.aborted || replica.leader !== this.leader)
+        throw new RemoteLogError('FENCED', 'The leadership has ended')
+      return await task()
+    } finally {
+      slots.release()
+    }
+  }
+
+  #changed(): RemoteLogError {
+    return new RemoteLogError('FENCED', 'The log has changed while it was being copied')
+  }
+
+  #local(): LocalLog {
+    const { replica } = this.#options
+    const { logStartOffset: startOffset, logEndOffset: endOffset } = replica.log
+    return { startOffset, endOffset, epochOf: (offset) => replica.epochOf(offset) }
+  }
+}

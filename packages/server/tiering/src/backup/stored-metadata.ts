@@ -1,0 +1,36 @@
+/** The object that holds the backup of the metadata. */
+import { DecodeError, type ObjectStore } from '@naru/base'
+import { type MetadataBackup, metadataBackup } from '@naru/metadata'
+import { int32, int64, struct } from '@naru/protocol'
+import { type SealedCodec, sealedCodec } from '@naru/remote-log'
+import { RemoteLogError } from '../errors.ts'
+
+export const metadataKey = 'backups/metadata'
+
+export interface StoredMetadata {
+  readonly ownerEpoch: number
+  /** The last entry of the writer's metadata log. Orders the writes of one cluster. */
+  readonly index: bigint
+  readonly timestampMs: bigint
+  readonly backup: MetadataBackup
+}
+
+export const storedMetadataCodec = sealedCodec<StoredMetadata>(
+  struct({ ownerEpoch: int32, index: int64, timestampMs: int64, backup: metadataBackup }),
+)
+
+/** Resolves with undefined if there is no such object. */
+export async function readSealed<T>(
+  store: ObjectStore,
+  key: string,
+  codec: SealedCodec<T>,
+): Promise<(T & { readonly version: string }) | undefined> {
+  const stored = await store.get(key)
+  try {
+    return stored && { ...codec.decode(stored.bytes), version: stored.version }
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    const message = `Object ${store.location}/${key} is corrupt. ${error.message}`
+    throw new RemoteLogError('CORRUPT', message)
+  }
+}

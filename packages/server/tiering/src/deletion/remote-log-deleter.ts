@@ -1,0 +1,89 @@
+import type { MetadataBackup } from '@naru/metadata'
+import { backupsRoot, logsRoot } from '@naru/remote-log'
+import { listDirectories } from '../listing.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { TaskStatus } from '../task-status.ts'
+import { purge } from './purge.ts'
+
+const maxBackoffMs = 5_000
+
+/** Times are monotonic. */
+interface Deletion {
+  readonly status: TaskStatus
+  /** When the prefix was first seen empty. Undefined while it has objects. */
+  emptySinceMs: number | undefined
+  nextCheckMs: number
+}
+
+/** Rule T9: deletes the remote logs and the backups that the metadata has given up. */
+export class RemoteLogDeleter {
+  readonly #ports: ClusterPorts
+  /** By remote log id. */
+  readonly #deletions = new Map<string, Deletion>()
+  readonly #backupStatus: TaskStatus
+  #sweptTopicIds: ReadonlySet<string> = new Set()
+  #nextSweepMs = 0
+
+  constructor(ports: ClusterPorts) {
+    this.#ports = ports
+    this.#backupStatus = new TaskStatus(ports.logger, 'backup-deletion')
+  }
+
+  /** Deletes only what `backup`, which is in the bucket, no longer needs. */
+  async runOnce(backup: MetadataBackup): Promise<void> {
+    const { metadata, signal } = this.#ports
+    const { deletedRemoteLogs } = metadata.image
+    for (const id of this.#deletions.keys())
+      if (!deletedRemoteLogs.has(id)) this.#deletions.delete(id)
+    for (const { remoteLogId, topic } of backup.deletedRemoteLogs)
+      if (deletedRemoteLogs.has(remoteLogId) && !signal.aborted)
+        await this.#delete(remoteLogId, topic)
+    await this.#deleteBackups(backup)
+  }
+
+  async #delete(remoteLogId: string, topic: string): Promise<void> {
+    const { bucket, metadata, settings, clock, logger, signal } = this.#ports
+    const deletion = this.#deletions.get(remoteLogId) ?? {
+      status: new TaskStatus(logger, 'remote-log-deletion', { topic, remoteLogId }),
+      emptySinceMs: undefined,
+      nextCheckMs: 0,
+    }
+    this.#deletions.set(remoteLogId, deletion)
+    const startedMs = clock.monotonic()
+    if (startedMs < deletion.nextCheckMs) return
+    const previousMs = deletion.emptySinceMs
+    deletion.emptySinceMs = undefined
+    deletion.nextCheckMs = startedMs + maxBackoffMs
+    await deletion.status.attempt(async () => {
+      if (await purge(bucket, remoteLogId, logsRoot)) {
+        deletion.nextCheckMs = 0
+        return
+      }
+      // An upload of a deposed leader may land late. The checks thin out as that gets less likely.
+      const emptySinceMs = previousMs ?? clock.monotonic()
+      const graceEndMs = emptySinceMs + settings.sweepIntervalMs
+      deletion.emptySinceMs = emptySinceMs
+      deletion.nextCheckMs = Math.min(2 * startedMs - emptySinceMs, graceEndMs)
+      if (startedMs >= graceEndMs && !signal.aborted)
+        await metadata.submit({ type: 'confirmRemoteLogDeletion', remoteLogId })
+    }, signal)
+  }
+
+  /** A topic that is merely absent from the metadata keeps its backup, as it keeps its logs. */
+  async #deleteBackups(backup: MetadataBackup): Promise<void> {
+    const { bucket, metadata, settings, clock, signal } = this.#ports
+    const topicIds = new Set(backup.topics.map(({ topicId }) => topicId))
+    if (clock.monotonic() < this.#nextSweepMs && this.#sweptTopicIds.isSubsetOf(topicIds)) {
+      this.#sweptTopicIds = topicIds
+      return
+    }
+    this.#sweptTopicIds = topicIds
+    const isDone = await this.#backupStatus.attempt(async () => {
+      for (const topicId of await listDirectories(bucket.store, backupsRoot)) {
+        const isDeleted = metadata.image.deletedIds.has(topicId) && !topicIds.has(topicId)
+        if (isDeleted && !signal.aborted) await purge(bucket, topicId, backupsRoot)
+      }
+    }, signal)
+    this.#nextSweepMs = clock.monotonic() + (isDone ? settings.sweepIntervalMs : maxBackoffMs)
+  }
+}

@@ -1,0 +1,119 @@
+import { Semaphore } from '@naru/async'
+import { sleep } from '@naru/base'
+import { isRestoring } from '@naru/metadata'
+import { baseOffsetAt, lastOffsetAt, readBatchHeader } from '@naru/records'
+import { backupsRoot, emptyManifest, extentOf, type Manifest } from '@naru/remote-log'
+import type { LocalReplica } from '@naru/replicas'
+import { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { TaskStatus } from '../task-status.ts'
+import { readBackupSegment } from './backup-reader.ts'
+
+const maxConcurrentSegments = 4
+const retryBackoffMs = 1_000
+const writePollMs = 5
+
+interface Load {
+  readonly status: TaskStatus
+  manifest: Manifest | undefined
+}
+
+/**
+ * Rule B4: copies the backups of compacted partitions into the logs of their first leaders. A log
+ * is always a prefix of its backup, so a load continues after a crash or on another replica.
+ */
+export class BackupLoader {
+  readonly #ports: ClusterPorts
+  readonly #loads = new WeakMap<LocalReplica, Load>()
+  readonly #slots = new Semaphore(maxConcurrentSegments)
+
+  constructor(ports: ClusterPorts) {
+    this.#ports = ports
+  }
+
+  /** Does the next step for a replica without a role. Returns undefined if the replica may lead. */
+  step(replica: LocalReplica): Promise<void> | undefined {
+    const { metadata, logger } = this.#ports
+    const { log, config } = replica
+    if (!isRestoring(metadata.image) || config.compaction === undefined) return undefined
+    const load = this.#loads.get(replica) ?? {
+      status: new TaskStatus(logger, 'backup-load', { log: log.name }),
+      manifest: undefined,
+    }
+    this.#loads.set(replica, load)
+    const { startOffset = 0n, endOffset } = load.manifest ?? {}
+    const isLoaded =
+      endOffset !== undefined && log.logEndOffset >= endOffset && log.logStartOffset >= startOffset
+    return isLoaded ? undefined : this.#attempt(replica, load)
+  }
+
+  async #attempt(replica: LocalReplica, load: Load): Promise<void> {
+    const { bucket, clock, signal } = this.#ports
+    const objects = new PartitionObjects(
+      bucket.store,
+      replica.topicId,
+      replica.partition,
+      backupsRoot,
+    )
+    await this.#slots.acquire()
+    const isDone = await load.status
+      .attempt(async () => {
+        await bucket.ownerEpoch()
+        // The takeover has written a manifest. Without one, an operator has given the backup up.
+        load.manifest ??=
+          (await objects.readManifest())?.manifest ??
+          emptyManifest({ startOffset: 0n, endOffset: 0n })
+        await this.#copy(replica, objects, load.manifest)
+      }, signal)
+      .finally(() => this.#slots.release())
+    if (!isDone) load.manifest = undefined
+    if (!isDone) await sleep(clock, retryBackoffMs, signal)
+    // The replica would ask again at once, although its broker has stopped.
+    if (signal.aborted) await new Promise(() => {})
+  }
+
+  async #copy(replica: LocalReplica, objects: PartitionObjects, manifest: Manifest): Promise<void> {
+    const { log, directory } = replica
+    const { startOffset, endOffset, extents } = manifest
+    const isStarted = log.logEndOffset > startOffset
+    const extent = extentOf(extents, isStarted ? log.logEndOffset : startOffset)
+    if (extent === undefined) {
+      if (log.logEndOffset < endOffset) await directory.truncateFullyAndStartAt(log, endOffset)
+      else if (log.logStartOffset < startOffset)
+        await directory.advanceStartOffset(log, startOffset)
+      return
+    }
+    const from = isStarted ? log.logEndOffset : startOffset
+    const batches = (await readBackupSegment(objects, extent)).filter(
+      (it) => lastOffsetAt(it, 0) >= from,
+    )
+    if (this.#isStopped(replica)) return
+    const baseOffset = baseOffsetAt(batches[0] as Buffer, 0)
+    if (baseOffset !== log.logEndOffset) {
+      // Only the first batch may begin elsewhere. Otherwise the log is no prefix, and starts over.
+      await directory.truncateFullyAndStartAt(log, isStarted ? 0n : baseOffset)
+      if (isStarted) return
+    }
+    await this.#append(replica, batches)
+  }
+
+  /** Resolves once the batches are written, which bounds the memory of a load. */
+  async #append(replica: LocalReplica, batches: readonly Buffer[]): Promise<void> {
+    const { clock } = this.#ports
+    const { log, directory, state } = replica
+    if (this.#isStopped(replica)) return
+    const sizeBytes = batches.reduce((sum, { length }) => sum + length, 0)
+    if (!directory.admit(log, sizeBytes)) return sleep(clock, retryBackoffMs)
+    for (const batch of batches) {
+      const header = readBatchHeader(batch)
+      log.append(batch, header)
+      state.replay(header, batch)
+    }
+    while (log.confirmedOffset < log.logEndOffset && !this.#isStopped(replica))
+      await sleep(clock, writePollMs)
+  }
+
+  #isStopped({ isRemoved, isOnline }: LocalReplica): boolean {
+    return this.#ports.signal.aborted || isRemoved || !isOnline
+  }
+}

@@ -1,0 +1,190 @@
+/** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
+import { mapConcurrently } from '@naru/async'
+import { DecodeError, ObjectStoreError } from '@naru/base'
+import { type BackupTopic, type ClusterRestore, recordSourceOf } from '@naru/metadata'
+import { countHosts, mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
+import { encodeBatch } from '@naru/records'
+import {
+  append,
+  backupsRoot,
+  claim,
+  emptyManifest,
+  logsRoot,
+  type Manifest,
+  newObjectName,
+  type Root,
+  SegmentBuilder,
+  truncateEnd,
+} from '@naru/remote-log'
+import type { StoredMetadata } from '../backup/stored-metadata.ts'
+import { RemoteLogError } from '../errors.ts'
+import { assertManifestNotLost } from '../leader/manifest-writer.ts'
+import { listDirectories, listPartitions } from '../listing.ts'
+import { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { readBackupSegment } from './backup-reader.ts'
+import { type Correction, holdsPositions, PositionClamp } from './clamp-positions.ts'
+import type { RestoredPartition, RestoredTopic, RestoreReport } from './restore-report.ts'
+
+const maxConcurrentTopics = 4
+const maxConcurrentPartitions = 8
+const maxAttempts = 20
+const correctionsPerBatch = 100
+const noRecords: RestoredPartition = { startOffset: 0n, endOffset: 0n, lastTimestampMs: -1n }
+
+/** Returns a manifest with the sequence of the given one, and with more segments. */
+type Amendment = (objects: PartitionObjects, manifest: Manifest) => Promise<Manifest>
+
+export class Takeover {
+  /** The highest leader epoch in the backup and in the manifests that were read. */
+  leaderEpoch: number
+  readonly #ports: ClusterPorts
+  readonly #stored: StoredMetadata
+  readonly #writer: ClusterRestore | undefined
+
+  /** Writes nothing without a `writer`. */
+  constructor(ports: ClusterPorts, stored: StoredMetadata, writer?: ClusterRestore) {
+    this.#ports = ports
+    this.#stored = stored
+    this.#writer = writer
+    this.leaderEpoch = stored.backup.leaderEpoch
+  }
+
+  async run(): Promise<RestoreReport> {
+    const { backup, timestampMs } = this.#stored
+    const others = backup.topics.filter(({ name }) => !holdsPositions(name))
+    const topics = await mapConcurrently(others, maxConcurrentTopics, (it) => this.#topic(it))
+    const ends = PositionClamp.indexOf(topics)
+    for (const topic of backup.topics.filter(({ name }) => holdsPositions(name))) {
+      const clamp: Amendment = (objects, manifest) =>
+        this.#clamp(objects, manifest, new PositionClamp(topic.name, ends))
+      topics.push(await this.#topic(topic, clamp))
+    }
+    return {
+      previousClusterId: backup.clusterId,
+      metadataTimestampMs: timestampMs,
+      topics,
+      unknownRemoteLogIds: await this.#unknownLogs(),
+    }
+  }
+
+  async #topic(topic: BackupTopic, amend?: Amendment): Promise<RestoredTopic> {
+    const { bucket, metadata } = this.#ports
+    const { topicId, name, remoteLogId, replicationFactor, configs } = topic
+    const source = recordSourceOf(this.#stored.backup, topic)
+    const summary = {
+      topicId,
+      name,
+      source,
+      replicationFactor: Math.min(replicationFactor, countHosts(metadata.image.brokers.values())),
+      previousReplicationFactor: replicationFactor,
+    }
+    if (source === 'none')
+      return { ...summary, partitions: Array.from({ length: topic.partitions }, () => noRecords) }
+    const [id, root]: [string, Root] =
+      remoteLogId === null ? [topicId, backupsRoot] : [remoteLogId, logsRoot]
+    // Partitions may have been added since the metadata was backed up.
+    const listed = await listPartitions(bucket.store, id, root)
+    const length = listed.reduce((count, it) => Math.max(count, it + 1), topic.partitions)
+    const config = configs.find((it) => it.name === mirrorTruncationConfig)
+    const truncations = parseMirrorTruncations(config?.value ?? '')
+    const numbers = Array.from({ length }, (_, partition) => partition)
+    // An amendment holds a segment in memory.
+    const concurrency = amend === undefined ? maxConcurrentPartitions : maxConcurrentTopics
+    const partitions = await mapConcurrently(numbers, concurrency, async (partition) => {
+      const objects = new PartitionObjects(bucket.store, id, partition, root)
+      const truncation = truncations[partition]
+      const manifest = await this.#partition(objects, async (current) => {
+        if (truncation !== undefined && current.leaderEpoch < truncation.leaderEpoch)
+          return truncateEnd(current, truncation.offset)
+        return amend && this.#writer ? amend(objects, current) : current
+      })
+      if (manifest.isDeleted)
+        throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
+      const last = manifest.extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
+      const { startOffset, endOffset } = manifest
+      return { startOffset, endOffset, lastTimestampMs: last?.maxTimestamp ?? -1n }
+    })
+    return { ...summary, partitions }
+  }
+
+  /** One write fences and amends a manifest, so that a rerun finds it either untouched or done. */
+  #partition(objects: PartitionObjects, amend: (manifest: Manifest) => Promise<Manifest>) {
+    const writer = this.#writer
+    return retryOnRace(async () => {
+      if (this.#ports.signal.aborted) throw new RemoteLogError('FENCED', 'The broker is stopping')
+      const stored = await objects.readManifest()
+      if (stored === undefined) await assertManifestNotLost(objects)
+      const current = stored?.manifest ?? emptyManifest({ startOffset: 0n, endOffset: 0n })
+      this.leaderEpoch = Math.max(this.leaderEpoch, current.leaderEpoch)
+      if (current.isDeleted || current.ownerEpoch === writer?.ownerEpoch) return current
+      if (writer === undefined) return amend(current)
+      if (current.ownerEpoch > writer.ownerEpoch) throw supersededError()
+      const claimed = claim(await amend(current), writer)
+      return (await objects.writeManifest(claimed, stored?.version)).manifest
+    })
+  }
+
+  async #clamp(objects: PartitionObjects, manifest: Manifest, clamp: PositionClamp) {
+    for (const extent of manifest.extents) {
+      const batches = await readBackupSegment(objects, extent)
+      try {
+        for (const batch of batches) clamp.replay(batch)
+      } catch (error) {
+        throw error instanceof DecodeError ? objects.corrupt(extent.name, error.message) : error
+      }
+    }
+    const { corrections } = clamp
+    if (corrections.length === 0) return manifest
+    const { parts, ...segment } = this.#segmentOf(manifest, corrections)
+    await objects.store.put(objects.keyOf(segment.extent.name), parts)
+    return { ...append(manifest, [segment]), sequence: manifest.sequence }
+  }
+
+  #segmentOf(manifest: Manifest, corrections: readonly Correction[]) {
+    const { clock, random } = this.#ports
+    const builder = new SegmentBuilder(manifest.endOffset)
+    const leaderEpoch = manifest.epochs.at(-1)?.epoch ?? 0
+    const timestamp = manifest.extents.at(-1)?.maxTimestamp ?? -1n
+    for (let from = 0; from < corrections.length; from += correctionsPerBatch) {
+      const records = corrections
+        .slice(from, from + correctionsPerBatch)
+        .map((correction) => ({ ...correction, headers: [], timestamp }))
+      builder.addChunk(encodeBatch(records, { baseOffset: builder.endOffset, leaderEpoch }))
+    }
+    const name = newObjectName(manifest, { kind: 'segment', endOffset: builder.endOffset }, random)
+    return builder.build(name, [], clock.now())
+  }
+
+  async #unknownLogs(): Promise<string[]> {
+    const { store } = this.#ports.bucket
+    const { topics, deletedRemoteLogs } = this.#stored.backup
+    const known = new Set([...topics, ...deletedRemoteLogs].map(({ remoteLogId }) => remoteLogId))
+    const unknown = (await listDirectories(store, logsRoot)).filter((id) => !known.has(id))
+    for (const id of this.#writer === undefined ? [] : unknown) {
+      for (const partition of await listPartitions(store, id, logsRoot)) {
+        const objects = new PartitionObjects(store, id, partition)
+        // Without a manifest, it is the late upload of a deleted log, or not ours.
+        if (await objects.readManifest()) await this.#partition(objects, async (it) => it)
+      }
+    }
+    return unknown
+  }
+}
+
+/** The old cluster may replace an object, and delete its garbage, until it sees the marker. */
+export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await attempt()
+    } catch (error) {
+      const isKnown = error instanceof ObjectStoreError || error instanceof RemoteLogError
+      const isRace = isKnown && (error.code === 'CONFLICT' || error.code === 'MISSING')
+      if (!isRace || count === maxAttempts) throw error
+    }
+  }
+}
+
+export function supersededError(): RemoteLogError {
+  return new RemoteLogError('FENCED', 'Another cluster has taken the store over in the meantime')
+}
