@@ -82,6 +82,7 @@ export const sections: Readonly<Record<string, CommandTable>> = {
         queue: demo(() => import('@naru/demo/queue')),
         pipeline: demo(() => import('@naru/demo/pipeline')),
         'scale-out': demo(() => import('@naru/demo/scale-out')),
+        restore: demo(() => import('@naru/demo/restore')),
       },
     },
   },

@@ -1,1 +1,1 @@
-export { directoryOfBroker, idOf, TestCluster } from './cluster.ts'
+export { idOf, settingsWith, TestCluster } from './cluster.ts'

@@ -1,1 +1,2 @@
 export { assignment, type SingleReplica, startReplica } from './single-replica.ts'
+export { TestLog } from './test-log.ts'

@@ -36,7 +36,6 @@ export interface SingleReplica {
 
 export interface ReplicaOverrides {
   readonly remoteLogs?: RemoteLogs
-  readonly loadBackup?: (replica: LocalReplica) => Promise<void> | undefined
   /** By topic config name. */
   readonly topicDefaults?: Map<string, string>
 }
@@ -46,7 +45,7 @@ export async function startReplica(
   clock: SimulatedClock,
   initialAssignment: typeof assignment,
   subscribe = () => {},
-  { topicDefaults = new Map(), ...overrides }: ReplicaOverrides = {},
+  { remoteLogs, topicDefaults = new Map() }: ReplicaOverrides = {},
 ): Promise<SingleReplica> {
   const disk = new SimulatedDisk(clock, new SeededRandom(5))
   const config = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults }).of('orders')
@@ -89,7 +88,7 @@ export async function startReplica(
     isReassignmentThrottled: () => false,
     onCorruption() {},
     onDiverged() {},
-    ...overrides,
+    ...(remoteLogs && { remoteLogs }),
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
   const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })

@@ -1,0 +1,154 @@
+/** The steps of `naru demo restore`. */
+import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { Failure } from '@naru/cli-kit'
+import { type Client, connect, NaruError, serdes } from '@naru/client'
+import { createTemporaryDirectory, launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
+import { sendRequest } from '@naru/platform/http'
+import { callService } from '../pipeline/http.ts'
+import { auditRestore, type Contents } from './audit.ts'
+
+const topic = 'orders'
+const group = 'billing'
+const partitions = [0, 1, 2]
+/** Per partition: written before the wait for the uploads, and just before the disaster. */
+const counts = { uploaded: 2_000, late: 100 }
+const positions = [500, 1_200, 2_000]
+const schema = '{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}'
+const timeoutMs = 180_000
+
+/** A cluster, its bucket, and the empty cluster that will replace it. */
+export interface Site extends AsyncDisposable {
+  readonly original: TemporaryCluster
+  readonly replacement: TemporaryCluster
+}
+
+export interface RestoreOutcome {
+  readonly writtenCount: number
+  readonly restoredCount: number
+  readonly problems: readonly string[]
+}
+
+export async function launchSite(executable: string): Promise<Site> {
+  await using stack = new AsyncDisposableStack()
+  const bucket = stack.use(await createTemporaryDirectory('naru-bucket-'))
+  const settingsOf = () => [
+    'remote.log.storage.system.enable=true',
+    `naru.remote.storage.url=${pathToFileURL(bucket.path)}`,
+    'naru.remote.upload.interval.ms=1000',
+    'remote.log.manager.task.interval.ms=200',
+    'offsets.topic.num.partitions=4',
+  ]
+  const launch = async (brokers: number) =>
+    stack.use(await launchTemporaryCluster({ executable, brokers, settingsOf }))
+  const original = await launch(3)
+  // The first cluster to reach an empty bucket owns it.
+  await until('the first backup', () => existsSync(join(bucket.path, 'backups')))
+  const replacement = await launch(2)
+  return Object.assign(stack.move(), { original, replacement })
+}
+
+export async function runRestore(
+  { original, replacement }: Site,
+  onStep: (text: string) => void,
+): Promise<RestoreOutcome> {
+  await using client = await connectTo(replacement)
+  const records = await fill(original, client, onStep)
+  await original[Symbol.asyncDispose]()
+  onStep('killed the 3 brokers and deleted their disks')
+
+  const report = await client.admin.cluster.restore()
+  onStep('restored a new cluster of 2 brokers from the bucket')
+  const restored = await readContents(replacement, client)
+  const reportedEnds = report.partitions.filter((it) => it.topic === topic).map((it) => Number(it.endOffset))
+  const expected = { records, schema, positions, reportedEnds, uploadedCount: counts.uploaded }
+  const problems = auditRestore(expected, restored)
+  onStep("read the records, the schema and the group's position")
+  const { offset } = await client.producer().send({ topic, partition: 0, value: 'next' })
+  if (Number(offset) !== reportedEnds[0]) problems.push(`a new record got offset ${offset}`)
+  return {
+    writtenCount: records.flat().length,
+    restoredCount: restored.records.flat().length,
+    problems,
+  }
+}
+
+/** Resolves with the acknowledged values, by partition and offset. */
+async function fill(cluster: TemporaryCluster, standby: Client, onStep: (text: string) => void) {
+  await using client = await connectTo(cluster)
+  const { admin } = client
+  const configs = { 'remote.storage.enable': 'true' }
+  await admin.createTopic(topic, { partitions: partitions.length, replicas: 3, configs })
+  const producer = client.producer()
+  const records = partitions.map((): string[] => [])
+  const write = (count: number) =>
+    Promise.all(
+      Array.from({ length: count * partitions.length }, async (_, index) => {
+        const partition = index % partitions.length
+        const value = randomUUID()
+        const { offset } = await producer.send({ topic, partition, value })
+        ;(records[partition] as string[])[Number(offset)] = value
+      }),
+    )
+  const [registry] = await Promise.all([cluster.services.start('registry'), write(counts.uploaded)])
+  await callService(`${registry.url}/subjects/${topic}-value/versions`, { schema })
+  await admin.groups.commit(
+    group,
+    positions.map((offset, partition) => ({ topic, partition, offset: BigInt(offset), leaderEpoch: -1, metadata: '' })),
+  )
+  onStep(`wrote ${records.flat().length} records, a schema and the position of a group`)
+  await awaitBackups(client, standby)
+  await write(counts.late)
+  onStep(`the bucket has all of that; wrote ${counts.late * partitions.length} more records`)
+  return records
+}
+
+/** A dry run on the empty cluster tells what the bucket has. */
+async function awaitBackups({ admin }: Client, standby: Client): Promise<void> {
+  const ends: { topic: string; partition: number; end: bigint }[] = []
+  for (const name of [topic, '_schemas', '__consumer_offsets']) {
+    for (const [partition, { end }] of await admin.offsets(await admin.describeTopic(name)))
+      ends.push({ topic: name, partition, end })
+  }
+  await until('the uploads', async () => {
+    const report = await standby.admin.cluster.restore({ validateOnly: true }).catch((error) => {
+      // A broker that has just become ready may still be fenced in the metadata of another.
+      if (!NaruError.is(error) || error.kafka?.name !== 'REPLICA_NOT_AVAILABLE') throw error
+    })
+    return ends.every(({ topic: name, partition, end }) =>
+      report?.partitions.some((it) => it.topic === name && it.partition === partition && it.endOffset >= end),
+    )
+  })
+}
+
+async function readContents(cluster: TemporaryCluster, client: Client): Promise<Contents> {
+  const registry = await cluster.services.start('registry')
+  const url = `${registry.url}/subjects/${topic}-value/versions/1`
+  const { ok, text } = await sendRequest(fetch, url, { method: 'GET', timeoutMs })
+  const records = partitions.map((): (string | undefined)[] => [])
+  const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
+  for await (const { partition, offset, value } of client.consume(topic, options))
+    (records[partition] as (string | undefined)[])[Number(offset)] = value ?? undefined
+  const committed = await client.admin.groups.offsets(group)
+  const positionOf = (partition: number) => {
+    const offset = committed.find((it) => it.partition === partition)?.offset
+    return offset === undefined ? undefined : Number(offset)
+  }
+  return { records, schema: ok ? JSON.parse(text).schema : undefined, positions: partitions.map(positionOf) }
+}
+
+function connectTo({ bootstrap }: TemporaryCluster): Promise<Client> {
+  return connect(bootstrap, { clientId: 'naru-demo', retryTimeoutMs: 60_000 })
+}
+
+async function until(subject: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs
+  while (!(await isDone())) {
+    if (performance.now() > deadlineMs)
+      throw new Failure('NO_RECOVERY', `Timed out after ${timeoutMs / 1000} s waiting for ${subject}`)
+    await sleep(200)
+  }
+}

@@ -1,0 +1,147 @@
+import { Semaphore } from '@naru/async'
+import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
+import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
+import { manifestCodec } from '@naru/remote-log'
+import type { LocalReplica } from '@naru/replicas'
+import { TestLog } from '@naru/replicas/testing'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { BackupLoader } from '../restore/backup-loader.ts'
+import { TestBroker } from '../testing/test-broker.ts'
+import { PartitionBackup } from './partition-backup.ts'
+
+const manifestKey = 'backups/topics/id/0/manifest'
+
+/** A compacted log as the leader of `leaderEpoch`, and a bucket with the objects of `source`. */
+async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
+  const test = await TestLog.open()
+  const { clock, log, state, directory } = test
+  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
+  for (const key of source?.keys() ?? []) store.write(key, source?.read(key) as Buffer)
+  const broker = new TestBroker(clock, store)
+  const leader = { leaderEpoch, highWatermark: 0n, epochStartOffset: 0n } as NonNullable<LocalReplica['leader']>
+  const replica = {
+    topicId: 'id',
+    partition: 0,
+    log,
+    state,
+    directory,
+    leader,
+    isOnline: true,
+    config: { compaction: {}, tiering: { uploadIntervalMs: 0 } },
+    epochOf: (offset: bigint) => state.epochs.epochOf(offset) ?? -1,
+    get lastStableOffset() {
+      return test.lastStableOffset()
+    },
+  } as unknown as LocalReplica
+  const backup = new PartitionBackup({ ...broker.ports, replica, leader, slots: new Semaphore(1) })
+  return { test, store, broker, replica, backup, backUp: () => clock.drive(backup.runOnce()) }
+}
+
+/** The latest offset of each key in a log that is loaded from the backup, by a new loader per step. */
+async function restore(source: SimulatedObjectStore) {
+  const { test, broker, replica } = await openPartition(source)
+  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  for (let isLoaded = false; !isLoaded; ) {
+    const loader = new BackupLoader(broker.ports)
+    await test.clock.drive(loader.step(replica) as Promise<void>)
+    const next = loader.step(replica)
+    isLoaded = next === undefined
+    if (next !== undefined) await test.clock.drive(next)
+  }
+  const { logStartOffset: start, logEndOffset: end } = test.log
+  const latest = new Map<string, bigint>()
+  for (let offset = start; offset < end; ) {
+    const read = test.log.read({ offset, upTo: end, maxBytes: 1 << 20, minOneBatch: true })
+    for (const batch of batchesOf(await test.clock.drive(read))) {
+      const header = readBatchHeader(batch)
+      expect(header.producerId < 0n && !isControl(header.attributes)).toBe(true)
+      for (const record of recordsOf(batch)) latest.set(String(record.key), record.offset)
+      offset = header.lastOffset + 1n
+    }
+  }
+  return { start, end, latest }
+}
+
+const step = fc.record({
+  type: fc.constantFrom('write', 'write', 'write', 'commit', 'abort', 'compact', 'delete', 'backUp'),
+  key: fc.constantFrom('a', 'b', 'c'),
+  /** 0 is no producer. */
+  producer: fc.bigInt(0n, 2n),
+})
+
+it('restores the committed records at their offsets, after any history', async () => {
+  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+    const { test, store, backup, backUp } = await openPartition()
+    const { log, directory } = test
+    const committed: { key: string; offset: bigint }[] = []
+    const open = new Map<bigint, typeof committed>()
+    for (const { type, key, producer } of steps) {
+      const pending = open.get(producer) ?? []
+      if (type === 'write') {
+        ;(producer === 0n ? committed : pending).push({ key, offset: log.logEndOffset })
+        if (producer > 0n) open.set(producer, pending)
+        const transactional = { producerId: producer, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+        await test.append(key, 1n, producer > 0n ? transactional : {})
+      } else if (type === 'compact') {
+        log.roll()
+        await test.clean()
+      } else if (type === 'delete') {
+        await test.clock.drive(directory.advanceStartOffset(log, test.lastStableOffset() / 2n))
+      } else if (type === 'backUp') await backUp()
+      else if (open.delete(producer)) {
+        await test.appendMarker(producer, type === 'commit')
+        if (type === 'commit') committed.push(...pending)
+      }
+    }
+    await backUp()
+    expect(backup.status.failure).toBeUndefined()
+    const [start, end] = [log.logStartOffset, test.lastStableOffset()]
+    const retained = committed.filter(({ offset }) => offset >= start && offset < end)
+    const latest = new Map(retained.sort((a, b) => Number(a.offset - b.offset)).map((it) => [it.key, it.offset]))
+    expect(await restore(store)).toEqual({ start, end, latest })
+    const { extents } = manifestCodec.decode(store.read(manifestKey) as Buffer)
+    expect(store.keys()).toHaveLength(extents.length + 1)
+  })
+  await fc.assert(property, { numRuns: 40 })
+})
+
+it('writes nothing while the log is unchanged, and only the new records otherwise', async () => {
+  const { test, store, backUp } = await openPartition()
+  await test.append('a', 1n)
+  await backUp()
+  const changed: string[] = []
+  store.onChange = ({ key, after }) => changed.push(`${after ? 'put' : 'delete'} ${key.replace(/.*\W/, '')}`)
+  await backUp()
+  expect(changed).toEqual([])
+  await test.append('b', 1n)
+  await backUp()
+  expect(changed).toEqual(['put segment', 'put manifest'])
+})
+
+it.each([1, 5])('keeps the backup when a log that has lost its disk has %i records', async (count) => {
+  const first = await openPartition()
+  for (const key of ['a', 'b', 'c']) await first.test.append(key, 1n)
+  await first.backUp()
+  const { test, store, backup, backUp } = await openPartition(first.store, 1)
+  for (let index = 0; index < count; index++) await test.append('z', 1n, { leaderEpoch: 1 })
+  await backUp()
+  expect(backup.status.failure?.code).toBe('DIVERGED')
+  expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b', 'c'])
+  for (const key of store.keys()) store.remove(key)
+  await backUp()
+  expect([...(await restore(store)).latest.keys()]).toEqual(['z'])
+})
+
+it.each([{ leaderEpoch: 1 }, { ownerEpoch: 1 }])('is fenced by %o', async (successor) => {
+  const { test, store, backup, backUp } = await openPartition()
+  await test.append('a', 1n)
+  await backUp()
+  const claimed = manifestCodec.encode({ ...manifestCodec.decode(store.read(manifestKey) as Buffer), ...successor })
+  store.write(manifestKey, claimed)
+  await test.append('b', 1n)
+  await backUp()
+  await backUp()
+  expect(backup.status.failure?.code).toBe('FENCED')
+  expect(store.read(manifestKey)).toEqual(claimed)
+})

@@ -1,0 +1,51 @@
+import { silentLogger } from '@naru/base'
+import { SeededRandom, type SimulatedClock, type SimulatedObjectStore } from '@naru/fakes'
+import { type Command, decide, decodeCommand, encodeCommand } from '@naru/metadata'
+import { idOf, settingsWith, TestCluster } from '@naru/metadata/testing'
+import type { ClusterPorts } from '../ports.ts'
+
+/** The metadata of a cluster with a synchronous controller, and the ports of its broker 1. */
+export class TestBroker {
+  readonly cluster: TestCluster
+  readonly ports: ClusterPorts
+  ownerEpoch = 0
+
+  constructor(clock: SimulatedClock, store: SimulatedObjectStore, nodeIds = [1]) {
+    const cluster = new TestCluster(...nodeIds)
+    cluster.settings = { ...settingsWith(), hasRemoteStorage: true }
+    this.cluster = cluster
+    const metadata = {
+      image: cluster.image,
+      get lastIndex() {
+        return cluster.index
+      },
+      membership: { brokerEpoch: 1n },
+      submit: async (command: Command) => cluster.run(decodeCommand(encodeCommand(command))),
+      dryRun: async (command: Command) => decide(cluster.image, command, cluster).response,
+    }
+    this.ports = {
+      nodeId: 1,
+      bucket: { store: store.connect(), ownerEpoch: async () => this.ownerEpoch },
+      metadata: metadata as ClusterPorts['metadata'],
+      topicDefault: (name) => cluster.settings.configDefault(name),
+      settings: { segmentBytes: 1_000, chunkBytes: 300, taskIntervalMs: 100, sweepIntervalMs: 10_000 },
+      clock,
+      random: new SeededRandom(3),
+      logger: silentLogger,
+      signal: new AbortController().signal,
+    }
+  }
+
+  /** Returns the topic's id. */
+  createTopic(name: string, configs: Record<string, string> = {}, replicationFactor = 1): string {
+    const topicId = idOf(Number(this.cluster.index))
+    const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }))
+    const topic = { name, partitions: 2, replicationFactor, assignments: [], configs: entries }
+    this.cluster.runOrThrow({ type: 'createTopic', topic, topicId, validateOnly: false })
+    return topicId
+  }
+
+  deleteTopic(name: string): void {
+    this.cluster.runOrThrow({ type: 'deleteTopic', name, topicId: idOf(0) })
+  }
+}

@@ -1,0 +1,160 @@
+// Restores of a whole cluster from its bucket.
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Client, connect, serdes } from '@naru/client'
+import { adminOptions, createTemporaryDirectory, launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
+import { expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { executable, naru } from '../support/naru.ts'
+
+const timeoutMs = 400_000
+const tiered = { 'remote.storage.enable': 'true' }
+const acl = {
+  resourceType: 'TOPIC',
+  resourceName: 'orders',
+  patternType: 'LITERAL',
+  principal: 'User:ada',
+  host: '*',
+  operation: 'READ',
+  permission: 'ALLOW',
+} as const
+
+async function read(client: Client, topic: string): Promise<string[]> {
+  const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
+  const records = await Array.fromAsync(client.consume(topic, options))
+  return records.map(({ offset, value }) => `${offset}:${value}`)
+}
+
+async function connectAsAdmin({ bootstrap, security }: TemporaryCluster): Promise<Client> {
+  return connect(bootstrap, { ...(await adminOptions(security)), retryTimeoutMs: 60_000 })
+}
+
+function restore({ bootstrap, security }: TemporaryCluster, ...flags: string[]) {
+  const target = ['-b', bootstrap, '--command-config', security?.commandConfig as string]
+  return naru(['cluster', 'restore', ...target, ...flags], { timeoutMs })
+}
+
+const logged = ({ brokers }: TemporaryCluster, text: string) =>
+  eventually(text, () => readFileSync(brokers[0]?.logFile as string, 'utf8').includes(text) || undefined)
+
+it('naru demo restore finds every uploaded record, the schema and the position', { timeout: timeoutMs }, async () => {
+  const { code, stdout, stderr } = await naru(['demo', 'restore'], { timeoutMs })
+  expect(code, stdout + stderr).toBe(0)
+  expect(stdout).toMatch(/6\d{3} records, the schema and the group's position are intact/)
+})
+
+it('a restore brings back settings and committed data, and fences the old cluster', { timeout: timeoutMs }, async () => {
+  await using bucket = await createTemporaryDirectory('naru-bucket-')
+  const launch = (...settings: string[]) =>
+    launchTemporaryCluster({
+      executable,
+      brokers: 1,
+      isSecure: true,
+      settingsOf: () => [
+        'remote.log.storage.system.enable=true',
+        `naru.remote.storage.url=${pathToFileURL(bucket.path)}`,
+        'naru.remote.upload.interval.ms=200',
+        'naru.remote.storage.sweep.interval.ms=1000',
+        'remote.log.manager.task.interval.ms=100',
+        'offsets.topic.num.partitions=1',
+        'transaction.state.log.num.partitions=1',
+        ...settings,
+      ],
+    })
+  await using oldCluster = await launch('log.retention.ms=-1')
+  await logged(oldCluster, 'remote-storage-ready')
+  await using newCluster = await launch()
+  await using before = await connectAsAdmin(oldCluster)
+  await using after = await connectAsAdmin(newCluster)
+
+  await before.admin.users.setPassword('ada', 'secret')
+  await before.admin.acls.create([acl])
+  await before.admin.quotas.alter({ user: 'ada' }, { consumer_byte_rate: 1_000_000 })
+  await before.admin.configs.alter({ kind: 'broker', name: '' }, { 'message.max.bytes': '50000' })
+  await before.admin.createTopic('orders', { partitions: 1, configs: tiered })
+  await before.admin.createTopic('plain', { partitions: 2, configs: { 'retention.ms': '7000000' } })
+  await before.admin.createTopic('prices', { partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+  const producer = before.producer()
+  const send = (topic: string, value: string) => producer.send({ topic, partition: 0, key: value, value })
+  for (const value of ['a', 'b']) await send('orders', value)
+  await send('plain', 'a')
+  const transactional = before.producer({ transactionalId: 'pricing' })
+  const sendPrice = (value: string, fails: boolean) =>
+    transactional.transaction(async (transaction) => {
+      await transaction.send({ topic: 'prices', key: value, value })
+      if (fails) throw new Error('abort')
+    })
+  await expect(sendPrice('aborted', true)).rejects.toThrow('abort')
+  await sendPrice('committed', false)
+  const hasEnds = (ends: Record<string, bigint>) =>
+    eventually(`the bucket has ${Object.keys(ends)}`, async () => {
+      const { partitions } = await after.admin.cluster.restore({ validateOnly: true })
+      const has = ([name, end]: [string, bigint]) =>
+        partitions.some(({ topic, endOffset }) => topic === name && endOffset >= end)
+      return Object.entries(ends).every(has) || undefined
+    })
+  await eventually('a backup', () => existsSync(join(bucket.path, 'backups/metadata')) || undefined)
+  await hasEnds({ orders: 2n, prices: 4n })
+
+  // The group is ahead of the uploads.
+  await before.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '3600000' })
+  await send('orders', 'lost')
+  const position = { partition: 0, leaderEpoch: 0, metadata: '' }
+  await before.admin.groups.commit('billing', [
+    { ...position, topic: 'orders', offset: 3n },
+    { ...position, topic: 'plain', offset: 1n },
+  ])
+  await before.admin.queues.setOffsets('jobs', [{ topic: 'orders', partition: 0, offset: 3n }])
+  const endOf = async (name: string) => {
+    const bounds = await before.admin.offsets(await before.admin.describeTopic(name))
+    return [...bounds.values()].reduce((highest, { end }) => (end > highest ? end : highest), 0n)
+  }
+  await hasEnds({
+    __consumer_offsets: await endOf('__consumer_offsets'),
+    __share_group_state: await endOf('__share_group_state'),
+  })
+
+  expect((await restore(oldCluster, '--yes')).stderr).toContain('belongs to no other cluster')
+  await after.admin.createTopic('stray', { partitions: 1 })
+  expect((await restore(newCluster, '--yes')).stderr).toContain('must be empty, but has topic stray')
+  await after.admin.deleteTopic('stray')
+  const { code, stdout, stderr } = await restore(newCluster, '--yes')
+  expect(code, stderr).toBe(0)
+  expect(stdout).toMatch(/^orders +0 +remote-log +1 +0 +2 /m)
+  expect(stdout).toContain('not tiered, and therefore empty: plain')
+
+  const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
+  await using ada = await connect(newCluster.bootstrap, { ...(await adminOptions(newCluster.security)), sasl })
+  expect(await read(ada, 'orders')).toEqual(['0:a', '1:b'])
+  await expect(read(ada, 'prices')).rejects.toThrow(/authoriz/i)
+  expect(await read(after, 'prices')).toEqual(['2:committed'])
+  expect(await read(after, 'plain')).toEqual([])
+  expect(await after.admin.quotas.list()).toEqual(await before.admin.quotas.list())
+  for (const topic of ['orders', 'plain']) {
+    const valuesOf = async ({ admin }: Client) =>
+      (await admin.describeTopicConfigs(topic)).map(({ name, value }) => `${name}=${value}`)
+    expect(await valuesOf(after)).toEqual(await valuesOf(before))
+  }
+  const offsets = await after.admin.groups.offsets('billing')
+  expect(Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))).toEqual({ orders: 2n, plain: 0n })
+  expect(await after.admin.groups.lag('jobs')).toMatchObject([{ topic: 'orders', committed: 2n }])
+
+  // The old cluster still accepts records, but can neither upload nor delete.
+  await before.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '200' })
+  await send('orders', 'fenced')
+  await logged(oldCluster, 'has taken it over')
+  await before.admin.deleteTopic('orders')
+  await after.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '200' })
+  await after.producer().send({ topic: 'orders', value: 'new' })
+  expect(await read(after, 'orders')).toEqual(['0:a', '1:b', '2:new'])
+  const rerun = await after.admin.cluster.restore()
+  expect(rerun.partitions).toContainEqual(expect.objectContaining({ topic: 'orders', endOffset: 2n }))
+
+  // The new cluster has resumed backups, and with them deletions.
+  await after.admin.deleteTopic('orders')
+  await eventually('the remote log is deleted', () => {
+    const entries = existsSync(join(bucket.path, 'logs')) ? readdirSync(join(bucket.path, 'logs'), { recursive: true }) : []
+    return !entries.some((name) => /manifest$|\.segment$/.test(String(name))) || undefined
+  })
+})
