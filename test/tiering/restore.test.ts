@@ -3,7 +3,12 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect, serdes } from '@naru/client'
-import { adminOptions, createTemporaryDirectory, launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
+import {
+  adminOptions,
+  createTemporaryDirectory,
+  launchTemporaryCluster,
+  type TemporaryCluster,
+} from '@naru/launcher'
 import { expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { executable, naru } from '../support/naru.ts'
@@ -36,15 +41,22 @@ function restore({ bootstrap, security }: TemporaryCluster, ...flags: string[]) 
 }
 
 const logged = ({ brokers }: TemporaryCluster, text: string) =>
-  eventually(text, () => readFileSync(brokers[0]?.logFile as string, 'utf8').includes(text) || undefined)
+  eventually(
+    text,
+    () => readFileSync(brokers[0]?.logFile as string, 'utf8').includes(text) || undefined,
+  )
 
-it('naru demo restore finds every uploaded record, the schema and the position', { timeout: timeoutMs }, async () => {
+it('naru demo restore finds every uploaded record, the schema and the position', {
+  timeout: timeoutMs,
+}, async () => {
   const { code, stdout, stderr } = await naru(['demo', 'restore'], { timeoutMs })
   expect(code, stdout + stderr).toBe(0)
   expect(stdout).toMatch(/6\d{3} records, the schema and the group's position are intact/)
 })
 
-it('a restore brings back settings and committed data, and fences the old cluster', { timeout: timeoutMs }, async () => {
+it('a restore brings back settings and committed data, and fences the old cluster', {
+  timeout: timeoutMs,
+}, async () => {
   await using bucket = await createTemporaryDirectory('naru-bucket-')
   const launch = (...settings: string[]) =>
     launchTemporaryCluster({
@@ -74,9 +86,13 @@ it('a restore brings back settings and committed data, and fences the old cluste
   await before.admin.configs.alter({ kind: 'broker', name: '' }, { 'message.max.bytes': '50000' })
   await before.admin.createTopic('orders', { partitions: 1, configs: tiered })
   await before.admin.createTopic('plain', { partitions: 2, configs: { 'retention.ms': '7000000' } })
-  await before.admin.createTopic('prices', { partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+  await before.admin.createTopic('prices', {
+    partitions: 1,
+    configs: { 'cleanup.policy': 'compact' },
+  })
   const producer = before.producer()
-  const send = (topic: string, value: string) => producer.send({ topic, partition: 0, key: value, value })
+  const send = (topic: string, value: string) =>
+    producer.send({ topic, partition: 0, key: value, value })
   for (const value of ['a', 'b']) await send('orders', value)
   await send('plain', 'a')
   const transactional = before.producer({ transactionalId: 'pricing' })
@@ -117,7 +133,9 @@ it('a restore brings back settings and committed data, and fences the old cluste
 
   expect((await restore(oldCluster, '--yes')).stderr).toContain('belongs to no other cluster')
   await after.admin.createTopic('stray', { partitions: 1 })
-  expect((await restore(newCluster, '--yes')).stderr).toContain('must be empty, but has topic stray')
+  expect((await restore(newCluster, '--yes')).stderr).toContain(
+    'must be empty, but has topic stray',
+  )
   await after.admin.deleteTopic('stray')
   const { code, stdout, stderr } = await restore(newCluster, '--yes')
   expect(code, stderr).toBe(0)
@@ -125,7 +143,10 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(stdout).toContain('not tiered, and therefore empty: plain')
 
   const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
-  await using ada = await connect(newCluster.bootstrap, { ...(await adminOptions(newCluster.security)), sasl })
+  await using ada = await connect(newCluster.bootstrap, {
+    ...(await adminOptions(newCluster.security)),
+    sasl,
+  })
   expect(await read(ada, 'orders')).toEqual(['0:a', '1:b'])
   await expect(read(ada, 'prices')).rejects.toThrow(/authoriz/i)
   expect(await read(after, 'prices')).toEqual(['2:committed'])
@@ -137,7 +158,10 @@ it('a restore brings back settings and committed data, and fences the old cluste
     expect(await valuesOf(after)).toEqual(await valuesOf(before))
   }
   const offsets = await after.admin.groups.offsets('billing')
-  expect(Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))).toEqual({ orders: 2n, plain: 0n })
+  expect(Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))).toEqual({
+    orders: 2n,
+    plain: 0n,
+  })
   expect(await after.admin.groups.lag('jobs')).toMatchObject([{ topic: 'orders', committed: 2n }])
 
   // The old cluster still accepts records, but can neither upload nor delete.
@@ -149,12 +173,16 @@ it('a restore brings back settings and committed data, and fences the old cluste
   await after.producer().send({ topic: 'orders', value: 'new' })
   expect(await read(after, 'orders')).toEqual(['0:a', '1:b', '2:new'])
   const rerun = await after.admin.cluster.restore()
-  expect(rerun.partitions).toContainEqual(expect.objectContaining({ topic: 'orders', endOffset: 2n }))
+  expect(rerun.partitions).toContainEqual(
+    expect.objectContaining({ topic: 'orders', endOffset: 2n }),
+  )
 
   // The new cluster has resumed backups, and with them deletions.
   await after.admin.deleteTopic('orders')
   await eventually('the remote log is deleted', () => {
-    const entries = existsSync(join(bucket.path, 'logs')) ? readdirSync(join(bucket.path, 'logs'), { recursive: true }) : []
+    const entries = existsSync(join(bucket.path, 'logs'))
+      ? readdirSync(join(bucket.path, 'logs'), { recursive: true })
+      : []
     return !entries.some((name) => /manifest$|\.segment$/.test(String(name))) || undefined
   })
 })

@@ -12,6 +12,9 @@ export {
   writeMarker,
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
+export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
+export { BackupLoader } from './restore/backup-loader.ts'
+export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'
 export {
   type Condition,
   conditionOf,
@@ -25,6 +28,3 @@ export {
   verifyRemoteLog,
 } from './status/verification.ts'
 export { DirectoryStore } from './stores/directory-store.ts'
-export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
-export { BackupLoader } from './restore/backup-loader.ts'
-export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'

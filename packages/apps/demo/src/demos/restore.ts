@@ -39,6 +39,8 @@ function run(options: OptionsOf<typeof command> & { readonly executable: string 
     const violation = problems.length > 0 ? new Failure('GUARANTEE_VIOLATED', message) : undefined
     await printReport(options.format, outcome, view, violation)
     printProgress(`\n${writtenCount - restoredCount} records were not uploaded in time\n`)
-    printProgress(successLine(`${restoredCount} records, the schema and the group's position are intact`))
+    printProgress(
+      successLine(`${restoredCount} records, the schema and the group's position are intact`),
+    )
   })
 }

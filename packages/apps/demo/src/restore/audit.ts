@@ -21,12 +21,15 @@ export function auditRestore(expected: Expectation, actual: Contents): string[] 
   const problems = expected.records.flatMap((written, partition) => {
     const restored = actual.records[partition] ?? []
     const { length } = restored
-    const wrong = restored.findIndex((value, offset) => value === undefined || value !== written[offset])
+    const wrong = restored.findIndex(
+      (value, offset) => value === undefined || value !== written[offset],
+    )
     const committed = expected.positions[partition]
     const position = committed === undefined ? undefined : Math.min(committed, length)
     const reported = expected.reportedEnds[partition]
     return [
-      length < expected.uploadedCount && `has ${length} of ${expected.uploadedCount} uploaded records`,
+      length < expected.uploadedCount &&
+        `has ${length} of ${expected.uploadedCount} uploaded records`,
       wrong >= 0 && `has a wrong record at offset ${wrong}`,
       length !== reported && `ends at ${length}, but ${reported} was reported`,
       actual.positions[partition] !== position &&

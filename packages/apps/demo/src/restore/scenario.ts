@@ -6,7 +6,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { Failure } from '@naru/cli-kit'
 import { type Client, connect, NaruError, serdes } from '@naru/client'
-import { createTemporaryDirectory, launchTemporaryCluster, type TemporaryCluster } from '@naru/launcher'
+import {
+  createTemporaryDirectory,
+  launchTemporaryCluster,
+  type TemporaryCluster,
+} from '@naru/launcher'
 import { sendRequest } from '@naru/platform/http'
 import { callService } from '../pipeline/http.ts'
 import { auditRestore, type Contents } from './audit.ts'
@@ -63,7 +67,9 @@ export async function runRestore(
   const report = await client.admin.cluster.restore()
   onStep('restored a new cluster of 2 brokers from the bucket')
   const restored = await readContents(replacement, client)
-  const reportedEnds = report.partitions.filter((it) => it.topic === topic).map((it) => Number(it.endOffset))
+  const reportedEnds = report.partitions
+    .filter((it) => it.topic === topic)
+    .map((it) => Number(it.endOffset))
   const expected = { records, schema, positions, reportedEnds, uploadedCount: counts.uploaded }
   const problems = auditRestore(expected, restored)
   onStep("read the records, the schema and the group's position")
@@ -97,7 +103,13 @@ async function fill(cluster: TemporaryCluster, standby: Client, onStep: (text: s
   await callService(`${registry.url}/subjects/${topic}-value/versions`, { schema })
   await admin.groups.commit(
     group,
-    positions.map((offset, partition) => ({ topic, partition, offset: BigInt(offset), leaderEpoch: -1, metadata: '' })),
+    positions.map((offset, partition) => ({
+      topic,
+      partition,
+      offset: BigInt(offset),
+      leaderEpoch: -1,
+      metadata: '',
+    })),
   )
   onStep(`wrote ${records.flat().length} records, a schema and the position of a group`)
   await awaitBackups(client, standby)
@@ -119,7 +131,9 @@ async function awaitBackups({ admin }: Client, standby: Client): Promise<void> {
       if (!NaruError.is(error) || error.kafka?.name !== 'REPLICA_NOT_AVAILABLE') throw error
     })
     return ends.every(({ topic: name, partition, end }) =>
-      report?.partitions.some((it) => it.topic === name && it.partition === partition && it.endOffset >= end),
+      report?.partitions.some(
+        (it) => it.topic === name && it.partition === partition && it.endOffset >= end,
+      ),
     )
   })
 }
@@ -137,7 +151,11 @@ async function readContents(cluster: TemporaryCluster, client: Client): Promise<
     const offset = committed.find((it) => it.partition === partition)?.offset
     return offset === undefined ? undefined : Number(offset)
   }
-  return { records, schema: ok ? JSON.parse(text).schema : undefined, positions: partitions.map(positionOf) }
+  return {
+    records,
+    schema: ok ? JSON.parse(text).schema : undefined,
+    positions: partitions.map(positionOf),
+  }
 }
 
 function connectTo({ bootstrap }: TemporaryCluster): Promise<Client> {
@@ -148,7 +166,10 @@ async function until(subject: string, isDone: () => boolean | Promise<boolean>):
   const deadlineMs = performance.now() + timeoutMs
   while (!(await isDone())) {
     if (performance.now() > deadlineMs)
-      throw new Failure('NO_RECOVERY', `Timed out after ${timeoutMs / 1000} s waiting for ${subject}`)
+      throw new Failure(
+        'NO_RECOVERY',
+        `Timed out after ${timeoutMs / 1000} s waiting for ${subject}`,
+      )
     await sleep(200)
   }
 }

@@ -1,1 +1,1 @@
-export { idOf, settingsWith, TestCluster } from './cluster.ts'
+export { directoryOfBroker, idOf, settingsWith, TestCluster } from './cluster.ts'

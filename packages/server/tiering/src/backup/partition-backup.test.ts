@@ -19,7 +19,9 @@ async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   for (const key of source?.keys() ?? []) store.write(key, source?.read(key) as Buffer)
   const broker = new TestBroker(clock, store)
-  const leader = { leaderEpoch, highWatermark: 0n, epochStartOffset: 0n } as NonNullable<LocalReplica['leader']>
+  const leader = { leaderEpoch, highWatermark: 0n, epochStartOffset: 0n } as NonNullable<
+    LocalReplica['leader']
+  >
   const replica = {
     topicId: 'id',
     partition: 0,
@@ -64,45 +66,64 @@ async function restore(source: SimulatedObjectStore) {
 }
 
 const step = fc.record({
-  type: fc.constantFrom('write', 'write', 'write', 'commit', 'abort', 'compact', 'delete', 'backUp'),
+  type: fc.constantFrom(
+    'write',
+    'write',
+    'write',
+    'commit',
+    'abort',
+    'compact',
+    'delete',
+    'backUp',
+  ),
   key: fc.constantFrom('a', 'b', 'c'),
   /** 0 is no producer. */
   producer: fc.bigInt(0n, 2n),
 })
 
 it('restores the committed records at their offsets, after any history', async () => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
-    const { test, store, backup, backUp } = await openPartition()
-    const { log, directory } = test
-    const committed: { key: string; offset: bigint }[] = []
-    const open = new Map<bigint, typeof committed>()
-    for (const { type, key, producer } of steps) {
-      const pending = open.get(producer) ?? []
-      if (type === 'write') {
-        ;(producer === 0n ? committed : pending).push({ key, offset: log.logEndOffset })
-        if (producer > 0n) open.set(producer, pending)
-        const transactional = { producerId: producer, producerEpoch: 0, baseSequence: 0, isTransactional: true }
-        await test.append(key, 1n, producer > 0n ? transactional : {})
-      } else if (type === 'compact') {
-        log.roll()
-        await test.clean()
-      } else if (type === 'delete') {
-        await test.clock.drive(directory.advanceStartOffset(log, test.lastStableOffset() / 2n))
-      } else if (type === 'backUp') await backUp()
-      else if (open.delete(producer)) {
-        await test.appendMarker(producer, type === 'commit')
-        if (type === 'commit') committed.push(...pending)
+  const property = fc.asyncProperty(
+    fc.array(step, { minLength: 20, maxLength: 60 }),
+    async (steps) => {
+      const { test, store, backup, backUp } = await openPartition()
+      const { log, directory } = test
+      const committed: { key: string; offset: bigint }[] = []
+      const open = new Map<bigint, typeof committed>()
+      for (const { type, key, producer } of steps) {
+        const pending = open.get(producer) ?? []
+        if (type === 'write') {
+          ;(producer === 0n ? committed : pending).push({ key, offset: log.logEndOffset })
+          if (producer > 0n) open.set(producer, pending)
+          const transactional = {
+            producerId: producer,
+            producerEpoch: 0,
+            baseSequence: 0,
+            isTransactional: true,
+          }
+          await test.append(key, 1n, producer > 0n ? transactional : {})
+        } else if (type === 'compact') {
+          log.roll()
+          await test.clean()
+        } else if (type === 'delete') {
+          await test.clock.drive(directory.advanceStartOffset(log, test.lastStableOffset() / 2n))
+        } else if (type === 'backUp') await backUp()
+        else if (open.delete(producer)) {
+          await test.appendMarker(producer, type === 'commit')
+          if (type === 'commit') committed.push(...pending)
+        }
       }
-    }
-    await backUp()
-    expect(backup.status.failure).toBeUndefined()
-    const [start, end] = [log.logStartOffset, test.lastStableOffset()]
-    const retained = committed.filter(({ offset }) => offset >= start && offset < end)
-    const latest = new Map(retained.sort((a, b) => Number(a.offset - b.offset)).map((it) => [it.key, it.offset]))
-    expect(await restore(store)).toEqual({ start, end, latest })
-    const { extents } = manifestCodec.decode(store.read(manifestKey) as Buffer)
-    expect(store.keys()).toHaveLength(extents.length + 1)
-  })
+      await backUp()
+      expect(backup.status.failure).toBeUndefined()
+      const [start, end] = [log.logStartOffset, test.lastStableOffset()]
+      const retained = committed.filter(({ offset }) => offset >= start && offset < end)
+      const latest = new Map(
+        retained.sort((a, b) => Number(a.offset - b.offset)).map((it) => [it.key, it.offset]),
+      )
+      expect(await restore(store)).toEqual({ start, end, latest })
+      const { extents } = manifestCodec.decode(store.read(manifestKey) as Buffer)
+      expect(store.keys()).toHaveLength(extents.length + 1)
+    },
+  )
   await fc.assert(property, { numRuns: 40 })
 })
 
@@ -111,7 +132,8 @@ it('writes nothing while the log is unchanged, and only the new records otherwis
   await test.append('a', 1n)
   await backUp()
   const changed: string[] = []
-  store.onChange = ({ key, after }) => changed.push(`${after ? 'put' : 'delete'} ${key.replace(/.*\W/, '')}`)
+  store.onChange = ({ key, after }) =>
+    changed.push(`${after ? 'put' : 'delete'} ${key.replace(/.*\W/, '')}`)
   await backUp()
   expect(changed).toEqual([])
   await test.append('b', 1n)
@@ -119,25 +141,31 @@ it('writes nothing while the log is unchanged, and only the new records otherwis
   expect(changed).toEqual(['put segment', 'put manifest'])
 })
 
-it.each([1, 5])('keeps the backup when a log that has lost its disk has %i records', async (count) => {
-  const first = await openPartition()
-  for (const key of ['a', 'b', 'c']) await first.test.append(key, 1n)
-  await first.backUp()
-  const { test, store, backup, backUp } = await openPartition(first.store, 1)
-  for (let index = 0; index < count; index++) await test.append('z', 1n, { leaderEpoch: 1 })
-  await backUp()
-  expect(backup.status.failure?.code).toBe('DIVERGED')
-  expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b', 'c'])
-  for (const key of store.keys()) store.remove(key)
-  await backUp()
-  expect([...(await restore(store)).latest.keys()]).toEqual(['z'])
-})
+it.each([1, 5])(
+  'keeps the backup when a log that has lost its disk has %i records',
+  async (count) => {
+    const first = await openPartition()
+    for (const key of ['a', 'b', 'c']) await first.test.append(key, 1n)
+    await first.backUp()
+    const { test, store, backup, backUp } = await openPartition(first.store, 1)
+    for (let index = 0; index < count; index++) await test.append('z', 1n, { leaderEpoch: 1 })
+    await backUp()
+    expect(backup.status.failure?.code).toBe('DIVERGED')
+    expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b', 'c'])
+    for (const key of store.keys()) store.remove(key)
+    await backUp()
+    expect([...(await restore(store)).latest.keys()]).toEqual(['z'])
+  },
+)
 
 it.each([{ leaderEpoch: 1 }, { ownerEpoch: 1 }])('is fenced by %o', async (successor) => {
   const { test, store, backup, backUp } = await openPartition()
   await test.append('a', 1n)
   await backUp()
-  const claimed = manifestCodec.encode({ ...manifestCodec.decode(store.read(manifestKey) as Buffer), ...successor })
+  const claimed = manifestCodec.encode({
+    ...manifestCodec.decode(store.read(manifestKey) as Buffer),
+    ...successor,
+  })
   store.write(manifestKey, claimed)
   await test.append('b', 1n)
   await backUp()

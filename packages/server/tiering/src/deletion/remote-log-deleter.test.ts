@@ -7,7 +7,7 @@ import { RemoteLogDeleter } from './remote-log-deleter.ts'
 
 const segment = `${'0'.repeat(19)}5-1-${'a'.repeat(16)}.segment`
 
-function setUp(seed = 1) {
+function setUp(seed = 1, brokerCount = 1) {
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(seed))
   store.faults = { ...store.faults, pageSize: 2 }
@@ -17,12 +17,15 @@ function setUp(seed = 1) {
   const prefix = `logs/${remoteLogIdOf(image, topicId)}/`
   const write = (directory: string, ownerEpoch = 0) => {
     const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
-    store.write(`${directory}manifest`, manifestCodec.encode(claim(empty, { ownerEpoch, leaderEpoch: 1 })))
+    store.write(
+      `${directory}manifest`,
+      manifestCodec.encode(claim(empty, { ownerEpoch, leaderEpoch: 1 })),
+    )
     store.write(`${directory}${segment}`, Buffer.of(1))
   }
   for (const partition of [0, 1, 10]) write(`${prefix}${partition}/`)
   const backUp = () => backUpMetadata(image, broker.ports.topicDefault)
-  const deleters = [new RemoteLogDeleter(broker.ports), new RemoteLogDeleter(broker.ports)]
+  const deleters = Array.from({ length: brokerCount }, () => new RemoteLogDeleter(broker.ports))
   const run = (durationMs: number, backup = backUp()) => {
     const endMs = clock.monotonic() + durationMs
     const repeat = async (deleter: RemoteLogDeleter) => {
@@ -33,25 +36,33 @@ function setUp(seed = 1) {
   return { store, broker, image, prefix, write, backUp, run }
 }
 
-it.each([1, 2, 3, 4, 5])('marks all manifests first and removes them last, despite faults (seed %i)', async (seed) => {
-  const { store, broker, image, prefix, write, run } = setUp(seed)
-  store.faults = { ...store.faults, failBeforeChance: 0.03, failAfterChance: 0.03 }
-  const foreign = [`${prefix}0/notes.txt`, `${prefix}other/${segment}`, `${prefix}readme`]
-  for (const key of foreign) store.write(key, Buffer.of(1))
-  write('logs/unknown/0/')
-  const ours = () => store.keys(prefix).filter((key) => !foreign.includes(key))
-  const violations: string[] = []
-  store.onChange = ({ key, after }) => {
-    const isLive = (it: string) => it.endsWith('manifest') && !manifestCodec.decode(store.read(it) as Buffer).isDeleted
-    const isEarly = key.endsWith('manifest') ? ours().some((it) => it.endsWith('.segment')) : ours().some(isLive)
-    if (after === undefined && isEarly) violations.push(key)
-  }
-  broker.deleteTopic('orders')
-  await run(600_000)
-  expect(violations).toEqual([])
-  expect(store.keys()).toEqual([...foreign, `logs/unknown/0/${segment}`, 'logs/unknown/0/manifest'].sort())
-  expect(image.deletedRemoteLogs.size).toBe(0)
-})
+it.each([1, 2, 3, 4, 5])(
+  'marks all manifests first and removes them last, on two brokers with faults (seed %i)',
+  async (seed) => {
+    const { store, broker, image, prefix, write, run } = setUp(seed, 2)
+    store.faults = { ...store.faults, failBeforeChance: 0.03, failAfterChance: 0.03 }
+    const foreign = [`${prefix}0/notes.txt`, `${prefix}other/${segment}`, `${prefix}readme`]
+    for (const key of foreign) store.write(key, Buffer.of(1))
+    write('logs/unknown/0/')
+    const ours = () => store.keys(prefix).filter((key) => !foreign.includes(key))
+    const violations: string[] = []
+    store.onChange = ({ key, after }) => {
+      const isLive = (it: string) =>
+        it.endsWith('manifest') && !manifestCodec.decode(store.read(it) as Buffer).isDeleted
+      const isEarly = key.endsWith('manifest')
+        ? ours().some((it) => it.endsWith('.segment'))
+        : ours().some(isLive)
+      if (after === undefined && isEarly) violations.push(key)
+    }
+    broker.deleteTopic('orders')
+    await run(600_000)
+    expect(violations).toEqual([])
+    expect(store.keys()).toEqual(
+      [...foreign, `logs/unknown/0/${segment}`, 'logs/unknown/0/manifest'].sort(),
+    )
+    expect(image.deletedRemoteLogs.size).toBe(0)
+  },
+)
 
 it('confirms only after the prefix has stayed empty, and removes a late upload', async () => {
   const { store, broker, image, prefix, run } = setUp()

@@ -4,7 +4,15 @@ import { groupRecordCodec } from '@naru/group-coordinator'
 import { configKey, recoveryEpochGap, remoteLogIdOf } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
 import { encodeBatch, recordsOf } from '@naru/records'
-import { append, backupsRoot, claim, emptyManifest, manifestCodec, newObjectName, SegmentBuilder } from '@naru/remote-log'
+import {
+  append,
+  backupsRoot,
+  claim,
+  emptyManifest,
+  manifestCodec,
+  newObjectName,
+  SegmentBuilder,
+} from '@naru/remote-log'
 import { expect, it } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { metadataKey } from '../backup/stored-metadata.ts'
@@ -27,10 +35,17 @@ async function setUp() {
   old.createTopic('__transaction_state')
   old.cluster.runOrThrow({ type: 'allocateProducerIds' })
   const upload = (prefix: string, records: Parameters<typeof encodeBatch>[0], leaderEpoch = 4) => {
-    const claimed = claim(emptyManifest({ startOffset: 0n, endOffset: 0n }), { ownerEpoch: 0, leaderEpoch })
+    const claimed = claim(emptyManifest({ startOffset: 0n, endOffset: 0n }), {
+      ownerEpoch: 0,
+      leaderEpoch,
+    })
     const builder = new SegmentBuilder(0n)
     builder.addChunk(encodeBatch(records, { leaderEpoch }))
-    const name = newObjectName(claimed, { kind: 'segment', endOffset: builder.endOffset }, old.ports.random)
+    const name = newObjectName(
+      claimed,
+      { kind: 'segment', endOffset: builder.endOffset },
+      old.ports.random,
+    )
     const segment = builder.build(name, [], 0)
     store.write(prefix + name, Buffer.concat(segment.parts))
     store.write(`${prefix}manifest`, manifestCodec.encode(append(claimed, [segment])))
@@ -40,10 +55,25 @@ async function setUp() {
   upload(`${logPrefix}2/`, [record], 5_000_000)
   upload('logs/later/0/', [record])
   const commit = (groupId: string, partition: number, offset: bigint) => {
-    const value = { offset, leaderEpoch: 4, metadata: '', commitTimestamp: 1n, expireTimestamp: -1n, topicId }
-    return { ...record, ...groupRecordCodec.encode({ type: 'offset', groupId, topic: 'orders', partition, value }) }
+    const value = {
+      offset,
+      leaderEpoch: 4,
+      metadata: '',
+      commitTimestamp: 1n,
+      expireTimestamp: -1n,
+      topicId,
+    }
+    return {
+      ...record,
+      ...groupRecordCodec.encode({ type: 'offset', groupId, topic: 'orders', partition, value }),
+    }
   }
-  const commits = [commit('ahead', 0, 9n), commit('rewound', 0, 9n), commit('rewound', 0, 1n), commit('gone', 7, 1n)]
+  const commits = [
+    commit('ahead', 0, 9n),
+    commit('rewound', 0, 9n),
+    commit('rewound', 0, 1n),
+    commit('gone', 7, 1n),
+  ]
   upload(`${backupsRoot}${offsetsId}/0/`, commits)
   const marker = { storeId: 's', clusterId: 'old', ownerEpoch: 0 }
   await clock.drive(writeMarker(old.ports.bucket.store, marker, undefined))
@@ -53,19 +83,30 @@ async function setUp() {
   const newCluster = (clusterId: string) => {
     const broker = new TestBroker(clock, store, [1, 2])
     broker.cluster.image.clusterId = clusterId
-    const restore = (isDryRun = false) => clock.drive(new ClusterRestorer(broker.ports).restore(isDryRun))
+    const restore = (isDryRun = false) =>
+      clock.drive(new ClusterRestorer(broker.ports).restore(isDryRun))
     return { ...broker.cluster, broker, restore }
   }
   const positions = async () => {
     const objects = new PartitionObjects(store.connect(), offsetsId, 0, backupsRoot)
     const { extents = [] } = (await objects.readManifest())?.manifest ?? {}
     const batches = (await Promise.all(extents.map((it) => readBackupSegment(objects, it)))).flat()
-    return batches.flatMap((batch) => recordsOf(batch)).map(({ key, value }) => {
-      const decoded = groupRecordCodec.decode(key as Buffer, value)
-      return decoded?.type === 'offset' && `${decoded.groupId}:${decoded.value?.offset}`
-    })
+    return batches
+      .flatMap((batch) => recordsOf(batch))
+      .map(({ key, value }) => {
+        const decoded = groupRecordCodec.decode(key as Buffer, value)
+        return decoded?.type === 'offset' && `${decoded.groupId}:${decoded.value?.offset}`
+      })
   }
-  return { store, old, writer, backUp, newCluster, logPrefix, positions: () => clock.drive(positions()) }
+  return {
+    store,
+    old,
+    writer,
+    backUp,
+    newCluster,
+    logPrefix,
+    positions: () => clock.drive(positions()),
+  }
 }
 
 it('reaches the same state after a failure of any request, and a rerun', async () => {
@@ -73,7 +114,8 @@ it('reaches the same state after a failure of any request, and a rerun', async (
     const { store, old, newCluster, positions } = await setUp()
     const { image, restore } = newCluster('new')
     let requests = 0
-    store.fault = () => (++requests === failing ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined)
+    store.fault = () =>
+      ++requests === failing ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined
     isInterrupted = isError(await restore())
     store.fault = undefined
     expect(await restore()).toMatchObject({ report: undefined })
@@ -82,10 +124,17 @@ it('reaches the same state after a failure of any request, and a rerun', async (
     expect(image.remoteLogIds).toEqual(old.cluster.image.remoteLogIds)
     expect(image.nextProducerId).toBeGreaterThan(10n ** 9n)
     const leaderEpoch = 5_000_000 + recoveryEpochGap
-    const partition = { leaderEpoch, isRecovering: true, isr: [expect.any(Number)], replicas: { length: 2 } }
+    const partition = {
+      leaderEpoch,
+      isRecovering: true,
+      isr: [expect.any(Number)],
+      replicas: { length: 2 },
+    }
     expect(image.topics.get('orders')?.partitions).toMatchObject([partition, partition, partition])
     const manifests = store.keys().filter((key) => key.endsWith('manifest'))
-    expect(manifests.map((key) => manifestCodec.decode(store.read(key) as Buffer).ownerEpoch)).toEqual([1, 1, 1, 1, 1, 1])
+    expect(
+      manifests.map((key) => manifestCodec.decode(store.read(key) as Buffer).ownerEpoch),
+    ).toEqual([1, 1, 1, 1, 1, 1])
     expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
   }
 })
@@ -114,12 +163,15 @@ it('keeps the retention of the old defaults, and lets nobody else create topics 
     ...settings,
     configDefault: (name) => (name === 'retention.ms' ? '5' : settings.configDefault(name)),
   }
-  store.fault = ({ method }) => (method === 'replace' ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined)
+  store.fault = ({ method }) =>
+    method === 'replace' ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined
   await restore()
   expect(() => broker.createTopic('orders')).toThrow('until naru cluster restore has finished')
   store.fault = undefined
   await restore()
-  expect(image.configs.get(configKey(resourceTypes.topic, 'orders'))?.get('retention.ms')).toBe('604800000')
+  expect(image.configs.get(configKey(resourceTypes.topic, 'orders'))?.get('retention.ms')).toBe(
+    '604800000',
+  )
 })
 
 it('lets a third cluster take over from an unfinished restore, and fences both others', async () => {
@@ -127,9 +179,13 @@ it('lets a third cluster take over from an unfinished restore, and fences both o
   const [second, third] = [newCluster('second'), newCluster('third')]
   await second.restore()
   await third.restore()
-  expect(third.image.restore?.leaderEpoch).toBeGreaterThan(second.image.restore?.leaderEpoch as number)
+  expect(third.image.restore?.leaderEpoch).toBeGreaterThan(
+    second.image.restore?.leaderEpoch as number,
+  )
   expect(third.image.nextProducerId).toBeGreaterThan(second.image.nextProducerId)
-  expect(await second.restore()).toMatchObject({ message: expect.stringContaining('Another cluster') })
+  expect(await second.restore()).toMatchObject({
+    message: expect.stringContaining('Another cluster'),
+  })
   expect(await positions()).toHaveLength(6)
   const stored = store.read(metadataKey)
   old.deleteTopic('orders')
@@ -142,7 +198,9 @@ it('refuses a partition whose manifest is lost, before it fences anything', asyn
   const { store, newCluster, logPrefix } = await setUp()
   store.remove(`${logPrefix}0/manifest`)
   store.onChange = ({ key }) => expect.unreachable(key)
-  expect(await newCluster('new').restore()).toMatchObject({ message: expect.stringContaining('manifest is missing') })
+  expect(await newCluster('new').restore()).toMatchObject({
+    message: expect.stringContaining('manifest is missing'),
+  })
 })
 
 it('backs up only changed metadata, and none that is older or has lost a topic', async () => {
@@ -157,7 +215,10 @@ it('backs up only changed metadata, and none that is older or has lost a topic',
   const second = store.read(metadataKey)
   expect(second).not.toBe(first)
   cluster.image.topics.delete('prices')
-  for (const [step, code] of [[-5n, 'FENCED'], [100n, 'DIVERGED']] as const) {
+  for (const [step, code] of [
+    [-5n, 'FENCED'],
+    [100n, 'DIVERGED'],
+  ] as const) {
     cluster.index += step
     await backUp()
     expect(writer.status.failure?.code).toBe(code)

@@ -28,7 +28,12 @@ export class TestBroker {
       bucket: { store: store.connect(), ownerEpoch: async () => this.ownerEpoch },
       metadata: metadata as ClusterPorts['metadata'],
       topicDefault: (name) => cluster.settings.configDefault(name),
-      settings: { segmentBytes: 1_000, chunkBytes: 300, taskIntervalMs: 100, sweepIntervalMs: 10_000 },
+      settings: {
+        segmentBytes: 1_000,
+        chunkBytes: 300,
+        taskIntervalMs: 100,
+        sweepIntervalMs: 10_000,
+      },
       clock,
       random: new SeededRandom(3),
       logger: silentLogger,
