@@ -58,7 +58,8 @@ export const tieredStorageKeys = [
     default: 'false',
     synonym: '',
     effect: 'supported',
-    documentation: 'Stops the uploads of a tiered topic. Its remote records stay readable.',
+    documentation:
+      'Stops the uploads of a tiered topic, or the backups of a compacted one. What is uploaded stays.',
   },
   {
     name: 'remote.log.delete.on.disable',

@@ -88,7 +88,7 @@ export const remoteStorageKeys = [
     default: '3600000',
     min: 1,
     documentation:
-      'How often the leader of a tiered partition lists its objects, to delete those of failed uploads.',
+      'How often the leader of a tiered partition lists its objects, to delete those of failed uploads. Also how long the prefix of a deleted topic is watched for late uploads.',
   },
   ...tieredTopicKeys,
 ] as const satisfies readonly ConfigKey[]

@@ -24,6 +24,6 @@ export const tieredTopicKeys = [
     default: '60000',
     min: 100,
     documentation:
-      'Default of the topic key of the same name, and the interval of the backups of the metadata.',
+      'Default of the topic key of the same name, and how often the backup of the metadata is verified.',
   },
 ] as const satisfies readonly ConfigKey[]

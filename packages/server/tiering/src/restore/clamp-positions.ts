@@ -85,7 +85,9 @@ export class PositionClamp {
       .filter(({ firstOffset }) => firstOffset < endOffset)
       .map((range) => ({ ...range, lastOffset: min(range.lastOffset, endOffset - 1n) }))
     const epochs = stored.lineage.filter(({ startOffset }) => startOffset < endOffset)
-    const withoutRecords = stored.lineage.slice(0, 1).map((it) => ({ ...it, startOffset: endOffset }))
+    const withoutRecords = stored.lineage
+      .slice(0, 1)
+      .map((it) => ({ ...it, startOffset: endOffset }))
     const lineage = epochs.length > 0 ? epochs : withoutRecords
     const snapshot = encodeSnapshot({ endOffset, ranges, lineage })
     return shareStateRecordCodec.encode({

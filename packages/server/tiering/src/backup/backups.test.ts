@@ -1,0 +1,37 @@
+import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { expect, it } from 'vitest'
+import { TestBroker } from '../testing/test-broker.ts'
+import { Backups } from './backups.ts'
+import { metadataKey } from './stored-metadata.ts'
+
+it('writes no backup until the restore is complete, and completes it without its caller', async () => {
+  const clock = new SimulatedClock()
+  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
+  const { cluster, ports } = new TestBroker(clock, store)
+  const begin = { ownerEpoch: 1, leaderEpoch: 0, nextProducerId: 0n, features: [] }
+  cluster.runOrThrow({ type: 'beginRestore', ...begin })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's' })
+  const topic = {
+    topicId: 'A'.repeat(22),
+    name: 'orders',
+    partitions: 1,
+    replicationFactor: 1,
+    remoteLogId: 'id',
+    configs: [],
+  }
+  cluster.runOrThrow({ type: 'restoreTopic', topic, topicDefaults: [], hasRecords: true })
+  const stopping = new AbortController()
+  const running = new Backups({ ...ports, signal: stopping.signal }).run({ *all() {} })
+  const keysAfter = async (durationMs: number) => {
+    await clock.drive(clock.sleep(durationMs))
+    return store.keys()
+  }
+  expect(await keysAfter(5_000)).toEqual([])
+  cluster.runOrThrow({ type: 'finishRestore' })
+  expect(await keysAfter(5_000)).toEqual([])
+  cluster.propose([1], { isRecovering: false })
+  expect(await keysAfter(5_000)).toEqual([metadataKey])
+  expect(cluster.image.restore?.phase).toBe('complete')
+  stopping.abort()
+  await clock.drive(running)
+})
