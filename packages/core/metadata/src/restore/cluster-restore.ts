@@ -155,7 +155,10 @@ export function decideRestoreTopic(
   if (isError(assignment)) return assignment
   const defaultOf = (key: string) => topicDefault(image, key, settings)
   // A shorter default retention would otherwise delete the records that were just restored.
-  const pinned = topicDefaults.filter((config) => config.value !== defaultOf(config.name))
+  // A leader loads a backup only if it takes the topic for compacted, whatever its own default.
+  const pinned = topicDefaults.filter(
+    ({ name: key, value }) => value !== defaultOf(key) || value.includes('compact'),
+  )
   const configs = new Map([...pinned, ...topic.configs].map((it) => [it.name, it.value]))
   const settingOf = (key: string) => configs.get(key) ?? defaultOf(key)
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]

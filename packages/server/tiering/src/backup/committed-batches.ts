@@ -27,6 +27,8 @@ export function readCommittedChunk(
 ): Promise<CommittedChunk | undefined> {
   const { offset } = request
   return readConsistently(log, async () => {
+    // The replica may have become a follower, and truncated its log.
+    if (request.upTo > log.logEndOffset) return undefined
     const bytes = await log.read({ ...request, minOneBatch: true })
     const { aborted } = await state.aborted.overlapping(offset, endOffsetOf(bytes) ?? offset)
     // A deletion also removes entries from the abort index.

@@ -35,7 +35,9 @@ export class BackupLoader {
   step(replica: LocalReplica): Promise<void> | undefined {
     const { metadata, logger } = this.#ports
     const { log, config } = replica
-    if (!isRestoring(metadata.image) || config.compaction === undefined) return undefined
+    // A demotion suspends the cleanup policy.
+    const mayHaveBackup = config.compaction !== undefined || config.mirrorState === 'demoting'
+    if (!isRestoring(metadata.image) || !mayHaveBackup || replica.isTiered) return undefined
     const load = this.#loads.get(replica) ?? {
       status: new TaskStatus(logger, 'backup-load', { log: log.name }),
       manifest: undefined,
