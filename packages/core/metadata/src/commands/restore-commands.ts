@@ -4,18 +4,14 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import {
-  decideBeginRestore,
-  decideFinishRestore,
-  decideRestoreSettings,
-  decideRestoreTopic,
-} from '../restore/cluster-restore.ts'
+import { decideBeginRestore, decideFinishRestore } from '../restore/cluster-restore.ts'
 import {
   backupTopic,
   configList,
   deletedRemoteLogList,
   featureList,
 } from '../restore/metadata-backup.ts'
+import { decideRestoreSettings, decideRestoreTopic } from '../restore/restored-contents.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 /** The steps of `naru cluster restore`, in order. A step that is already done has no effect. */

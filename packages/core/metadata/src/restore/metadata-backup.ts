@@ -61,6 +61,9 @@ export const metadataBackup = struct({
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
 export type MetadataBackup = ValueOf<typeof metadataBackup>
+export type BackupPart<Field extends keyof MetadataBackup> = ReadonlyDeep<
+  Pick<MetadataBackup, Field>
+>
 
 /** Where the bucket has the records of a topic. */
 export type RecordSource = 'remote-log' | 'backup' | 'none'

@@ -10,7 +10,6 @@ import {
   type TopicConfigName,
   type TopicId,
   topicNamesCollide,
-  validateTopicConfig,
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
@@ -21,11 +20,10 @@ import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
-import { requiredConfigs, validateGrowth, validateRequiredConfig } from './coordinator-topics.ts'
-import { validateMirrorState } from './mirror-state.ts'
+import { validateGrowth } from './coordinator-topics.ts'
+import { validateConfigs } from './new-topic-configs.ts'
 import { decideTiering } from './remote-logs.ts'
 import { assignReplicas } from './replica-assignment.ts'
-import { validateSchemaValidation } from './schema-validation.ts'
 
 export const maxPartitionsPerRequest = 10_000
 
@@ -108,32 +106,6 @@ function validateName(image: MetadataImage, name: string): KafkaError | undefine
     return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(message)
   }
   return undefined
-}
-
-function validateConfigs(
-  image: MetadataImage,
-  topic: NewTopic,
-  { settings }: PlacementContext,
-): Result<readonly { name: string; value: string }[]> {
-  const configs = requiredConfigs(topic.name)
-  for (const { name, value } of topic.configs) {
-    if (value === null)
-      return kafkaErrors.INVALID_CONFIG.withMessage(`Value of ${name} must not be null`)
-    const validated = validateTopicConfig(name, value)
-    if (validated.problem !== undefined)
-      return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
-    const rejected =
-      validateRequiredConfig(topic.name, name, validated.value) ??
-      validateSchemaValidation(
-        image,
-        { topic: topic.name, name, value: validated.value },
-        settings,
-      ) ??
-      validateMirrorState(image, topic.name, { name, value: validated.value })
-    if (rejected !== undefined) return rejected
-    configs.set(name, validated.value)
-  }
-  return [...configs].map(([name, value]) => ({ name, value }))
 }
 
 function assign(

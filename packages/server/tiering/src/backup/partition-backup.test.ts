@@ -40,7 +40,7 @@ async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
   return { test, store, broker, replica, backup, backUp: () => clock.drive(backup.runOnce()) }
 }
 
-/** The latest offset of each key in a log that is loaded from the backup, by a new loader per step. */
+/** The latest offset of each key after a load of the backup, whose loader keeps restarting. */
 async function restore(source: SimulatedObjectStore) {
   const { test, broker, replica } = await openPartition(source)
   broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }

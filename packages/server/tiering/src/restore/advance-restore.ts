@@ -18,7 +18,7 @@ export async function advanceRestore(
     await metadata.submit({ type: 'finishRestore' })
 }
 
-/** A leader ends its recovery when followers join. One that has none is neither loaded nor asked. */
+/** A leader ends its recovery when followers join, which never happens to a sole replica. */
 async function confirmSoleReplicas(
   { metadata, nodeId }: ClusterPorts,
   replicas: Pick<Partitions, 'all'>,

@@ -2,11 +2,17 @@
  * Rule B3: a group may have consumed records that were never uploaded. New records take their
  * offsets, so a position beyond the restored end would skip those.
  */
-import { min } from '@naru/base'
+import { DecodeError, min } from '@naru/base'
 import { groupRecordCodec } from '@naru/group-coordinator'
 import { offsetsTopic, shareGroupStateTopic, type TopicId, zeroTopicId } from '@naru/model'
-import { recordsOf } from '@naru/records'
+import { encodeBatch, recordsOf } from '@naru/records'
+import { append, type Manifest, newObjectName, SegmentBuilder } from '@naru/remote-log'
 import { decodeSnapshot, encodeSnapshot, shareStateRecordCodec } from '@naru/share-partition'
+import type { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { readBackupSegment } from './backup-reader.ts'
+
+const correctionsPerBatch = 100
 
 export interface RestoredEnds {
   readonly topicId: TopicId
@@ -15,7 +21,7 @@ export interface RestoredEnds {
   readonly partitions: readonly { readonly endOffset: bigint }[]
 }
 
-export interface Correction {
+interface Correction {
   readonly key: Buffer
   readonly value: Buffer | null
 }
@@ -24,22 +30,59 @@ export function holdsPositions(topic: string): boolean {
   return topic === offsetsTopic || topic === shareGroupStateTopic
 }
 
-/** Replays one partition of a topic that {@link holdsPositions}. Retains only the corrections. */
-export class PositionClamp {
+/** Has each topic under its name, and under its id with a leading slash. */
+export function indexEnds(topics: readonly RestoredEnds[]): Map<string, RestoredEnds> {
+  return new Map(
+    topics.flatMap((it) => [it.name, `/${it.topicId}`].map((key) => [key, it] as const)),
+  )
+}
+
+/** A partition of a topic that {@link holdsPositions}. */
+interface PositionBackup {
+  readonly topic: string
+  readonly objects: PartitionObjects
+  readonly manifest: Manifest
+  readonly ends: ReadonlyMap<string, RestoredEnds>
+}
+
+/** Uploads the corrections. Returns a manifest that lists them, with an unchanged sequence. */
+export async function clampBackup(
+  { clock, random }: Pick<ClusterPorts, 'clock' | 'random'>,
+  { topic, objects, manifest, ends }: PositionBackup,
+): Promise<Manifest> {
+  const clamp = new PositionClamp(topic, ends)
+  for (const extent of manifest.extents) {
+    const batches = await readBackupSegment(objects, extent)
+    try {
+      for (const batch of batches) clamp.replay(batch)
+    } catch (error) {
+      throw error instanceof DecodeError ? objects.corrupt(extent.name, error.message) : error
+    }
+  }
+  const timestamp = manifest.extents.at(-1)?.maxTimestamp ?? -1n
+  const records = clamp.corrections.map((correction) => ({ ...correction, headers: [], timestamp }))
+  if (records.length === 0) return manifest
+  const builder = new SegmentBuilder(manifest.endOffset)
+  const leaderEpoch = manifest.epochs.at(-1)?.epoch ?? 0
+  for (let from = 0; from < records.length; from += correctionsPerBatch) {
+    const options = { baseOffset: builder.endOffset, leaderEpoch }
+    builder.addChunk(encodeBatch(records.slice(from, from + correctionsPerBatch), options))
+  }
+  const name = newObjectName(manifest, { kind: 'segment', endOffset: builder.endOffset }, random)
+  const { parts, ...segment } = builder.build(name, [], clock.now())
+  await objects.store.put(objects.keyOf(name), parts)
+  return { ...append(manifest, [segment]), sequence: manifest.sequence }
+}
+
+/** Replays a partition, and retains only the corrections. */
+class PositionClamp {
   readonly #topic: string
   readonly #ends: ReadonlyMap<string, RestoredEnds>
   readonly #corrections = new Map<string, Correction>()
 
-  /** `ends` has each topic under its name, and under its id with a leading slash. */
   constructor(topic: string, ends: ReadonlyMap<string, RestoredEnds>) {
     this.#topic = topic
     this.#ends = ends
-  }
-
-  static indexOf(topics: readonly RestoredEnds[]): Map<string, RestoredEnds> {
-    return new Map(
-      topics.flatMap((it) => [it.name, `/${it.topicId}`].map((key) => [key, it] as const)),
-    )
   }
 
   /** The records to append. */

@@ -24,7 +24,7 @@ import { ClusterRestorer } from './cluster-restorer.ts'
 
 const record = { key: null, value: null, headers: [], timestamp: 7n }
 
-/** The bucket of a cluster of three brokers, in which `orders` has one more partition than is backed up. */
+/** The bucket of three brokers. `orders` has one more partition than the metadata knows. */
 async function setUp() {
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
@@ -155,7 +155,7 @@ it('changes nothing in a dry run, or for a cluster that has a topic', async () =
   expect(image.restore).toBeUndefined()
 })
 
-it('keeps the retention of the old defaults, and lets nobody else create topics meanwhile', async () => {
+it('keeps the retention of the old defaults, and rejects other new topics meanwhile', async () => {
   const { store, newCluster } = await setUp()
   const { image, broker, restore } = newCluster('new')
   const { settings } = broker.cluster

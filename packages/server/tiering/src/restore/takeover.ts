@@ -1,19 +1,15 @@
 /** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
 import { mapConcurrently } from '@naru/async'
-import { DecodeError, ObjectStoreError } from '@naru/base'
+import { ObjectStoreError } from '@naru/base'
 import { type BackupTopic, type ClusterRestore, recordSourceOf } from '@naru/metadata'
 import { countHosts, mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
-import { encodeBatch } from '@naru/records'
 import {
-  append,
   backupsRoot,
   claim,
   emptyManifest,
   logsRoot,
   type Manifest,
-  newObjectName,
   type Root,
-  SegmentBuilder,
   truncateEnd,
 } from '@naru/remote-log'
 import type { StoredMetadata } from '../backup/stored-metadata.ts'
@@ -22,14 +18,12 @@ import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { readBackupSegment } from './backup-reader.ts'
-import { type Correction, holdsPositions, PositionClamp } from './clamp-positions.ts'
+import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
 import type { RestoredPartition, RestoredTopic, RestoreReport } from './restore-report.ts'
 
 const maxConcurrentTopics = 4
 const maxConcurrentPartitions = 8
 const maxAttempts = 20
-const correctionsPerBatch = 100
 const noRecords: RestoredPartition = { startOffset: 0n, endOffset: 0n, lastTimestampMs: -1n }
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
@@ -54,10 +48,10 @@ export class Takeover {
     const { backup, timestampMs } = this.#stored
     const others = backup.topics.filter(({ name }) => !holdsPositions(name))
     const topics = await mapConcurrently(others, maxConcurrentTopics, (it) => this.#topic(it))
-    const ends = PositionClamp.indexOf(topics)
+    const ends = indexEnds(topics)
     for (const topic of backup.topics.filter(({ name }) => holdsPositions(name))) {
       const clamp: Amendment = (objects, manifest) =>
-        this.#clamp(objects, manifest, new PositionClamp(topic.name, ends))
+        clampBackup(this.#ports, { objects, manifest, topic: topic.name, ends })
       topics.push(await this.#topic(topic, clamp))
     }
     return {
@@ -123,37 +117,6 @@ export class Takeover {
       const claimed = claim(await amend(current), writer)
       return (await objects.writeManifest(claimed, stored?.version)).manifest
     })
-  }
-
-  async #clamp(objects: PartitionObjects, manifest: Manifest, clamp: PositionClamp) {
-    for (const extent of manifest.extents) {
-      const batches = await readBackupSegment(objects, extent)
-      try {
-        for (const batch of batches) clamp.replay(batch)
-      } catch (error) {
-        throw error instanceof DecodeError ? objects.corrupt(extent.name, error.message) : error
-      }
-    }
-    const { corrections } = clamp
-    if (corrections.length === 0) return manifest
-    const { parts, ...segment } = this.#segmentOf(manifest, corrections)
-    await objects.store.put(objects.keyOf(segment.extent.name), parts)
-    return { ...append(manifest, [segment]), sequence: manifest.sequence }
-  }
-
-  #segmentOf(manifest: Manifest, corrections: readonly Correction[]) {
-    const { clock, random } = this.#ports
-    const builder = new SegmentBuilder(manifest.endOffset)
-    const leaderEpoch = manifest.epochs.at(-1)?.epoch ?? 0
-    const timestamp = manifest.extents.at(-1)?.maxTimestamp ?? -1n
-    for (let from = 0; from < corrections.length; from += correctionsPerBatch) {
-      const records = corrections
-        .slice(from, from + correctionsPerBatch)
-        .map((correction) => ({ ...correction, headers: [], timestamp }))
-      builder.addChunk(encodeBatch(records, { baseOffset: builder.endOffset, leaderEpoch }))
-    }
-    const name = newObjectName(manifest, { kind: 'segment', endOffset: builder.endOffset }, random)
-    return builder.build(name, [], clock.now())
   }
 
   async #unknownLogs(): Promise<string[]> {

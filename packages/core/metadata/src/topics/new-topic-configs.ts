@@ -1,0 +1,33 @@
+import { kafkaErrors, type Result, validateTopicConfig } from '@naru/model'
+import type { DecideContext } from '../controller-settings.ts'
+import type { MetadataImage } from '../image.ts'
+import { requiredConfigs, validateRequiredConfig } from './coordinator-topics.ts'
+import { validateMirrorState } from './mirror-state.ts'
+import { validateSchemaValidation } from './schema-validation.ts'
+
+/** Returns the canonical configs of a new topic, including those that it must have. */
+export function validateConfigs(
+  image: MetadataImage,
+  topic: { name: string; configs: readonly { name: string; value: string | null }[] },
+  { settings }: Pick<DecideContext, 'settings'>,
+): Result<readonly { name: string; value: string }[]> {
+  const configs = requiredConfigs(topic.name)
+  for (const { name, value } of topic.configs) {
+    if (value === null)
+      return kafkaErrors.INVALID_CONFIG.withMessage(`Value of ${name} must not be null`)
+    const validated = validateTopicConfig(name, value)
+    if (validated.problem !== undefined)
+      return kafkaErrors.INVALID_CONFIG.withMessage(validated.problem)
+    const rejected =
+      validateRequiredConfig(topic.name, name, validated.value) ??
+      validateSchemaValidation(
+        image,
+        { topic: topic.name, name, value: validated.value },
+        settings,
+      ) ??
+      validateMirrorState(image, topic.name, { name, value: validated.value })
+    if (rejected !== undefined) return rejected
+    configs.set(name, validated.value)
+  }
+  return [...configs].map(([name, value]) => ({ name, value }))
+}
