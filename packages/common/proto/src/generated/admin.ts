@@ -391,6 +391,12 @@ export interface ReassignmentStarted {
   readonly replicaIds: readonly number[]
 }
 
+export type RecordSource =
+  | 'RECORD_SOURCE_UNSPECIFIED'
+  | 'RECORD_SOURCE_NONE'
+  | 'RECORD_SOURCE_REMOTE_LOG'
+  | 'RECORD_SOURCE_BACKUP'
+
 export interface RemoveVoterRequest {
   readonly nodeId: number
   readonly directoryId: string
@@ -415,6 +421,37 @@ export type ReplicaState =
   | 'REPLICA_STATE_ELIGIBLE'
   | 'REPLICA_STATE_LAST_KNOWN_ELIGIBLE'
   | 'REPLICA_STATE_OUT_OF_SYNC'
+
+export interface RestoreClusterRequest {
+  readonly validateOnly: boolean
+}
+
+export interface RestoreClusterResponse {
+  readonly report?: RestoreReport | null | undefined
+  readonly loadingPartitionCount: number
+  readonly loadingPartitions: readonly string[]
+}
+
+export interface RestoreReport {
+  readonly previousClusterId: string
+  readonly metadataTime?: google.Timestamp | null | undefined
+  readonly topics: readonly RestoredTopic[]
+  readonly unknownRemoteLogIds: readonly string[]
+}
+
+export interface RestoredPartition {
+  readonly startOffset: string
+  readonly endOffset: string
+  readonly lastRecordTime?: google.Timestamp | null | undefined
+}
+
+export interface RestoredTopic {
+  readonly name: string
+  readonly source: RecordSource
+  readonly replicationFactor: number
+  readonly previousReplicationFactor: number
+  readonly partitions: readonly RestoredPartition[]
+}
 
 export interface StorageFinding {
   readonly kind: string
