@@ -13,6 +13,7 @@ import {
   simulateReplication,
 } from './replication/replication-simulation.ts'
 import { simulateShares } from './shares/share-simulation.ts'
+import { simulateTiering } from './tiering/tiering-simulation.ts'
 import { simulateTransactions } from './transactions/transaction-simulation.ts'
 
 /** The result of a successful run. Runs with the same trace hash were identical. */
@@ -46,5 +47,6 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['raft', withoutSummary(simulateRaft)],
   ['replication', simulateReplication],
   ['shares', simulateShares],
+  ['tiering', simulateTiering],
   ['transactions', simulateTransactions],
 ])

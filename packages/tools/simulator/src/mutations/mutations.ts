@@ -9,6 +9,7 @@ import { raftMutations } from './raft.ts'
 import { replicationMutations } from './replication.ts'
 import { restoredBrokerMutations, restoredRaftMutations } from './restores.ts'
 import { shareMutations } from './shares.ts'
+import { tieringMutations } from './tiering.ts'
 import { transactionMutations } from './transactions.ts'
 
 /** Mutations by the component whose simulation should detect them. */
@@ -22,6 +23,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['controller', controllerMutations],
   ['transactions', transactionMutations],
   ['shares', shareMutations],
+  ['tiering', tieringMutations],
 ])
 
 export function mutationNamed(rule: string): Mutation {

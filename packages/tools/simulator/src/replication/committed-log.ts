@@ -20,6 +20,8 @@ export class CommittedLog {
   uncleanEpoch = -1
   /** By prefix hash, the batches that one leader has committed and another has lacked. */
   readonly revoked = new Map<number, ShadowBatch>()
+  /** The highest end offset of a manifest in the bucket. */
+  uploadedBefore = 0n
 
   constructor(name: string) {
     this.name = name
@@ -130,6 +132,11 @@ export class CommittedLog {
       return header.producerId === producerId && header.baseSequence === baseSequence
     })
     return batch !== undefined && batch.nextOffset <= this.deletedBefore
+  }
+
+  /** Rule T4: a replica may also delete the records that are in the bucket. */
+  checkLocalStartOffset(source: string, startOffset: bigint): void {
+    if (startOffset > this.uploadedBefore) this.checkStartOffset(source, startOffset)
   }
 
   /** Checks that a log start offset does not exceed the requested deletion offset. */

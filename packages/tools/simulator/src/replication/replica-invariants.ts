@@ -28,6 +28,7 @@ interface WatchedBroker {
 
 export interface InvariantsEnvironment {
   readonly committedMetadata: { readonly image: MetadataImage; readonly lastIndex: bigint }
+  readonly dataOptions: { readonly revokesCommits?: boolean }
   readonly brokers: readonly SimulatedBroker[]
   brokerOf(nodeId: number): SimulatedBroker | undefined
 }
@@ -176,7 +177,7 @@ export class ReplicaInvariants {
     const tracker = this.#byLog.get(log)
     if (tracker === undefined) return
     const { topicId, partition } = this.#partitionOf(tracker)
-    this.committedOf(topicId, partition).checkStartOffset(tracker.name, startOffset)
+    this.committedOf(topicId, partition).checkLocalStartOffset(tracker.name, startOffset)
     this.onTruncating(broker, log, 0n)
   }
 
@@ -207,6 +208,7 @@ export class ReplicaInvariants {
 
   /** Called after every event. Skips brokers that have processed no event since the last check. */
   check(): void {
+    if (this.#cluster.dataOptions.revokesCommits) return
     for (const broker of this.#cluster.brokers) this.#watch(broker)
     for (const [broker, watched] of this.#watched) {
       const { eventCount } = broker.incarnation.process
@@ -255,7 +257,7 @@ export class ReplicaInvariants {
 
   #checkStart({ incarnation }: SimulatedBroker, { topicId, partition, log }: LocalReplica): void {
     if (log.logStartOffset === 0n) return
-    this.committedOf(topicId, partition).checkStartOffset(
+    this.committedOf(topicId, partition).checkLocalStartOffset(
       `node ${incarnation.node.id}`,
       log.logStartOffset,
     )

@@ -1,7 +1,12 @@
 /** A simulated cluster with replicated partitions, data disks and replica invariant checks. */
 
 import { assert, type ByteTransport, max, randomId } from '@naru/base'
-import { type SeededRandom, SimulatedProcess, SimulatedTransport } from '@naru/fakes'
+import {
+  type SeededRandom,
+  SimulatedObjectStore,
+  SimulatedProcess,
+  SimulatedTransport,
+} from '@naru/fakes'
 import type { Log } from '@naru/log'
 import { awaitsAllReplicas, type PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
@@ -29,6 +34,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   /** Carries the Kafka protocol between clients and brokers. */
   readonly transport: SimulatedTransport
   readonly clientTransport: ByteTransport
+  readonly objectStore: SimulatedObjectStore | undefined
   /** The number of times that a log directory lost data or could not prove otherwise. */
   suspectedLosses = 0
   powerLosses = 0
@@ -58,6 +64,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     this.transport.lossChance = this.dataOptions.lossChance
     this.transport.maxLatencyMs = this.dataOptions.maxClientLatencyMs
     this.clientTransport = this.transport.forProcess('clients', new SimulatedProcess(this.clock))
+    this.objectStore =
+      this.dataOptions.tiering && new SimulatedObjectStore(this.clock, this.#dataRandom.split())
     this.invariants = new ReplicaInvariants(this)
     this.committedMetadata.onRecord = (record) => {
       if (record.type !== 'uncleanElection') return
@@ -176,6 +184,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     { directory, data: dataDisk, isCreated }: OpenedLog,
     isAssigned = isCreated,
   ): void {
+    if (this.dataOptions.revokesCommits) return
     const { id: nodeId } = broker.incarnation.node
     const topicId = directory.topicIdOf(log)
     // Stray logs are never used, so they are not tracked.

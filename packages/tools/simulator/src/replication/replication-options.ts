@@ -36,8 +36,12 @@ export interface ReplicationOptions {
   readonly hasUnflushed: boolean
   /** The number of hosts that share the brokers. By default, each broker is a host of its own. */
   readonly hosts?: number
+  /** Gives the brokers an object store, with sizes below their configurable minimums. */
+  readonly tiering?: { segmentBytes: number; chunkBytes: number; pageSize: number }
+  /** Whether committed records may be lost. Replicas are then not checked against them. */
+  readonly revokesCommits?: boolean
   /** Overrides of the broker configuration. */
-  readonly brokerSettings?: Readonly<Record<string, number | boolean>>
+  readonly brokerSettings?: Readonly<Record<string, number | boolean | string>>
 }
 
 /** Cluster options tuned for frequent failovers. The cluster simulation covers quorum faults. */

@@ -2,7 +2,7 @@
 import type { MessageNetwork } from '@naru/base'
 import { type Broker, createBroker, noSecurity } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
-import { mount, type SimulatedTransport } from '@naru/fakes'
+import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
 import { isError } from '@naru/model'
 import { LocalReplica, type Partitions } from '@naru/replicas'
@@ -20,6 +20,7 @@ import type { ReplicationOptions } from './replication-options.ts'
 export interface BrokerEnvironment extends NodeEnvironment {
   readonly dataOptions: ReplicationOptions
   readonly transport: SimulatedTransport
+  readonly objectStore: SimulatedObjectStore | undefined
   /** Called before a new process opens its log directories. */
   onProcessStarted(broker: SimulatedBroker, incarnationId: string): void
   /** Called with the broker epoch that the previous process left on a disk. */
@@ -93,12 +94,14 @@ export class SimulatedBroker implements NodeProgram {
       features: brokerFeatures,
       logger: createEventLogger((event, fields) => cluster.onEvent(incarnation, event, fields)),
       openCompactor: () => this.#instrumentCompactor(new LogCompactor(fileSystem, process)),
+      objectStore: cluster.objectStore?.connect(process),
       onFatal: (error) => recordFailure(incarnation, error),
       testHooks: {
         // A simulated host runs one process at a time.
         lockDirectory: async () => new AsyncDisposableStack(),
         openMetadata: (options) => this.#openMetadata(options),
         openLogDirectory: (options) => this.#openLogDirectory(options),
+        tieringSettings: cluster.dataOptions.tiering ?? {},
         onPartitions: (partitions) => {
           this.partitions = partitions
           this.#instrumentLeaders(partitions)
@@ -222,9 +225,9 @@ export class SimulatedBroker implements NodeProgram {
       return deleteLog(log, options)
     }
     const restartAt = directory.truncateFullyAndStartAt.bind(directory)
-    directory.truncateFullyAndStartAt = async (log, startOffset) => {
+    directory.truncateFullyAndStartAt = async (log, startOffset, producers) => {
       cluster.onResetting(this, log, startOffset)
-      await restartAt(log, startOffset)
+      await restartAt(log, startOffset, producers)
       cluster.onReset(log)
     }
     const advanceStartOffset = directory.advanceStartOffset.bind(directory)

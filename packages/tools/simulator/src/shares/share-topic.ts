@@ -2,12 +2,12 @@
 import type { SeededRandom } from '@naru/fakes'
 import { configKey } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
+import { AlternatingOutages } from '../replication/alternating-outages.ts'
 import { LeaderCache } from '../replication/leader-cache.ts'
 import { InternalSegments, movePartition } from '../replication/partition-changes.ts'
 import { deleteRecords } from '../replication/record-deletion.ts'
 import { TransactionHistory } from '../transactions/transaction-history.ts'
 import { TransactionalProducer } from '../transactions/transactional-producer.ts'
-import { AlternatingOutages } from './alternating-outages.ts'
 import { produceJobs } from './share-clients.ts'
 import {
   deadLetterTopic,

@@ -1,7 +1,7 @@
 import type { SeededRandom } from '@naru/fakes'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import { fixedTopic } from '../replication/fixed-topic.ts'
-import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { fixedTopic } from './fixed-topic.ts'
+import type { ReplicationCluster } from './replication-cluster.ts'
 
 const maxOutageMs = 60_000
 

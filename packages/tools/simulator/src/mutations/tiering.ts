@@ -1,0 +1,106 @@
+/** Mutations of the fencing and deletion guards of tiered storage. */
+import type { Mutation } from './mutation.ts'
+
+const core = (name: string) => `packages/core/remote-log/src/${name}.ts`
+const leader = (name: string) => `packages/server/tiering/src/leader/${name}.ts`
+const replicas = (name: string) => `packages/server/replicas/src/${name}.ts`
+const leaderTests = 'packages/server/tiering/src/leader'
+
+export const tieringMutations: readonly Mutation[] = [
+  {
+    rule: 'T2: a deposed leader cannot claim the manifest',
+    file: core('transitions'),
+    from: 'return manifest.leaderEpoch > writer.leaderEpoch',
+    to: 'return false',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T2: the old cluster cannot claim a restored manifest',
+    file: core('transitions'),
+    from: 'return manifest.ownerEpoch > writer.ownerEpoch',
+    to: 'return false',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T2: a manifest write is conditional on the claimed version',
+    file: leader('manifest-writer'),
+    from: '    return this.#write(manifest, this.#version)',
+    to: '    return this.#objects.readManifest().then((it) => this.#write(manifest, it?.version))',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T2: a lost manifest is not replaced by an empty one',
+    file: leader('manifest-writer'),
+    from: 'parseObjectName(name) !== undefined',
+    to: 'parseObjectName(name) === null',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T3: an upload ends at the last stable offset',
+    file: leader('uploader'),
+    from: 'const upTo = replica.lastStableOffset',
+    to: 'const upTo = replica.leader?.highWatermark ?? 0n',
+  },
+  {
+    rule: 'T3: only committed records are uploaded',
+    file: leader('uploader'),
+    from: 'const upTo = replica.lastStableOffset',
+    to: 'const upTo = replica.log.confirmedOffset',
+  },
+  {
+    rule: 'T3: a manifest lists a segment only after its upload',
+    file: leader('uploader'),
+    from: '    if (failures.length > 0) throw failures[0]\n',
+    to: '',
+  },
+  {
+    rule: 'T4: local records are deleted only after their upload',
+    file: replicas('cleanup/retention-task'),
+    from: 'isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined',
+    to: 'undefined',
+  },
+  {
+    rule: 'T4: only a confirmed manifest permits a local deletion',
+    file: leader('leader-remote-log'),
+    from: '    await this.#writer.write(manifest)\n',
+    to: '    this.#manifest = manifest\n    await this.#writer.write(manifest)\n',
+  },
+  {
+    rule: 'T4: DeleteRecords advances the manifest first',
+    file: replicas('partitions/record-deletion'),
+    from: '    if (error !== undefined) return error\n',
+    to: '',
+  },
+  {
+    rule: "T5: a new replica starts with the leader's producer state",
+    file: replicas('partitions/replica-roles'),
+    from: '      replica.isTiered\n',
+    to: '      false\n',
+  },
+  {
+    rule: 'T6: an unclean leader waits for the manifest',
+    file: replicas('partitions/local-replica'),
+    from: "    if (recovery === 'pending') return\n",
+    to: '',
+  },
+  {
+    rule: 'T6: a log with other records does not continue the remote log',
+    file: core('lineage'),
+    from: "local.epochOf(endOffset - 1n) === last.epoch ? 'continues' : 'diverged'",
+    to: "'continues'",
+    detectedBy: leaderTests,
+  },
+  {
+    rule: "T7: a later leader's objects are not garbage",
+    file: core('object-names'),
+    from: 'parsed.sequence <= manifest.sequence && ',
+    to: '',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T7: the segments in pages are not garbage',
+    file: leader('garbage'),
+    from: '      if (endOffset > startOffset) names.add(name)',
+    to: '      if (endOffset < startOffset) names.add(name)',
+  },
+]

@@ -1,0 +1,164 @@
+/** Checks every change of the bucket, and remembers what its manifests have listed. */
+import { max } from '@naru/base'
+import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
+import { remoteLogIdOf, type TopicImage } from '@naru/metadata'
+import { batchesOf, isControl, isTransactional, readBatchHeader } from '@naru/records'
+import { type Extent, isPage, type Manifest, manifestCodec, pageCodec } from '@naru/remote-log'
+import { checkInvariant } from '../raft/raft-history.ts'
+import type { CommittedLog } from '../replication/committed-log.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+
+const keyPattern = /^(logs\/([^/]+)\/(\d+)\/)(.+)$/
+
+/** Why records of a topic may disappear without a DeleteRecords request. */
+export type Expiry = 'retention' | 'disabled'
+
+interface Location {
+  readonly prefix: string
+  readonly topic: string
+  readonly committed: CommittedLog
+  /** False once the topic is deleted or no longer tiered. */
+  readonly isLive: boolean
+}
+
+export class BucketHistory {
+  readonly #cluster: ReplicationCluster
+  readonly #store: SimulatedObjectStore
+  readonly #expiryOf: (topic: string) => Expiry | undefined
+  /** By remote log id. */
+  readonly #topics = new Map<string, TopicImage>()
+  /** By prefix. */
+  readonly #manifests = new Map<string, Manifest>()
+  readonly #checkedSegments = new Set<string>()
+  #violation: unknown
+
+  constructor(
+    cluster: ReplicationCluster,
+    store: SimulatedObjectStore,
+    expiryOf: (topic: string) => Expiry | undefined,
+  ) {
+    this.#cluster = cluster
+    this.#expiryOf = expiryOf
+    this.#store = store
+    store.onChange = (change) => {
+      try {
+        this.#onChange(change)
+      } catch (error) {
+        this.#violation ??= error
+      }
+    }
+  }
+
+  /** Throws the first violation. */
+  check(): void {
+    if (this.#violation !== undefined) throw this.#violation
+    const { image } = this.#cluster.committedMetadata
+    for (const topic of image.topics.values()) {
+      const id = remoteLogIdOf(image, topic.topicId)
+      if (id !== undefined) this.#topics.set(id, topic)
+    }
+  }
+
+  manifestAt(prefix: string): Manifest | undefined {
+    return this.#manifests.get(prefix)
+  }
+
+  /** The keys that the manifest at `prefix` needs, including its own. */
+  neededKeys(prefix: string): Set<string> {
+    const manifest = this.#manifests.get(prefix)
+    const extents = manifest ? [...manifest.extents, ...this.#segments(prefix, manifest)] : []
+    return new Set([`${prefix}manifest`, ...extents.map(({ name }) => prefix + name)])
+  }
+
+  #onChange({ key, before, after }: ObjectChange): void {
+    this.check()
+    const [, prefix = '', id = '', partition, name] = keyPattern.exec(key) ?? []
+    const topic = this.#topics.get(id)
+    if (topic === undefined) return
+    const { committedMetadata, invariants } = this.#cluster
+    const isLive = remoteLogIdOf(committedMetadata.image, topic.topicId) === id
+    if (after === undefined) {
+      const isNeeded = isLive && this.neededKeys(prefix).has(key)
+      checkInvariant(!isNeeded, 'an object is deleted only when no manifest needs it', () => key)
+      if (name === 'manifest') this.#manifests.delete(prefix)
+    } else if (name === 'manifest') {
+      const committed = invariants.committedOf(topic.topicId, Number(partition))
+      this.#onManifest(
+        { prefix, topic: topic.name, committed, isLive },
+        manifestCodec.decode(after),
+      )
+    } else checkInvariant(before?.equals(after) ?? true, 'objects are immutable', () => key)
+  }
+
+  #onManifest(location: Location, manifest: Manifest): void {
+    const { prefix, topic, committed, isLive } = location
+    const previous = this.#manifests.get(prefix)
+    this.#manifests.set(prefix, manifest)
+    const fields = ['sequence', 'leaderEpoch', 'startOffset', 'endOffset'] as const
+    const lowered = fields.find((field) => previous && manifest[field] < previous[field])
+    checkInvariant(
+      lowered === undefined,
+      'a manifest only advances',
+      () => `${lowered} of ${prefix}`,
+    )
+    committed.uploadedBefore = max(committed.uploadedBefore, manifest.endOffset)
+    const expiry = this.#expiryOf(topic)
+    if (expiry !== undefined) {
+      const offset = expiry === 'retention' ? manifest.startOffset : manifest.endOffset
+      committed.deletedBefore = max(committed.deletedBefore, offset)
+    }
+    committed.checkStartOffset(`manifest at ${prefix}`, manifest.startOffset)
+    if (!isLive) return
+    checkStable(committed, manifest)
+    let offset = manifest.startOffset
+    for (const segment of this.#segments(prefix, manifest)) {
+      const isNext = max(segment.baseOffset, manifest.startOffset) === offset
+      checkInvariant(isNext, 'remote segments are contiguous', () => prefix + segment.name)
+      offset = segment.endOffset
+      this.#checkSegment(location, segment)
+    }
+    checkInvariant(offset === manifest.endOffset, 'a manifest ends with a segment', () => prefix)
+  }
+
+  #checkSegment({ prefix, committed }: Location, segment: Extent): void {
+    const key = prefix + segment.name
+    const bytes = this.#read(key)
+    if (this.#checkedSegments.has(key) || this.#cluster.dataOptions.revokesCommits) return
+    this.#checkedSegments.add(key)
+    let offset = segment.baseOffset
+    for (const batch of batchesOf(bytes.subarray(0, Number(segment.sizeBytes)))) {
+      const { baseOffset, lastOffset } = readBatchHeader(batch)
+      committed.checkConsumed(key, batch, baseOffset)
+      if (baseOffset <= offset) offset = lastOffset + 1n
+    }
+    checkInvariant(offset === segment.endOffset, 'a segment has all its batches', () => key)
+  }
+
+  /** The retained segments of a manifest, including those in pages. */
+  #segments(prefix: string, { extents, startOffset }: Manifest): Extent[] {
+    return extents
+      .flatMap((extent) =>
+        isPage(extent) ? pageCodec.decode(this.#read(prefix + extent.name)).extents : [extent],
+      )
+      .filter(({ endOffset }) => endOffset > startOffset)
+  }
+
+  #read(key: string): Buffer {
+    const bytes = this.#store.read(key)
+    checkInvariant(bytes !== undefined, 'every listed object exists', () => key)
+    return bytes as Buffer
+  }
+}
+
+/** Rule T3: the transaction of every uploaded batch has a committed marker. */
+function checkStable(committed: CommittedLog, { endOffset }: Manifest): void {
+  const open = new Set<bigint>()
+  for (const { bytes, baseOffset } of committed.batches) {
+    const { attributes, producerId } = readBatchHeader(bytes)
+    const isUploaded = baseOffset < endOffset && baseOffset >= committed.deletedBefore
+    if (isControl(attributes)) open.delete(producerId)
+    else if (isUploaded && isTransactional(attributes)) open.add(producerId)
+  }
+  const detail = () => `${committed.name} below ${endOffset}: producers ${[...open]}`
+  checkInvariant(open.size === 0, 'no open transaction is uploaded', detail)
+}

@@ -1,0 +1,65 @@
+import type { SeededRandom } from '@naru/fakes'
+import { MoveWorkload } from '../moves/move-workload.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import {
+  type ReplicationOptions,
+  randomFailoverOptions,
+  randomReplicationOptions,
+} from '../replication/replication-options.ts'
+import { type ReplicationSummary, simulateWorkload } from '../replication/replication-simulation.ts'
+import { ReplicationWorkload } from '../replication/replication-workload.ts'
+import type { Workload } from '../replication/workload.ts'
+import { transactionOptions } from '../transactions/transaction-simulation.ts'
+import { TransactionWorkload } from '../transactions/transaction-workload.ts'
+import { TieringWorkload } from './tiering-workload.ts'
+import { UncleanWorkload } from './unclean-workload.ts'
+
+const replicationOptions = { cluster: clusterOptions, data: randomReplicationOptions }
+
+/**
+ * Tiers the topics of another workload in a store that delays, fails and applies writes late. Of
+ * every four seeds, one has transactions, one unclean elections, and two the replication workload.
+ */
+export function simulateTiering(seed: number): Promise<ReplicationSummary> {
+  const kind = (['replication', 'transactions', 'replication', 'unclean'] as const)[seed % 4]
+  const options = kind === 'transactions' ? transactionOptions : replicationOptions
+  const data = (random: SeededRandom) => {
+    const tiered = withTiering(options.data(random), random)
+    return kind === 'unclean' ? { ...tiered, revokesCommits: true, movesReplicas: false } : tiered
+  }
+  const createInner = (cluster: ReplicationCluster): Workload => {
+    if (kind === 'unclean') return new UncleanWorkload(cluster)
+    const workload =
+      kind === 'transactions' ? new TransactionWorkload(cluster) : new ReplicationWorkload(cluster)
+    return cluster.dataOptions.movesReplicas ? new MoveWorkload(cluster, workload) : workload
+  }
+  const create = (cluster: ReplicationCluster) => new TieringWorkload(cluster, createInner(cluster))
+  return simulateWorkload(create, seed, { ...options, data })
+}
+
+function clusterOptions(random: SeededRandom) {
+  return { ...randomFailoverOptions(random), faultPhaseMs: random.pick([2_000, 3_000, 4_000]) }
+}
+
+function withTiering(options: ReplicationOptions, random: SeededRandom): ReplicationOptions {
+  return {
+    ...options,
+    topics: Math.min(options.topics, 2),
+    consumers: 1,
+    movesReplicas: options.directories > 1 && random.chance(0.4),
+    segmentBytes: Math.min(options.segmentBytes, random.pick([1_000, 4_000])),
+    tiering: {
+      segmentBytes: random.pick([300, 1_500, 8_000]),
+      chunkBytes: random.pick([200, 1_000]),
+      pageSize: random.pick([2, 4]),
+    },
+    brokerSettings: {
+      ...options.brokerSettings,
+      'remote.log.storage.system.enable': true,
+      'naru.remote.storage.url': 's3://simulated',
+      'remote.log.manager.task.interval.ms': random.pick([50, 150]),
+      'naru.remote.storage.sweep.interval.ms': 1_500,
+      'log.retention.check.interval.ms': random.pick([150, 400]),
+    },
+  }
+}
