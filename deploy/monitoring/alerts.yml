@@ -166,6 +166,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use a remote log; see naru storage status'
 
+      - alert: NaruBackupsStale
+        expr: naru_backups_stale > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A backup of {{ $labels.instance }} fails or is overdue; see naru storage status'
+
       - alert: NaruRemoteObjectLost
         expr: naru_remote_logs{state=~"missing|corrupt"} > 0
         labels: { severity: critical }

@@ -178,6 +178,18 @@ it('no health report is healthy during an outage of the store', async () => {
   await expect.poll(status, polling).toMatchObject({ problems: [] })
 })
 
+it('the status is unhealthy while only the backup of the metadata fails', async () => {
+  const backups = join(bucket, 'backups')
+  const hasBackup = () => existsSync(join(backups, 'metadata'))
+  await expect.poll(hasBackup, polling).toBe(true)
+  writeFileSync(join(backups, 'metadata'), 'damaged')
+  const problems = [expect.stringMatching(/^backups corrupt on 1 broker/)]
+  await expect.poll(status, polling).toMatchObject({ problems })
+  await expect.poll(() => metric('naru_backups_stale'), polling).toBe(1)
+  rmSync(join(backups, 'metadata'))
+  await expect.poll(status, polling).toMatchObject({ problems: [] })
+})
+
 it('a partition is unknown while its leader is down, and resumes unused after a restart', async () => {
   const { leader, partition } = (await status()).partitions.findLast((entry) => entry.leader !== 1)!
   await cluster.broker(leader).kill()

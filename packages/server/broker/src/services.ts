@@ -64,6 +64,7 @@ export function createServices(
       partitions,
       clock,
       bucket: dependencies.tiering.bucket,
+      backupCondition: () => dependencies.tiering.backupCondition(partitions),
       hasStore: objectStore !== undefined,
     }),
     events: new EventWatches({ nodeId: config.nodeId, metadata, clock, sharePercent }),

@@ -10,6 +10,8 @@ import {
   ClusterBucket,
   type ClusterPorts,
   ClusterRestorer,
+  type Condition,
+  conditionOf,
   LeaderRemoteLogs,
   missingBucket,
   type StoreOwner,
@@ -30,6 +32,7 @@ export interface Tiering {
   readonly restorer: ClusterRestorer
   /** Starts the backups and the deletion of remote logs, once the broker has joined. */
   startBackups(partitions: Partitions): void
+  backupCondition(partitions: Pick<Partitions, 'all'>): Condition
 }
 
 /** Does not wait for the store. Without one, it starts no timer until it leads a tiered topic. */
@@ -71,14 +74,16 @@ export function startTiering(
     logger,
     signal: stopping.signal,
   }
+  const backups = store && new Backups(ports)
   return {
     bucket,
     remoteLogs: disposables.use(remoteLogs),
     backupLoader: new BackupLoader(ports),
     restorer: new ClusterRestorer(ports),
     startBackups: (partitions) => {
-      if (store !== undefined) new Backups(ports).run(partitions).catch(onFatal)
+      backups?.run(partitions).catch(onFatal)
     },
+    backupCondition: (partitions) => backups?.condition(partitions) ?? conditionOf(undefined),
   }
 }
 

@@ -32,6 +32,7 @@ export interface StorageAdminOptions extends StorageSources {
   readonly bucket: Bucket
   /** Whether this broker is configured with an object store. */
   readonly hasStore: boolean
+  readonly backupCondition: () => Condition
   readonly clock: Clock
 }
 
@@ -45,6 +46,7 @@ export class StorageAdmin {
     this.#options = options
     options.operations.register(storageStatusOperation, async ({ topic }) => ({
       store: this.store,
+      backups: this.backups,
       partitions: await this.ledPartitions(topic),
     }))
   }
@@ -58,6 +60,11 @@ export class StorageAdmin {
     const { bucket, hasStore, metadata } = this.#options
     const isNeeded = hasStore || metadata.image.remoteLogIds.size > 0
     return conditionOf(isNeeded ? bucket.failure : undefined)
+  }
+
+  /** The state of the backups that this broker writes. */
+  get backups(): Condition {
+    return this.#options.backupCondition()
   }
 
   /** The tiered partitions that this broker leads. An empty `selected` topic selects all. */

@@ -17,6 +17,7 @@ export const storageStatusOperation = defineOperation({
   request: struct({ topic: string }),
   response: struct({
     store: struct(condition),
+    backups: struct(condition),
     partitions: array(
       struct({
         topicId: uuid,
@@ -109,12 +110,17 @@ export async function fetchStorageStatus(
   const stores = reports.map(({ nodeId, report }) => {
     return { name: String(nodeId), ...(report?.store ?? unreported(nodeId)) }
   })
+  // A failing store is reported once, although it also stops the backups.
+  const backups = reports.flatMap(({ nodeId, report }) =>
+    report?.store.state === 'ok' ? [{ name: String(nodeId), ...report.backups }] : [],
+  )
   const logs = partitions.map((entry) => ({ ...entry, name: `${entry.topic}:${entry.partition}` }))
   const problems = [
     ...summarize(
       stores,
       (state, count) => `object store ${state} on ${pluralize(count, 'broker')}`,
     ),
+    ...summarize(backups, (state, count) => `backups ${state} on ${pluralize(count, 'broker')}`),
     ...summarize(logs, (state, count) => `${pluralize(count, 'remote log')} in state ${state}`),
   ]
   return { partitions, problems }

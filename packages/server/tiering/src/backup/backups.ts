@@ -8,6 +8,7 @@ import { RemoteLogDeleter } from '../deletion/remote-log-deleter.ts'
 import { toTieringError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { advanceRestore } from '../restore/advance-restore.ts'
+import { type Condition, conditionOf, uploadGraceMs } from '../status/remote-log-status.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { PartitionBackup } from './partition-backup.ts'
 
@@ -45,6 +46,26 @@ export class Backups {
       }),
     ]
     await Promise.race([Promise.all(tasks), failed])
+  }
+
+  /** The first reason for which a backup of this broker is stale. */
+  condition(partitions: Pick<Partitions, 'all'>): Condition {
+    if (!this.#isReady) return conditionOf(this.#ports.bucket.failure)
+    const { failure } = this.#metadataBackup.status
+    if (failure !== undefined && this.#isResponsible) return conditionOf(failure)
+    for (const replica of partitions.all()) {
+      const backup = this.#backups.get(replica)
+      if (backup === undefined || backup.leader !== replica.leader || !needsBackup(replica))
+        continue
+      if (backup.status.failure !== undefined) return conditionOf(backup.status.failure)
+      const lagMs = Math.ceil(backup.lagMs)
+      if (lagMs > replica.config.tiering.uploadIntervalMs + uploadGraceMs)
+        return {
+          state: 'lagging',
+          reason: `The backup of ${replica.log.name} is ${lagMs} ms behind`,
+        }
+    }
+    return conditionOf(undefined)
   }
 
   /** Rule B1: a cluster that is being restored has less than its backups. */

@@ -51,6 +51,7 @@ export class PartitionBackup {
   #isSweepDue = true
   /** Monotonic. */
   #nextUpdateMs = 0
+  #pendingSinceMs: number | undefined
 
   constructor(options: PartitionBackupOptions) {
     const { bucket, replica, logger } = options
@@ -66,10 +67,18 @@ export class PartitionBackup {
     this.#writer = new ManifestWriter(this.#objects)
   }
 
+  /** For how long the backup has lacked committed records, or has had no claim. */
+  get lagMs(): number {
+    const nowMs = this.#options.clock.monotonic()
+    return nowMs - (this.#pendingSinceMs ?? nowMs)
+  }
+
   /** Updates the backup, unless it is current, recent or being updated. */
   async runOnce(): Promise<void> {
     const { replica, clock, settings, signal } = this.#options
     const startedMs = clock.monotonic()
+    const { manifest } = this.#writer
+    if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
     // Until then, a new leader does not know what is committed (KIP-207).
     const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
     if (this.#isRunning || startedMs < this.#nextUpdateMs || !isReadable) return
@@ -81,7 +90,11 @@ export class PartitionBackup {
     this.#nextUpdateMs = isDone
       ? startedMs + uploadIntervalMs - settings.taskIntervalMs
       : clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
-    if (isDone) return
+    if (isDone) {
+      const isBehind = this.#isBehind(this.#writer.manifest as Manifest)
+      this.#pendingSinceMs = isBehind ? startedMs : undefined
+      return
+    }
     // Also starts afresh after an operator has deleted the backup.
     this.#writer = new ManifestWriter(this.#objects)
     this.#isSweepDue = true

@@ -8,7 +8,7 @@ import { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import type { Bucket } from '../ports.ts'
 
 /** How long an upload may take after it is due. */
-const uploadGraceMs = 60_000
+export const uploadGraceMs = 60_000
 
 /** See "Monitoring" in docs/guides/TIERED-STORAGE.md. Only `ok` and `paused` are healthy. */
 export const remoteLogStates = [

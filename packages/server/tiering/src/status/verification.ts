@@ -198,7 +198,7 @@ class Verifier {
   }
 }
 
-/** Why `extents` do not cover exactly the offsets up to `endOffset`, from `startOffset` or below. */
+/** Why `extents` are not contiguous from `startOffset` or below, up to `endOffset`. */
 function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: bigint) {
   let next = min(startOffset, extents[0]?.baseOffset ?? startOffset)
   for (const extent of extents) {
