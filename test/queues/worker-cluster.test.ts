@@ -1,6 +1,7 @@
 // Workers on three brokers, and the group configs that only Naru has.
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { naru } from '../support/naru.ts'
 import { numbered, QueueFixture } from '../support/queue-fixture.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -40,6 +41,26 @@ it('a worker with one handler serves all partitions of all brokers in turn', asy
   await jobs.until('five jobs of each', () => partitions.every((id) => countOf(id).length >= 5))
   expect(maxRunning).toBe(1)
   expect(jobs.started.filter(({ deliveryCount }) => deliveryCount > 1)).toEqual([])
+})
+
+it('a group that starts at the latest offset reads a recreated topic from its first record', async () => {
+  const jobs = await create({})
+  await jobs.send(['skipped'])
+  const { queue } = await jobs.work(undefined, { autoOffsetReset: 'latest' })
+  await eventually('the first delivery', async () => {
+    await jobs.send(['probe'])
+    return jobs.started[0]
+  })
+  // Without a worker, the jobs are certain to precede the first fetch.
+  await queue.close()
+  await jobs.client.admin.deleteTopic(jobs.topic)
+  await jobs.client.admin.createTopic(jobs.topic, { partitions: 2, replicas: 3 })
+  const records = numbered(10).map((value, i) => ({ topic: jobs.topic, partition: i % 2, value }))
+  await (await jobs.connect()).producer().sendAll(records)
+  await jobs.work(undefined, { autoOffsetReset: 'latest' })
+  const values = () => new Set(jobs.started.map(({ value }) => value))
+  await jobs.until('the new jobs', () => numbered(10).every((value) => values().has(value)))
+  expect(values()).not.toContain('skipped')
 })
 
 async function configure({ groupId }: QueueFixture, ...flags: string[]): Promise<void> {

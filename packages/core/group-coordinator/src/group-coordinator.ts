@@ -231,6 +231,11 @@ export class GroupCoordinator {
     return this.#shareGroups.has(groupId)
   }
 
+  /** Whether a topic was created after the share group subscribed to its name. */
+  isNewShareTopic(groupId: string, name: string, topicId: TopicId): Result<boolean> {
+    return this.#shareGroups.isNewTopic(groupId, name, topicId)
+  }
+
   /** Keeps an empty share group empty until the returned function is called. */
   beginShareGroupChange(
     request: GroupCaller & { readonly change: share.ShareGroupChange },

@@ -24,4 +24,4 @@ export type {
 } from './ports.ts'
 export { ReplicatedShareState } from './state/replicated-share-state.ts'
 export { ShareCoordinators } from './state/share-coordinators.ts'
-export { registerGroupCheck, registerStateOperations } from './state/state-operations.ts'
+export { registerGroupChecks, registerStateOperations } from './state/state-operations.ts'

@@ -29,8 +29,9 @@ export interface LoadedShareState {
   /** Undefined if the group has no position in this partition yet. */
   readonly snapshot: StoredSnapshot | undefined
   /**
-   * Whether the partition was added after the group began to read its topic. The group then starts
-   * at the first record, whatever its reset policy.
+   * Whether the partition was added after the group began to read its topic, or its topic was
+   * created after the group subscribed. The group then starts at the first record, whatever its
+   * reset policy.
    */
   readonly isAddedPartition: boolean
   /**

@@ -19,7 +19,12 @@ export const memberMetadataValue = value(
 export const metadataKey = key('ShareGroupMetadataKey', 11, groupKey)
 export const metadataValue = value(
   'ShareGroupMetadataValue',
-  s.struct({ epoch: s.int32, metadataHash: s.int64 }),
+  s.struct({
+    epoch: s.int32,
+    metadataHash: s.int64,
+    /** Naru's own, with a tag far beyond Kafka's: the id of each topic when it was subscribed to. */
+    initialTopics: s.taggedOptional(10_000, 0, s.array(s.struct({ name: s.string, id: s.uuid }))),
+  }),
 )
 
 export const targetMetadataKey = key('ShareGroupTargetAssignmentMetadataKey', 12, groupKey)

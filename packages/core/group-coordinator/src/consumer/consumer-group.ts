@@ -26,6 +26,11 @@ export class ConsumerGroup {
   readonly groupId: string
   epoch = 0
   metadataHash = 0n
+  /**
+   * The id that each topic name had when a share group subscribed to it, or the zero id if there
+   * was no such topic. A topic with another id was created later.
+   */
+  initialTopicIds: ReadonlyMap<string, TopicId> | undefined
   /** The group epoch for which the targets were computed. */
   targetEpoch = 0
   /** Monotonic time at which the target assignment was last computed. */
@@ -103,6 +108,7 @@ export class ConsumerGroup {
       case 'consumerGroup':
         this.epoch = record.value?.epoch ?? 0
         this.metadataHash = record.value?.metadataHash ?? 0n
+        this.initialTopicIds = record.value?.initialTopicIds
         return
       case 'consumerTarget':
         this.targetEpoch = record.value?.epoch ?? 0

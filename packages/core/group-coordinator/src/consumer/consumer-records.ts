@@ -1,4 +1,5 @@
 /** Records of consumer and share groups: subscriptions, target and current assignments. */
+import type { TopicId } from '@naru/model'
 import type { MemberAssignment, MemberSubscription } from './consumer-member.ts'
 import type { Partitions } from './partitions.ts'
 
@@ -17,6 +18,8 @@ export interface GroupEpoch {
   readonly epoch: number
   /** Hash of the subscribed topics' metadata. A change triggers a new target assignment. */
   readonly metadataHash: bigint
+  /** Only in share groups; see `ConsumerGroup.initialTopicIds`. */
+  readonly initialTopicIds?: ReadonlyMap<string, TopicId> | undefined
 }
 
 export interface TargetEpoch {

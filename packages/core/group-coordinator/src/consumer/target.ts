@@ -1,6 +1,6 @@
 /** Computes the target assignment of a group when it is due. */
 import { crc32c } from '@naru/base'
-import type { TopicId } from '@naru/model'
+import { type TopicId, zeroTopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import { groupTimeouts } from '../settings.ts'
 import type { AssignorMember } from './assignor.ts'
@@ -10,6 +10,9 @@ import type { ConsumerMember, MemberSubscription } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
 import { noPartitions, partitionsEqual } from './partitions.ts'
 import { simple } from './simple-assignor.ts'
+
+/** Keeps a share group's record below 300 KB, whatever its members subscribe to. */
+const maxInitialTopics = 1_000
 
 interface Subscriber extends Pick<ConsumerMember, 'visibleMatches'> {
   readonly subscription: Pick<MemberSubscription, 'topicNames' | 'topicPattern'>
@@ -55,7 +58,10 @@ export function refreshTopicMetadata(group: ConsumerGroup, context: GroupContext
   if (group.topicsVersion === topics.version) return
   group.topicsVersion = topics.version
   const metadataHash = computeMetadataHash(groupTopicNames(group, topics), topics)
-  if (metadataHash !== group.metadataHash) appendNextEpoch(group, metadataHash, context)
+  // An earlier version did not store the initial topics.
+  const isIncomplete = group.kind === 'share' && group.initialTopicIds === undefined
+  if (metadataHash !== group.metadataHash || isIncomplete)
+    appendNextEpoch(group, metadataHash, context)
 }
 
 /** Recomputes a stale target assignment at most once per interval, to coalesce bursts of joins. */
@@ -104,8 +110,18 @@ function computeTargets(group: ConsumerGroup, context: GroupContext) {
 
 function appendNextEpoch(group: ConsumerGroup, metadataHash: bigint, context: GroupContext): void {
   const { groupId, epoch } = group
-  const value = { epoch: epoch + 1, metadataHash }
+  const initial = group.kind === 'share' && { initialTopicIds: initialTopicIdsOf(group, context) }
+  const value = { epoch: epoch + 1, metadataHash, ...initial }
   group.append({ type: 'consumerGroup', groupId, value }, context)
+}
+
+function initialTopicIdsOf(group: ConsumerGroup, { topics }: GroupContext) {
+  const previous = group.initialTopicIds
+  // A topic may be created while all members restart.
+  if (group.members.size === 0) return previous
+  const names = groupTopicNames(group, topics).values().take(maxInitialTopics)
+  const idOf = (name: string) => previous?.get(name) ?? topics.get(name)?.topicId ?? zeroTopicId
+  return new Map(names.map((name) => [name, idOf(name)]))
 }
 
 /** Hashes topic ids and partition counts. A CRC detects any change of a single count. */

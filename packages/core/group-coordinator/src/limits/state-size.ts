@@ -16,10 +16,12 @@ const allowanceBytes = 1_024
 export function groupBytes(group: Group, allOffsets: CommittedOffsets): number {
   const offsets = allOffsets.get(group.groupId)
   const pendingMembers = group.kind === 'classic' ? group.pendingMembers.size : 0
+  const initialTopics = group.kind === 'share' ? group.initialTopicIds?.keys() : undefined
   return (
     entityBytes * (1 + pendingMembers) +
     (group.kind === 'classic' ? group.reservedBytes : 0) +
     textBytes([group.groupId, group.protocolType]) +
+    sum(initialTopics ?? [], (name) => entryBytes + name.length) +
     sum(group.members.keys(), (memberId) => memberBytes(group, memberId)) +
     sum(allOffsets.pending.ofGroup(group.groupId), ({ value }) => entryBytes + offsetBytes(value)) +
     sum(offsets.values(), (partitions) => entryBytes + sum(partitions.values(), offsetBytes))

@@ -74,6 +74,12 @@ class ShareHarness extends CoordinatorHarness {
       .result
   }
 
+  isNew(name: string, topicId = topicIdOf(name)) {
+    return this.execute<boolean>((coordinator, respond) =>
+      respond(coordinator.isNewShareTopic('g', name, topicId)),
+    ).result
+  }
+
   get view() {
     return this.execute<ConsumerGroupView>((coordinator, respond, time) =>
       coordinator.describeShareGroup('g', respond, time),
@@ -86,6 +92,47 @@ class ShareHarness extends CoordinatorHarness {
     ).result
   }
 }
+
+describe('a topic is new to a share group', () => {
+  const recreatedId = topicIdOf('other')
+
+  it('if it is created or recreated after the subscription, also after a failover', () => {
+    const harness = new ShareHarness()
+    expect(harness.isNew('jobs')).toMatchObject({ message: 'Share group g does not exist' })
+    harness.send({ topicNames: ['jobs', 'later'] })
+    harness.setTopic('later', 1)
+    harness.setTopic('earlier', 1)
+    harness.send({ memberId: 'b', topicNames: ['earlier', 'later'] })
+    harness.compact()
+    harness.failOver()
+    const names = ['jobs', 'later', 'earlier', 'unsubscribed']
+    expect(names.map((name) => harness.isNew(name))).toEqual([false, true, false, false])
+    expect(harness.isNew('jobs', recreatedId)).toBe(true)
+  })
+
+  it('while its members restart, but not once its offsets are deleted', () => {
+    const harness = new ShareHarness()
+    harness.send({ topicNames: ['later'] })
+    harness.beat('a', -1)
+    harness.setTopic('later', 1)
+    harness.send({ topicNames: ['later'] })
+    expect(harness.isNew('later')).toBe(true)
+    harness.beat('a', -1)
+    harness.begin('deleteOffsets').end?.()
+    harness.send({ topicNames: ['later'] })
+    expect(harness.isNew('later')).toBe(false)
+  })
+
+  it('from the first heartbeat on, if an earlier version has stored the group', () => {
+    const harness = new ShareHarness()
+    harness.send()
+    for (const { value } of harness.records) Reflect.deleteProperty(value ?? {}, 'initialTopicIds')
+    harness.failOver()
+    expect(harness.isNew('jobs', recreatedId)).toBe(false)
+    harness.beat('a', 2)
+    expect([harness.isNew('jobs'), harness.isNew('jobs', recreatedId)]).toEqual([false, true])
+  })
+})
 
 describe('a member of a share group', () => {
   it('gets its partitions at once, even if other members still have them', () => {

@@ -1,5 +1,5 @@
 /** Finds and creates share groups, and keeps them empty while their offsets are changed. */
-import { isError, kafkaErrors, type Result } from '@naru/model'
+import { isError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import { ConsumerGroup, joinEpoch } from '../consumer/index.ts'
 import type { GroupContext } from '../context.ts'
 import type { Groups } from '../groups.ts'
@@ -26,6 +26,14 @@ export class ShareGroups {
       ?.values()
       .some(({ change }) => change === 'deleteGroup')
     return this.#groups.get(groupId)?.kind === 'share' && !isDeleting
+  }
+
+  /** Whether the topic was created after the group subscribed to its name. */
+  isNewTopic(groupId: string, name: string, topicId: TopicId): Result<boolean> {
+    const group = this.get(groupId)
+    if (isError(group) || !this.has(groupId))
+      return GROUP_ID_NOT_FOUND.withMessage(`Share group ${groupId} does not exist`)
+    return (group.initialTopicIds?.get(name) ?? topicId) !== topicId
   }
 
   get(groupId: string): Result<ConsumerGroup> {
@@ -67,6 +75,11 @@ export class ShareGroups {
       change === 'alterOffsets' ? this.#getOrCreate(groupId, context) : this.get(groupId)
     if (isError(group)) return group
     if (group.members.size > 0) return NON_EMPTY_GROUP
+    if (change === 'deleteOffsets' && group.initialTopicIds !== undefined) {
+      // Without its offsets, the group must start where its reset policy says.
+      const value = { epoch: group.epoch, metadataHash: group.metadataHash }
+      group.append({ type: 'consumerGroup', groupId, value }, context)
+    }
     const entry = { change }
     this.#changes.set(groupId, changes.add(entry))
     return () => {

@@ -4,17 +4,20 @@ import {
   type ConsumerRecord,
   emptySubscription,
   fromStoredConsumerRecord,
+  type GroupEpoch,
   partitionsOf,
   stableAssignment,
   toStoredConsumerRecord,
 } from '../consumer/index.ts'
 
-/** The fields of a share group's record are a subset of those of a consumer group's. */
+/** Except for the initial topics, a share group stores a subset of a consumer group's fields. */
 export function toStoredShareRecord(record: ConsumerRecord): StoredGroupRecord {
+  if (record.type === 'consumerGroup') {
+    const value = record.value && storedEpoch(record.value)
+    return { type: 'shareGroupMetadata', key: { groupId: record.groupId }, value }
+  }
   const stored = toStoredConsumerRecord(record)
   switch (stored.type) {
-    case 'consumerGroupMetadata':
-      return { ...stored, type: 'shareGroupMetadata' }
     case 'consumerGroupMemberMetadata':
       return { ...stored, type: 'shareGroupMemberMetadata' }
     case 'consumerGroupTargetAssignmentMetadata':
@@ -28,6 +31,11 @@ export function toStoredShareRecord(record: ConsumerRecord): StoredGroupRecord {
   }
 }
 
+function storedEpoch({ initialTopicIds, ...fields }: GroupEpoch) {
+  const initialTopics = initialTopicIds && [...initialTopicIds].map(([name, id]) => ({ name, id }))
+  return { ...fields, initialTopics: initialTopics ?? null }
+}
+
 /** Returns undefined for the records of other group types. */
 export function fromStoredShareRecord(stored: StoredGroupRecord): ConsumerRecord | undefined {
   const record = toConsumerRecord(stored)
@@ -36,8 +44,13 @@ export function fromStoredShareRecord(stored: StoredGroupRecord): ConsumerRecord
 
 function toConsumerRecord(stored: StoredGroupRecord): ConsumerRecord | undefined {
   switch (stored.type) {
-    case 'shareGroupMetadata':
-      return fromStoredConsumerRecord({ ...stored, type: 'consumerGroupMetadata' })
+    case 'shareGroupMetadata': {
+      if (stored.value === null) return { type: 'consumerGroup', ...stored.key, value: null }
+      const { initialTopics, ...fields } = stored.value
+      const ids = initialTopics && new Map(initialTopics.map(({ name, id }) => [name, id]))
+      const value = ids === null ? fields : { ...fields, initialTopicIds: ids }
+      return { type: 'consumerGroup', ...stored.key, value }
+    }
     case 'shareGroupTargetAssignmentMetadata':
       return fromStoredConsumerRecord({ ...stored, type: 'consumerGroupTargetAssignmentMetadata' })
     case 'shareGroupTargetAssignmentMember':

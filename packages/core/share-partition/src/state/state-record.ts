@@ -17,7 +17,7 @@ export interface ShareState {
   readonly leaderEpoch: number
   /** The leader epoch in which `snapshot` was written, or -1. */
   readonly snapshotLeaderEpoch: number
-  /** The topic's number of partitions when the group first read it. */
+  /** The topic's number of partitions when the group first read it, or 0 if the topic was new. */
   readonly initialPartitionCount: number
   /** The principal that is charged for the state. */
   readonly owner: string

@@ -29,6 +29,7 @@ class Cluster {
   readonly image = new TestCluster(1, 2, 3).image
   readonly brokers = [1, 2, 3].map((nodeId) => this.#createBroker(nodeId))
   isShareGroup: () => Promise<Result<boolean>> = async () => true
+  isNewTopic = false
   isImageCurrent = true
   lossRate = 0
   /** Holds back the next message of this operation, which seems lost, until `deliverLate`. */
@@ -131,6 +132,12 @@ class Cluster {
       memory,
       commitTimeoutMs: 5_000,
       isShareGroup: () => this.isShareGroup(),
+      isNewTopic: async () => {
+        const isShareGroup = await this.isShareGroup()
+        if (isError(isShareGroup)) return isShareGroup
+        if (isShareGroup) return this.isNewTopic
+        return kafkaErrors.GROUP_ID_NOT_FOUND.withMessage('Share group g does not exist')
+      },
       resumeDeadLetters: async (request) => this.resumed.push(request),
       clock,
       logger: silentLogger,
@@ -197,6 +204,14 @@ it.each(Array.from({ length: 20 }, (_, seed) => seed))(
     expect(idle.map(({ memory }) => memory.used)).toEqual([0, 0])
   },
 )
+
+it('all partitions of a new topic count as added, once one has state', async () => {
+  const cluster = new Cluster()
+  cluster.isNewTopic = true
+  expect((await cluster.load({ partitionCount: 2 })).isAddedPartition).toBe(true)
+  cluster.isNewTopic = false
+  expect((await cluster.load({ partitionCount: 2, partition: 1 })).isAddedPartition).toBe(true)
+})
 
 it('the writes of one tick share a message', async () => {
   const cluster = new Cluster()

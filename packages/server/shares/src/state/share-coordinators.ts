@@ -27,6 +27,11 @@ export interface ShareCoordinatorsOptions
   readonly memory: SharedLimit
   /** Asks the group's coordinator. */
   isShareGroup(groupId: string): Promise<Result<boolean>>
+  /**
+   * Asks the group's coordinator whether the topic was created after the group subscribed to its
+   * name. Returns GROUP_ID_NOT_FOUND unless it is a share group.
+   */
+  isNewTopic(request: { groupId: string; name: string; topicId: TopicId }): Promise<Result<boolean>>
   /** Has the partition's leader load the share-partition, unless it has. */
   resumeDeadLetters(
     request: SharePartitionId & { groupId: string; principal: string },
@@ -76,17 +81,19 @@ export class ShareCoordinators {
 
   async load(request: StateLoad): Promise<Result<LoadResult>> {
     const { groupId, topicId } = request
-    const error = this.#validateDiskSpace(groupId) ?? this.#validateTopic(topicId)
+    const error = this.#validateDiskSpace(groupId)
     if (error !== undefined) return error
+    const topic = this.#options.metadata.image.topicsById.get(topicId)
+    if (topic === undefined) return kafkaErrors.UNKNOWN_TOPIC_ID
     const loaded = await this.#loadIf(request, (core) => core.has(request))
     if (loaded !== undefined) return loaded
     const check = { groupId, isStale: false }
     using _pending = track(this.#creations, check)
-    const isShareGroup = await this.#options.isShareGroup(groupId)
-    if (isError(isShareGroup)) return isShareGroup
-    if (!isShareGroup)
-      return kafkaErrors.GROUP_ID_NOT_FOUND.withMessage(`Share group ${groupId} does not exist`)
-    const created = await this.#loadIf(request, () => !check.isStale)
+    const isNewTopic = await this.#options.isNewTopic({ groupId, name: topic.name, topicId })
+    if (isError(isNewTopic)) return isNewTopic
+    // All partitions of a new topic count as added, so they are read from their first records.
+    const partitionCount = isNewTopic ? 0 : request.partitionCount
+    const created = await this.#loadIf({ ...request, partitionCount }, () => !check.isStale)
     return created ?? kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
   }
 
@@ -229,11 +236,6 @@ export class ShareCoordinators {
     return [...this.#host.shards.values()].flatMap(({ core, runtime }) =>
       runtime.isActive ? core : [],
     )
-  }
-
-  #validateTopic(topicId: TopicId): KafkaError | undefined {
-    const exists = this.#options.metadata.image.topicsById.has(topicId)
-    return exists ? undefined : kafkaErrors.UNKNOWN_TOPIC_ID
   }
 
   /** Like offset commits, writes may use the reserve of a full disk until it is exhausted. */

@@ -1,6 +1,5 @@
 /** The inter-broker operations of the share coordinators. */
 import type { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
-import type { Result } from '@naru/model'
 import {
   array,
   boolean,
@@ -13,7 +12,7 @@ import {
   uuid,
 } from '@naru/protocol'
 import type { LeaderChannel } from '../leader-channel.ts'
-import type { ShareCoordinators } from './share-coordinators.ts'
+import type { ShareCoordinators, ShareCoordinatorsOptions } from './share-coordinators.ts'
 
 export type StateOperations = ReturnType<typeof registerStateOperations>
 
@@ -100,18 +99,31 @@ export function registerStateOperations(
   }
 }
 
-/** Returns a function that asks a group's coordinator whether it is a share group. */
-export function registerGroupCheck(
+/** The questions that a share coordinator asks a group's coordinator. */
+export function registerGroupChecks(
   channel: LeaderChannel,
   groups: Pick<GroupCoordinators, 'find' | 'execute'>,
-): (groupId: string) => Promise<Result<boolean>> {
-  return channel.register({
-    name: 'isShareGroup',
-    request: string,
-    response: boolean,
-    sizeOf: (groupId) => keyBytes + groupId.length,
-    route: (groupId) => groups.find(groupId),
-    handle: (groupId) =>
-      groups.execute<boolean>(groupId, (core, respond) => respond(core.isShareGroup(groupId))),
-  })
+): Pick<ShareCoordinatorsOptions, 'isShareGroup' | 'isNewTopic'> {
+  return {
+    isShareGroup: channel.register({
+      name: 'isShareGroup',
+      request: string,
+      response: boolean,
+      sizeOf: (groupId) => keyBytes + groupId.length,
+      route: (groupId) => groups.find(groupId),
+      handle: (groupId) =>
+        groups.execute<boolean>(groupId, (core, respond) => respond(core.isShareGroup(groupId))),
+    }),
+    isNewTopic: channel.register({
+      name: 'isNewShareTopic',
+      request: struct({ groupId: string, name: string, topicId: uuid }),
+      response: boolean,
+      sizeOf: ({ groupId, name }) => keyBytes + groupId.length + name.length,
+      route: ({ groupId }) => groups.find(groupId),
+      handle: ({ groupId, name, topicId }) =>
+        groups.execute<boolean>(groupId, (core, respond) =>
+          respond(core.isNewShareTopic(groupId, name, topicId)),
+        ),
+    }),
+  }
 }
