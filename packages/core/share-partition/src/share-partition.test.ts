@@ -360,3 +360,17 @@ describe('an acknowledgement before the start offset', () => {
     expect(queue.acknowledge('a', 'accept', 0, 2)).toBeUndefined()
   })
 })
+
+it("a key's backlog congests the window, also between an acknowledgement and the next fetch", () => {
+  const queue = new Queue(keyed(...Array<number>(300).fill(1), 2), { isOrderedByKey: true })
+  const { partition } = queue
+  expect(partition.isCongested).toBe(false)
+  for (let offset = 0; offset < 200; offset++) {
+    const acquired = queue.fetch('a')
+    expect(acquired).toContain(`${offset}-${offset}#1`)
+    queue.acknowledge('a', 'accept', offset)
+    expect(partition.isWindowFull).toBe(false)
+    if (partition.endOffset <= 300n) expect(partition.isCongested).toBe(true)
+  }
+  expect(partition.isCongested).toBe(false)
+})

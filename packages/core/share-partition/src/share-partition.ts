@@ -96,6 +96,16 @@ export class SharePartition {
     return this.#windowRoom <= 0 || (windowType === 'offsets' && span >= maxRecordLocks)
   }
 
+  /**
+   * Whether the window is full, or waiting records leave room for less than half of the locks. A
+   * backlog of one key keeps the window just short of full, because every acknowledgement frees a
+   * place, and a fetch takes the key's next record before it admits another.
+   */
+  get isCongested(): boolean {
+    const { maxRecordLocks } = this.settings
+    return this.isWindowFull || this.#windowRoom + this.#acquiredCount < maxRecordLocks / 2
+  }
+
   /** Where to read in order to acquire, or undefined if no read could yield a record now. */
   nextReadOffset({ timestampMs }: Time): bigint | undefined {
     if (this.#acquiredCount >= this.settings.maxRecordLocks) return undefined

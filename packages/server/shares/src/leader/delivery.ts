@@ -168,7 +168,7 @@ export class Delivery {
 
   status(): SharePartitionStatus {
     const { groupId, replica } = this.#options
-    const { startOffset, endOffset, acquiredCount, unfinishedCount, isWindowFull } = this.#partition
+    const { startOffset, endOffset, acquiredCount, unfinishedCount, isCongested } = this.#partition
     const unread = max(0n, (replica.leader?.highWatermark ?? endOffset) - endOffset)
     const { ranges } = this.#archiver.isIdle ? { ranges: [] } : this.#partition.snapshot()
     const archiving = ranges.filter(({ deadLetterCause }) => deadLetterCause !== undefined)
@@ -182,7 +182,7 @@ export class Delivery {
       acquiredCount,
       unfinishedCount,
       archivingCount: archiving.reduce((sum, range) => sum + sizeOf(range), 0),
-      isWindowFull,
+      isWindowFull: isCongested,
       counters: { ...this.#partition.counters },
       delayHeaders: { ...this.#delayHeaders },
     }

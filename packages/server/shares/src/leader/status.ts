@@ -31,7 +31,7 @@ export interface SharePartitionStatus extends SharePartitionId {
   readonly unfinishedCount: number
   /** Records that wait for their dead letter. */
   readonly archivingCount: number
-  /** Whether new records must wait until earlier ones are finished. */
+  /** Whether new records must wait until earlier ones are finished, or are about to. */
   readonly isWindowFull: boolean
   readonly counters: Readonly<DeliveryCounters>
   readonly delayHeaders: Readonly<DelayHeaderCounters>
