@@ -63,13 +63,16 @@ interface Progress {
 export class DeliveryHistory {
   readonly name: TopicIdPartition
   readonly log: JobLog
-  /** Fetches without a response. Each may have used an attempt of any record. */
-  lostFetches = 0
   readonly #cluster: ReplicationCluster
   readonly #options: ShareOptions
   readonly #progress = new Map<Job, Progress>()
   /** When each leader epoch was first seen to commit something. */
   readonly #epochsSeenMs = new Map<number, number>()
+  readonly #pendingFetches = new Set<object>()
+  /** Fetches that ended without a response. Each may have used an attempt of any record. */
+  #lostFetches = 0
+  /** Checks that wait for pending fetches. Each is repeated until it returns true. */
+  #deferredChecks: (() => boolean)[] = []
   #resetOffset = 0n
   /** A group that begins at `latest` skips at most the records before this offset. */
   #skippedBefore: bigint | undefined
@@ -88,6 +91,17 @@ export class DeliveryHistory {
   get startOffset(): bigint {
     const { startOffset, uncleanEpoch } = this.#reported
     return uncleanEpoch === this.log.committed.uncleanEpoch ? startOffset : 0n
+  }
+
+  onFetching(fetch: object): void {
+    this.#pendingFetches.add(fetch)
+  }
+
+  /** Must follow `onDelivered` for the records of the response. */
+  onFetchEnded(fetch: object, { isLost }: { isLost: boolean }): void {
+    this.#pendingFetches.delete(fetch)
+    if (isLost) this.#lostFetches++
+    this.#deferredChecks = this.#deferredChecks.filter((check) => !check())
   }
 
   /** `record` is what the response has at the acquired `offset`. */
@@ -195,7 +209,8 @@ export class DeliveryHistory {
     checkInvariant(job !== undefined, 'a dead letter names a record', detail)
     if (jobs.some((it) => this.log.isRevoked(it))) {
       // The letter does not tell which of the records it is for.
-      for (const it of jobs) this.#progressOf(it).hasDeadLetter ||= this.#mayBeDiscarded(it)
+      for (const it of jobs)
+        this.#progressOf(it).hasDeadLetter ||= this.#mayBeDiscarded(it, this.#pendingFetches.size)
       return
     }
     const progress = this.#progressOf(job)
@@ -224,8 +239,8 @@ export class DeliveryHistory {
     this.#skippedBefore ??= startOffset
     for (const [offset, job] of this.log.jobs) {
       if (offset < this.startOffset || offset >= startOffset) continue
-      checkInvariant(
-        this.#isSettled(job),
+      this.#checkSettled(
+        job,
         'every record is accepted or dead-lettered',
         () => `${job.name} is before the start offset ${startOffset}`,
       )
@@ -292,14 +307,30 @@ export class DeliveryHistory {
     for (const earlier of this.log.jobs.values()) {
       if (earlier === job) return
       if (earlier.key !== job.key) continue
-      checkInvariant(
-        this.#isSettled(earlier),
+      this.#checkSettled(
+        earlier,
         'a record waits for the earlier ones with its key',
         () => `${job.name} before ${earlier.name}`,
       )
       if (earlier.record.offset >= (this.#skippedBefore ?? 0n))
         this.#finish(earlier, `the delivery of ${job.name}`)
     }
+  }
+
+  /**
+   * Without a dead letter queue, only the deliveries show that a record is exhausted, and some may
+   * still be in transit. The check then waits for the fetches that are pending now.
+   */
+  #checkSettled(job: Job, invariant: string, detail: () => string): void {
+    if (this.#isSettled(job)) return
+    checkInvariant(!this.#options.hasDeadLetterQueue, invariant, detail)
+    const fetches = new Set(this.#pendingFetches)
+    const check = () => {
+      const pendingCount = fetches.intersection(this.#pendingFetches).size
+      checkInvariant(this.#mayBeDiscarded(job, pendingCount), invariant, detail)
+      return pendingCount === 0
+    }
+    if (!check()) this.#deferredChecks.push(check)
   }
 
   /** Whether the broker can have a reason to finish the record. */
@@ -312,9 +343,10 @@ export class DeliveryHistory {
     return (isReadCommitted && job.outcome === 'aborted') || this.log.mayBeRemoved(job)
   }
 
-  #mayBeDiscarded(job: Job): boolean {
+  #mayBeDiscarded(job: Job, pendingCount = 0): boolean {
     const { reject, deliveries } = this.#progressOf(job)
-    return reject > 0 || deliveries + this.lostFetches >= this.#options.deliveryCountLimit
+    const maxAttempts = deliveries + this.#lostFetches + pendingCount
+    return reject > 0 || maxAttempts >= this.#options.deliveryCountLimit
   }
 
   #finish(job: Job, proof: string): void {

@@ -147,10 +147,11 @@ export class ShareSession {
     const done = (
       response: { errorCode: number; responses: { partitions: PartitionResponse[] }[] } | undefined,
     ) => {
-      if (response === undefined && isFetch) for (const history of histories) history.lostFetches++
-      if (response?.errorCode !== 0) return this.crash()
-      this.#onResponse(request, response.responses[0]?.partitions ?? [])
-      if (acknowledge.shareSessionEpoch === -1) this.crash()
+      const isLost = response === undefined
+      if (response?.errorCode === 0)
+        this.#onResponse(request, response.responses[0]?.partitions ?? [])
+      if (isFetch) for (const history of histories) history.onFetchEnded(request, { isLost })
+      if (response?.errorCode !== 0 || acknowledge.shareSessionEpoch === -1) this.crash()
       else cluster.clock.setTimer(random.below(8), () => this.#next())
     }
     if (!isFetch) {
@@ -170,6 +171,7 @@ export class ShareSession {
       shareAcquireMode: isRecordLimit ? 1 : 0,
       forgottenTopicsData: [{ topicId, partitions: forgotten.filter((p) => !listed.includes(p)) }],
     }
+    for (const history of histories) history.onFetching(request)
     this.#connection.send(apis.shareFetch, fetch, requestTimeoutMs, done)
   }
 
