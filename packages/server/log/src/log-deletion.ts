@@ -80,6 +80,7 @@ export class LogDeletion {
       await this.#scheduleSegmentDeletion(log, segment)
     }
     log.derived?.aborted.truncateStart(log.logStartOffset)
+    log.onRecordsDeleted?.()
   }
 
   /**

@@ -49,6 +49,8 @@ export class Log {
   derivedOffset = -1n
   /** Set by the owner. Called when `confirmedOffset` changes. */
   onConfirmed: (() => void) | undefined
+  /** Set by the owner. Called when a deletion of records has durably advanced `logStartOffset`. */
+  onRecordsDeleted: (() => void) | undefined
   /** Set by the owner. Called when corruption is detected. */
   onCorrupt: (() => void) | undefined
   /** Group commit skips the log during a flush mode change or deletion. */

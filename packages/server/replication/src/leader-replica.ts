@@ -2,7 +2,7 @@
  * A partition leader for one leader epoch. Feeds local and follower progress into the state
  * machine, and completes delayed requests.
  */
-import { assert, type Clock } from '@naru/base'
+import { assert, type Clock, min } from '@naru/base'
 import type { Log, ReadRequest } from '@naru/log'
 import { kafkaErrors, type Result } from '@naru/model'
 import type {
@@ -56,6 +56,8 @@ export class LeaderReplica {
   readonly #feeds = new Set<Feed>()
   readonly #commitWaiters: OffsetWaiters
   readonly #writeWaiters: OffsetWaiters
+  /** The durable log start offset after the latest deletion. */
+  #deletedOffset = 0n
   #isClosed = false
 
   constructor(options: LeaderReplicaOptions) {
@@ -194,8 +196,9 @@ export class LeaderReplica {
     this.#maybePropose()
   }
 
-  onStartOffsetChanged(offset: bigint): void {
-    this.core.advanceLogStartOffset(offset)
+  onRecordsDeleted(): void {
+    this.#deletedOffset = this.log.logStartOffset
+    this.#advanceStartOffset()
     for (const feed of this.#feeds) feed.onOffsetsChanged()
   }
 
@@ -210,6 +213,12 @@ export class LeaderReplica {
     this.recent.clear()
   }
 
+  /** A deletion that began in an earlier role may be ahead of this epoch's high watermark. */
+  #advanceStartOffset(): void {
+    if (this.#deletedOffset > this.core.logStartOffset)
+      this.core.advanceLogStartOffset(min(this.#deletedOffset, this.core.highWatermark))
+  }
+
   #afterUpdate(hasAdvanced: boolean): void {
     if (hasAdvanced) {
       // Rule D9. The log of a former leader may have been truncated.
@@ -218,6 +227,7 @@ export class LeaderReplica {
         () =>
           `High watermark of ${this.log.name} must be <= ${this.log.confirmedOffset}, got ${this.core.highWatermark}`,
       )
+      this.#advanceStartOffset()
       this.#commitWaiters.completeUpTo(this.core.highWatermark)
       this.window.onCommit(this.core.highWatermark)
       for (const feed of this.#feeds) feed.onOffsetsChanged()

@@ -121,6 +121,33 @@ it('follower applies a new log start offset while persisting the previous one', 
   await env.until(() => log.logStartOffset === 3n)
 })
 
+it.each(['leader', 'follower'])(
+  'new leader adopts the log start offset of a deletion that it began as a %s',
+  async (role) => {
+    const env = await TestEnvironment.start()
+    const { replica, clock } = env
+    const { log, directory } = replica
+    const lead = (leaderEpoch: number) =>
+      replica.applyAssignment({ ...assignment, leader: 1, leaderEpoch, isr: [1] })
+    env.accept(0n, 0n)
+    env.send(Buffer.concat([batch(0n, 2), batch(2n, 2)]), 0n, 4n)
+    await env.until(() => log.confirmedOffset === 4n)
+    if (role === 'leader') lead(5)
+    const slowMutation = Promise.withResolvers<void>()
+    void directory.whileIdle(log, () => slowMutation.promise)
+    const deletion = role === 'leader' ? replica.deleteRecords(3n) : undefined
+    if (role === 'follower') env.send(Buffer.alloc(0), 3n, 4n)
+    await clock.settle()
+    lead(6)
+    expect(replica.leader).toMatchObject({ leaderEpoch: 6, logStartOffset: 0n })
+    slowMutation.resolve()
+    await clock.drive(directory.whileIdle(log, async () => {}))
+    expect(log.logStartOffset).toBe(3n)
+    expect(replica.readable({ allowFollower: false })).toMatchObject({ logStartOffset: 3n })
+    if (deletion !== undefined) expect(await clock.drive(deletion)).toBe(3n)
+  },
+)
+
 it('follower ignores the log start offset of a stale subscription', async () => {
   const env = await TestEnvironment.start()
   const { log } = env.replica

@@ -109,6 +109,8 @@ export class LocalReplica {
       options.committed ?? options.deps.savedPrefix?.(options.topicId, options.partition)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
+    // A deletion may outlast the role that began it.
+    options.log.onRecordsDeleted = () => this.#leaderReplica?.onRecordsDeleted()
   }
 
   /**

@@ -1,6 +1,6 @@
 /** Advances the log start offset of a partition that this broker leads. */
 
-import { crashOnAssertion, min } from '@naru/base'
+import { crashOnAssertion, max, min } from '@naru/base'
 import { isError, isInternalTopic, kafkaErrors, type Result } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
 import type { RemoteLog, TieredReplica } from './remote-log.ts'
@@ -29,19 +29,21 @@ export async function deleteRecordsBefore(
     if (error !== undefined) return error
     if (replica.remoteLog !== remoteLog) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
+  // Only a leader deletes, so a former one must not report `target`.
+  if (replica.leader !== leader) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   const remoteStartOffset = remoteLog?.range?.startOffset
   await advanceStartOffset(replica, target)
-  return min(remoteStartOffset ?? leader.logStartOffset, leader.logStartOffset)
+  // If its epoch has ended meanwhile, `leader` has the previous offset.
+  const localStartOffset = max(target, leader.logStartOffset)
+  return min(remoteStartOffset ?? localStartOffset, localStartOffset)
 }
 
 /** Leader only: followers adopt the leader's log start offset. */
 export async function advanceStartOffset(replica: TieredReplica, offset: bigint): Promise<void> {
-  const leaderReplica = replica.leaderReplica
-  if (leaderReplica === undefined) return
+  if (replica.leaderReplica === undefined) return
   try {
     // Needed even if the log already starts there: an earlier call may not be durable yet.
     await replica.directory.advanceStartOffset(replica.log, offset)
-    leaderReplica.onStartOffsetChanged(offset)
     replica.state.epochs.truncateStart(offset)
   } catch (error) {
     crashOnAssertion(error)
