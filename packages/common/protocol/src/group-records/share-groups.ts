@@ -22,7 +22,7 @@ export const metadataValue = value(
   s.struct({
     epoch: s.int32,
     metadataHash: s.int64,
-    /** Naru's own, with a tag far beyond Kafka's: the id of each topic when it was subscribed to. */
+    /** Naru's own, with a tag far beyond Kafka's: each topic's id when it was subscribed to. */
     initialTopics: s.taggedOptional(10_000, 0, s.array(s.struct({ name: s.string, id: s.uuid }))),
   }),
 )
