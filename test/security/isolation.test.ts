@@ -47,6 +47,8 @@ const resources = [
 const revocable = resources.filter(([, { isStored }]) => !isStored)
 /** A move needs a second broker, so this stream has a test of its own. */
 const watchOperation = '/naru.admin.v1.OperationService/WatchOperation'
+/** This stream needs an object store. `storage-admin.test.ts` covers its limit. */
+const verifyStorage = '/naru.admin.v1.StorageService/VerifyStorage'
 /** These routes end with their input, so they have a test of their own. */
 const transfers = {
   'console POST /api/topics/{topic}/download': { format: 'jsonl' },
@@ -176,7 +178,7 @@ it('has a case for every streaming method and long-lived route', async () => {
   expect(routes.flat().sort()).toEqual(Object.keys({ ...longLivedRoutes, ...transfers }).sort())
   const methods = Object.keys(brokerResources).filter((name) => name.startsWith('/'))
   expect([...streamingMethods.keys(), ...reflectionPaths].sort()).toEqual(
-    [...methods, watchOperation].sort(),
+    [...methods, watchOperation, verifyStorage].sort(),
   )
 })
 
@@ -233,6 +235,10 @@ it('WatchOperation counts toward the share of the metadata watchers', async () =
   expect(await watch(greedy)).toMatch(watchers.limit)
   expect(await watch(guest)).toMatch(/^PERMISSION_DENIED /)
   expect(await watch(other)).toBeTypeOf('object')
+})
+
+it('VerifyStorage needs an ACL', async () => {
+  expect(await openCall(cluster, guest, [verifyStorage, {}])).toMatch(/^PERMISSION_DENIED /)
 })
 
 it("downloads and replays count toward the share of the console's streams", async () => {

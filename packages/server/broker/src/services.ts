@@ -66,6 +66,7 @@ export function createServices(
       bucket: dependencies.tiering.bucket,
       backupCondition: () => dependencies.tiering.backupCondition(partitions),
       hasStore: objectStore !== undefined,
+      sharePercent,
     }),
     events: new EventWatches({ nodeId: config.nodeId, metadata, clock, sharePercent }),
     watches: new MetadataWatches(metadata.image, clock, sharePercent),

@@ -1,5 +1,5 @@
 /** Reports and verifies the remote logs of tiered topics. */
-import { type Clock, ObjectStoreError, TimeSlicer } from '@naru/base'
+import { type Clock, ObjectStoreError, SharedLimit, TimeSlicer } from '@naru/base'
 import { remoteLogIdOf } from '@naru/metadata'
 import { type KafkaError, kafkaErrors, type Result, type TopicPartition } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
@@ -34,16 +34,23 @@ export interface StorageAdminOptions extends StorageSources {
   readonly hasStore: boolean
   readonly backupCondition: () => Condition
   readonly clock: Clock
+  /** `naru.principal.share.percent` */
+  readonly sharePercent?: number | undefined
 }
 
 export type PartitionVerification = TopicPartition & Verification
 
 export class StorageAdmin {
   readonly #options: StorageAdminOptions
-  #verifications = 0
+  readonly #verifications: SharedLimit
 
   constructor(options: StorageAdminOptions) {
     this.#options = options
+    this.#verifications = new SharedLimit({
+      subject: 'storage verifications',
+      capacity: maxVerifications,
+      sharePercent: options.sharePercent,
+    })
     options.operations.register(storageStatusOperation, async ({ topic }) => ({
       store: this.store,
       backups: this.backups,
@@ -95,22 +102,20 @@ export class StorageAdmin {
   /** Yields a result for each partition, or an error that ends the verification. */
   async *verify(
     topic: string,
-    options: VerificationOptions,
+    { principal, ...options }: VerificationOptions & { readonly principal: string },
   ): AsyncGenerator<Result<PartitionVerification>> {
     const rejection = this.#validate(topic)
     if (rejection !== undefined) return yield rejection
-    if (this.#verifications >= maxVerifications) {
-      const message = `This broker already runs ${maxVerifications} verifications`
+    using slot = this.#verifications.tryAcquire(principal)
+    if (slot === undefined) {
+      const message = this.#verifications.explain(principal)
       return yield kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(message)
     }
-    this.#verifications++
     try {
       yield* this.#verifyTopics(topic, options)
     } catch (error) {
       if (!(error instanceof ObjectStoreError)) throw error
       yield kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(error.message)
-    } finally {
-      this.#verifications--
     }
   }
 

@@ -17,8 +17,9 @@ export function storageService(storage: StorageInspector): Service<'naru.admin.v
       },
     },
     streams: {
-      async *VerifyStorage({ topic, deep }, { signal }) {
-        for await (const result of storage.verify(topic, { isDeep: deep, signal }))
+      async *VerifyStorage({ topic, deep }, { context, signal }) {
+        const options = { isDeep: deep, principal: context.principal, signal }
+        for await (const result of storage.verify(topic, options))
           yield isError(result) ? result : { ...result, sizeBytes: String(result.sizeBytes) }
       },
     },
