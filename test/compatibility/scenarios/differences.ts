@@ -145,6 +145,11 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     scenario: 'DescribeConfigs: broker keys',
+    path: /^\/remote\.log\.manager\.task\.interval\.ms$/,
+    reason: 'Remote segments are small, and an upload does not wait for a local segment to roll.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
     path: /^\/(super\.users|allow\.everyone\.if\.no\.acl\.found)$/,
     kafka: undefined,
     reason: 'In Kafka they belong to the authorizer plugin, which does not describe its keys.',
