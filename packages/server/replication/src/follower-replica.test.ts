@@ -20,7 +20,11 @@ it('reports the epoch of its last batch even after empty responses (KAFKA-15510)
     onMoved() {},
     log: log as unknown as Log,
     directory: {} as LogDirectory,
-    derived: { epochs, replay: ({ leaderEpoch }) => epochs.assign(leaderEpoch, 0n) },
+    derived: {
+      epochs,
+      restoreProducers() {},
+      replay: ({ leaderEpoch }) => epochs.assign(leaderEpoch, 0n),
+    },
   } as Partial<FollowerReplicaOptions> as FollowerReplicaOptions)
   const leaderOffsets = { highWatermark: 0n, logStartOffset: 0n }
   expect(replica.subscribe(1)).toMatchObject({ lastEpoch: -1 })

@@ -50,6 +50,7 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     localMetadata: {} as LocalMetadata,
     health: {} as AdminPorts['health'],
     localAdmin: {} as AdminPorts['localAdmin'],
+    storage: {} as AdminPorts['storage'],
     events,
   })
   cleanups.push(() => api[Symbol.asyncDispose]())

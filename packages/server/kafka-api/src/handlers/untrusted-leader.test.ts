@@ -1,5 +1,6 @@
 // A broker that stalled or lost its controller session may be a zombie leader, and must not serve
 // requests that bypass replication.
+import { systemClock } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { closeConnection, type Handler, type HandlerContext } from '@naru/network'
 import { expect, it } from 'vitest'
@@ -56,7 +57,7 @@ it.each([
   const requested = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
   const topics = [{ name: 'orders', partitions: requested }]
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
-  expect(firstErrorCode(await send(listOffsets({ executor, partitions }), request))).toBe(
-    error.code,
-  )
+  expect(
+    firstErrorCode(await send(listOffsets({ executor, partitions, clock: systemClock }), request)),
+  ).toBe(error.code)
 })
