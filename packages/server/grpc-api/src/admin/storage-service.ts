@@ -17,8 +17,8 @@ export function storageService(storage: StorageInspector): Service<'naru.admin.v
       },
     },
     streams: {
-      async *VerifyStorage({ topic, deep }, { context, signal }) {
-        const options = { isDeep: deep, principal: context.principal, signal }
+      async *VerifyStorage({ topic, deep }, { caller, signal }) {
+        const options = { isDeep: deep, principal: caller.context.principal, signal }
         for await (const result of storage.verify(topic, options))
           yield isError(result) ? result : { ...result, sizeBytes: String(result.sizeBytes) }
       },
