@@ -1,6 +1,6 @@
 // A broker that stalled or lost its controller session may be a zombie leader, and must not serve
 // requests that bypass replication.
-import { systemClock } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { closeConnection, type Handler, type HandlerContext } from '@naru/network'
 import { expect, it } from 'vitest'
@@ -58,6 +58,8 @@ it.each([
   const topics = [{ name: 'orders', partitions: requested }]
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
   expect(
-    firstErrorCode(await send(listOffsets({ executor, partitions, clock: systemClock }), request)),
+    firstErrorCode(
+      await send(listOffsets({ executor, partitions, clock: new SimulatedClock() }), request),
+    ),
   ).toBe(error.code)
 })
