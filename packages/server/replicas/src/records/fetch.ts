@@ -60,6 +60,8 @@ export interface FetchedPartition {
   readonly preferredReplica?: NodeId | undefined
   /** Set while the records are awaited from the bucket: the version of the partition's reader. */
   readonly remoteVersion?: number | undefined
+  /** Whether the read began in the remote log. */
+  readonly isRemote?: boolean
 }
 
 const noRecords = Buffer.alloc(0)
@@ -154,6 +156,8 @@ function canWait(result: FetchedPartition): boolean {
   const { error, divergingEpoch, preferredReplica, remoteVersion } = result
   // Clients retry at once, so an outage of the bucket is reported at the end of the long poll.
   if (remoteVersion !== undefined) return true
+  // The cache may evict remote batches during the wait, so even an empty one is sent at once.
+  if (result.isRemote && result.records.length > 0) return false
   // The follower's high watermark will catch up soon. An error would bounce the client between
   // replicas.
   const isEarly = isError(error, kafkaErrors.OFFSET_NOT_AVAILABLE)
@@ -271,7 +275,7 @@ async function readRemote(
   const remoteVersion = replica.remoteLog?.reader.version
   const result = await readAvailableRecords(replica, read)
   if (result === undefined) return { ...base, remoteVersion }
-  if (!isError(result)) return { ...base, ...result }
+  if (!isError(result)) return { ...base, ...result, isRemote: true }
   const isOutage = isError(result, kafkaErrors.KAFKA_STORAGE_ERROR)
   return isOutage ? { ...base, error: result, remoteVersion } : fetchError(result)
 }

@@ -342,6 +342,20 @@ describe('a cold read', () => {
 })
 
 describe('a cache that is too small', () => {
+  it('cannot evict a final empty batch from under a waiting fetch', async () => {
+    const broker = new TestBroker({ cacheBytes: 1_000 })
+    const other = await broker.fill(3)
+    const { replica } = await broker.start()
+    apply(replica, { lastOffsetDelta: 1 })
+    append(replica, [0], 10, 1n)
+    await broker.evict(replica, 2n)
+    const fetching = broker.fetchAll([[replica, 0n]], { isReadCommitted: true })
+    await broker.wait(100)
+    await broker.fetch(other, 0n)
+    const [{ records }] = (await broker.clock.drive(fetching)) as [FetchedPartition]
+    expect(endOffsetOf(records)).toBe(2n)
+  })
+
   it.each([2_000, 17_600])('of %d bytes lets 30 readers finish', async (cacheBytes) => {
     const broker = new TestBroker({ cacheBytes, pageSize: 2 })
     const replicas: LocalReplica[] = []
