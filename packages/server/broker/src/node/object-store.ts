@@ -23,7 +23,6 @@ export async function openObjectStore(
     const platform = { fileSystem: nodeFileSystem, clock: foregroundClock, random: systemRandom }
     return new DirectoryStore({ ...platform, root: location.path, timeoutMs })
   }
-  // biome-ignore lint/correctness/noUndeclaredDependencies: npm would always install a declared one
   const { S3Store } = await import('@naru/s3-store').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
     const message = 'An s3: URL requires the package @naru/s3-store'
