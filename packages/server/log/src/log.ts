@@ -45,6 +45,8 @@ export class Log {
    * record of a key.
    */
   compactedOffset: bigint
+  /** While this is positive, no compaction begins. */
+  compactionPauses = 0
   /** The offset of the latest snapshot of derived state. */
   derivedOffset = -1n
   /** Set by the owner. Called when `confirmedOffset` changes. */

@@ -7,6 +7,8 @@ const formatVersion = 0
 /** Well-formed as an ETag, but the version of no object. */
 const staleVersion = `"${'0'.repeat(32)}"`
 const maxAttempts = 5
+/** Its successor must fit an int32. */
+const maxOwnerEpoch = 2 ** 31 - 2
 
 export interface Marker {
   /** Random, and kept by a restore. Tells this store from any other of the same cluster. */
@@ -83,7 +85,11 @@ function decode(bytes: Buffer): Marker | undefined {
     const hasIds = [storeId, clusterId].every(
       (id) => typeof id === 'string' && /^\S{1,64}$/.test(id),
     )
-    const isValid = format === formatVersion && Number.isInteger(ownerEpoch) && ownerEpoch >= 0
+    const isValid =
+      format === formatVersion &&
+      Number.isInteger(ownerEpoch) &&
+      ownerEpoch >= 0 &&
+      ownerEpoch <= maxOwnerEpoch
     return hasIds && isValid ? { storeId, clusterId, ownerEpoch } : undefined
   } catch {
     return undefined

@@ -1,5 +1,5 @@
 import { isError, type Result } from '@naru/model'
-import { array, boolean, bytes, int32, int64, struct, type Type } from '@naru/protocol'
+import { array, boolean, bytes, int32, int64, struct, type Type, uuid } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
@@ -21,7 +21,11 @@ export const restoreCommands = {
     decideBeginRestore,
   ),
   restoreSettings: step(
-    struct({ settings: array(bytes), deletedRemoteLogs: deletedRemoteLogList }),
+    struct({
+      settings: array(bytes),
+      deletedRemoteLogs: deletedRemoteLogList,
+      deletedTopicIds: array(uuid),
+    }),
     decideRestoreSettings,
   ),
   restoreTopic: step(

@@ -161,6 +161,8 @@ const schemas = {
     /** The first leader epoch of every restored partition. */
     leaderEpoch: int32,
   }),
+  /** Topics that the cluster before a restore has deleted. Their backups may remain. */
+  deletedTopicIds: struct({ topicIds: array(uuid) }),
 }
 
 type Schemas = typeof schemas
@@ -204,6 +206,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   remoteLogDeletionConfirmed: [10],
   remoteStore: [10],
   clusterRestore: [10],
+  deletedTopicIds: [10],
 }
 
 /** The newest level of `naru.version` that has records. */

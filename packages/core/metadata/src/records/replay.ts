@@ -175,6 +175,9 @@ const handlers: ReplayHandlers = {
   clusterRestore(image, { type: _, ...restore }) {
     image.restore = restore
   },
+  deletedTopicIds(image, { topicIds }) {
+    for (const topicId of topicIds) trackDeletedId(image, topicId)
+  },
   change() {},
   quorumLeader() {},
 }

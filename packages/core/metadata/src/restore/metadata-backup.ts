@@ -57,6 +57,8 @@ export const metadataBackup = struct({
   settings: array(bytes),
   topics: array(backupTopic),
   deletedRemoteLogs: deletedRemoteLogList,
+  /** The topics whose backups may be deleted. */
+  deletedTopicIds: array(uuid),
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
@@ -95,6 +97,7 @@ export function backUpMetadata(
       .filter(({ name }) => name !== transactionStateTopic)
       .map((it) => backUp(image, it)),
     deletedRemoteLogs: [...image.deletedRemoteLogs.values()],
+    deletedTopicIds: [...image.deletedIds],
   }
 }
 

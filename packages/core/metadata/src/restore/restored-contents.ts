@@ -15,7 +15,11 @@ type Records = Result<readonly MetadataRecord[]>
 /** Settings precede the topics, which ACLs must protect. The cluster keeps its own users. */
 export function decideRestoreSettings(
   image: MetadataImage,
-  { settings, deletedRemoteLogs }: BackupPart<'settings' | 'deletedRemoteLogs'>,
+  {
+    settings,
+    deletedRemoteLogs,
+    deletedTopicIds: topicIds,
+  }: BackupPart<'settings' | 'deletedRemoteLogs' | 'deletedTopicIds'>,
 ): Records {
   if (image.restore?.phase !== 'creating' || image.topics.size > 0) return []
   const isOwnUser = (record: MetadataRecord) =>
@@ -26,6 +30,7 @@ export function decideRestoreSettings(
     return [
       ...records.filter((record) => isRestorableSetting(record) && !isOwnUser(record)),
       ...deletedRemoteLogs.map((deleted) => ({ type: 'removeRemoteLog', ...deleted }) as const),
+      ...(topicIds.length > 0 ? [{ type: 'deletedTopicIds', topicIds } as const] : []),
     ]
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error

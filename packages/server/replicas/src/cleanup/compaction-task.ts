@@ -108,6 +108,7 @@ export class CompactionTask {
   async #compact({ replica, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
     const { clock, random, logger, cleanerConfig } = this.#options
     const { log, directory } = replica
+    if (log.compactionPauses > 0) return
     const before = log.sizeBytes
     const startMs = clock.monotonic()
     const outcome = await directory.compact(

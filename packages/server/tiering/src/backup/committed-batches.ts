@@ -38,6 +38,11 @@ export function readCommittedChunk(
     const batches = Array.from(batchesOf(bytes), (batch) => {
       const header = readBatchHeader(batch)
       isCompacted ||= header.recordCount <= header.lastOffsetDelta
+      // Since the previous chunk, compaction may have merged batches across its end.
+      if (header.recordCount === 0 && header.baseOffset < offset) {
+        const lastOffsetDelta = Number(header.lastOffset - offset)
+        return fillerBatch({ ...header, baseOffset: offset, lastOffsetDelta })
+      }
       if (isControl(header.attributes) || transactions.transactionOf(header))
         return fillerBatch(header)
       return header.producerId === noProducerId ? batch : withoutProducer(batch, header)

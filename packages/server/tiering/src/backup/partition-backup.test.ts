@@ -8,6 +8,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BackupLoader } from '../restore/backup-loader.ts'
 import { TestBroker } from '../testing/test-broker.ts'
+import { readCommittedChunk } from './committed-batches.ts'
 import { PartitionBackup } from './partition-backup.ts'
 
 const manifestKey = 'backups/topics/id/0/manifest'
@@ -172,4 +173,32 @@ it.each([{ leaderEpoch: 1 }, { ownerEpoch: 1 }])('is fenced by %o', async (succe
   await backUp()
   expect(backup.status.failure?.code).toBe('FENCED')
   expect(store.read(manifestKey)).toEqual(claimed)
+})
+
+it('begins no compaction while it rewrites a backup', async () => {
+  const { test, store, backup, backUp } = await openPartition()
+  const { clock, log } = test
+  for (let index = 0; index < 30; index++) await test.append('a', 1n)
+  log.roll()
+  store.faults = { ...store.faults, delayMs: 1e6, timeoutMs: 1e9 }
+  const uploading = Promise.withResolvers<void>()
+  store.fault = ({ method }) => void (method === 'put' && uploading.resolve())
+  const running = backup.runOnce()
+  await clock.drive(uploading.promise)
+  await test.clean()
+  expect(log.compactedOffset).toBe(0n)
+  await clock.drive(running)
+  await backUp()
+  await test.clean()
+  expect(log.compactedOffset).toBe(30n)
+})
+
+it('continues at its offset after compaction has merged the batches around it', async () => {
+  const { test, replica } = await openPartition()
+  for (let index = 0; index < 5; index++) await test.append('a', 1n)
+  test.log.roll()
+  await test.clean()
+  const request = { offset: 2n, upTo: 5n, maxBytes: 1_000 }
+  const chunk = await test.clock.drive(readCommittedChunk(replica, request))
+  expect(readBatchHeader(chunk?.bytes as Buffer)).toMatchObject({ baseOffset: 2n, lastOffset: 3n })
 })

@@ -151,7 +151,14 @@ export class PartitionBackup {
     return append({ ...retained, sequence: manifest.sequence }, segments)
   }
 
-  async #rewrite(manifest: Manifest): Promise<Manifest> {
+  /** Two compactions during the copy could remove a tombstone whose record was already copied. */
+  #rewrite(manifest: Manifest): Promise<Manifest> {
+    const { log } = this.#options.replica
+    log.compactionPauses++
+    return this.#uploadAll(manifest).finally(() => log.compactionPauses--)
+  }
+
+  async #uploadAll(manifest: Manifest): Promise<Manifest> {
     const { log } = this.#options.replica
     const { logStartOffset } = log
     this.#isSweepDue = true

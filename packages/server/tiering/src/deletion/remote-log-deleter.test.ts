@@ -99,3 +99,13 @@ it('deletes only what the backup of the metadata has given up, and no unknown ba
   await run(1_000)
   expect(store.keys()).toEqual(keys.filter((key) => key.includes('unknown')))
 })
+
+it('keeps the backup of a topic that is newer than its backup of the metadata', async () => {
+  const { store, broker, write, backUp, run } = setUp()
+  const outdated = backUp()
+  write(`backups/topics/${broker.createTopic('prices', { 'cleanup.policy': 'compact' })}/0/`)
+  const keys = store.keys()
+  broker.deleteTopic('prices')
+  await run(1_000, outdated)
+  expect(store.keys()).toEqual(keys)
+})

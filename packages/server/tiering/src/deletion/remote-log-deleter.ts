@@ -21,7 +21,8 @@ export class RemoteLogDeleter {
   /** By remote log id. */
   readonly #deletions = new Map<string, Deletion>()
   readonly #backupStatus: TaskStatus
-  #sweptTopicIds: ReadonlySet<string> = new Set()
+  /** The latest deleted topic at the last sweep. */
+  #sweptTopicId: string | undefined
   #nextSweepMs = 0
 
   constructor(ports: ClusterPorts) {
@@ -71,17 +72,15 @@ export class RemoteLogDeleter {
 
   /** A topic that is merely absent from the metadata keeps its backup, as it keeps its logs. */
   async #deleteBackups(backup: MetadataBackup): Promise<void> {
-    const { bucket, metadata, settings, clock, signal } = this.#ports
-    const topicIds = new Set(backup.topics.map(({ topicId }) => topicId))
-    if (clock.monotonic() < this.#nextSweepMs && this.#sweptTopicIds.isSubsetOf(topicIds)) {
-      this.#sweptTopicIds = topicIds
-      return
-    }
-    this.#sweptTopicIds = topicIds
+    const { bucket, settings, clock, signal } = this.#ports
+    const latest = backup.deletedTopicIds.at(-1)
+    if (clock.monotonic() < this.#nextSweepMs && this.#sweptTopicId === latest) return
+    this.#sweptTopicId = latest
+    // `backup` may predate a topic that the bucket's current one lists, so it must name the deletion.
+    const deletedIds = new Set(backup.deletedTopicIds)
     const isDone = await this.#backupStatus.attempt(async () => {
       for (const topicId of await listDirectories(bucket.store, backupsRoot)) {
-        const isDeleted = metadata.image.deletedIds.has(topicId) && !topicIds.has(topicId)
-        if (isDeleted && !signal.aborted) await purge(bucket, topicId, backupsRoot)
+        if (deletedIds.has(topicId) && !signal.aborted) await purge(bucket, topicId, backupsRoot)
       }
     }, signal)
     this.#nextSweepMs = clock.monotonic() + (isDone ? settings.sweepIntervalMs : maxBackoffMs)

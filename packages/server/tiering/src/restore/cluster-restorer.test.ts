@@ -16,7 +16,7 @@ import {
 import { expect, it } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { metadataKey } from '../backup/stored-metadata.ts'
-import { writeMarker } from '../marker.ts'
+import { markerKey, writeMarker } from '../marker.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import { TestBroker } from '../testing/test-broker.ts'
 import { readBackupSegment } from './backup-reader.ts'
@@ -224,4 +224,51 @@ it('backs up only changed metadata, and none that is older or has lost a topic',
     expect(writer.status.failure?.code).toBe(code)
     expect(store.read(metadataKey)).toBe(second)
   }
+})
+
+it('inherits the deleted topics, whose backups may remain', async () => {
+  const { old, backUp, newCluster } = await setUp()
+  const topicId = old.createTopic('prices', { 'cleanup.policy': 'compact' })
+  old.deleteTopic('prices')
+  await backUp()
+  const { image, restore } = newCluster('new')
+  await restore()
+  expect([...image.deletedIds]).toEqual([topicId])
+})
+
+it('takes no foreign object for a partition or a remote log', async () => {
+  const { store, newCluster, logPrefix } = await setUp()
+  const foreign = [`${logPrefix}2024/notes.txt`, 'logs/other/0/manifest']
+  for (const key of foreign) store.write(key, Buffer.of(1))
+  const { image, restore } = newCluster('new')
+  await restore()
+  expect(image.topics.get('orders')?.partitions).toHaveLength(3)
+  expect(foreign.map((key) => store.read(key))).toEqual([Buffer.of(1), Buffer.of(1)])
+})
+
+it.each([metadataKey, 'logs/'])(
+  'skips the leader epochs of a restore that was interrupted at %s',
+  async (prefix) => {
+    const { store, newCluster, logPrefix } = await setUp()
+    for (const key of store.keys(`${logPrefix}2/`)) store.remove(key)
+    const [second, third] = [newCluster('second'), newCluster('third')]
+    store.fault = ({ method, key }) =>
+      method === 'replace' && !key.startsWith(markerKey) && key >= prefix
+        ? new ObjectStoreError('UNAVAILABLE', 'down')
+        : undefined
+    await second.restore()
+    await third.restore()
+    expect(third.image.restore?.leaderEpoch).toBeGreaterThan(
+      second.image.restore?.leaderEpoch as number,
+    )
+  },
+)
+
+it('rejects a marker whose owner epoch has no successor', async () => {
+  const { store, newCluster } = await setUp()
+  const marker = { format: 0, storeId: 's', clusterId: 'old', ownerEpoch: 2 ** 31 }
+  store.write(markerKey, Buffer.from(JSON.stringify(marker)))
+  expect(await newCluster('new').restore()).toMatchObject({
+    message: expect.stringContaining('is not a cluster marker'),
+  })
 })

@@ -8,6 +8,7 @@ import {
   isRestoring,
   loadingPartitions,
   type MetadataBackup,
+  recoveryEpochGap,
 } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
@@ -102,7 +103,10 @@ export class ClusterRestorer {
     const survey = new Takeover(this.#ports, stored)
     const report = await survey.run()
     if (isDryRun) return report
-    return (await this.#submit({ ...begin, leaderEpoch: survey.leaderEpoch })) ?? report
+    // A cluster that has taken only the marker has left no trace of its leader epochs.
+    const untraced = Math.max(0, marker.ownerEpoch - stored.ownerEpoch) * recoveryEpochGap
+    const highest = Math.min(survey.leaderEpoch + untraced, 2 ** 31 - 1)
+    return (await this.#submit({ ...begin, leaderEpoch: highest })) ?? report
   }
 
   async #takeMarker({ ownerEpoch }: ClusterRestore): Promise<void> {
@@ -131,11 +135,15 @@ export class ClusterRestorer {
       if (current.ownerEpoch > ownerEpoch) throw supersededError()
       if (current.ownerEpoch === ownerEpoch) return current
       // If this cluster is lost before its first backup, the next one must still skip its ids.
-      const backup = { ...current.backup, nextProducerId: metadata.image.nextProducerId }
+      const { nextProducerId } = metadata.image
+      const backup = { ...current.backup, nextProducerId, leaderEpoch: restore.leaderEpoch }
       const taken = { ...current, ownerEpoch, index: 0n, backup }
       await store.replace(metadataKey, storedMetadataCodec.encode(taken), current.version)
       return taken
     })
+    // If another run has finished meanwhile, `stored` may have topics that were never restored.
+    const finished = await readSealed(store, reportKey(ownerEpoch), reportCodec)
+    if (finished !== undefined) return finished
     const report = await new Takeover(this.#ports, stored, restore).run()
     return retryOnRace(async () => {
       const written = await readSealed(store, reportKey(ownerEpoch), reportCodec)
@@ -146,7 +154,7 @@ export class ClusterRestorer {
   }
 
   async #createAll(report: RestoreReport, backup: MetadataBackup): Promise<KafkaError | undefined> {
-    const { settings, deletedRemoteLogs, topicDefaults } = backup
+    const { settings, deletedRemoteLogs, deletedTopicIds, topicDefaults } = backup
     const byId = new Map(backup.topics.map((topic) => [topic.topicId, topic]))
     const create = ({
       topicId,
@@ -165,8 +173,9 @@ export class ClusterRestorer {
         type: 'restoreSettings',
         settings: [batch],
         deletedRemoteLogs: [],
+        deletedTopicIds: [],
       })),
-      [{ type: 'restoreSettings', settings: [], deletedRemoteLogs }],
+      [{ type: 'restoreSettings', settings: [], deletedRemoteLogs, deletedTopicIds }],
       report.topics.filter(({ name }) => !holdsPositions(name)).flatMap(create),
       // A coordinator deletes the positions in topics that do not exist.
       report.topics.filter(({ name }) => holdsPositions(name)).flatMap(create),

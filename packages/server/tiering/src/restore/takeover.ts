@@ -78,8 +78,14 @@ export class Takeover {
     const [id, root]: [string, Root] =
       remoteLogId === null ? [topicId, backupsRoot] : [remoteLogId, logsRoot]
     // Partitions may have been added since the metadata was backed up.
-    const listed = await listPartitions(bucket.store, id, root)
-    const length = listed.reduce((count, it) => Math.max(count, it + 1), topic.partitions)
+    let length = topic.partitions
+    for (const partition of await listPartitions(bucket.store, id, root)) {
+      if (partition < length) continue
+      const objects = new PartitionObjects(bucket.store, id, partition, root)
+      // A foreign object must not change the partition count, by which keys are assigned.
+      if (await objects.readManifest()) length = partition + 1
+      else await assertManifestNotLost(objects)
+    }
     const config = configs.find((it) => it.name === mirrorTruncationConfig)
     const truncations = parseMirrorTruncations(config?.value ?? '')
     const numbers = Array.from({ length }, (_, partition) => partition)
@@ -128,7 +134,8 @@ export class Takeover {
       for (const partition of await listPartitions(store, id, logsRoot)) {
         const objects = new PartitionObjects(store, id, partition)
         // Without a manifest, it is the late upload of a deleted log, or not ours.
-        if (await objects.readManifest()) await this.#partition(objects, async (it) => it)
+        if (await objects.readManifest().catch(ignoreCorrupt))
+          await this.#partition(objects, async (it) => it)
       }
     }
     return unknown
@@ -146,6 +153,11 @@ export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
       if (!isRace || count === maxAttempts) throw error
     }
   }
+}
+
+function ignoreCorrupt(error: unknown): undefined {
+  if (error instanceof RemoteLogError && error.code === 'CORRUPT') return undefined
+  throw error
 }
 
 export function supersededError(): RemoteLogError {
