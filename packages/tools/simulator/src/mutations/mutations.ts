@@ -1,4 +1,5 @@
 import { clusterMutations } from './cluster.ts'
+import { clusterRestoreMutations } from './cluster-restore.ts'
 import { compactionMutations } from './compaction.ts'
 import { controllerMutations } from './controller.ts'
 import { groupMutations } from './groups.ts'
@@ -23,7 +24,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['controller', controllerMutations],
   ['transactions', transactionMutations],
   ['shares', shareMutations],
-  ['tiering', tieringMutations],
+  ['tiering', [...tieringMutations, ...clusterRestoreMutations]],
 ])
 
 export function mutationNamed(rule: string): Mutation {

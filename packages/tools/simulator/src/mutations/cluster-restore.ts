@@ -1,0 +1,98 @@
+/** Mutations of the guards of backups, deletions and the restore of a cluster. */
+import type { Mutation } from './mutation.ts'
+
+const source = 'packages/server/tiering/src'
+
+export const clusterRestoreMutations: readonly Mutation[] = [
+  {
+    rule: 'T1: a cluster writes only to a store that it owns',
+    file: `${source}/cluster-bucket.ts`,
+    from: 'marker.clusterId !== owner.clusterId',
+    to: 'false',
+    detectedBy: `${source}/cluster-bucket`,
+  },
+  {
+    rule: 'T9: manifests are marked as deleted first',
+    file: `${source}/deletion/purge.ts`,
+    from: 'if (!manifest.isDeleted) await',
+    to: 'if (false) await',
+    detectedBy: `${source}/deletion`,
+  },
+  {
+    rule: 'T9: foreign objects are not deleted',
+    file: `${source}/deletion/purge.ts`,
+    from: '({ name }) => parseObjectName(name)',
+    to: '({ name }) => name !== manifestName',
+    detectedBy: `${source}/deletion`,
+  },
+  {
+    rule: 'T9: the old cluster deletes no restored log',
+    file: `${source}/deletion/purge.ts`,
+    from: 'manifest.ownerEpoch > ownerEpoch',
+    to: 'false',
+    detectedBy: `${source}/deletion`,
+  },
+  {
+    rule: 'T9: a prefix must stay empty before it is forgotten',
+    file: `${source}/deletion/remote-log-deleter.ts`,
+    from: 'startedMs >= graceEndMs && ',
+    to: '',
+    detectedBy: `${source}/deletion`,
+  },
+  {
+    rule: 'B1: no backup is written during a restore',
+    file: `${source}/backup/backups.ts`,
+    from: ' && !isRestoring(image)\n',
+    to: '\n',
+    detectedBy: `${source}/backup/backups`,
+  },
+  {
+    rule: 'B2: a diverged log does not replace its backup',
+    file: `${source}/backup/partition-backup.ts`,
+    from: "compareLog(manifest, local) !== 'diverged'",
+    to: 'true',
+    detectedBy: `${source}/backup/partition-backup`,
+  },
+  {
+    rule: 'B2: metadata that has lost a topic does not replace its backup',
+    file: `${source}/backup/metadata-backup-writer.ts`,
+    from: '      this.#validateNothingLost(stored.backup, backup)\n',
+    to: '',
+    detectedBy: `${source}/restore`,
+  },
+  {
+    rule: 'B2: a backup is deleted only if the stored metadata says so',
+    file: `${source}/deletion/remote-log-deleter.ts`,
+    from: 'new Set(backup.deletedTopicIds)',
+    to: 'this.#ports.metadata.image.deletedIds',
+    detectedBy: `${source}/deletion`,
+  },
+  {
+    rule: 'B3: the old cluster cannot replace restored metadata',
+    file: `${source}/backup/metadata-backup-writer.ts`,
+    from: 'stored.ownerEpoch > ownerEpoch',
+    to: 'false',
+    detectedBy: `${source}/restore`,
+  },
+  {
+    rule: 'B3: a takeover fences every manifest',
+    file: `${source}/restore/takeover.ts`,
+    from: 'claim(await amend(current), writer)',
+    to: 'claim(await amend(current), current)',
+    detectedBy: `${source}/restore`,
+  },
+  {
+    rule: 'B3: positions move back to the restored ends',
+    file: `${source}/restore/clamp-positions.ts`,
+    from: 'record.value.offset <= offset',
+    to: 'true',
+    detectedBy: `${source}/restore`,
+  },
+  {
+    rule: 'B4: a leader loads its whole backup first',
+    file: `${source}/restore/backup-loader.ts`,
+    from: 'log.logEndOffset >= endOffset && ',
+    to: '',
+    detectedBy: `${source}/backup/partition-backup`,
+  },
+]
