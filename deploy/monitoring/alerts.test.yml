@@ -167,6 +167,7 @@ tests:
       - { series: 'naru_remote_logs{instance="healthy",state="paused"}', values: 1+0x10 }
       - { series: 'naru_remote_logs{instance="healthy",state="starting"}', values: 0+0x6 3 0+0x2 }
       - { series: 'naru_remote_logs{instance="healthy",state="missing"}', values: 0+0x10 }
+      - { series: 'naru_remote_deletions_failing{instance="denied"}', values: 1+0x10 }
       - { series: 'naru_backups_stale{instance="slow"}', values: 1+0x10 }
       - { series: 'naru_remote_logs{instance="slow",state="lagging"}', values: 1+0x10 }
       - { series: 'naru_remote_store_failing{instance="idle",state="unavailable"}', values: 1+0x10 }
@@ -178,6 +179,7 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 7m
         exp_samples:
+          - { labels: '{alertname="NaruRemoteDeletionFailing",instance="denied"}', value: 1 }
           - { labels: '{alertname="NaruBackupsStale",instance="slow"}', value: 1 }
           - { labels: '{alertname="NaruRemoteUploadLagging",instance="slow"}', value: 1 }
           - { labels: '{alertname="NaruRemoteStoreFailing",instance="idle"}', value: 1 }

@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: 'A backup of {{ $labels.instance }} fails or is overdue; see naru storage status'
 
+      - alert: NaruRemoteDeletionFailing
+        expr: naru_remote_deletions_failing > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot delete objects; see naru storage status'
+
       - alert: NaruRemoteObjectLost
         expr: naru_remote_logs{state=~"missing|corrupt"} > 0
         labels: { severity: critical }

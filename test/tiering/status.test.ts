@@ -123,18 +123,30 @@ it('a deleted and a corrupted object are reported until they are restored', asyn
   expect(stdout).toContain(`${corrupted} is corrupt`)
   expect(existsSync(stray)).toBe(true)
 
+  await expect.poll(states, polling).toEqual(['missing', 'ok', 'ok'])
   const stop = new AbortController()
   const reading = readAll(stop.signal).catch(() => {})
-  await expect.poll(states, polling).toEqual(['missing', 'ok', 'ok'])
   await expect.poll(() => metric('naru_remote_logs{state="missing"}'), polling).toBe(1)
-  expect(await metric('naru_remote_lost_reads_total')).toBeGreaterThan(0)
+  await expect.poll(() => metric('naru_remote_lost_reads_total'), polling).toBeGreaterThan(0)
   stop.abort()
   await reading
 
   for (const [path, bytes] of originals) writeFileSync(path, bytes)
   await expect.poll(() => readAll(new AbortController().signal), polling).toBe(recordCount)
-  expect(await states()).toEqual(['ok', 'ok', 'ok'])
   expect(await cliJson('storage', 'verify', '--deep')).toMatchObject({ code: 0, healthy: true })
+  await expect.poll(states, polling).toEqual(['ok', 'ok', 'ok'])
+})
+
+it('a verification finds a lost backup, which its leader then rewrites', async () => {
+  const configs = { 'cleanup.policy': 'compact' }
+  await client.admin.createTopic('prices', { partitions: 1, replicas: 1, configs })
+  await using producer = client.producer()
+  await producer.send({ topic: 'prices', key: Buffer.from('a'), value: Buffer.from('1') })
+  const verify = () => client.admin.storage.verify('prices', { deep: true })
+  await expect.poll(verify, polling).toMatchObject([{ segments: 1, findings: [] }])
+  rmSync(join(bucket, 'backups', 'topics'), { recursive: true })
+  expect(await verify()).toMatchObject([{ missing: 1 }])
+  await expect.poll(verify, polling).toMatchObject([{ segments: 1, findings: [] }])
 })
 
 it('no health report is healthy during an outage of the store', async () => {
@@ -186,6 +198,7 @@ it('the status is unhealthy while only the backup of the metadata fails', async 
   const problems = [expect.stringMatching(/^backups corrupt on 1 broker/)]
   await expect.poll(status, polling).toMatchObject({ problems })
   await expect.poll(() => metric('naru_backups_stale'), polling).toBe(1)
+  expect((await client.admin.storage.verify()).at(-1)).toMatchObject({ topic: '', corrupt: 1 })
   rmSync(join(backups, 'metadata'))
   await expect.poll(status, polling).toMatchObject({ problems: [] })
 })

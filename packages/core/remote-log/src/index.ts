@@ -1,5 +1,5 @@
 export { compareLog, type Lineage, type LocalLog } from './lineage.ts'
-export type { Extent, Manifest, WriterEpoch } from './manifest.ts'
+export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
 export { extentOf, isPage, manifestCodec, pageCodec, sizeOf } from './manifest.ts'
 export {
   backupsRoot,
@@ -26,6 +26,7 @@ export {
   inlineFirstPage,
   isFenced,
   markDeleted,
+  recordLosses,
   segmentsToPage,
   truncateEnd,
   type UploadedSegment,

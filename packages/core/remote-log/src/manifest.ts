@@ -30,6 +30,12 @@ export interface EpochStart {
   readonly startOffset: bigint
 }
 
+/** An object that a remote log needs, and that is missing or else corrupt. */
+export interface Loss {
+  readonly name: string
+  readonly isMissing: boolean
+}
+
 /** Orders the writers of a manifest: by cluster first, then by leader. */
 export interface WriterEpoch {
   /** Counts the restores, each of which gives the bucket to a new cluster. */
@@ -52,6 +58,8 @@ export interface Manifest extends WriterEpoch {
   readonly epochs: readonly EpochStart[]
   /** Contiguous. The first contains `startOffset`, and the last ends at `endOffset`. */
   readonly extents: readonly Extent[]
+  /** What a leader has found lost. Its successor could not tell corruption from a listing. */
+  readonly losses: readonly Loss[]
 }
 
 const extents = array(
@@ -77,6 +85,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     initialEndOffset: int64,
     epochs: array(struct({ epoch: int32, startOffset: int64 })),
     extents,
+    losses: array(struct({ name: string, isMissing: boolean })),
   }),
 )
 

@@ -4,6 +4,7 @@ import {
   type EpochStart,
   type Extent,
   isPage,
+  type Loss,
   type Manifest,
   sizeOf,
   type WriterEpoch,
@@ -21,6 +22,7 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     initialEndOffset: log.endOffset,
     epochs: [],
     extents: [],
+    losses: [],
   }
 }
 
@@ -39,6 +41,11 @@ export function claim(manifest: Manifest, { ownerEpoch, leaderEpoch }: WriterEpo
 /** Rule T9: fences every leader for good. */
 export function markDeleted(manifest: Manifest): Manifest {
   return next(manifest, { isDeleted: true })
+}
+
+/** Rule T10: passes the known losses on to later leaders. */
+export function recordLosses(manifest: Manifest, losses: readonly Loss[]): Manifest {
+  return next(manifest, { losses })
 }
 
 /** An uploaded segment, and the leader epochs of its batches. */

@@ -51,13 +51,19 @@ function undefinedOnClientError(error: unknown): undefined {
   if (!NaruError.is(error)) throw error
 }
 
-async function fetchStorage({ admin }: Client): Promise<NonNullable<ClusterState['storage']>> {
+/** A store that could not be checked must not pass as healthy. */
+export async function fetchStorage({
+  admin,
+}: Client): Promise<NonNullable<ClusterState['storage']>> {
   try {
     return await admin.storage.status()
   } catch (error) {
     if (!NaruError.is(error)) throw error
     if (error.kafka?.name === 'CLUSTER_AUTHORIZATION_FAILED')
-      return { reason: 'not authorized to describe tiered storage', isFailure: false }
+      return {
+        reason: 'cannot check tiered storage without DESCRIBE on the cluster',
+        isFailure: true,
+      }
     return { reason: `the state of tiered storage is unknown: ${error.message}`, isFailure: true }
   }
 }

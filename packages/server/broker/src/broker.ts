@@ -190,7 +190,7 @@ async function startBroker(
   health.onJoined({ ...services, storageProblems: () => services.storageAdmin.problems() })
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
-  services.tiering.startBackups(services.partitions)
+  services.tiering.startBackups(services.partitions, services.storageAdmin)
   await services.groups.start()
   await services.transactions.start()
   await services.shareCoordinators.start()

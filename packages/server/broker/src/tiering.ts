@@ -10,10 +10,9 @@ import {
   ClusterBucket,
   type ClusterPorts,
   ClusterRestorer,
-  type Condition,
-  conditionOf,
   LeaderRemoteLogs,
   missingBucket,
+  type StoragePeers,
   type StoreOwner,
   type TieringSettings,
 } from '@naru/tiering'
@@ -31,8 +30,9 @@ export interface Tiering {
   readonly backupLoader: BackupLoader
   readonly restorer: ClusterRestorer
   /** Starts the backups and the deletion of remote logs, once the broker has joined. */
-  startBackups(partitions: Partitions): void
-  backupCondition(partitions: Pick<Partitions, 'all'>): Condition
+  startBackups(partitions: Partitions, peers: StoragePeers): void
+  /** Undefined without a store. */
+  readonly backups: Backups | undefined
 }
 
 /** Does not wait for the store. Without one, it starts no timer until it leads a tiered topic. */
@@ -80,10 +80,10 @@ export function startTiering(
     remoteLogs: disposables.use(remoteLogs),
     backupLoader: new BackupLoader(ports),
     restorer: new ClusterRestorer(ports),
-    startBackups: (partitions) => {
-      backups?.run(partitions).catch(onFatal)
+    startBackups: (partitions, peers) => {
+      backups?.run(partitions, peers).catch(onFatal)
     },
-    backupCondition: (partitions) => backups?.condition(partitions) ?? conditionOf(undefined),
+    backups,
   }
 }
 

@@ -97,6 +97,7 @@ const tiering = {
   naru_remote_downloaded_bytes_total: counter('Downloaded batch and index bytes.', 'topic'),
   naru_remote_lost_reads_total: counter('Downloads of a missing or corrupt object.', 'topic'),
   naru_backups_stale: gauge('1 if a backup that this broker writes has failed or is overdue.'),
+  naru_remote_deletions_failing: gauge('1 if this broker cannot delete a deleted remote log.'),
   naru_remote_cache_used_bytes: gauge('Memory of the read cache and of running downloads.'),
 }
 

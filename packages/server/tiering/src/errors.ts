@@ -1,5 +1,6 @@
 import { ObjectStoreError } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
+import type { Loss } from '@naru/remote-log'
 
 /**
  * `FENCED`: a later leader or cluster has the manifest, or it is deleted. `MISSING`, `CORRUPT`: an
@@ -10,11 +11,21 @@ export type RemoteLogErrorCode = 'FENCED' | 'MISSING' | 'CORRUPT' | 'DIVERGED'
 export class RemoteLogError extends Error {
   override readonly name = 'RemoteLogError'
   readonly code: RemoteLogErrorCode
+  /** Set if the error is about an object of a partition. */
+  readonly loss: Loss | undefined
 
-  constructor(code: RemoteLogErrorCode, message: string) {
+  constructor(code: RemoteLogErrorCode, message: string, loss?: Loss) {
     super(message)
     this.code = code
+    this.loss = loss
   }
+}
+
+/** Appends `remedy` to the message of a missing or corrupt object. Keeps any other error. */
+export function withRemedy<T>(error: T, remedy: string): T | RemoteLogError {
+  const isLoss = error instanceof RemoteLogError && ['MISSING', 'CORRUPT'].includes(error.code)
+  if (!isLoss) return error
+  return new RemoteLogError(error.code, `${error.message}. ${remedy}`, error.loss)
 }
 
 /** What the bucket or a disk can cause. Any other error is a bug. */

@@ -1,6 +1,8 @@
-export { Backups } from './backup/backups.ts'
+export { backupsRoot } from '@naru/remote-log'
+export { Backups, type StoragePeers } from './backup/backups.ts'
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
+export { LeaderRemoteLog } from './leader/leader-remote-log.ts'
 export { LeaderRemoteLogs } from './leader-remote-logs.ts'
 export { listObjects } from './list-objects.ts'
 export {
@@ -22,9 +24,7 @@ export {
   remoteLogStates,
   remoteLogStatus,
 } from './status/remote-log-status.ts'
-export {
-  type Verification,
-  type VerificationOptions,
-  verifyRemoteLog,
-} from './status/verification.ts'
+export { type Verification, verifyRemoteLog } from './status/verification.ts'
+export { hasObjects, verifyMetadataBackup } from './status/verify-backups.ts'
+export type { VerificationOptions } from './status/verify-segment.ts'
 export { DirectoryStore } from './stores/directory-store.ts'

@@ -92,11 +92,13 @@ export class PartitionObjects {
   }
 
   missing(name: string): RemoteLogError {
-    return new RemoteLogError('MISSING', `Object ${this.#urlOf(name)} is missing`)
+    const message = `Object ${this.#urlOf(name)} is missing`
+    return new RemoteLogError('MISSING', message, { name, isMissing: true })
   }
 
-  corrupt(name: string, reason: string): RemoteLogError {
-    return new RemoteLogError('CORRUPT', `Object ${this.#urlOf(name)} is corrupt. ${reason}`)
+  corrupt(name: string, reason?: string): RemoteLogError {
+    const message = `Object ${this.#urlOf(name)} is corrupt${reason ? `. ${reason}` : ''}`
+    return new RemoteLogError('CORRUPT', message, { name, isMissing: false })
   }
 
   #urlOf(name: string): string {

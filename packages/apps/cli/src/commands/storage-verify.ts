@@ -3,11 +3,13 @@ import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples } from '@naru/cli-kit/program'
 import { formatPartition, type StorageVerification } from '@naru/client'
 
+const nameOf = (row: StorageVerification) => (row.topic ? formatPartition(row) : '(metadata)')
+
 const view: View<StorageVerification> = {
   kind: 'StorageVerification',
-  name: formatPartition,
+  name: nameOf,
   fields: [
-    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'topic', type: 'string', value: ({ topic }) => topic || '(metadata)' },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
     { name: 'segments', type: 'int32', value: ({ segments }) => segments },
     { name: 'sizeBytes', type: 'int64', value: ({ sizeBytes }) => sizeBytes },
@@ -31,9 +33,9 @@ command.action(async (topic, options) => {
   )
   const healthy = rows.every(({ missing, corrupt }) => missing + corrupt === 0)
   const text = () => {
-    if (rows.length === 0) return 'No topic is tiered\n'
+    if (rows.length === 0) return 'Nothing to verify\n'
     const lines = rows.flatMap((row) =>
-      row.findings.map(({ reason }) => `${formatPartition(row)}: ${escapeLine(reason)}\n`),
+      row.findings.map(({ reason }) => `${nameOf(row)}: ${escapeLine(reason)}\n`),
     )
     return `${table(view, rows, format)}${lines.length > 0 ? '\n' : ''}${lines.join('')}`
   }

@@ -38,7 +38,10 @@ export interface StorageStatus {
   readonly problems: readonly string[]
 }
 
-/** The objects of one remote log, compared with its manifest. */
+/**
+ * The objects of one remote log or backup, compared with its manifest. The backup of the metadata
+ * has an empty topic, and partition -1.
+ */
 export interface StorageVerification extends TopicPartition {
   /** The segments that have passed the checks, and the size of their batches. */
   readonly segments: number
@@ -90,10 +93,11 @@ export class StorageAdmin {
   }
 
   /**
-   * Has a broker check that the objects of each manifest exist, with the right size and index.
-   * With `deep`, it also downloads all records and compares their checksums. Changes nothing, and
-   * has no time limit. The caller must check the sorted results. Rejects with KAFKA_STORAGE_ERROR
-   * if the object store fails.
+   * Has a broker check that the objects of each manifest exist, with the right size and index. With
+   * `deep`, it also downloads all records and compares their checksums. Reports losses to the
+   * leaders, and has no time limit. The caller must check the results. Rejects with
+   * KAFKA_STORAGE_ERROR if the object store fails. Also covers the backups of the metadata and of
+   * compacted topics.
    */
   async verify(
     topic = '',

@@ -1,44 +1,45 @@
 /** Reports and verifies the remote logs of tiered topics. */
 import { type Clock, ObjectStoreError, SharedLimit, TimeSlicer } from '@naru/base'
-import { remoteLogIdOf } from '@naru/metadata'
-import { type KafkaError, kafkaErrors, type Result, type TopicPartition } from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import {
-  type Bucket,
+  type Backups,
   type Condition,
   conditionOf,
-  PartitionObjects,
+  LeaderRemoteLog,
   remoteLogStatus,
-  type Verification,
   type VerificationOptions,
-  verifyRemoteLog,
 } from '@naru/tiering'
 import {
   fetchStorageStatus,
-  type StorageSources,
   type StorageStatus,
   storageStatusOperation,
   tieredTopics,
   usesRemoteStorage,
 } from './storage-status.ts'
+import {
+  compactedTopics,
+  type PartitionVerification,
+  reportLossesOperation,
+  type VerificationSources,
+  verifyStore,
+} from './verify-store.ts'
 
 /** Bounds the memory and the requests of verifications. */
 const maxVerifications = 2
 
-export interface StorageAdminOptions extends StorageSources {
+export interface StorageAdminOptions extends VerificationSources {
   readonly operations: Pick<BrokerOperations, 'call' | 'register'>
-  readonly partitions: Pick<Partitions, 'all'>
-  readonly bucket: Bucket
+  readonly partitions: Pick<Partitions, 'all' | 'get'>
   /** Whether this broker is configured with an object store. */
   readonly hasStore: boolean
-  readonly backupCondition: () => Condition
+  /** Undefined without a store. */
+  readonly backups: Pick<Backups, 'condition' | 'deletionCondition' | 'backupOf'> | undefined
   readonly clock: Clock
   /** `naru.principal.share.percent` */
   readonly sharePercent?: number | undefined
 }
-
-export type PartitionVerification = TopicPartition & Verification
 
 export class StorageAdmin {
   readonly #options: StorageAdminOptions
@@ -54,8 +55,17 @@ export class StorageAdmin {
     options.operations.register(storageStatusOperation, async ({ topic }) => ({
       store: this.store,
       backups: this.backups,
-      partitions: await this.ledPartitions(topic),
+      deletions: this.deletions,
+      partitions: topic === null ? [] : await this.ledPartitions(topic),
     }))
+    options.operations.register(reportLossesOperation, async ({ topic, partition, losses }) => {
+      const replica = options.partitions.get(topic, partition)
+      const backup = replica && options.backups?.backupOf(replica)
+      backup?.reportLosses(losses)
+      if (replica?.remoteLog instanceof LeaderRemoteLog)
+        replica.remoteLog.losses.addVerified(losses)
+      return { hasBackup: backup?.hasStarted ?? false }
+    })
   }
 
   get isInUse(): boolean {
@@ -71,7 +81,21 @@ export class StorageAdmin {
 
   /** The state of the backups that this broker writes. */
   get backups(): Condition {
-    return this.#options.backupCondition()
+    const { backups, partitions } = this.#options
+    return backups?.condition(partitions) ?? conditionOf(undefined)
+  }
+
+  /** The state of this broker's deletions (T9). */
+  get deletions(): Condition {
+    return this.#options.backups?.deletionCondition() ?? conditionOf(undefined)
+  }
+
+  /** Whether that broker reports that the store fails its requests. */
+  async isStoreFailingOn(nodeId: NodeId): Promise<boolean> {
+    const { operations } = this.#options
+    const report = await operations.call(nodeId, storageStatusOperation, { topic: null })
+    const conditions = report ? [report.store, report.backups, report.deletions] : []
+    return conditions.some(({ state }) => state === 'unavailable' || state === 'misconfigured')
   }
 
   /** The tiered partitions that this broker leads. An empty `selected` topic selects all. */
@@ -104,7 +128,9 @@ export class StorageAdmin {
     topic: string,
     { principal, ...options }: VerificationOptions & { readonly principal: string },
   ): AsyncGenerator<Result<PartitionVerification>> {
-    const rejection = this.#validate(topic)
+    if (!this.isInUse && topic === '') return
+    const isCompacted = topic !== '' && compactedTopics(this.#options, topic).length > 0
+    const rejection = isCompacted ? undefined : this.#validate(topic)
     if (rejection !== undefined) return yield rejection
     using slot = this.#verifications.tryAcquire(principal)
     if (slot === undefined) {
@@ -112,26 +138,10 @@ export class StorageAdmin {
       return yield kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(message)
     }
     try {
-      yield* this.#verifyTopics(topic, options)
+      yield* verifyStore(this.#options, topic, options)
     } catch (error) {
       if (!(error instanceof ObjectStoreError)) throw error
       yield kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(error.message)
-    }
-  }
-
-  async *#verifyTopics(topic: string, options: VerificationOptions) {
-    const { bucket, metadata } = this.#options
-    for (const { name, topicId, remoteLogId, partitions } of tieredTopics(metadata.image, topic)) {
-      // In the wrong store, every object would appear to be missing.
-      await bucket.ownerEpoch()
-      for (const { partition } of partitions) {
-        const objects = new PartitionObjects(bucket.store, remoteLogId, partition)
-        const verification = await verifyRemoteLog(objects, options)
-        if (options.signal.aborted) return
-        // The objects of a deleted remote log are gone for a reason.
-        if (remoteLogIdOf(metadata.image, topicId) !== remoteLogId) break
-        yield { topic: name, partition, ...verification }
-      }
     }
   }
 

@@ -2,7 +2,7 @@
 import { pluralize } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
 import type { NodeId, TopicId, TopicPartition } from '@naru/model'
-import { array, int32, int64, string, struct, uuid } from '@naru/protocol'
+import { array, int32, int64, nullableString, string, struct, uuid } from '@naru/protocol'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import type { RemoteLogStatus } from '@naru/tiering'
 
@@ -13,11 +13,12 @@ const condition = { state: string, reason: string }
 
 export const storageStatusOperation = defineOperation({
   name: 'storageStatus',
-  /** An empty name selects all topics. */
-  request: struct({ topic: string }),
+  /** An empty name selects all topics, and null none. */
+  request: struct({ topic: nullableString }),
   response: struct({
     store: struct(condition),
     backups: struct(condition),
+    deletions: struct(condition),
     partitions: array(
       struct({
         topicId: uuid,
@@ -111,8 +112,13 @@ export async function fetchStorageStatus(
     return { name: String(nodeId), ...(report?.store ?? unreported(nodeId)) }
   })
   // A failing store is reported once, although it also stops the backups.
-  const backups = reports.flatMap(({ nodeId, report }) =>
-    report?.store.state === 'ok' ? [{ name: String(nodeId), ...report.backups }] : [],
+  const tasks = (['backups', 'deletions'] as const).flatMap((task) =>
+    summarize(
+      reports.flatMap(({ nodeId, report }) =>
+        report?.store.state === 'ok' ? [{ name: String(nodeId), ...report[task] }] : [],
+      ),
+      (state, count) => `${task} ${state} on ${pluralize(count, 'broker')}`,
+    ),
   )
   const logs = partitions.map((entry) => ({ ...entry, name: `${entry.topic}:${entry.partition}` }))
   const problems = [
@@ -120,7 +126,7 @@ export async function fetchStorageStatus(
       stores,
       (state, count) => `object store ${state} on ${pluralize(count, 'broker')}`,
     ),
-    ...summarize(backups, (state, count) => `backups ${state} on ${pluralize(count, 'broker')}`),
+    ...tasks,
     ...summarize(logs, (state, count) => `${pluralize(count, 'remote log')} in state ${state}`),
   ]
   return { partitions, problems }

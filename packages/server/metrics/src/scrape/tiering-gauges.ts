@@ -4,7 +4,7 @@ import { type LeaderRemoteLogs, remoteLogStates } from '@naru/tiering'
 import type { Samples } from '../samples.ts'
 
 export interface TieringSources {
-  readonly storageAdmin: Pick<StorageAdmin, 'store' | 'backups' | 'ledPartitions'>
+  readonly storageAdmin: Pick<StorageAdmin, 'store' | 'backups' | 'deletions' | 'ledPartitions'>
   readonly tiering: { readonly remoteLogs: Pick<LeaderRemoteLogs, 'cache' | 'traffic'> }
 }
 
@@ -29,6 +29,7 @@ export async function collectTiering(
   for (const state of ['unavailable', 'misconfigured'])
     samples.add('naru_remote_store_failing', { state }, Number(storageAdmin.store.state === state))
   samples.set('naru_backups_stale', storageAdmin.backups.state !== 'ok')
+  samples.set('naru_remote_deletions_failing', storageAdmin.deletions.state !== 'ok')
   samples.set('naru_remote_cache_used_bytes', remoteLogs.cache.usedBytes)
   for (const [topicId, traffic] of remoteLogs.traffic()) {
     const topic = image.topicsById.get(topicId)?.name

@@ -35,3 +35,37 @@ it('writes no backup until the restore is complete, and completes it without its
   stopping.abort()
   await clock.drive(running)
 })
+
+it('the next broker takes over while the store fails the first, and reports what is stuck', async () => {
+  const clock = new SimulatedClock()
+  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
+  const broker = new TestBroker(clock, store, [1, 2])
+  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's' })
+  broker.createTopic('orders', { 'remote.storage.enable': 'true' })
+  const manifestKey = `logs/${[...broker.cluster.image.remoteLogIds.values()][0]}/0/manifest`
+  const stopping = new AbortController()
+  const backups = new Backups({ ...broker.ports, nodeId: 2, signal: stopping.signal })
+  let isFailing = false
+  const running = backups.run({ *all() {} }, { isStoreFailingOn: async () => isFailing })
+  const deletionState = async () => {
+    await clock.drive(clock.sleep(6_000))
+    return backups.deletionCondition().state
+  }
+  await deletionState()
+  expect(store.keys()).toEqual([])
+  isFailing = true
+  await deletionState()
+  expect(store.keys()).toEqual([metadataKey])
+  for (const key of [metadataKey, manifestKey]) store.write(key, Buffer.from('damaged'))
+  broker.deleteTopic('orders')
+  expect(await deletionState()).toBe('blocked')
+  expect(backups.condition({ *all() {} }).reason).toContain(
+    `delete ${store.location}/${metadataKey}`,
+  )
+  store.remove(metadataKey)
+  expect(await deletionState()).toBe('corrupt')
+  store.remove(manifestKey)
+  expect(await deletionState()).toBe('ok')
+  stopping.abort()
+  await clock.drive(running)
+})

@@ -1,8 +1,8 @@
 /** A broker's backups, and its deletions. See docs/internals/CLUSTER-RESTORE.md. */
 import { Semaphore } from '@naru/async'
-import { sleep } from '@naru/base'
+import { pluralize, sleep } from '@naru/base'
 import { isActive, isRestoring } from '@naru/metadata'
-import { transactionStateTopic } from '@naru/model'
+import { type NodeId, transactionStateTopic } from '@naru/model'
 import type { LocalReplica, Partitions } from '@naru/replicas'
 import { RemoteLogDeleter } from '../deletion/remote-log-deleter.ts'
 import { toTieringError } from '../errors.ts'
@@ -13,6 +13,18 @@ import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { PartitionBackup } from './partition-backup.ts'
 
 const maxConcurrentRequests = 2
+/** The brokers with lower ids are asked about the store once in this many task intervals. */
+const tasksPerPeerCheck = 10
+
+const restoring: Condition = {
+  state: 'recovering',
+  reason: 'No backup is written until the restore is complete. Run naru cluster restore again',
+}
+
+export interface StoragePeers {
+  /** Whether that broker reports that the store fails its requests. */
+  isStoreFailingOn(nodeId: NodeId): Promise<boolean>
+}
 
 export class Backups {
   readonly #ports: ClusterPorts
@@ -20,6 +32,7 @@ export class Backups {
   readonly #deleter: RemoteLogDeleter
   readonly #backups = new WeakMap<LocalReplica, PartitionBackup>()
   readonly #slots = new Semaphore(maxConcurrentRequests)
+  #failingPeers: ReadonlySet<NodeId> = new Set()
 
   constructor(ports: ClusterPorts) {
     this.#ports = ports
@@ -28,7 +41,7 @@ export class Backups {
   }
 
   /** Works until the signal aborts. Rejects only with a bug. */
-  async run(partitions: Pick<Partitions, 'all'>): Promise<void> {
+  async run(partitions: Pick<Partitions, 'all'>, peers?: StoragePeers): Promise<void> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
     const tasks = [
       this.#repeat(() => advanceRestore(this.#ports, partitions)),
@@ -45,27 +58,48 @@ export class Backups {
           if (needsBackup(replica)) this.#backUp(replica).catch(fail)
       }),
     ]
+    if (peers !== undefined)
+      tasks.push(this.#repeat(() => this.#checkPeers(peers), tasksPerPeerCheck))
     await Promise.race([Promise.all(tasks), failed])
   }
 
   /** The first reason for which a backup of this broker is stale. */
   condition(partitions: Pick<Partitions, 'all'>): Condition {
-    if (!this.#isReady) return conditionOf(this.#ports.bucket.failure)
+    const { bucket, metadata } = this.#ports
+    if (bucket.failure === undefined && isRestoring(metadata.image)) return restoring
+    if (!this.#isReady) return conditionOf(bucket.failure)
+    const stale = [
+      conditionOf(this.#isResponsible ? this.#metadataBackup.status.failure : undefined),
+    ]
+    for (const replica of partitions.all()) stale.push(this.#conditionOf(replica))
+    const [first = conditionOf(undefined), ...others] = stale.filter(({ state }) => state !== 'ok')
+    if (others.length === 0) return first
+    return { ...first, reason: `${first.reason} (and ${pluralize(others.length, 'other backup')})` }
+  }
+
+  /** Why this broker cannot delete the objects of a deleted topic (T9). */
+  deletionCondition(): Condition {
+    if (!this.#isResponsible) return conditionOf(undefined)
+    const [deleted] = this.#ports.metadata.image.deletedRemoteLogs.values()
     const { failure } = this.#metadataBackup.status
-    if (failure !== undefined && this.#isResponsible) return conditionOf(failure)
-    for (const replica of partitions.all()) {
-      const backup = this.#backups.get(replica)
-      if (backup === undefined || backup.leader !== replica.leader || !needsBackup(replica))
-        continue
-      if (backup.status.failure !== undefined) return conditionOf(backup.status.failure)
-      const lagMs = Math.ceil(backup.lagMs)
-      if (lagMs > replica.config.tiering.uploadIntervalMs + uploadGraceMs)
-        return {
-          state: 'lagging',
-          reason: `The backup of ${replica.log.name} is ${lagMs} ms behind`,
-        }
-    }
-    return conditionOf(undefined)
+    if (failure === undefined || deleted === undefined) return conditionOf(this.#deleter.failure)
+    const reason = `The remote log of ${deleted.topic} is kept until the backup of the metadata is updated`
+    return { state: 'blocked', reason }
+  }
+
+  /** The backup that this broker writes for `replica`, if any. */
+  backupOf(replica: LocalReplica): PartitionBackup | undefined {
+    const backup = this.#backups.get(replica)
+    return backup && backup.leader === replica.leader && needsBackup(replica) ? backup : undefined
+  }
+
+  #conditionOf(replica: LocalReplica): Condition {
+    const backup = this.backupOf(replica)
+    if (backup === undefined || backup.failure !== undefined) return conditionOf(backup?.failure)
+    const lagMs = Math.ceil(backup.lagMs)
+    if (lagMs <= replica.config.tiering.uploadIntervalMs + uploadGraceMs)
+      return conditionOf(undefined)
+    return { state: 'lagging', reason: `The backup of ${replica.log.name} is ${lagMs} ms behind` }
   }
 
   /** Rule B1: a cluster that is being restored has less than its backups. */
@@ -75,11 +109,28 @@ export class Backups {
     return image.remoteStoreId !== undefined && bucket.failure === undefined && !isRestoring(image)
   }
 
-  /** The active broker with the lowest id looks after the objects that belong to no partition. */
+  /**
+   * The active broker with the lowest id looks after the objects that belong to no partition. While
+   * the store fails it, the next one does so too.
+   */
   get #isResponsible(): boolean {
-    const { metadata, nodeId } = this.#ports
-    const active = metadata.image.brokers.values().filter(isActive)
-    return Math.min(...active.map((broker) => broker.nodeId)) === nodeId
+    const { nodeId } = this.#ports
+    return this.#activeIds.find((id) => !this.#failingPeers.has(id)) === nodeId
+  }
+
+  /** Ascending. */
+  get #activeIds(): NodeId[] {
+    const active = this.#ports.metadata.image.brokers.values().filter(isActive)
+    return Array.from(active, ({ nodeId }) => nodeId).sort((a, b) => a - b)
+  }
+
+  async #checkPeers(peers: StoragePeers): Promise<void> {
+    const failing = new Set<NodeId>()
+    for (const nodeId of this.#isReady ? this.#activeIds : []) {
+      if (nodeId >= this.#ports.nodeId || !(await peers.isStoreFailingOn(nodeId))) break
+      failing.add(nodeId)
+    }
+    this.#failingPeers = failing
   }
 
   async #backUp(replica: LocalReplica): Promise<void> {
@@ -94,11 +145,11 @@ export class Backups {
     await backup.runOnce()
   }
 
-  async #repeat(task: () => Promise<void>): Promise<void> {
+  async #repeat(task: () => Promise<void>, intervals = 1): Promise<void> {
     const { clock, settings, signal } = this.#ports
     while (!signal.aborted) {
       await task()
-      await sleep(clock, settings.taskIntervalMs, signal)
+      await sleep(clock, intervals * settings.taskIntervalMs, signal)
     }
   }
 }

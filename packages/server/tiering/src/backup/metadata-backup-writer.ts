@@ -1,6 +1,6 @@
 import { backUpMetadata, type MetadataBackup, metadataBackup, recordSourceOf } from '@naru/metadata'
 import { sealedCodec } from '@naru/remote-log'
-import { RemoteLogError } from '../errors.ts'
+import { RemoteLogError, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
 import { metadataKey, readSealed, storedMetadataCodec } from './stored-metadata.ts'
@@ -51,11 +51,18 @@ export class MetadataBackupWriter {
     const { backup, content, index } = update
     const { bucket, clock } = this.#ports
     const ownerEpoch = await bucket.ownerEpoch()
-    const stored = await readSealed(bucket.store, metadataKey, storedMetadataCodec)
+    const stored = await readSealed(bucket.store, metadataKey, storedMetadataCodec).catch(
+      (error: unknown) => {
+        throw withRemedy(error, this.#remedy)
+      },
+    )
     if (stored !== undefined) {
       if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
       if (contentCodec.encode(stored.backup).equals(content)) return
-      if (stored.index > index) throw fenced(`it has index ${stored.index}, expected <= ${index}`)
+      if (stored.index > index)
+        throw fenced(
+          `it has index ${stored.index}, expected <= ${index}. If this persists, the quorum has lost changes that naru cluster restore can bring back. ${this.#remedy}`,
+        )
       this.#validateNothingLost(stored.backup, backup)
     }
     const timestampMs = BigInt(Math.floor(clock.now()))
@@ -65,16 +72,21 @@ export class MetadataBackupWriter {
 
   /** A quorum that was rebuilt from an outdated copy may not know a topic that has records. */
   #validateNothingLost(stored: MetadataBackup, current: MetadataBackup): void {
-    const { metadata, bucket } = this.#ports
+    const { metadata } = this.#ports
     const topicIds = new Set(current.topics.map(({ topicId }) => topicId))
     for (const topic of stored.topics) {
       if (topicIds.has(topic.topicId) || metadata.image.deletedIds.has(topic.topicId)) continue
       if (recordSourceOf(stored, topic) === 'none') continue
       throw new RemoteLogError(
         'DIVERGED',
-        `The backup of the metadata has topic ${topic.name}, which this cluster has lost. Restore a new cluster from it, or delete ${bucket.store.location}/${metadataKey} to resume backups`,
+        `The backup of the metadata has topic ${topic.name}, which this cluster has lost, so it is kept for naru cluster restore. ${this.#remedy}`,
       )
     }
+  }
+
+  get #remedy(): string {
+    const { location } = this.#ports.bucket.store
+    return `To replace the backup with the current metadata, delete ${location}/${metadataKey}`
   }
 }
 

@@ -202,3 +202,16 @@ it('continues at its offset after compaction has merged the batches around it', 
   const chunk = await test.clock.drive(readCommittedChunk(replica, request))
   expect(readBatchHeader(chunk?.bytes as Buffer)).toMatchObject({ baseOffset: 2n, lastOffset: 3n })
 })
+
+it('rewrites an idle backup that has lost a segment', async () => {
+  const { test, store, backup, backUp } = await openPartition()
+  await test.append('a', 1n)
+  await backUp()
+  store.remove(store.keys()[0] as string)
+  await test.clock.drive(test.clock.sleep(10_000))
+  await backUp()
+  expect(backup.failure?.code).toBe('MISSING')
+  await backUp()
+  expect(backup.failure).toBeUndefined()
+  expect([...(await restore(store)).latest.keys()]).toEqual(['a'])
+})

@@ -9,6 +9,7 @@ import {
   clear,
   compareLog,
   type LocalLog,
+  type Loss,
   type Manifest,
   newObjectName,
   SegmentBuilder,
@@ -16,8 +17,9 @@ import {
   type UploadedSegment,
 } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
-import { RemoteLogError } from '../errors.ts'
+import { RemoteLogError, type TieringError, withRemedy } from '../errors.ts'
 import { sweep } from '../leader/garbage.ts'
+import { Losses } from '../leader/losses.ts'
 import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
@@ -39,18 +41,21 @@ export interface PartitionBackupOptions extends ClusterPorts {
 
 /**
  * New records are appended to the backup. It is rewritten if compaction has reached them first,
- * which may have removed a tombstone, or if it has grown much larger than the log.
+ * which may have removed a tombstone, if it has grown much larger than the log, or if it has lost
+ * a segment.
  */
 export class PartitionBackup {
   readonly status: TaskStatus
   readonly leader: Leader
   readonly #options: PartitionBackupOptions
   readonly #objects: PartitionObjects
+  readonly #losses: Losses
   #writer: ManifestWriter
   #isRunning = false
   #isSweepDue = true
   /** Monotonic. */
   #nextUpdateMs = 0
+  #nextSweepMs = 0
   #pendingSinceMs: number | undefined
 
   constructor(options: PartitionBackupOptions) {
@@ -64,7 +69,22 @@ export class PartitionBackup {
       replica.partition,
       backupsRoot,
     )
+    this.#losses = new Losses(this.#objects, logger, replica.log.name)
     this.#writer = new ManifestWriter(this.#objects)
+  }
+
+  get failure(): TieringError | undefined {
+    return this.status.failure ?? withRemedy(this.#losses.failure, 'The backup is being rewritten')
+  }
+
+  /** False until this leader has claimed the backup, or has failed to. */
+  get hasStarted(): boolean {
+    return this.#writer.manifest !== undefined || this.status.failure !== undefined
+  }
+
+  /** Has the findings of a verification repaired, without waiting for the upload interval. */
+  reportLosses(losses: readonly Loss[]): void {
+    this.#losses.addVerified(losses)
   }
 
   /** For how long the backup has lacked committed records, or has had no claim. */
@@ -81,7 +101,14 @@ export class PartitionBackup {
     if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
     // Until then, a new leader does not know what is committed (KIP-207).
     const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
-    if (this.#isRunning || startedMs < this.#nextUpdateMs || !isReadable) return
+    const isSuspect = this.#losses.known.length > 0 || this.#losses.isCheckDue(0n)
+    const isUrgent = isSuspect && this.status.failure === undefined
+    if (this.#isRunning || (startedMs < this.#nextUpdateMs && !isUrgent) || !isReadable) return
+    if (isSuspect || startedMs >= this.#nextSweepMs) {
+      this.#isSweepDue = true
+      // A new claim notices a lost manifest.
+      this.#writer.release()
+    }
     if (!this.#isSweepDue && !this.#isBehind(this.#writer.manifest as Manifest)) return
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
@@ -107,24 +134,34 @@ export class PartitionBackup {
 
   async #update(): Promise<void> {
     const claimed = await this.#claim()
-    if (this.#isBehind(claimed)) {
-      const manifest = (await this.#extend(claimed)) ?? (await this.#rewrite(claimed))
+    const isIntact = this.#losses.known.length === 0
+    if (this.#isBehind(claimed) || !isIntact) {
+      const extended = isIntact ? await this.#extend(claimed) : undefined
+      const manifest = extended ?? (await this.#rewrite(claimed))
       await this.#withSlot(() => this.#writer.write(manifest))
     }
-    if (this.#isSweepDue)
-      await this.#withSlot(() => sweep(this.#objects, this.#writer.manifest as Manifest))
+    if (this.#isSweepDue) await this.#withSlot(() => this.#sweep())
     this.#isSweepDue = false
+  }
+
+  async #sweep(): Promise<void> {
+    const { clock, settings, signal } = this.#options
+    await this.#losses.check(() => sweep(this.#objects, this.#writer.manifest as Manifest), signal)
+    this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
   }
 
   /** Rule B2: returns the claimed manifest, provided that the log has all its records. */
   async #claim(): Promise<Manifest> {
     const { bucket, replica, metadata } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
+    const remedy = `To replace the backup with the current log, delete all objects below ${bucket.store.location}/${this.#objects.keyOf('')}`
     if (!this.#writer.isClaimed) {
       const { leaderEpoch } = this.leader
       const truncation = mirrorTruncationOf(metadata.image, replica.topic, replica.partition)
       const claimant = { ownerEpoch, leaderEpoch, truncation, local: this.#local() }
-      await this.#withSlot(() => this.#writer.claim(claimant))
+      await this.#withSlot(() => this.#writer.claim(claimant)).catch((error: unknown) => {
+        throw withRemedy(error, remedy)
+      })
     }
     const manifest = this.#writer.manifest as Manifest
     const local = this.#local()
@@ -132,7 +169,7 @@ export class PartitionBackup {
       return manifest
     throw new RemoteLogError(
       'DIVERGED',
-      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept. To resume backups, delete ${bucket.store.location}/${this.#objects.keyOf('')}`,
+      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${remedy}`,
     )
   }
 

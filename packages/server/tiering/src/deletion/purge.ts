@@ -1,6 +1,6 @@
 import { mapConcurrently } from '@naru/async'
 import { manifestName, markDeleted, parseObjectName, type Root } from '@naru/remote-log'
-import { RemoteLogError } from '../errors.ts'
+import { RemoteLogError, withRemedy } from '../errors.ts'
 import { listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { Bucket } from '../ports.ts'
@@ -31,7 +31,9 @@ export async function purge(bucket: Bucket, id: string, root: Root): Promise<boo
 
 /** Resolves with false if there is no manifest. */
 async function fence(objects: PartitionObjects, ownerEpoch: number): Promise<boolean> {
-  const stored = await objects.readManifest()
+  const stored = await objects.readManifest().catch((error: unknown) => {
+    throw withRemedy(error, 'Delete that object, so that the deletion can continue')
+  })
   if (stored === undefined) return false
   const { manifest, version } = stored
   if (manifest.ownerEpoch > ownerEpoch) {

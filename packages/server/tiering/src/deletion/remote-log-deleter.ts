@@ -1,5 +1,6 @@
 import type { MetadataBackup } from '@naru/metadata'
 import { backupsRoot, logsRoot } from '@naru/remote-log'
+import type { TieringError } from '../errors.ts'
 import { listDirectories } from '../listing.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -28,6 +29,15 @@ export class RemoteLogDeleter {
   constructor(ports: ClusterPorts) {
     this.#ports = ports
     this.#backupStatus = new TaskStatus(ports.logger, 'backup-deletion')
+  }
+
+  /** Why a deletion is stuck. A conflict with a leader's last write resolves itself. */
+  get failure(): TieringError | undefined {
+    const { deletedRemoteLogs } = this.#ports.metadata.image
+    const pending = [...this.#deletions].filter(([id]) => deletedRemoteLogs.has(id))
+    return [...pending.map(([, { status }]) => status), this.#backupStatus]
+      .map(({ failure }) => failure)
+      .find((failure) => failure !== undefined && failure.code !== 'CONFLICT')
   }
 
   /** Deletes only what `backup`, which is in the bucket, no longer needs. */

@@ -257,3 +257,38 @@ it('continues to upload while a page is unreadable', async () => {
   await test.run(replica, 6_000)
   expect(test.manifest.endOffset).toBe(38n)
 })
+
+it('reports a missing segment that no client reads, until it is put back', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 8)
+  const key = test.store.keys(prefix)[0] as string
+  const bytes = test.store.read(key) as Buffer
+  test.store.remove(key)
+  await test.run(replica, 4_000)
+  const reason = expect.stringContaining(`${key} is missing`)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'missing', reason })
+  test.store.write(key, bytes)
+  await test.run(replica, 4_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'ok' })
+  expect(test.manifest.losses).toEqual([])
+})
+
+it('passes a corrupt segment on to the next leader, until its records are deleted', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 8)
+  const name = test.manifest.extents[0]?.name as string
+  test.store.write(
+    prefix + name,
+    Buffer.from(test.store.read(prefix + name) as Buffer).fill(1, 99, 100),
+  )
+  ;(replica.remoteLog as LeaderRemoteLog).losses.addVerified([{ name, isMissing: false }])
+  await test.run(replica, 1_000)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 2 })
+  await test.run(replica, 4_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'corrupt' })
+  await test.clock.drive(replica.deleteRecords(1n))
+  await test.run(replica, 1_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'ok' })
+})

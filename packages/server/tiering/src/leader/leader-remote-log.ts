@@ -11,17 +11,20 @@ import {
   isPage,
   type Lineage,
   type LocalLog,
+  type Loss,
   type Manifest,
   newObjectName,
   pageCodec,
+  parseObjectName,
+  recordLosses,
   segmentsToPage,
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
-import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
+import { RemoteLogError, type TieringError, toTieringError, withRemedy } from '../errors.ts'
 import type { Bucket } from '../ports.ts'
-import type { ReadCache } from '../reads/read-cache.ts'
-import { RemoteLogReader } from '../reads/remote-log-reader.ts'
+import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { deleteExpired, sweep } from './garbage.ts'
+import { Losses } from './losses.ts'
 import { ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
@@ -33,7 +36,7 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
-  readonly cache: ReadCache
+  readonly cache: RemoteLogReaderOptions['cache']
   readonly onFatal: (error: unknown) => void
 }
 
@@ -50,6 +53,7 @@ export type Traffic = Record<
 
 export class LeaderRemoteLog implements RemoteLog {
   readonly reader: RemoteLogReader
+  readonly losses: Losses
   readonly #options: LeaderRemoteLogOptions
   readonly #closing = new AbortController()
   /** Serializes everything that depends on the manifest's version. */
@@ -66,7 +70,9 @@ export class LeaderRemoteLog implements RemoteLog {
 
   constructor(options: LeaderRemoteLogOptions) {
     this.#options = options
-    this.reader = new RemoteLogReader({ ...options, source: this })
+    this.losses = new Losses(options.objects, options.logger, options.replica.log.name)
+    const onLoss = (loss: Loss) => this.losses.add([loss])
+    this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
     this.#writer = new ManifestWriter(options.objects)
     this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
   }
@@ -82,6 +88,15 @@ export class LeaderRemoteLog implements RemoteLog {
   /** Why the last attempt to update the remote log failed. Undefined if it succeeded. */
   get failure(): TieringError | undefined {
     return this.#failure
+  }
+
+  /** The first object that is known to be lost, and the remedy. */
+  get loss(): RemoteLogError | undefined {
+    const { failure } = this.losses
+    if (failure?.loss === undefined) return undefined
+    const { endOffset } = parseObjectName(failure.loss.name) ?? {}
+    const remedy = `Put a copy back and run naru storage verify, or give up the records before offset ${endOffset} with naru topic delete-records`
+    return withRemedy(failure, remedy)
   }
 
   /** See {@link Uploader.lagMs}. */
@@ -166,7 +181,8 @@ export class LeaderRemoteLog implements RemoteLog {
     const { replica } = this.#options
     const { leader } = replica
     if (leader === undefined) return
-    const manifest = await this.#addPage(await this.#expire(await this.#reconcile()))
+    const current = await this.#recordLosses(await this.#reconcile())
+    const manifest = await this.#addPage(await this.#expire(current))
     this.#throwIfClosed()
     const startOffset = min(manifest.startOffset, leader.highWatermark)
     if (startOffset > leader.logStartOffset) await advanceStartOffset(replica, startOffset)
@@ -179,9 +195,10 @@ export class LeaderRemoteLog implements RemoteLog {
     const ownerEpoch = await bucket.ownerEpoch()
     const { leaderEpoch, truncation } = assignment
     try {
-      await this.#request(() =>
+      const { losses } = await this.#request(() =>
         this.#writer.claim({ ownerEpoch, leaderEpoch, truncation, local: this.#local }),
       )
+      this.losses.add(losses)
     } catch (error) {
       // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
       if (error instanceof RemoteLogError) this.#manifest = undefined
@@ -205,6 +222,13 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#writer.release()
     const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
     throw new RemoteLogError('DIVERGED', message)
+  }
+
+  async #recordLosses(manifest: Manifest): Promise<Manifest> {
+    const { known } = this.losses
+    const namesOf = (losses: readonly Loss[]) => losses.map(({ name }) => name).join()
+    if (namesOf(known) === namesOf(manifest.losses)) return manifest
+    return this.#write(recordLosses(manifest, known))
   }
 
   async #expire(current: Manifest): Promise<Manifest> {
@@ -241,11 +265,13 @@ export class LeaderRemoteLog implements RemoteLog {
     const { objects, clock, settings } = this.#options
     if (this.#hasExpiredObjects) await this.#request(() => deleteExpired(objects, manifest))
     this.#hasExpiredObjects = false
-    if (clock.monotonic() < this.#nextSweepMs) return
+    if (clock.monotonic() < this.#nextSweepMs && !this.losses.isCheckDue(manifest.startOffset))
+      return
     // A new claim makes garbage of this leader's own failed uploads, and notices a lost manifest.
     if (this.#nextSweepMs > 0) this.#writer.release()
     const claimed = await this.#reconcile()
-    await this.#request(() => sweep(objects, claimed))
+    const { signal } = this.#closing
+    await this.#request(() => this.losses.check(() => sweep(objects, claimed), signal))
     this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
   }
 

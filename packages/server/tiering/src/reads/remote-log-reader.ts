@@ -3,9 +3,9 @@ import { type Clock, type Logger, min, type Timer } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { endOffsetOf } from '@naru/records'
-import type { Manifest } from '@naru/remote-log'
+import type { Loss, Manifest } from '@naru/remote-log'
 import type { RemoteReader, RemoteRecords, RemoteSearch, TieredReplica } from '@naru/replicas'
-import { type TieringError, toTieringError } from '../errors.ts'
+import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import { type CachedBlock, CachedObjects } from './cached-objects.ts'
 import type { ReadCache } from './read-cache.ts'
@@ -44,6 +44,8 @@ export interface RemoteLogReaderOptions {
   }
   /** Called when `poll` may have a new result. */
   readonly onReadable: () => void
+  /** Called with each download of a lost object. */
+  readonly onLoss: (loss: Loss) => void
   /** Called with a bug. */
   readonly onFatal: (error: unknown) => void
 }
@@ -85,8 +87,6 @@ export class RemoteLogReader implements RemoteReader {
   /** By offset. Kept until a retry succeeds, so that a client that rarely fetches sees them too. */
   readonly #failures = new Map<bigint, { error: KafkaError; retryAtMs: number }>()
   readonly #counters = { fetchedBytes: 0, failures: 0, losses: 0 }
-  /** By offset, oldest first. Each is kept until its offset is read or deleted. */
-  readonly #losses = new Map<bigint, TieringError>()
   #outage: { error: TieringError; untilMs: number } | undefined
   #lastFailure: ReadFailure | undefined
   #nextLogMs = 0
@@ -103,11 +103,9 @@ export class RemoteLogReader implements RemoteReader {
     return { ...this.#counters, downloadedBytes, lastFailure: this.#lastFailure }
   }
 
-  /** A loss that a read has found, or else why the latest download failed, if it did recently. */
+  /** Why the store failed the latest download, if it did recently. */
   get failure(): TieringError | undefined {
-    const { clock, source } = this.#options
-    for (const [offset, error] of this.#losses)
-      if (offset >= (source.manifest?.startOffset ?? 0n)) return error
+    const { clock } = this.#options
     const outage = this.#outage
     return outage !== undefined && clock.monotonic() < outage.untilMs ? outage.error : undefined
   }
@@ -253,8 +251,6 @@ export class RemoteLogReader implements RemoteReader {
     const { cache, clock } = this.#options
     this.#failures.delete(offset)
     this.#outage = undefined
-    for (const lost of this.#losses.keys())
-      if (lost >= offset && lost < cached.block.endOffset) this.#losses.delete(lost)
     cached.maxHoldMs = clock.monotonic() + maxHoldMs
     cache.hold(cached, cached.maxHoldMs)
   }
@@ -310,7 +306,7 @@ export class RemoteLogReader implements RemoteReader {
     const isNews = error.code !== this.#lastFailure?.error.code
     this.#lastFailure = { offset, error, timestampMs: clock.now() }
     this.#counters.failures++
-    if (isLoss(error)) this.#rememberLoss(offset, error)
+    if (isLoss(error)) this.#reportLoss(error)
     else this.#outage = { error, untilMs: clock.monotonic() + failureTtlMs }
     if (isNews || clock.monotonic() >= this.#nextLogMs) {
       this.#nextLogMs = clock.monotonic() + logIntervalMs
@@ -320,11 +316,10 @@ export class RemoteLogReader implements RemoteReader {
     return toKafkaError(error)
   }
 
-  #rememberLoss(offset: bigint, error: TieringError): void {
-    const losses = this.#losses
+  #reportLoss(error: TieringError): void {
     this.#counters.losses++
-    losses.set(offset, error)
-    if (losses.size > maxRememberedFailures) losses.delete(losses.keys().next().value ?? 0n)
+    if (error instanceof RemoteLogError && error.loss !== undefined)
+      this.#options.onLoss(error.loss)
   }
 }
 

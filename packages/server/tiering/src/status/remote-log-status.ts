@@ -30,7 +30,8 @@ export const remoteLogStates = [
 export type RemoteLogState = (typeof remoteLogStates)[number]
 
 export interface Condition {
-  readonly state: RemoteLogState
+  /** Only a deletion is ever `blocked`. */
+  readonly state: RemoteLogState | 'blocked'
   /** Empty if the state is `ok`. */
   readonly reason: string
 }
@@ -84,7 +85,7 @@ function remoteLogCondition(
 ): Condition {
   if (!replica.isOnline) return { state: 'disk-error', reason: 'The log directory is offline' }
   // An idle leader sends no request, so only the bucket's own check notices an outage.
-  const failures = [remoteLog?.failure, bucket.failure, remoteLog?.reader.failure]
+  const failures = [remoteLog?.failure, remoteLog?.loss, bucket.failure, remoteLog?.reader.failure]
   // An outage must not hide a loss.
   const failure =
     failures.find((error) => error !== undefined && !(error instanceof ObjectStoreError)) ??

@@ -2,18 +2,16 @@
 import { max, min } from '@naru/base'
 import {
   type Extent,
-  isChunkIntact,
   isGarbage,
   isPage,
   type Manifest,
   manifestName,
   parseObjectName,
-  type SegmentIndex,
-  segmentIndexCodec,
 } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
-import { listedNames } from '../leader/garbage.ts'
+import { listedExtents } from '../leader/garbage.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
+import { type VerificationOptions, verifySegment } from './verify-segment.ts'
 
 const maxConcurrentSegments = 4
 const maxListingAttempts = 3
@@ -35,11 +33,8 @@ export interface Verification extends Record<FindingKind, number> {
   readonly findings: Finding[]
 }
 
-export interface VerificationOptions {
-  /** Also downloads every chunk, one at a time for each segment, and compares its checksum. */
-  readonly isDeep: boolean
-  /** Ends the verification early, with a partial result. */
-  readonly signal: AbortSignal
+export function emptyVerification(): Verification {
+  return { segments: 0, sizeBytes: 0n, missing: 0, corrupt: 0, unreferenced: 0, findings: [] }
 }
 
 /** Covers the records that are uploaded when it begins. Rejects with ObjectStoreError. */
@@ -53,14 +48,9 @@ export function verifyRemoteLog(
 class Verifier {
   readonly #objects: PartitionObjects
   readonly #options: VerificationOptions
-  readonly #result: Verification = {
-    segments: 0,
-    sizeBytes: 0n,
-    missing: 0,
-    corrupt: 0,
-    unreferenced: 0,
-    findings: [],
-  }
+  readonly #result = emptyVerification()
+  /** A recorded loss is checked deeply, so that the result agrees with the status. */
+  #recordedLosses: ReadonlySet<string> = new Set()
   #hasLostPage = false
 
   constructor(objects: PartitionObjects, options: VerificationOptions) {
@@ -87,6 +77,7 @@ class Verifier {
 
   async #verifyExtents(): Promise<void> {
     let manifest = await this.#readManifest()
+    this.#recordedLosses = new Set(manifest.losses.map(({ name }) => name))
     const gap = findGap(manifest.extents, manifest.startOffset, manifest.endOffset)
     if (gap !== undefined) this.#reportLoss(manifestName, this.#objects.corrupt(manifestName, gap))
     const upTo = manifest.endOffset
@@ -132,38 +123,17 @@ class Verifier {
   }
 
   async #verifySegment(segment: Extent): Promise<void> {
-    const objects = this.#objects
-    const { name, sizeBytes, indexBytes } = segment
-    // The extra byte exposes an object that is too long.
-    const tail = await this.#getRange(name, Number(sizeBytes), indexBytes + 1)
-    if (tail.length !== indexBytes)
-      throw objects.corrupt(name, `Its size is not ${Number(sizeBytes) + indexBytes} bytes`)
-    const index = objects.decode(name, segmentIndexCodec, tail)
-    const mismatch = findMismatch(segment, index)
-    if (mismatch !== undefined) throw objects.corrupt(name, mismatch)
-    for (const chunk of this.#options.isDeep ? index.chunks : []) {
-      if (this.#options.signal.aborted) return
-      if (isChunkIntact(chunk, await this.#getRange(name, chunk.position, chunk.sizeBytes)))
-        continue
-      const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
-      throw objects.corrupt(name, reason)
-    }
+    const isDeep = this.#options.isDeep || this.#recordedLosses.has(segment.name)
+    await verifySegment(this.#objects, segment, { ...this.#options, isDeep })
     this.#result.segments++
-    this.#result.sizeBytes += sizeBytes
-  }
-
-  async #getRange(name: string, position: number, length: number): Promise<Buffer> {
-    const objects = this.#objects
-    const bytes = await objects.store.getRange(objects.keyOf(name), { position, length })
-    if (bytes === undefined) throw objects.missing(name)
-    return bytes
+    this.#result.sizeBytes += segment.sizeBytes
   }
 
   /** An upload in progress is not garbage (T7), so it is not reported. */
   async #findUnreferenced(attempt = 1): Promise<void> {
     const manifest = await this.#readManifest()
     if (manifest.isDeleted || this.#options.signal.aborted) return
-    const listed = await listedNames(this.#objects, manifest).catch((error: unknown) => {
+    const listed = await listedExtents(this.#objects, manifest).catch((error: unknown) => {
       // Retention may have replaced a page.
       if (!(error instanceof RemoteLogError) || attempt === maxListingAttempts) throw error
     })
@@ -207,19 +177,4 @@ function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: big
     next = extent.endOffset
   }
   return next === endOffset ? undefined : `Its objects must end at offset ${endOffset}, got ${next}`
-}
-
-function findMismatch(segment: Extent, { name, chunks }: SegmentIndex): string | undefined {
-  if (name !== segment.name) return `It holds segment ${name}`
-  let position = 0
-  let offset = segment.baseOffset
-  for (const chunk of chunks) {
-    if (chunk.position !== position || chunk.endOffset <= offset)
-      return `Its index has a gap at offset ${offset}`
-    position += chunk.sizeBytes
-    offset = chunk.endOffset
-  }
-  // A truncation may have cut the extent short.
-  if (offset >= segment.endOffset && position === Number(segment.sizeBytes)) return undefined
-  return `Its index must reach offset ${segment.endOffset} in ${segment.sizeBytes} bytes, got ${offset} in ${position}`
 }

@@ -100,7 +100,7 @@ export const tieringMutations: readonly Mutation[] = [
   {
     rule: 'T7: the segments in pages are not garbage',
     file: leader('garbage'),
-    from: '      if (endOffset > startOffset) names.add(name)',
-    to: '      if (endOffset < startOffset) names.add(name)',
+    from: 'if (segment.endOffset > startOffset) listed.set(',
+    to: 'if (segment.endOffset < startOffset) listed.set(',
   },
 ]

@@ -1,0 +1,104 @@
+/** Verifies everything in the store that clients or a restore need. */
+import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
+import { listOf, type NodeId, type TopicPartition } from '@naru/model'
+import { array, boolean, int32, string, struct } from '@naru/protocol'
+import type { TopicConfigs } from '@naru/replicas'
+import { defineOperation } from '@naru/rpc/operations'
+import {
+  type Bucket,
+  backupsRoot,
+  hasObjects,
+  PartitionObjects,
+  type Verification,
+  type VerificationOptions,
+  verifyMetadataBackup,
+  verifyRemoteLog,
+} from '@naru/tiering'
+import { type StorageSources, tieredTopics } from './storage-status.ts'
+
+/** Rule T10: gives a partition's leader the findings of a verification. */
+export const reportLossesOperation = defineOperation({
+  name: 'reportLosses',
+  request: struct({
+    topic: string,
+    partition: int32,
+    losses: array(struct({ name: string, isMissing: boolean })),
+  }),
+  response: struct({ hasBackup: boolean }),
+  timeoutMs: 4_000,
+})
+
+export interface VerificationSources extends StorageSources {
+  readonly bucket: Bucket
+  readonly topicConfigs: Pick<TopicConfigs, 'setting'>
+}
+
+/** The backup of the metadata has an empty topic, and partition -1. */
+export type PartitionVerification = TopicPartition & Verification
+
+/** An empty `topic` selects all. */
+export function compactedTopics({ metadata, topicConfigs }: VerificationSources, topic: string) {
+  const isCompacted = (name: string) =>
+    listOf(topicConfigs.setting(name, 'cleanup.policy')).includes('compact')
+  return [...metadata.image.topics.values()]
+    .filter(({ name }) => (topic === '' || name === topic) && isCompacted(name))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** Yields the remote logs, then the backups. Rejects with ObjectStoreError. */
+export async function* verifyStore(
+  sources: VerificationSources,
+  topic: string,
+  options: VerificationOptions,
+): AsyncGenerator<PartitionVerification> {
+  const { bucket, metadata } = sources
+  for (const { name, topicId, remoteLogId, partitions } of tieredTopics(metadata.image, topic)) {
+    // In the wrong store, every object would appear to be missing.
+    await bucket.ownerEpoch()
+    for (const { partition } of partitions) {
+      const objects = new PartitionObjects(bucket.store, remoteLogId, partition)
+      const result = { topic: name, partition, ...(await verifyRemoteLog(objects, options)) }
+      if (options.signal.aborted) return
+      // The objects of a deleted remote log are gone for a reason.
+      if (remoteLogIdOf(metadata.image, topicId) !== remoteLogId) break
+      await report(sources, result)
+      yield result
+    }
+  }
+  for (const { name, topicId, partitions } of compactedTopics(sources, topic)) {
+    await bucket.ownerEpoch()
+    for (const { partition } of partitions) {
+      if (options.signal.aborted) return
+      const objects = new PartitionObjects(bucket.store, topicId, partition, backupsRoot)
+      const subject = { topic: name, partition }
+      // Only the leader can tell an empty partition from a backup that has lost all its objects.
+      if (!(await hasObjects(objects)) && !(await report(sources, subject))?.hasBackup) continue
+      const result = { ...subject, ...(await verifyRemoteLog(objects, options)) }
+      if (options.signal.aborted) return
+      if (!metadata.image.topicsById.has(topicId)) break
+      await report(sources, result)
+      yield result
+    }
+  }
+  if (topic !== '') return
+  await bucket.ownerEpoch()
+  yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket.store)) }
+}
+
+async function report(
+  { metadata, operations }: StorageSources,
+  { topic, partition, findings = [] }: TopicPartition & Partial<Verification>,
+) {
+  const losses = findings
+    .filter(({ kind }) => kind !== 'unreferenced')
+    .map(({ kind, key }) => {
+      return { name: key.slice(key.lastIndexOf('/') + 1), isMissing: kind === 'missing' }
+    })
+  const leader = leaderOf(metadata.image, topic, partition)
+  if (leader < 0) return undefined
+  return operations.call(leader, reportLossesOperation, { topic, partition, losses })
+}
+
+function leaderOf(image: MetadataImage, topic: string, partition: number): NodeId {
+  return image.topics.get(topic)?.partitions[partition]?.leader ?? -1
+}

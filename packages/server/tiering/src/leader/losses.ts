@@ -1,0 +1,104 @@
+/** Rule T10: what the leader of a partition knows to be missing or corrupt. */
+import type { Logger } from '@naru/base'
+import { type Extent, isPage, type Loss, manifestName, parseObjectName } from '@naru/remote-log'
+import { RemoteLogError } from '../errors.ts'
+import type { PartitionObjects } from '../partition-objects.ts'
+import { type VerificationOptions, verifySegment } from '../status/verify-segment.ts'
+import type { Inventory } from './garbage.ts'
+
+/** Bounds the size of a manifest, and the downloads of a check. */
+const maxLosses = 100
+
+export class Losses {
+  readonly #objects: PartitionObjects
+  readonly #logger: Logger
+  readonly #log: string
+  #known: readonly Loss[] = []
+  /** Counts the requests for a check. One that arrives during a check needs another. */
+  #requests = 0
+  #servedRequests = 0
+
+  constructor(objects: PartitionObjects, logger: Logger, log: string) {
+    this.#objects = objects
+    this.#logger = logger
+    this.#log = log
+  }
+
+  /** Not exhaustive: a check ends at the first loss that it confirms. */
+  get known(): readonly Loss[] {
+    return this.#known
+  }
+
+  /** Describes the first known loss. */
+  get failure(): RemoteLogError | undefined {
+    const [loss] = this.#known
+    if (loss === undefined) return undefined
+    return loss.isMissing ? this.#objects.missing(loss.name) : this.#objects.corrupt(loss.name)
+  }
+
+  /** Whether a check was requested, or the records of a lost object have been deleted. */
+  isCheckDue(startOffset: bigint): boolean {
+    const isExpired = ({ name }: Loss) => (parseObjectName(name)?.endOffset ?? 0n) <= startOffset
+    return this.#requests > this.#servedRequests || this.#known.some(isExpired)
+  }
+
+  /** Adds the findings of a read or of an earlier leader. Requests a check if one is new. */
+  add(losses: readonly Loss[]): void {
+    // The claim that precedes a check examines the manifest.
+    if (this.#remember(losses) || losses.some(({ name }) => name === manifestName)) this.#requests++
+  }
+
+  /** Adds the findings of a verification, which may follow the repair of a known loss. */
+  addVerified(losses: readonly Loss[]): void {
+    this.add(losses)
+    if (this.#known.length > 0) this.#requests++
+  }
+
+  /** Forgets the objects that are intact or unneeded, and examines those that `sweep` suspects. */
+  async check(sweep: () => Promise<Inventory>, signal: AbortSignal): Promise<void> {
+    const requests = this.#requests
+    const inventory = await sweep()
+    this.#known = this.#known.filter(({ name }) => inventory.listed.has(name))
+    await this.#examine(inventory, signal)
+    this.#servedRequests = requests
+  }
+
+  async #examine({ listed, suspects }: Inventory, signal: AbortSignal): Promise<void> {
+    for (const known of this.#known) {
+      const extent = listed.get(known.name)
+      const loss = extent && (await this.#confirm(extent, { isDeep: true, signal }))
+      if (signal.aborted) return
+      this.#known = this.#known.flatMap((it) => (it === known ? (loss ?? []) : it))
+      if (loss !== undefined) return
+    }
+    for (const suspect of suspects.values().take(maxLosses)) {
+      const loss = await this.#confirm(suspect, { isDeep: false, signal })
+      if (signal.aborted) return
+      if (loss === undefined) continue
+      this.#remember([loss])
+      const key = this.#objects.keyOf(loss.name)
+      return this.#logger.error('remote-object-lost', { log: this.#log, key })
+    }
+  }
+
+  /** A listing proves nothing: it may be incomplete, and a later leader may delete the object. */
+  async #confirm(extent: Extent, options: VerificationOptions) {
+    try {
+      // The sweep has read the pages.
+      if (!isPage(extent)) await verifySegment(this.#objects, extent, options)
+      return undefined
+    } catch (error) {
+      if (!(error instanceof RemoteLogError)) throw error
+      return (await this.#objects.isListed(extent)) ? error.loss : undefined
+    }
+  }
+
+  /** Returns true if any loss is new. */
+  #remember(losses: readonly Loss[]): boolean {
+    const isNew = ({ name }: Loss) =>
+      parseObjectName(name) !== undefined && !this.#known.some((it) => it.name === name)
+    const added = losses.filter(isNew).slice(0, maxLosses - this.#known.length)
+    this.#known = [...this.#known, ...added]
+    return added.length > 0
+  }
+}

@@ -1,0 +1,51 @@
+import { type Extent, isChunkIntact, type SegmentIndex, segmentIndexCodec } from '@naru/remote-log'
+import type { PartitionObjects } from '../partition-objects.ts'
+
+export interface VerificationOptions {
+  /** Also downloads every chunk, one at a time for each segment, and compares its checksum. */
+  readonly isDeep: boolean
+  /** Ends the verification early, with a partial result. */
+  readonly signal: AbortSignal
+}
+
+/** Rejects with RemoteLogError unless the segment exists, with the right size and index. */
+export async function verifySegment(
+  objects: PartitionObjects,
+  segment: Extent,
+  { isDeep, signal }: VerificationOptions,
+): Promise<void> {
+  const { name, sizeBytes, indexBytes } = segment
+  const getRange = async (position: number, length: number) => {
+    const bytes = await objects.store.getRange(objects.keyOf(name), { position, length })
+    if (bytes === undefined) throw objects.missing(name)
+    return bytes
+  }
+  // The extra byte exposes an object that is too long.
+  const tail = await getRange(Number(sizeBytes), indexBytes + 1)
+  if (tail.length !== indexBytes)
+    throw objects.corrupt(name, `Its size is not ${Number(sizeBytes) + indexBytes} bytes`)
+  const index = objects.decode(name, segmentIndexCodec, tail)
+  const mismatch = findMismatch(segment, index)
+  if (mismatch !== undefined) throw objects.corrupt(name, mismatch)
+  for (const chunk of isDeep ? index.chunks : []) {
+    if (signal.aborted) return
+    if (isChunkIntact(chunk, await getRange(chunk.position, chunk.sizeBytes))) continue
+    const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
+    throw objects.corrupt(name, reason)
+  }
+}
+
+function findMismatch(segment: Extent, { name, chunks }: SegmentIndex): string | undefined {
+  if (name !== segment.name) return `It holds segment ${name}`
+  let position = 0
+  let offset = segment.baseOffset
+  for (const chunk of chunks) {
+    if (chunk.position !== position || chunk.endOffset <= offset)
+      return `Its index has a gap at offset ${offset}`
+    position += chunk.sizeBytes
+    offset = chunk.endOffset
+  }
+  // A truncation may have cut the extent short.
+  if (offset >= segment.endOffset && position === Number(segment.sizeBytes)) return undefined
+  return `Its index must reach offset ${segment.endOffset} in ${segment.sizeBytes} bytes, got ${offset} in ${position}`
+}
