@@ -7,7 +7,7 @@ const formatVersion = 0
 /** Well-formed as an ETag, but the version of no object. */
 const staleVersion = `"${'0'.repeat(32)}"`
 const maxAttempts = 5
-/** Its successor must fit an int32. */
+/** The next owner epoch must fit an int32. */
 const maxOwnerEpoch = 2 ** 31 - 2
 
 export interface Marker {

@@ -86,7 +86,7 @@ export class RemoteLogDeleter {
     const latest = backup.deletedTopicIds.at(-1)
     if (clock.monotonic() < this.#nextSweepMs && this.#sweptTopicId === latest) return
     this.#sweptTopicId = latest
-    // `backup` may predate a topic that the bucket's current one lists, so it must name the deletion.
+    // `backup` may predate a topic that the bucket now lists, so it must name the deletion.
     const deletedIds = new Set(backup.deletedTopicIds)
     const isDone = await this.#backupStatus.attempt(async () => {
       for (const topicId of await listDirectories(bucket.store, backupsRoot)) {

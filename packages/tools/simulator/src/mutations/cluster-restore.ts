@@ -9,7 +9,7 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     file: `${source}/cluster-bucket.ts`,
     from: 'marker.clusterId !== owner.clusterId',
     to: 'false',
-    detectedBy: `${source}/cluster-bucket`,
+    detectedBy: `${source}/cluster-bucket.test.ts`,
   },
   {
     rule: 'T9: manifests are marked as deleted first',
@@ -44,14 +44,14 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     file: `${source}/backup/backups.ts`,
     from: ' && !isRestoring(image)\n',
     to: '\n',
-    detectedBy: `${source}/backup/backups`,
+    detectedBy: `${source}/backup/backups.test.ts`,
   },
   {
     rule: 'B2: a diverged log does not replace its backup',
     file: `${source}/backup/partition-backup.ts`,
     from: "compareLog(manifest, local) !== 'diverged'",
     to: 'true',
-    detectedBy: `${source}/backup/partition-backup`,
+    detectedBy: `${source}/backup/partition-backup.test.ts`,
   },
   {
     rule: 'B2: metadata that has lost a topic does not replace its backup',
@@ -93,6 +93,6 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     file: `${source}/restore/backup-loader.ts`,
     from: 'log.logEndOffset >= endOffset && ',
     to: '',
-    detectedBy: `${source}/backup/partition-backup`,
+    detectedBy: `${source}/backup/partition-backup.test.ts`,
   },
 ]
