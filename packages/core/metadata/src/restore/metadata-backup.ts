@@ -82,8 +82,12 @@ export function backUpMetadata(
   const withoutTopics = { ...image, topics: new Map(), deletedIds: new Set<string>() }
   const records = imageRecords(withoutTopics).filter(isRestorableSetting)
   const settings: Buffer[] = []
-  for (let from = 0; from < records.length; from += settingsPerBatch) {
-    const batch = records.slice(from, from + settingsPerBatch)
+  // A restore skips the users that exist, so all credentials of a user must be in one batch.
+  const groups = [
+    ...Map.groupBy(records, (it) => (it.type === 'scramCredential' ? it.name : it)).values(),
+  ]
+  for (let from = 0; from < groups.length; from += settingsPerBatch) {
+    const batch = groups.slice(from, from + settingsPerBatch).flat()
     settings.push(encodeMetadataRecords(batch, encodingLevel(image, [])))
   }
   return {

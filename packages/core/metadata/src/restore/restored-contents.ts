@@ -1,7 +1,6 @@
 /** The records that put the settings and the topics of a backup into a new cluster. */
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
-import { scramCredentialKey } from '../access/scram-credentials.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
 import { decodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
@@ -22,9 +21,10 @@ export function decideRestoreSettings(
   }: BackupPart<'settings' | 'deletedRemoteLogs' | 'deletedTopicIds'>,
 ): Records {
   if (image.restore?.phase !== 'creating' || image.topics.size > 0) return []
+  // By name: the old password must not return under a mechanism that the new user lacks.
+  const ownUsers = new Set(Array.from(image.scramCredentials.values(), ({ name }) => name))
   const isOwnUser = (record: MetadataRecord) =>
-    record.type === 'scramCredential' &&
-    image.scramCredentials.has(scramCredentialKey(record.name, record.mechanism))
+    record.type === 'scramCredential' && ownUsers.has(record.name)
   try {
     const records = settings.flatMap((batch) => decodeMetadataRecords(batch))
     return [
