@@ -131,7 +131,9 @@ it('a restore brings back settings and committed data, and fences the old cluste
     __share_group_state: await endOf('__share_group_state'),
   })
 
-  expect((await restore(oldCluster, '--yes')).stderr).toContain('belongs to no other cluster')
+  expect((await restore(oldCluster, '--yes')).stderr).toMatch(
+    /^\S+ Cannot restore the cluster: The store at \S+ belongs to no other cluster/m,
+  )
   await after.admin.createTopic('stray', { partitions: 1 })
   expect((await restore(newCluster, '--yes')).stderr).toContain(
     'must be empty, but has topic stray',

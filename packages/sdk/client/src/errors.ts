@@ -160,7 +160,10 @@ export function brokerError(
   { message, ...details }: ErrorDetails = {},
 ): NaruError {
   const reason = message ?? kafka.message
-  const text = `Cannot ${operation}: ${reason} (${kafka.name}, ${kafka.code})`
+  const [prefix, suffix] = [`Cannot ${operation}: `, ` (${kafka.name}, ${kafka.code})`]
+  // The gRPC API sends messages that already have this form.
+  const isComplete = reason.startsWith(prefix) && reason.endsWith(suffix)
+  const text = isComplete ? reason : `${prefix}${reason}${suffix}`
   const outcome = indeterminateErrors.some((expected) => isError(kafka, expected))
     ? 'unknown'
     : 'not-applied'
