@@ -40,3 +40,18 @@ export function toTieringError(error: unknown): TieringError {
   if (!isExpected) throw error
   return error
 }
+
+const maxRaceAttempts = 20
+
+/** In a restore, the old cluster may replace and delete objects until it sees the marker. */
+export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await attempt()
+    } catch (error) {
+      const isKnown = error instanceof ObjectStoreError || error instanceof RemoteLogError
+      const isRace = isKnown && (error.code === 'CONFLICT' || error.code === 'MISSING')
+      if (!isRace || count === maxRaceAttempts) throw error
+    }
+  }
+}

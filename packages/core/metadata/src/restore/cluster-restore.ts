@@ -74,8 +74,11 @@ function validateTarget(image: MetadataImage, voterIds: readonly NodeId[]): Kafk
       `The cluster must be empty, but has topic ${topic}. Start a new cluster, and keep its clients and services stopped`,
     )
   }
-  if (image.remoteStoreId !== undefined)
-    return INVALID_REQUEST.withMessage('The cluster already owns an object store')
+  if (image.remoteStoreId !== undefined) {
+    return INVALID_REQUEST.withMessage(
+      'The cluster already owns another object store. Empty the directories of all its nodes, and start them with this naru.remote.storage.url',
+    )
+  }
   const inactive = [...image.brokers.values()].filter((broker) => !isActive(broker))
   const missing = [...unregisteredVoters(image, voterIds), ...inactive.map(({ nodeId }) => nodeId)]
   if (missing.length === 0) return undefined

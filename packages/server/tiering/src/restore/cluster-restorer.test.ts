@@ -25,7 +25,7 @@ import { ClusterRestorer } from './cluster-restorer.ts'
 const record = { key: null, value: null, headers: [], timestamp: 7n }
 
 /** The bucket of three brokers. `orders` has one more partition than the metadata knows. */
-async function setUp() {
+async function setUp(hasCompactedTopic = false) {
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const old = new TestBroker(clock, store, [1, 2, 3])
@@ -54,6 +54,9 @@ async function setUp() {
   upload(`${logPrefix}0/`, [record, record, record])
   upload(`${logPrefix}2/`, [record], 5_000_000)
   upload('logs/later/0/', [record])
+  const compacted = hasCompactedTopic && old.createTopic('prices', { 'cleanup.policy': 'compact' })
+  const pricesPrefix = `${backupsRoot}${compacted}/0/`
+  if (compacted) upload(pricesPrefix, [record])
   const commit = (groupId: string, partition: number, offset: bigint) => {
     const value = {
       offset,
@@ -105,6 +108,7 @@ async function setUp() {
     backUp,
     newCluster,
     logPrefix,
+    pricesPrefix,
     positions: () => clock.drive(positions()),
   }
 }
@@ -201,6 +205,47 @@ it('refuses a partition whose manifest is lost, before it fences anything', asyn
   expect(await newCluster('new').restore()).toMatchObject({
     message: expect.stringContaining('manifest is missing'),
   })
+})
+
+it.each(['missing', 'corrupt'])(
+  'names the partition of a %s backup segment, and restores the rest once it is given up',
+  async (damage) => {
+    const { store, newCluster, pricesPrefix } = await setUp(true)
+    const { image, restore } = newCluster('new')
+    const keys = store.keys().filter((key) => key.startsWith(pricesPrefix))
+    const segment = keys.find((key) => key.endsWith('.segment')) as string
+    const message = expect.stringContaining(`${pricesPrefix} to restore prices-0 without records`)
+    if (damage === 'missing') {
+      store.remove(segment)
+      expect(await restore(true)).toMatchObject({ message })
+    } else store.write(segment, Buffer.from(store.read(segment) as Buffer).fill(0xff, 30, 34))
+    expect(await restore()).toMatchObject({ message })
+    expect(image.topics.size).toBe(0)
+    for (const key of keys) store.remove(key)
+    await restore()
+    expect([...image.topics.keys()]).toEqual(['orders', 'plain', 'prices', offsetsTopic])
+    const prices = { name: 'prices', partitions: [{ endOffset: 0n }, { endOffset: 0n }] }
+    expect(await restore(true)).toMatchObject({ report: { topics: [{}, {}, prices, {}] } })
+  },
+)
+
+it('restores every credential of a user, but none of a user that the new cluster has', async () => {
+  const { old, backUp, newCluster } = await setUp()
+  const addUsers = ({ cluster }: TestBroker, names: string[], mechanism: number) => {
+    const key = Buffer.alloc(32)
+    const secret = { mechanism, iterations: 4096, salt: key, storedKey: key, serverKey: key }
+    const upsertions = names.map((name) => ({ name, ...secret }))
+    cluster.runOrThrow({ type: 'alterScramCredentials', deletions: [], upsertions })
+  }
+  const names = Array.from({ length: 150 }, (_, index) => `user-${index}`)
+  for (const mechanism of [1, 2]) addUsers(old, ['admin', ...names], mechanism)
+  await backUp()
+  const { image, broker, restore } = newCluster('new')
+  addUsers(broker, ['admin'], 2)
+  await restore()
+  const credentials = [...image.scramCredentials.values()]
+  expect(credentials.filter(({ name }) => name === 'admin')).toMatchObject([{ mechanism: 2 }])
+  expect(credentials).toHaveLength(1 + 2 * names.length)
 })
 
 it('backs up only changed metadata, and none that is older or has lost a topic', async () => {

@@ -12,12 +12,12 @@ import {
 } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
-import { RemoteLogError, toTieringError } from '../errors.ts'
+import { RemoteLogError, retryOnRace, toTieringError } from '../errors.ts'
 import { markerKey, probeConditionalWrites, readMarker, writeMarker } from '../marker.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { holdsPositions } from './clamp-positions.ts'
 import { type RestoredTopic, type RestoreReport, reportCodec, reportKey } from './restore-report.ts'
-import { retryOnRace, supersededError, Takeover } from './takeover.ts'
+import { supersededError, Takeover } from './takeover.ts'
 
 const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
 /** How long a call waits for the outcome. */

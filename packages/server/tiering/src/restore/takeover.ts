@@ -1,8 +1,12 @@
 /** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
-import { mapConcurrently } from '@naru/async'
-import { ObjectStoreError } from '@naru/base'
+import { mapConcurrently, Semaphore } from '@naru/async'
 import { type BackupTopic, type ClusterRestore, recordSourceOf } from '@naru/metadata'
-import { countHosts, mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
+import {
+  countHosts,
+  mirrorTruncationConfig,
+  parseMirrorTruncations,
+  topicPartitionKey,
+} from '@naru/model'
 import {
   backupsRoot,
   claim,
@@ -13,17 +17,18 @@ import {
   truncateEnd,
 } from '@naru/remote-log'
 import type { StoredMetadata } from '../backup/stored-metadata.ts'
-import { RemoteLogError } from '../errors.ts'
+import { RemoteLogError, retryOnRace } from '../errors.ts'
 import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
+import { readBackupSegment } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
 import type { RestoredPartition, RestoredTopic, RestoreReport } from './restore-report.ts'
 
 const maxConcurrentTopics = 4
 const maxConcurrentPartitions = 8
-const maxAttempts = 20
+const maxConcurrentSegments = 4
 const noRecords: RestoredPartition = { startOffset: 0n, endOffset: 0n, lastTimestampMs: -1n }
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
@@ -35,6 +40,7 @@ export class Takeover {
   readonly #ports: ClusterPorts
   readonly #stored: StoredMetadata
   readonly #writer: ClusterRestore | undefined
+  readonly #segmentSlots = new Semaphore(maxConcurrentSegments)
 
   /** Writes nothing without a `writer`. */
   constructor(ports: ClusterPorts, stored: StoredMetadata, writer?: ClusterRestore) {
@@ -97,7 +103,11 @@ export class Takeover {
       const manifest = await this.#partition(objects, async (current) => {
         if (truncation !== undefined && current.leaderEpoch < truncation.leaderEpoch)
           return truncateEnd(current, truncation.offset)
-        return amend && this.#writer ? amend(objects, current) : current
+        if (amend && this.#writer) return amend(objects, current)
+        if (root === backupsRoot) await this.#verifyBackup(objects, current)
+        return current
+      }).catch((error: unknown) => {
+        throw withRemedy(error, topicPartitionKey(name, partition), objects)
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
@@ -125,6 +135,25 @@ export class Takeover {
     })
   }
 
+  /**
+   * A leader that cannot load its backup would stall the restore, after the report is written and
+   * the positions are clamped. Only a writer downloads the segments, so that happens once.
+   */
+  async #verifyBackup(objects: PartitionObjects, { extents }: Manifest): Promise<void> {
+    if (extents.length === 0) return
+    if (this.#writer === undefined) {
+      const missing = new Set(extents.map(({ name }) => name))
+      for await (const listed of objects.list()) for (const { name } of listed) missing.delete(name)
+      const [name] = missing
+      if (name !== undefined) throw objects.missing(name)
+      return
+    }
+    for (const extent of extents) {
+      await this.#segmentSlots.acquire()
+      await readBackupSegment(objects, extent).finally(() => this.#segmentSlots.release())
+    }
+  }
+
   async #unknownLogs(): Promise<string[]> {
     const { store } = this.#ports.bucket
     const { topics, deletedRemoteLogs } = this.#stored.backup
@@ -142,17 +171,14 @@ export class Takeover {
   }
 }
 
-/** The old cluster may replace an object, and delete its garbage, until it sees the marker. */
-export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
-  for (let count = 1; ; count++) {
-    try {
-      return await attempt()
-    } catch (error) {
-      const isKnown = error instanceof ObjectStoreError || error instanceof RemoteLogError
-      const isRace = isKnown && (error.code === 'CONFLICT' || error.code === 'MISSING')
-      if (!isRace || count === maxAttempts) throw error
-    }
-  }
+/** Keys have ids in place of topic names, so an operator cannot tell what a lost object held. */
+function withRemedy(error: unknown, partition: string, objects: PartitionObjects): unknown {
+  if (!(error instanceof RemoteLogError) || error.code === 'FENCED') return error
+  const prefix = `${objects.store.location}/${objects.keyOf('')}`
+  return new RemoteLogError(
+    error.code,
+    `${error.message}. Put back an intact copy, or move all objects out of ${prefix} to restore ${partition} without records`,
+  )
 }
 
 function ignoreCorrupt(error: unknown): undefined {
