@@ -138,6 +138,7 @@ describe('existing Kafka configurations', () => {
     'group.consumer.migration.policy=DISABLED',
     'group.coordinator.rebalance.protocols=classic,consumer,share',
     'cruise.control.metrics.topic=metrics',
+    'rsm.config.encryption.enabled=false',
   ])('accepts %j, which enables no unsupported feature', (text) => {
     expect(parse(text).nodeId).toBe(1)
   })
@@ -147,6 +148,7 @@ describe('existing Kafka configurations', () => {
     ['listener.name.inside.ssl.client.auth=required', 'must name a listener with TLS'],
     ['listener.name.inside.plain.sasl.server.callback.handler.class=X', 'Java plugins'],
     ['remote.log.storage.system.enable=true', 'needs naru.remote.storage.url'],
+    ['rsm.config.encryption.enabled=true', 'do not encrypt remote records'],
     ['zookeeper.connect=zk:2181', 'no ZooKeeper'],
     ['controller.quorum.auto.join.enable=true', 'added by an administrator'],
     ['group.coordinator.rebalance.protocols=classic', 'cannot be disabled'],

@@ -45,6 +45,11 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
     names: ['create.topic.policy.class.name', 'alter.config.policy.class.name'],
     reason: 'this version has no policies',
   },
+  {
+    names: ['rsm.config.encryption.enabled'],
+    off: 'false',
+    reason: 'brokers do not encrypt remote records; enable encryption on the bucket',
+  },
   { names: ['client.quota.callback.class'], reason: 'quotas cannot be customized' },
   {
     names: ['group.streams.topology.description.plugin.class'],
