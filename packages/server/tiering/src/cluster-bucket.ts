@@ -63,6 +63,10 @@ export class ClusterBucket implements Bucket, Disposable {
     throw this.#failure ?? new ObjectStoreError('UNAVAILABLE', 'The broker is shutting down')
   }
 
+  async verify(): Promise<void> {
+    await this.#check()
+  }
+
   /** Checks the store until disposal. Rejects only with a bug. */
   async run(): Promise<void> {
     const { clock, random, checkIntervalMs } = this.#options

@@ -13,6 +13,8 @@ export interface Bucket {
    * is seen to have taken over. Nothing may be written before it resolves.
    */
   ownerEpoch(): Promise<number>
+  /** Repeats the check now, and rejects with ObjectStoreError if it fails. */
+  verify?(): Promise<void>
 }
 
 /** The static configs of tiered storage. */

@@ -70,7 +70,7 @@ export class PartitionBackup {
       backupsRoot,
     )
     this.#losses = new Losses(this.#objects, logger, replica.log.name)
-    this.#writer = new ManifestWriter(this.#objects)
+    this.#writer = new ManifestWriter(this.#objects, options.bucket)
   }
 
   get failure(): TieringError | undefined {
@@ -123,7 +123,7 @@ export class PartitionBackup {
       return
     }
     // Also starts afresh after an operator has deleted the backup.
-    this.#writer = new ManifestWriter(this.#objects)
+    this.#writer = new ManifestWriter(this.#objects, this.#options.bucket)
     this.#isSweepDue = true
   }
 

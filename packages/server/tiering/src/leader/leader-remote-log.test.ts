@@ -12,7 +12,10 @@ import {
 import { assignment, startReplica } from '@naru/replicas/testing'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
+import { ClusterBucket } from '../cluster-bucket.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
+import { markerKey } from '../marker.ts'
+import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
@@ -35,6 +38,7 @@ class TestPartition {
   readonly clock = new SimulatedClock()
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
   readonly #random = new SeededRandom(2)
+  bucket: Bucket | undefined
 
   get manifest(): Manifest {
     return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
@@ -43,7 +47,7 @@ class TestPartition {
   async lead(leaderEpoch: number, configs: object = {}, change: object = {}) {
     const { clock } = this
     const remoteLogs = new LeaderRemoteLogs({
-      bucket: { store: this.store.connect(), ownerEpoch: async () => 0 },
+      bucket: this.bucket ?? { store: this.store.connect(), ownerEpoch: async () => 0 },
       settings,
       clock,
       random: this.#random,
@@ -203,6 +207,33 @@ it('reports a lost manifest to every later leader, and keeps all objects', async
   expect(failureOf(replica)?.message).toBe(`Object simulated://bucket/${manifestKey} is missing`)
   expect(test.store.keys(prefix)).toEqual(keys)
   expect(replica.log.logStartOffset).toBe(2n)
+})
+
+it('starts no remote log in a directory that was unmounted since the last check', async () => {
+  const test = new TestPartition()
+  const { clock, store } = test
+  let storeId: string | undefined
+  const recordStoreId = async (id: string) => (storeId ??= id)
+  using bucket = new ClusterBucket({
+    store: store.connect(),
+    owner: { clusterId: 'ours', storeId: () => storeId, recordStoreId },
+    checkIntervalMs: 3_600_000,
+    clock,
+    random: new SeededRandom(3),
+    logger: silentLogger,
+  })
+  void bucket.run()
+  await clock.drive(bucket.ownerEpoch())
+  test.bucket = bucket
+  const marker = store.read(markerKey) as Buffer
+  store.remove(markerKey)
+  const replica = await test.lead(1)
+  await test.write(replica, 4)
+  expect([store.keys(prefix), replica.log.logStartOffset]).toEqual([[], 0n])
+  expect(failureOf(replica)?.code).toBe('MISCONFIGURED')
+  store.write(markerKey, marker)
+  await test.run(replica, 60_000)
+  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 4n })
 })
 
 it('an unclean leader waits for the manifest, and continues after the remote log', async () => {

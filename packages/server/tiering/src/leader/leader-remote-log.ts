@@ -73,7 +73,7 @@ export class LeaderRemoteLog implements RemoteLog {
     this.losses = new Losses(options.objects, options.logger, options.replica.log.name)
     const onLoss = (loss: Loss) => this.losses.add([loss])
     this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
-    this.#writer = new ManifestWriter(options.objects)
+    this.#writer = new ManifestWriter(options.objects, options.bucket)
     this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
   }
 

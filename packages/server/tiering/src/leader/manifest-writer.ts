@@ -13,6 +13,7 @@ import {
 } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
+import type { Bucket } from '../ports.ts'
 
 export interface Claimant extends WriterEpoch {
   readonly local: LocalLog
@@ -23,11 +24,13 @@ export interface Claimant extends WriterEpoch {
 /** One leader's right to replace a manifest. The caller runs one method at a time. */
 export class ManifestWriter {
   readonly #objects: PartitionObjects
+  readonly #bucket: Bucket
   #manifest: Manifest | undefined
   #version: string | undefined
 
-  constructor(objects: PartitionObjects) {
+  constructor(objects: PartitionObjects, bucket: Bucket) {
     this.#objects = objects
+    this.#bucket = bucket
   }
 
   /** The last manifest that the store confirmed to this leader. */
@@ -79,6 +82,8 @@ export class ManifestWriter {
 
   /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
   async #firstManifest(local: LocalLog): Promise<Manifest> {
+    // Rule T1: a directory that was unmounted since the last check has no manifest either.
+    await this.#bucket.verify?.()
     if (this.#manifest !== undefined) throw this.#objects.missing(manifestName)
     await assertManifestNotLost(this.#objects)
     return emptyManifest(local)
