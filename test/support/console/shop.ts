@@ -22,6 +22,8 @@ export async function openShop(client: Client): Promise<AsyncDisposable> {
     await client.admin.createTopic(name, { partitions, replicas: 3 })
   const producer = client.producer()
   let count = 0
+  // Items take turns, so any page of orders has them all.
+  let orderCount = 0
   const send = (topic: string, records: number, value: (customer: string) => object) =>
     Array.from({ length: records }, () => {
       const key = customers[count++ % customers.length]!
@@ -37,7 +39,7 @@ export async function openShop(client: Client): Promise<AsyncDisposable> {
       ...send('orders', 2, (customer) => ({
         id: count,
         customer,
-        item: items[count % items.length],
+        item: items[orderCount++ % items.length],
         total: ((count * 731) % 20_000) / 100,
       })),
       ...send('payments', 1, () => ({ order: count, status: 'captured' })),
