@@ -145,6 +145,12 @@ it('reports pending dead letters, a full window and adjusted delays', async () =
   expect(await totals('invalid_delays_total', 'clamped_delays_total')).toEqual([1, 99])
   const configs = { 'errors.deadletterqueue.group.enable': 'true' }
   await client.admin.createTopic(letters, { partitions: 1, configs })
+  // The delayed records still take the room of 99 of the 100 locks.
+  await expect.poll(state, poll).toEqual([0, 1, 1])
+  await client.admin.configs.alter(
+    { kind: 'group', name: group },
+    { 'naru.share.partition.max.waiting.records': '100' },
+  )
   await expect.poll(state, poll).toEqual([0, 0, 1])
 })
 
