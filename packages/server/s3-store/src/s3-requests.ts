@@ -1,6 +1,6 @@
 /** The requests of an `S3Store`. Methods reject with the errors of the AWS SDK. */
-import { hash } from 'node:crypto'
-import type { Readable } from 'node:stream'
+import { createHash, hash } from 'node:crypto'
+import { Readable } from 'node:stream'
 import type { GetObjectCommandOutput, S3 } from '@aws-sdk/client-s3'
 import { type ByteRange, maxKeysPerRequest, type ObjectListing } from '@naru/base'
 import { statusOf } from './s3-errors.ts'
@@ -50,7 +50,8 @@ export async function createClient(options: S3Options): Promise<S3> {
   })
   client.middlewareStack.add(
     (next) => (args) => {
-      addChecksum(args.request as HttpRequest)
+      const { headers, body } = args.request as HttpRequest
+      if (body !== undefined) headers['content-md5'] = hash('md5', body, 'base64')
       return next(args)
     },
     { step: 'build' },
@@ -61,13 +62,6 @@ export async function createClient(options: S3Options): Promise<S3> {
 interface HttpRequest {
   readonly headers: Record<string, string>
   readonly body?: string | Uint8Array
-}
-
-function addChecksum({ headers, body }: HttpRequest): void {
-  if (body === undefined) return
-  headers['content-md5'] = hash('md5', body, 'base64')
-  // The signature covers Content-MD5, so a second digest of each segment would add only CPU time.
-  if (body.length > 1 << 20) headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD'
 }
 
 export class S3Requests {
@@ -105,11 +99,14 @@ export class S3Requests {
   }
 
   async put(key: string, parts: readonly Uint8Array[]): Promise<void> {
-    // A stream could not be sent again after a failure.
-    const Body = Buffer.concat(parts)
-    // Frees the parts now, instead of at this thread's next garbage collection.
-    for (const { buffer } of parts) (buffer as ArrayBuffer).transfer(0)
-    await this.#client.putObject({ ...this.#object(key), Body }, this.#options)
+    const { $metadata } = await this.#client.send(
+      await putCommand(this.#object(key), parts),
+      this.#options,
+    )
+    // Frees the parts before this thread's next garbage collection. The socket of a failed attempt
+    // may still be reading them.
+    if ($metadata.attempts === 1)
+      for (const { buffer } of parts) (buffer as ArrayBuffer).transfer(0)
   }
 
   async replace(key: string, Body: Uint8Array, version: string | undefined): Promise<string> {
@@ -168,19 +165,45 @@ export class S3Requests {
   }
 }
 
+/** Sends the parts as a stream, which saves a copy of each segment. */
+async function putCommand(object: { Bucket: string; Key: string }, parts: readonly Uint8Array[]) {
+  const { PutObjectCommand } = await import('@aws-sdk/client-s3')
+  const command = new PutObjectCommand({
+    ...object,
+    ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
+    ContentMD5: parts.reduce((md5, part) => md5.update(part), createHash('md5')).digest('base64'),
+  })
+  // The signature covers Content-MD5, so a second digest would add only CPU time.
+  command.middlewareStack.add(
+    (next) => (args) => {
+      const { headers } = args.request as HttpRequest
+      headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD'
+      return next(args)
+    },
+    { step: 'build' },
+  )
+  // The SDK does not retry a request with a stream. This step runs later, once for each attempt.
+  command.middlewareStack.add(
+    (next) => (args) =>
+      next({ ...args, request: { ...(args.request as HttpRequest), body: Readable.from(parts) } }),
+    { step: 'deserialize' },
+  )
+  return command
+}
+
 /** The result has memory of its own, which can be transferred. */
-async function bodyOf({ Body }: GetObjectCommandOutput): Promise<Uint8Array> {
-  const chunks: Buffer[] = []
+async function bodyOf({ Body, ContentLength = 0 }: GetObjectCommandOutput): Promise<Uint8Array> {
+  // Chunks are copied as they arrive, so that they are collected young.
+  let bytes = new Uint8Array(Math.min(ContentLength, maxObjectBytes))
   let sizeBytes = 0
   for await (const chunk of Body as Readable) {
-    sizeBytes += chunk.length
-    if (sizeBytes > maxObjectBytes) throw new Error(`The object exceeds ${maxObjectBytes} bytes`)
-    chunks.push(chunk)
+    const end = sizeBytes + chunk.length
+    if (end > maxObjectBytes) throw new Error(`The object exceeds ${maxObjectBytes} bytes`)
+    if (end > bytes.length) bytes = new Uint8Array(bytes.buffer.transfer(2 * end))
+    bytes.set(chunk, sizeBytes)
+    sizeBytes = end
   }
-  const bytes = Buffer.allocUnsafeSlow(sizeBytes)
-  let position = 0
-  for (const chunk of chunks) position += chunk.copy(bytes, position)
-  return bytes
+  return new Uint8Array(bytes.buffer.transfer(sizeBytes))
 }
 
 function versionOf({ ETag }: { ETag?: string | undefined }): string {
