@@ -1,5 +1,6 @@
 /** The thread of an `S3Store`. The SDK's signing, checksums and garbage stay off the event loop. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { startBufferCollector } from '@naru/runtime/garbage-collection'
 import { classify, type Failure } from './s3-errors.ts'
 import { createClient, type S3Options, S3Requests } from './s3-requests.ts'
 
@@ -26,6 +27,7 @@ export interface Reply {
 }
 
 function serve(port: MessagePort, options: S3Options): void {
+  startBufferCollector()
   // If this rejects, the thread exits, and the next call starts another.
   const client = createClient(options)
   const calls = new Map<number, AbortController>()
