@@ -68,7 +68,7 @@ export const remoteStorageKeys = [
   {
     name: 'naru.remote.storage.segment.bytes',
     ...int,
-    default: '16777216',
+    default: '8388608',
     min: 1_024,
     max: 64 << 20,
     documentation:
