@@ -47,9 +47,9 @@ export function planTarballs(workspaces: readonly Workspace[]): Tarball[] {
     const shared = users.find((candidate) => users.every((user) => needs(user, candidate)))
     if (shared !== undefined || users.length === 0) return shared
     // Only the command loads optional packages, so they can rely on it.
-    const [only, ...others] = users.filter((user) => required.includes(user))
-    if (only === undefined) return name
-    if (only === cli && others.length === 0) return cli
+    const requiredUsers = users.filter((user) => required.includes(user))
+    if (requiredUsers.length === 0) return name
+    if (requiredUsers.every((user) => needs(user, cli))) return cli
     throw new Error(`${name} has no tarball: none of its users (${users}) is common to all of them`)
   }
 
