@@ -200,7 +200,11 @@ export class CachedObjects {
   /** Garbage is deleted at once (T7), so an object is lost only if the bucket still lists it. */
   async #confirmingLoss<T>(extent: Extent, download: () => Promise<T>): Promise<T> {
     try {
-      return await download()
+      return await download().catch((error: unknown) => {
+        // The damage may have happened in transit.
+        if (error instanceof RemoteLogError && error.code === 'CORRUPT') return download()
+        throw error
+      })
     } catch (error) {
       if (!(error instanceof RemoteLogError) || (await this.#objects.isListed(extent))) throw error
       throw unlisted(extent.baseOffset)

@@ -505,6 +505,19 @@ describe('a lost object', () => {
     expect(visibleOffsets(await broker.fetch(replica, 5n))[0]).toBe(5n)
   })
 
+  it('is not reported if only one download of it is damaged', async () => {
+    const broker = new TestBroker()
+    const replica = await broker.fill(5)
+    const { store } = broker
+    const key = broker.keyOf(0n)
+    const intact = store.read(key) as Buffer
+    const contents = [flip(intact, intact.length - 1), intact, flip(intact, 100), intact]
+    store.fault = ({ method }) =>
+      void (method === 'getRange' && store.write(key, contents.shift() ?? intact))
+    expect(visibleOffsets(await broker.fetch(replica, 0n))).toEqual([0n, 1n])
+    expect(statsOf(replica).losses).toBe(0)
+  })
+
   it('is an error at its offsets if a page is missing', async () => {
     const broker = new TestBroker({ pageSize: 2 })
     const replica = await broker.fill(41)
