@@ -17,7 +17,7 @@ import {
   truncateEnd,
 } from '@naru/remote-log'
 import type { StoredMetadata } from '../backup/stored-metadata.ts'
-import { RemoteLogError, retryOnRace } from '../errors.ts'
+import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
@@ -107,7 +107,10 @@ export class Takeover {
         if (root === backupsRoot) await this.#verifyBackup(objects, current)
         return current
       }).catch((error: unknown) => {
-        throw withRemedy(error, topicPartitionKey(name, partition), objects)
+        // Keys have ids in place of topic names, so the remedy names the partition.
+        const prefix = `${bucket.store.location}/${objects.keyOf('')}`
+        const remedy = `Put back an intact copy, or move all objects out of ${prefix} to restore ${topicPartitionKey(name, partition)} without records`
+        throw withRemedy(error, remedy)
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
@@ -169,16 +172,6 @@ export class Takeover {
     }
     return unknown
   }
-}
-
-/** Keys have ids in place of topic names, so an operator cannot tell what a lost object held. */
-function withRemedy(error: unknown, partition: string, objects: PartitionObjects): unknown {
-  if (!(error instanceof RemoteLogError) || error.code === 'FENCED') return error
-  const prefix = `${objects.store.location}/${objects.keyOf('')}`
-  return new RemoteLogError(
-    error.code,
-    `${error.message}. Put back an intact copy, or move all objects out of ${prefix} to restore ${partition} without records`,
-  )
 }
 
 function ignoreCorrupt(error: unknown): undefined {
