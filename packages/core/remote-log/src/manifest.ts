@@ -3,7 +3,7 @@
  * manifest lists it. Each change replaces the whole manifest, by a conditional write.
  */
 import { firstIndexWhere } from '@naru/base'
-import { array, boolean, int32, int64, string, struct } from '@naru/protocol'
+import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import { sealedCodec } from './sealed-codec.ts'
 
 /**
@@ -85,7 +85,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     initialEndOffset: int64,
     epochs: array(struct({ epoch: int32, startOffset: int64 })),
     extents,
-    losses: array(struct({ name: string, isMissing: boolean })),
+    losses: tagged(0, 0, array(struct({ name: string, isMissing: boolean })), []),
   }),
 )
 

@@ -163,3 +163,11 @@ it('rejects a manifest with any changed or missing byte', () => {
     expect(() => manifestCodec.decode(bytes.subarray(0, position))).toThrow('checksum')
   }
 })
+
+it('reads a manifest that was written without losses', () => {
+  const stored = Buffer.from(
+    'uORJVgAAAAAAAAAAAAD//////////wAAAAAAAAAAAwAAAAAAAAADAAAAAAAAAAcBAQA=',
+    'base64',
+  )
+  expect(manifestCodec.decode(stored)).toEqual(emptyManifest({ startOffset: 3n, endOffset: 7n }))
+})

@@ -15,6 +15,7 @@ import {
   nullableString,
   string,
   struct,
+  tagged,
   uuid,
   type ValueOf,
 } from '@naru/protocol'
@@ -58,7 +59,7 @@ export const metadataBackup = struct({
   topics: array(backupTopic),
   deletedRemoteLogs: deletedRemoteLogList,
   /** The topics whose backups may be deleted. */
-  deletedTopicIds: array(uuid),
+  deletedTopicIds: tagged(0, 0, array(uuid), []),
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>

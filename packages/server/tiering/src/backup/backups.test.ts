@@ -1,8 +1,10 @@
+import { ObjectStoreError } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
 import { expect, it } from 'vitest'
 import { TestBroker } from '../testing/test-broker.ts'
 import { Backups } from './backups.ts'
-import { metadataKey } from './stored-metadata.ts'
+import { MetadataBackupWriter } from './metadata-backup-writer.ts'
+import { metadataKey, storedMetadataCodec } from './stored-metadata.ts'
 
 it('writes no backup until the restore is complete, and completes it without its caller', async () => {
   const clock = new SimulatedClock()
@@ -68,4 +70,26 @@ it('the next broker takes over while the store fails the first, and reports what
   expect(await deletionState()).toBe('ok')
   stopping.abort()
   await clock.drive(running)
+})
+
+it('writes no metadata to a store that was swapped since its last check', async () => {
+  const clock = new SimulatedClock()
+  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
+  const { ports } = new TestBroker(clock, store)
+  const swapped = new ObjectStoreError('MISCONFIGURED', 'The store has no marker')
+  const bucket = { ...ports.bucket, verify: () => Promise.reject(swapped) }
+  const writer = new MetadataBackupWriter({ ...ports, bucket })
+  await clock.drive(writer.runOnce())
+  expect([store.keys(), writer.status.failure]).toEqual([[], swapped])
+})
+
+it('reads a backup of the metadata that was written without deleted topics', () => {
+  const stored = Buffer.from(
+    'L2G5WAAAAAAAAAAAAAAAAAAFAAAAAAAAAAACYwAPQkAAAAAAAAAAAAQRbWV0YWRhdGEudmVyc2lvbgAdAA1uYXJ1LnZlcnNpb24ACgAUdHJhbnNhY3Rpb24udmVyc2lvbgACAAQPY2xlYW51cC5wb2xpY3kCMQAQcmV0ZW50aW9uLmJ5dGVzAjEADXJldGVudGlvbi5tcwIxAAEBAQAA',
+    'base64',
+  )
+  expect(storedMetadataCodec.decode(stored)).toMatchObject({
+    index: 5n,
+    backup: { deletedTopicIds: [] },
+  })
 })

@@ -56,7 +56,9 @@ export class MetadataBackupWriter {
         throw withRemedy(error, this.#remedy)
       },
     )
-    if (stored !== undefined) {
+    // Rule T1: a directory that was unmounted since the last check has no backup either.
+    if (stored === undefined) await bucket.verify?.()
+    else {
       if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
       if (contentCodec.encode(stored.backup).equals(content)) return
       if (stored.index > index)
