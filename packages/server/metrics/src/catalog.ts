@@ -168,7 +168,10 @@ const shareDeliveries = {
   ),
   naru_share_group_acquired_records: gauge('Records that members hold.', ...share),
   naru_share_group_pending_dead_letters: gauge('Records that await their dead letter.', ...share),
-  naru_share_group_window_full: gauge('1 if new records must wait for unfinished ones.', ...share),
+  naru_share_group_window_full: gauge(
+    '1 if unfinished records slow down or stop new ones.',
+    ...share,
+  ),
   naru_share_group_deliveries_total: counter('Deliveries of records, with retries.', ...share),
   naru_share_group_redeliveries_total: counter("Deliveries after a record's first.", ...share),
   naru_share_group_accepted_total: counter('Records that members have accepted.', ...share),
