@@ -30,13 +30,16 @@ function outputOf(work: string, isTuned: boolean): number {
   return Number(output.toString())
 }
 
-/** Sends 600 MB over loopback; Node allocates a buffer for each read. */
+/**
+ * Sends 2 GB over loopback; Node allocates a buffer for each read. A tuned process has up to six
+ * full GCs at any volume, so the volume must cause many more in an untuned one.
+ */
 const receiving = `
   begin()
   const server = createServer((socket) => socket.resume()).listen(0, () => {
     const socket = createConnection(server.address().port)
     const piece = Buffer.alloc(1 << 20)
-    let left = 600
+    let left = 2000
     const write = () => {
       while (left-- > 0) if (!socket.write(piece)) return socket.once('drain', write)
       socket.end(() => server.close(end))
