@@ -62,13 +62,17 @@ export class IsrState {
   }
 
   /** Proposes `members` as the ISR. Undefined if nothing would change. */
-  propose(members: readonly NodeId[], hasFlushed: boolean): IsrProposal | undefined {
+  propose(
+    members: readonly NodeId[],
+    hasFlushed: boolean,
+    endsRecovery = false,
+  ): IsrProposal | undefined {
     assert(
       this.#pending === undefined,
       'Cannot make a second proposal while an ISR change is in flight',
     )
     const isSame = sameMembers(members, this.#members)
-    if (isSame && !hasFlushed && !this.hasUncommittedMembers) return undefined
+    if (isSame && !hasFlushed && !endsRecovery && !this.hasUncommittedMembers) return undefined
     const { partitionEpoch } = this
     this.#pending = {
       partitionEpoch,

@@ -235,3 +235,23 @@ it('rejects a registration from a different leader epoch (D14)', () => {
     'Expected leader epoch',
   )
 })
+
+describe('the recovery from an unclean election', () => {
+  it('is ended by a sole replica, which repeats a failed proposal', () => {
+    const test = new TestLeader({ replicas: [1], isr: [1], minIsr: 1, isRecovering: true })
+    const proposal = test.propose()
+    expect(proposal).toMatchObject({ members: [1] })
+    expect([test.leader.isRecovered, test.leader.isProposalDue]).toEqual([true, false])
+    if (proposal !== undefined) test.leader.onProposalFailed(proposal)
+    expect(test.propose()).toEqual(proposal)
+    test.updateRegistration({ isRecovering: false })
+    expect(test.propose()).toBeUndefined()
+  })
+
+  it('is ended once the replica that stayed down has been removed', () => {
+    const test = new TestLeader({ replicas: [1, 2], isr: [1, 2], isRecovering: true })
+    expect(test.propose()).toBeUndefined()
+    test.follow(2, 0n)
+    expect(test.propose()?.members).toEqual([1, 2])
+  })
+})

@@ -121,7 +121,7 @@ export class PartitionLeader {
 
   /** Whether `takeProposal` may return an ISR change. */
   get isProposalDue(): boolean {
-    return this.#isProposalDue && !this.#isr.isPending
+    return (this.#isProposalDue || this.#mustEndRecovery) && !this.#isr.isPending
   }
 
   /** Called after an append. `endOffset` is the new log end offset. */
@@ -276,7 +276,7 @@ export class PartitionLeader {
       .filter((progress) => !members.includes(progress.nodeId) && this.#mayJoin(progress))
       .map(({ nodeId }) => nodeId)
       .filter((id) => !this.#isLagging(id, nowMs))
-    return this.#isr.propose([...retained, ...joining], this.#hasFlushed)
+    return this.#isr.propose([...retained, ...joining], this.#hasFlushed, this.#mustEndRecovery)
   }
 
   /** Called after a rejection or timeout. The next proposal repeats or fences this one. */
@@ -421,6 +421,12 @@ export class PartitionLeader {
    */
   get #requiresFlush(): boolean {
     return this.#registration.isFlushed || this.#flushTarget !== undefined
+  }
+
+  /** A recovery usually ends when the last replica joins the ISR, but there may be none to join. */
+  get #mustEndRecovery(): boolean {
+    const { isRecovering, replicas } = this.#registration
+    return isRecovering && this.#isr.members.length === replicas.length && this.isRecovered
   }
 
   get #hasFlushed(): boolean {

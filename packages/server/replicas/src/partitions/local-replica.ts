@@ -449,9 +449,7 @@ export class LocalReplica {
       this.#transitionAfter(loading)
       return
     }
-    const remoteLog = this.#remote.open(start.assignment)
-    // Rule T6: only an unclean leader can lack records that are in the bucket.
-    const recovery = start.assignment.isRecovering ? remoteLog?.recovery() : undefined
+    const recovery = this.#remote.recovery(start.assignment)
     if (recovery === 'pending') return
     if (typeof recovery === 'bigint') {
       this.committed = undefined

@@ -460,9 +460,21 @@ describe('an outage', () => {
     const broker = new TestBroker()
     const replica = await broker.fill(9)
     broker.store.fault = () => refused
-    replica.applyAssignment({ ...soleLeader, leaderEpoch: 2, isRecovering: true })
+    replica.applyAssignment({ ...soleLeader, leader: -1, leaderEpoch: 2, isr: [] })
+    replica.applyAssignment({ ...soleLeader, leaderEpoch: 3, isRecovering: true })
     for (const offset of [0n, 8n, 100n])
       expect((await broker.fetch(replica, offset)).error).toBe(KAFKA_STORAGE_ERROR)
+  })
+
+  it('does not delay clean elections while a replica is down since an unclean one', async () => {
+    const broker = new TestBroker()
+    const recovering = { ...assignment, replicas: [1, 2, 3], isRecovering: true }
+    broker.store.fault = () => refused
+    const { replica } = await broker.start({ role: recovering })
+    for (const leaderEpoch of [5, 6]) {
+      replica.applyAssignment({ ...recovering, leader: 1, leaderEpoch, isr: [1] })
+      expect(replica.leader?.leaderEpoch).toBe(leaderEpoch)
+    }
   })
 })
 
