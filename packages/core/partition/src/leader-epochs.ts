@@ -66,8 +66,12 @@ export class LeaderEpochs {
     this.#entries = this.#entries.filter((entry) => entry.startOffset < endOffset)
   }
 
-  /** Drops the epochs that end at or before the new start of the log. */
-  truncateStart(startOffset: bigint): void {
+  /**
+   * Drops the epochs that end at or before the new start of the log. A tiered log keeps that of the
+   * preceding record, to validate a consumer at its start without the remote log (KIP-320).
+   */
+  truncateStart(logStartOffset: bigint, { isTiered = false } = {}): void {
+    const startOffset = isTiered ? logStartOffset - 1n : logStartOffset
     const retained = this.#entries.filter((entry) => entry.startOffset > startOffset)
     const containing = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
     this.#entries =

@@ -3,7 +3,7 @@
 import { assert, type Clock } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
 import { kafkaErrors, type TopicId } from '@naru/model'
-import type { LeaderEpochs, PartitionFollower } from '@naru/partition'
+import { encodeLeaderEpochs, type LeaderEpochs, type PartitionFollower } from '@naru/partition'
 import {
   type BatchHeader,
   batchesOf,
@@ -38,6 +38,13 @@ export interface LeaderLink {
   throttleChanged(replica: FollowerReplica): void
 }
 
+/** What the leader of a tiered partition knows of the records below an offset. */
+export interface StartState {
+  readonly producers: Buffer
+  /** The leader epoch of the last one, or -1 if unknown. */
+  readonly lastEpoch: number
+}
+
 export interface FollowerReplicaOptions {
   readonly topicId: TopicId
   readonly partition: number
@@ -60,7 +67,8 @@ export interface FollowerReplicaOptions {
    * Rule T5: for a tiered partition, requests the leader's producer snapshot at an offset. The
    * promise resolves with undefined on failure.
    */
-  readonly fetchProducers?: (offset: bigint) => Promise<Buffer | undefined> | undefined
+  readonly fetchProducers?: (offset: bigint) => Promise<StartState | undefined> | undefined
+  readonly isTiered?: () => boolean
   /** Following would destroy committed records, so the replica stops. */
   readonly onFatal: (endOffset: bigint) => void
 }
@@ -214,11 +222,11 @@ export class FollowerReplica {
   async #restart(response: Rejection): Promise<void> {
     const { id, logStartOffset } = response
     const request = this.#options.fetchProducers?.(logStartOffset)
-    const producers = request && (await request)
+    const start = request && (await request)
     if (id !== this.#id) return
-    this.#startProducers = producers
-    if (request !== undefined && producers === undefined) this.#resubscribeLater()
-    else this.#handleOutOfRange(response)
+    this.#startProducers = start?.producers
+    if (request !== undefined && start === undefined) this.#resubscribeLater()
+    else this.#handleOutOfRange(response, start?.lastEpoch ?? -1)
   }
 
   #resubscribeLater(): void {
@@ -226,13 +234,13 @@ export class FollowerReplica {
     this.#link?.subscribeLater(this)
   }
 
-  #handleOutOfRange({ id, logStartOffset }: Rejection): void {
+  #handleOutOfRange({ id, logStartOffset }: Rejection, lastEpoch: number): void {
     const restart = this.core.handleOutOfRange(id, logStartOffset)
     this.#id = undefined
     if (restart.kind === 'stale') return
     const { endOffset: startOffset } = restart
     if (restart.kind === 'fatal') this.#options.onFatal(startOffset)
-    else this.#discardFrom(startOffset, () => this.#resetTo(startOffset))
+    else this.#discardFrom(startOffset, () => this.#resetTo(startOffset, lastEpoch))
   }
 
   /**
@@ -240,7 +248,7 @@ export class FollowerReplica {
    * copy of committed records, so only its start offset is advanced: a full reset could lose the
    * log end in a crash. The steps run as one change, so readers see no intermediate state.
    */
-  async #resetTo(startOffset: bigint): Promise<void> {
+  async #resetTo(startOffset: bigint, lastEpoch: number): Promise<void> {
     const { directory, derived } = this.#options
     let { logEndOffset } = this.#log
     if (logEndOffset > startOffset) logEndOffset = await directory.truncate(this.#log, startOffset)
@@ -252,6 +260,9 @@ export class FollowerReplica {
       derived.epochs.truncateStart(startOffset)
       derived.epochs.truncateEnd(startOffset)
     }
+    if (lastEpoch < 0) return
+    derived.epochs.assign(lastEpoch, startOffset - 1n)
+    this.#log.storage.persistEpochs(this.#log, encodeLeaderEpochs(derived.epochs.entries))
   }
 
   /** Rule T5: the records that remain below the log end may differ from the leader's. */
@@ -389,7 +400,8 @@ export class FollowerReplica {
         offset = this.#pendingStartOffset
       ) {
         await this.#options.directory.advanceStartOffset(this.#log, offset)
-        this.#options.derived.epochs.truncateStart(offset)
+        const isTiered = this.#options.isTiered?.() ?? false
+        this.#options.derived.epochs.truncateStart(offset, { isTiered })
         if (this.#log.logStartOffset < offset || this.#isClosed) return
       }
     } catch (error) {

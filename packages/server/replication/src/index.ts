@@ -1,4 +1,4 @@
-export { FollowerReplica } from './follower-replica.ts'
+export { FollowerReplica, type StartState } from './follower-replica.ts'
 export { LeaderReplica } from './leader-replica.ts'
 export { LeaderStreams } from './leader-streams.ts'
 export type { WaitCallback } from './offset-waiters.ts'

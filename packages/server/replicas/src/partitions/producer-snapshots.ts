@@ -1,6 +1,6 @@
 /**
  * Rule T5: a replica of a tiered partition starts at its leader's local log start offset, and
- * obtains the producer state at that offset from the leader.
+ * obtains the producer state at that offset, and the preceding record's epoch, from the leader.
  */
 import { DecodeError } from '@naru/base'
 import { type Log, readSnapshots } from '@naru/log'
@@ -8,6 +8,7 @@ import type { NodeId, TopicId } from '@naru/model'
 import { decodeProducerSnapshot, encodeProducerSnapshot, ProducerState } from '@naru/partition'
 import { bytes, int32, int64, struct, uuid } from '@naru/protocol'
 import { batchesOf, decodeMarker, isControl, readBatchHeader } from '@naru/records'
+import type { StartState } from '@naru/replication'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
 
@@ -15,7 +16,7 @@ const producerSnapshot = defineOperation({
   name: 'producerSnapshot',
   request: struct({ topicId: uuid, partition: int32, leaderEpoch: int32, offset: int64 }),
   /** Empty if the broker does not lead in that epoch, or no longer has the offset. */
-  response: struct({ snapshot: bytes }),
+  response: struct({ snapshot: bytes, lastEpoch: int32 }),
   timeoutMs: 10_000,
 })
 
@@ -39,9 +40,10 @@ export async function fetchProducerSnapshot(
   operations: BrokerOperations,
   leader: NodeId,
   request: ProducerSnapshotRequest,
-): Promise<Buffer | undefined> {
+): Promise<StartState | undefined> {
   const response = await operations.call(leader, producerSnapshot, request)
-  return response?.snapshot.length ? response.snapshot : undefined
+  if (!response?.snapshot.length) return undefined
+  return { producers: response.snapshot, lastEpoch: response.lastEpoch }
 }
 
 export function serveProducerSnapshots(
@@ -52,7 +54,8 @@ export function serveProducerSnapshots(
   const latest = new WeakMap<Leader, { offset: bigint; snapshot: Promise<Buffer> }>()
   operations.register(producerSnapshot, async ({ topicId, partition, leaderEpoch, offset }) => {
     const leader = leaderOf(topicId, partition)
-    if (leader?.core.leaderEpoch !== leaderEpoch) return { snapshot: unavailable }
+    if (leader?.core.leaderEpoch !== leaderEpoch) return { snapshot: unavailable, lastEpoch: -1 }
+    const lastEpoch = leader.log.derived?.epochOf(offset - 1n) ?? -1
     let entry = latest.get(leader)
     if (entry?.offset !== offset) {
       entry = { offset, snapshot: snapshotAt(leader.log, offset) }
@@ -60,7 +63,7 @@ export function serveProducerSnapshots(
     }
     const snapshot = await entry.snapshot
     if (snapshot === unavailable) latest.delete(leader)
-    return { snapshot: leaderOf(topicId, partition) === leader ? snapshot : unavailable }
+    return { snapshot: leaderOf(topicId, partition) === leader ? snapshot : unavailable, lastEpoch }
   })
 }
 

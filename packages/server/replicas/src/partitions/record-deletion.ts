@@ -44,7 +44,7 @@ export async function advanceStartOffset(replica: TieredReplica, offset: bigint)
   try {
     // Needed even if the log already starts there: an earlier call may not be durable yet.
     await replica.directory.advanceStartOffset(replica.log, offset)
-    replica.state.epochs.truncateStart(offset)
+    replica.state.epochs.truncateStart(offset, replica)
   } catch (error) {
     crashOnAssertion(error)
     throw error

@@ -20,6 +20,7 @@ export interface TieredReplica {
   readonly leader: PartitionLeader | undefined
   readonly leaderReplica: LeaderReplica | undefined
   readonly lastStableOffset: bigint
+  readonly isTiered: boolean
   epochOf(offset: bigint): number
 }
 

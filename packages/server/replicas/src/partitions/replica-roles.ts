@@ -9,7 +9,7 @@ import {
   PartitionLeader,
   type PartitionRegistration,
 } from '@naru/partition'
-import { type BatchCacheBudget, FollowerReplica, LeaderReplica } from '@naru/replication'
+import { type BatchCacheBudget, FollowerReplica, LeaderReplica, type StartState } from '@naru/replication'
 import type { BatchDependencies } from './batch-dependencies.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
@@ -40,7 +40,7 @@ export interface RoleDependencies {
   fetchProducerSnapshot?(
     leader: NodeId,
     request: ProducerSnapshotRequest,
-  ): Promise<Buffer | undefined>
+  ): Promise<StartState | undefined>
 }
 
 /** Counts the record batches that clients write and read. */
@@ -154,6 +154,7 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
       const lastEpoch = replica.state.epochs.latest ?? -1
       return replica.deps.beforeTruncation?.({ log, directory, endOffset, lastEpoch, leaderEpoch })
     },
+    isTiered: () => replica.isTiered,
     fetchProducers: (offset) =>
       replica.isTiered
         ? replica.deps.fetchProducerSnapshot?.(leader, { topicId, partition, leaderEpoch, offset })

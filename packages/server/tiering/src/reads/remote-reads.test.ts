@@ -456,6 +456,18 @@ describe('an outage', () => {
     expect((await broker.fetch(replica, 0n)).error).toBe(OFFSET_OUT_OF_RANGE)
   })
 
+  it("does not keep a new leader from validating a position at its log's start", async () => {
+    const broker = new TestBroker()
+    const replica = await broker.fill(9)
+    await broker.evict(replica, 9n)
+    broker.store.fault = () => refused
+    for (const leaderEpoch of [2, 3]) replica.applyAssignment({ ...soleLeader, leaderEpoch })
+    append(replica, [9], 10)
+    for (const epoch of [1, 2])
+      expect(endOfLeaderEpoch(replica, epoch)).toEqual({ epoch: 1, endOffset: 9n })
+    expect(visibleOffsets(await broker.fetch(replica, 9n, { lastFetchedEpoch: 1 }))).toEqual([9n])
+  })
+
   it('gives retriable errors while an unclean leader awaits its manifest', async () => {
     const broker = new TestBroker()
     const replica = await broker.fill(9)

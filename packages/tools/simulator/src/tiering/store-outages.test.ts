@@ -1,0 +1,132 @@
+// Restarts and elections while the store is down. None may wait for it, but an unclean one (T6).
+import { healthyNetwork, type SeededRandom, type SimulatedObjectStore } from '@naru/fakes'
+import { isError } from '@naru/model'
+import { encodeBatch } from '@naru/records'
+import { appendFromCoordinator, endOfLeaderEpoch, type LocalReplica } from '@naru/replicas'
+import { expect, it } from 'vitest'
+import { healthyDisk } from '../cluster/cluster-options.ts'
+import { fixedTopic } from '../replication/fixed-topic.ts'
+import { ReplicationCluster } from '../replication/replication-cluster.ts'
+import {
+  randomFailoverOptions,
+  randomReplicationOptions,
+} from '../replication/replication-options.ts'
+
+const { name, topicId } = fixedTopic
+const topicConfigs = {
+  'remote.storage.enable': 'true',
+  'local.retention.ms': '1',
+  'naru.remote.upload.interval.ms': '100',
+  'min.insync.replicas': '1',
+  'unclean.leader.election.enable': 'true',
+}
+
+/** Three brokers, and a partition whose only record has left the disks of `replicas`. */
+async function start(replicas: number[]) {
+  const cluster = new ReplicationCluster(1, {
+    cluster: (random: SeededRandom) => ({
+      ...randomFailoverOptions(random),
+      voters: 3,
+      observers: 0,
+      network: healthyNetwork,
+      disk: healthyDisk,
+      skewMs: 0,
+    }),
+    data: (random: SeededRandom) => ({
+      ...randomReplicationOptions(random),
+      directories: 1,
+      slowDiskChance: 0,
+      revokesCommits: true,
+      tiering: { segmentBytes: 1_000, chunkBytes: 1_000, pageSize: 4 },
+      brokerSettings: {
+        'remote.log.storage.system.enable': true,
+        'naru.remote.storage.url': 's3://simulated',
+        'remote.log.manager.task.interval.ms': 100,
+        'log.retention.check.interval.ms': 200,
+      },
+    }),
+  })
+  const { clock, committedMetadata, nodes } = cluster
+  const state = () => committedMetadata.image.topicsById.get(topicId)?.partitions[0]
+  const replicaOn = (nodeId: number) => cluster.brokerOf(nodeId)?.partitions?.get(name, 0)
+  const leader = () => replicaOn(state()?.leader ?? -1) as LocalReplica
+  const until = async (isDone: () => boolean) => {
+    await cluster.runUntil(clock.monotonic() + 30_000, isDone)
+    expect(isDone(), JSON.stringify(state())).toBe(true)
+  }
+  const submit = (command: Parameters<typeof cluster.submit>[0]) =>
+    cluster.submit(command, cluster.random)
+  /** Waits for a leader in a later epoch than the current one. */
+  const elect = async (cause: () => void) => {
+    const previous = state()?.leaderEpoch ?? -1
+    cause()
+    for (const node of nodes) cluster.start(node)
+    await until(() => (leader()?.leader?.leaderEpoch ?? -1) > previous)
+  }
+  for (const node of nodes) cluster.start(node)
+  await until(() => {
+    const { brokers, remoteStoreId } = committedMetadata.image
+    return nodes.every(({ id }) => brokers.get(id)?.isFenced === false) && Boolean(remoteStoreId)
+  })
+  const configs = Object.entries(topicConfigs).map(([key, value]) => ({ name: key, value }))
+  const assignments = [{ partition: 0, replicas }]
+  const topic = { name, partitions: -1, replicationFactor: -1, assignments, configs }
+  await elect(() => submit({ type: 'createTopic', topic, topicId, validateOnly: false }))
+  const record = { key: null, value: null, headers: [], timestamp: BigInt(Math.floor(clock.now())) }
+  appendFromCoordinator(leader(), encodeBatch([record]))
+  const epoch = leader().epochOf(0n)
+  await until(() => replicas.every((id) => replicaOn(id)?.log.logStartOffset === 1n))
+  return {
+    cluster,
+    store: cluster.objectStore as SimulatedObjectStore,
+    state,
+    until,
+    elect,
+    submit,
+    killAll() {
+      for (const node of nodes) cluster.kill(node, { isPowerLost: false })
+    },
+    /** A consumer or a share group that has read the record validates its position like this. */
+    expectValidPosition() {
+      expect(leader().remoteLog?.range).toBeUndefined()
+      const end = endOfLeaderEpoch(leader(), epoch)
+      expect(isError(end) ? end.name : end).toEqual({ epoch, endOffset: 1n })
+    },
+  }
+}
+
+it.each([[[1]], [[1, 2, 3]]])('replicas %j lead after all brokers were killed', async (replicas) => {
+  const { store, elect, killAll, expectValidPosition } = await start(replicas)
+  store.isDown = true
+  for (let round = 0; round < 2; round++) {
+    await elect(killAll)
+    expectValidPosition()
+  }
+  killAll()
+})
+
+it('a sole replica waits for the store only at its unclean election', async () => {
+  const { cluster, store, state, until, elect, killAll } = await start([1])
+  await elect(() => {
+    for (const node of cluster.nodes.slice(0, 1))
+      for (const disk of cluster.disksOf(node)) cluster.loseLog(node, disk, `${name}-0`)
+  })
+  expect(state()?.isRecovering).toBe(true)
+  await until(() => state()?.isRecovering === false)
+  store.isDown = true
+  await elect(killAll)
+  killAll()
+})
+
+it('a replica that has copied no record validates a caught-up consumer', async () => {
+  const { store, elect, submit, killAll, expectValidPosition } = await start([1])
+  store.isDown = true
+  const partitions = [{ topicId, partition: 0, replicas: [2] }]
+  await elect(() =>
+    submit({ type: 'reassignPartitions', allowReplicationFactorChange: false, partitions }),
+  )
+  expectValidPosition()
+  await elect(killAll)
+  expectValidPosition()
+  killAll()
+})
