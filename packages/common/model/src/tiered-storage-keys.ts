@@ -80,6 +80,8 @@ export interface TieringConfig {
   readonly isCopyDisabled: boolean
   /** The longest that a committed record waits for its upload. */
   readonly uploadIntervalMs: number
+  /** Whether `cleanup.policy` includes `compact`, which a tiered topic ignores. */
+  readonly hasCompactPolicy: boolean
 }
 
 /** The value of `local.retention.*` that stands for the corresponding `retention.*`. */
@@ -89,7 +91,7 @@ const sameAsRetention = -2
 export function parseTiering(
   setting: (name: (typeof tieredStorageKeys)[number]['name']) => string,
   total: TieringConfig['localRetention'],
-  { isSuspended }: { isSuspended: boolean },
+  { isSuspended, hasCompactPolicy }: { isSuspended: boolean; hasCompactPolicy: boolean },
 ): TieringConfig {
   const orTotal = (value: string, limit: number) =>
     isSuspended || Number(value) === sameAsRetention ? limit : Number(value)
@@ -100,5 +102,6 @@ export function parseTiering(
     },
     isCopyDisabled: setting('remote.log.copy.disable') === 'true',
     uploadIntervalMs: Number(setting('naru.remote.upload.interval.ms')),
+    hasCompactPolicy,
   }
 }

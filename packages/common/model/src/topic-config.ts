@@ -434,8 +434,9 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   // A topic that is being demoted holds the only copy of the records that are yet to be saved.
   const policies = mirrorState === 'demoting' ? [] : listOf(setting('cleanup.policy'))
   const deletes = policies.includes('delete')
+  const hasCompactPolicy = policies.includes('compact')
   // The controller rejects the combination, but cannot prevent a later static default.
-  const isCompacted = policies.includes('compact') && setting('remote.storage.enable') !== 'true'
+  const isCompacted = hasCompactPolicy && setting('remote.storage.enable') !== 'true'
   const compaction = isCompacted ? parseCompaction(setting) : undefined
   const retention = {
     retentionMs: deletes ? Number(setting('retention.ms')) : -1,
@@ -457,7 +458,7 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
     segmentIndexBytes: Number(setting('segment.index.bytes')),
     indexIntervalBytes: Number(setting('index.interval.bytes')),
     ...retention,
-    tiering: parseTiering(setting, retention, { isSuspended: mirrorState === 'demoting' }),
+    tiering: parseTiering(setting, retention, { isSuspended: mirrorState === 'demoting', hasCompactPolicy }),
     compaction,
     isDeletable: deletes || compaction === undefined,
     fileDeleteDelayMs: Number(setting('file.delete.delay.ms')),

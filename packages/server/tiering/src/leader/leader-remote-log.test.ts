@@ -236,6 +236,19 @@ it('starts no remote log in a directory that was unmounted since the last check'
   expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 4n })
 })
 
+it('reports a static default that asks for compaction, and keeps every record', async () => {
+  const test = new TestPartition()
+  const configs = { 'remote.storage.enable': true, 'cleanup.policy': 'compact', 'retention.ms': 1 }
+  const replica = await test.lead(1, configs)
+  await test.write(replica, 5)
+  expect(replica.config.compaction).toBeUndefined()
+  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 5n })
+  expect(await remoteLogStatus(replica, {})).toMatchObject({
+    state: 'misconfigured',
+    reason: expect.stringContaining('Set cleanup.policy=delete'),
+  })
+})
+
 it('an unclean leader waits for the manifest, and continues after the remote log', async () => {
   const test = new TestPartition()
   await test.write(await test.lead(1), 5)

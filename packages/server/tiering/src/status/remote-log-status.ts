@@ -97,7 +97,11 @@ function remoteLogCondition(
   if (failure !== undefined) return conditionOf(failure)
   if (remoteLog?.manifest === undefined)
     return { state: 'starting', reason: 'The leader has not read the manifest yet' }
-  const { isCopyDisabled, uploadIntervalMs } = replica.config.tiering
+  const { isCopyDisabled, uploadIntervalMs, hasCompactPolicy } = replica.config.tiering
+  if (hasCompactPolicy) {
+    const reason = `Topic ${replica.topic} inherits compact from its leader's log.cleanup.policy, but a tiered topic is never compacted. Set cleanup.policy=delete on the topic`
+    return { state: 'misconfigured', reason }
+  }
   if (isCopyDisabled) return { state: 'paused', reason: 'remote.log.copy.disable is true' }
   const lagMs = Math.ceil(remoteLog.uploadLagMs)
   if (lagMs <= uploadIntervalMs + uploadGraceMs) return conditionOf(undefined)
