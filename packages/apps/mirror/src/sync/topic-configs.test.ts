@@ -33,6 +33,22 @@ it('deletes overrides that the source has dropped, and keeps local ones', () => 
   expect(configChanges(source, target, toNaru)).toStrictEqual({ 'segment.ms': undefined })
 })
 
+it.each([
+  ['100', '50', 'false', '50'],
+  ['-1', '50', 'false', '50'],
+  ['10', '50', 'false', undefined],
+  ['100', '-1', 'false', undefined],
+  ['-2', '50', 'false', undefined],
+  ['100', '200', 'true', '-2'],
+])('fits a local retention of %s into %s (copy disabled: %s)', (local, total, isPaused, fitted) => {
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const tiering = { 'remote.storage.enable': 'true', 'remote.log.copy.disable': isPaused }
+    const target = [...entries('topic', tiering), ...entries('broker', { [`local.${name}`]: local })]
+    const changes = configChanges(entries('topic', { [name]: total }), target, toNaru)
+    expect(changes).toEqual({ [name]: total, [`local.${name}`]: fitted })
+  }
+})
+
 it('keeps timestamps in a prefixed copy, and omits naru.* configs on Kafka', () => {
   const source = entries('topic', {
     'naru.flush': 'async',

@@ -69,9 +69,29 @@ export function configChanges(
     const raised = current.get('max.message.bytes')
     if (Number(raised) > maxBytes) desired['max.message.bytes'] = raised as string
   }
+  if (isTiered(target)) Object.assign(desired, localRetentionWithin(desired, target))
   return Object.fromEntries(
     Object.entries(desired).filter(([name, value]) => current.get(name) !== value),
   )
+}
+
+/** The changes of `local.retention.*` without which a tiered target rejects the new retention. */
+function localRetentionWithin(
+  desired: Readonly<Record<string, string | undefined>>,
+  target: readonly TopicConfigEntry[],
+): Record<string, string> {
+  const changes: Record<string, string> = {}
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const total = desired[name]
+    const local = configValue(target, `local.${name}`)
+    if (total === undefined || local === total || local === '-2') continue
+    const isExceeded = BigInt(total) >= 0n && (local === '-1' || BigInt(local) > BigInt(total))
+    // Without uploads, the two must be equal (KIP-950).
+    if (configValue(target, 'remote.log.copy.disable') === 'true') changes[`local.${name}`] = '-2'
+    // Not -2, with which a longer retention would later fill the disks.
+    else if (isExceeded) changes[`local.${name}`] = total
+  }
+  return changes
 }
 
 /**
