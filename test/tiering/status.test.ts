@@ -1,6 +1,7 @@
 // What operators see of tiered storage: its commands, health checks, metrics and the console.
 import {
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -211,4 +212,32 @@ it('a partition is unknown while its leader is down, and resumes unused after a 
   expect(items[partition]).toMatchObject({ state: 'unknown', remoteBytes: null })
   await cluster.startAll()
   await expect.poll(status, polling).toMatchObject({ problems: [] })
+})
+
+it('a store that is lost for good is replaced, and receives the backups again', async () => {
+  const url = pathToFileURL(bucket).href
+  const configs = { 'cleanup.policy': 'compact' }
+  await client.admin.createTopic('prices', { partitions: 1, configs })
+  const { topicId } = await client.admin.describeTopic('prices')
+  await client.producer().send({ topic: 'prices', key: 'a', value: '1' })
+  const hasBackup = () => {
+    const directory = join(bucket, 'backups', topicId, '0')
+    return existsSync(directory) && readdirSync(directory).some((key) => key.endsWith('.segment'))
+  }
+  await expect.poll(hasBackup, polling).toBe(true)
+  renameSync(bucket, `${bucket}-lost`)
+  await expect.poll(() => metric('naru_remote_store_failing'), polling).toBe(3)
+  // A write that was in flight may have created the directory again.
+  rmSync(bucket, { recursive: true, force: true })
+  mkdirSync(bucket)
+  await expect(client.admin.storage.replace(url)).rejects.toThrow(`Topic ${topic} is tiered`)
+  const disabled = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+  await client.admin.alterTopicConfigs(topic, disabled)
+  expect((await cli('storage', 'replace', url)).stderr).toContain('confirmation is required')
+  expect(await cliJson('storage', 'replace', url, '--yes')).toMatchObject({ code: 0 })
+  await client.admin.alterTopicConfigs(topic, { 'remote.storage.enable': 'true' })
+  await write(1)
+  await expect.poll(hasBackup, polling).toBe(true)
+  const uploaded = { uploadedEnd: (await client.offsets(topic, 'latest')).get(0) }
+  await expect.poll(status, polling).toMatchObject({ problems: [], partitions: [uploaded, {}, {}] })
 })

@@ -130,10 +130,11 @@ export const sections: Readonly<Record<string, CommandTable>> = {
       },
     },
     storage: {
-      description: 'tiered storage: status, verify',
+      description: 'tiered storage: status, verify, replace',
       commands: {
         status: () => import('./commands/storage-status.ts'),
         verify: () => import('./commands/storage-verify.ts'),
+        replace: () => import('./commands/storage-replace.ts'),
       },
     },
     group: {

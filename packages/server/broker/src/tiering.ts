@@ -1,7 +1,7 @@
 /** Wires up tiered storage. See docs/internals/TIERED-STORAGE.md. */
 import type { MetadataRuntime } from '@naru/consensus'
 import { remoteLogIdOf, validateTieringEnabled } from '@naru/metadata'
-import { isError } from '@naru/model'
+import { isError, type KafkaError } from '@naru/model'
 import { type Partitions, TopicConfigs } from '@naru/replicas'
 import {
   BackupLoader,
@@ -12,8 +12,10 @@ import {
   ClusterRestorer,
   LeaderRemoteLogs,
   missingBucket,
+  replaceStore,
   type StoragePeers,
   type StoreOwner,
+  type StoreReplacement,
   type TieringSettings,
 } from '@naru/tiering'
 import type { BrokerContext } from './context.ts'
@@ -29,6 +31,7 @@ export interface Tiering {
   readonly remoteLogs: LeaderRemoteLogs
   readonly backupLoader: BackupLoader
   readonly restorer: ClusterRestorer
+  readonly replaceStore: (request: StoreReplacement) => Promise<KafkaError | undefined>
   /** Starts the backups and the deletion of remote logs, once the broker has joined. */
   startBackups(partitions: Partitions, peers: StoragePeers): void
   /** Undefined without a store. */
@@ -80,6 +83,7 @@ export function startTiering(
     remoteLogs: disposables.use(remoteLogs),
     backupLoader: new BackupLoader(ports),
     restorer: new ClusterRestorer(ports),
+    replaceStore: (request) => replaceStore(ports, request),
     startBackups: (partitions, peers) => {
       backups?.run(partitions, peers).catch(onFatal)
     },

@@ -33,7 +33,7 @@ function setUp(seed = 1) {
   }
   const epochOf = (bucket: ClusterBucket) => clock.drive(bucket.ownerEpoch())
   const advance = (ms: number) => clock.drive(clock.sleep(ms))
-  return { clock, random, store, newStore, errors, start, epochOf, advance }
+  return { clock, random, store, storeIds, newStore, errors, start, epochOf, advance }
 }
 
 const misconfigured = (message: RegExp) => ({
@@ -125,6 +125,15 @@ it('accepts only one of two stores on which brokers start together', async () =>
   expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([
     { reason: misconfigured(/This cluster uses store \S+, but \S+ is store/) },
   ])
+})
+
+it('rejects a store as soon as it is replaced, even during its outage', async () => {
+  const { store, storeIds, start, epochOf } = setUp()
+  const bucket = start()
+  await epochOf(bucket)
+  store.isDown = true
+  storeIds.set('ours', 'new')
+  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/was replaced/))
 })
 
 it('notices a takeover by a restored cluster', async () => {

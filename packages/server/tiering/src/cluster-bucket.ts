@@ -46,6 +46,8 @@ export class ClusterBucket implements Bucket, Disposable {
   readonly #firstCheck = Promise.withResolvers<void>()
   /** Set while the store is known to be ours. An outage does not change that. */
   #ownerEpoch: number | undefined
+  /** The id that the store had at the last successful check. */
+  #storeId: string | undefined
   #failure: ObjectStoreError | undefined
 
   constructor(options: ClusterBucketOptions) {
@@ -59,6 +61,10 @@ export class ClusterBucket implements Bucket, Disposable {
 
   async ownerEpoch(): Promise<number> {
     await this.#firstCheck.promise
+    const { owner, store } = this.#options
+    // A replaced store may return, and must not receive the records of its successor.
+    if (this.#ownerEpoch !== undefined && (owner.storeId() ?? this.#storeId) !== this.#storeId)
+      throw new ObjectStoreError('MISCONFIGURED', `The store at ${store.location} was replaced`)
     if (this.#ownerEpoch !== undefined) return this.#ownerEpoch
     throw this.#failure ?? new ObjectStoreError('UNAVAILABLE', 'The broker is shutting down')
   }
@@ -100,6 +106,7 @@ export class ClusterBucket implements Bucket, Disposable {
     if (this.#ownerEpoch === undefined) await probeConditionalWrites(store, marker)
     const storeId = knownId ?? (await this.#record(marker))
     if (marker.storeId !== storeId) throw this.#wrongStore(storeId, marker)
+    this.#storeId = storeId
     return marker.ownerEpoch
   }
 
@@ -133,7 +140,7 @@ export class ClusterBucket implements Bucket, Disposable {
     const found = marker ? `is store ${marker.storeId}` : `has no object '${markerKey}'`
     return new ObjectStoreError(
       'MISCONFIGURED',
-      `This cluster uses store ${knownId}, but ${this.store.location} ${found}. Set naru.remote.storage.url to the same store on every broker; a directory must be shared by all of them. To move a store, copy all its objects`,
+      `This cluster uses store ${knownId}, but ${this.store.location} ${found}. Set naru.remote.storage.url to the same store on every broker; a directory must be shared by all of them. To move a store, copy all its objects; if it is lost for good, see naru storage replace`,
     )
   }
 

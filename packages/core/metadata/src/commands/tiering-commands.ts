@@ -1,5 +1,8 @@
 import { kafkaErrors } from '@naru/model'
 import { string, struct } from '@naru/protocol'
+import type { MetadataImage } from '../image.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import { isRestoring } from '../restore/cluster-restore.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
@@ -19,6 +22,22 @@ export const tieringCommands = {
       return { records: [{ type: 'remoteStore', storeId }], response: { storeId } }
     },
   }),
+  /** Binds the cluster to another store, and forgets the deletions that the previous one awaits. */
+  replaceRemoteStore: defineCommand({
+    request: struct({ previousStoreId: string, storeId: string }),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, { previousStoreId, storeId }) {
+      if (image.remoteStoreId === storeId) return { records: [], response: {} }
+      const problem = validateReplaceable(image, previousStoreId)
+      if (problem !== undefined)
+        return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage(problem))
+      const records = [...image.deletedRemoteLogs.keys()].map(
+        (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
+      )
+      return { records: [...records, { type: 'remoteStore', storeId }], response: {} }
+    },
+  }),
   /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
   confirmRemoteLogDeletion: defineCommand({
     request: struct({ remoteLogId: string }),
@@ -29,4 +48,14 @@ export const tieringCommands = {
       return { records: [{ type: 'remoteLogDeletionConfirmed', remoteLogId }], response: {} }
     },
   }),
+}
+
+function validateReplaceable(image: MetadataImage, previousStoreId: string): string | undefined {
+  if (image.remoteStoreId === undefined) return 'The cluster has not used a store yet'
+  if (image.remoteStoreId !== previousStoreId)
+    return `The cluster uses store ${image.remoteStoreId}, expected ${previousStoreId}`
+  if (isRestoring(image)) return 'The cluster is being restored from its store'
+  const [topicId] = image.remoteLogIds.keys()
+  if (topicId === undefined) return undefined
+  return `Topic ${image.topicsById.get(topicId)?.name} is tiered. To give up its remote records, set remote.storage.enable=false and remote.log.delete.on.disable=true`
 }

@@ -115,6 +115,22 @@ export class StorageAdmin {
     if (this.#cluster.closed.aborted) throw closedError('client')
     return results.map((result) => ({ ...result, sizeBytes: BigInt(result.sizeBytes) }))
   }
+
+  /**
+   * Gives up a lost object store, with its backups, for the one at `url`. Rejects with
+   * INVALID_REQUEST unless that is empty and the broker's `naru.remote.storage.url`, and no topic
+   * is tiered, and with KAFKA_STORAGE_ERROR if it fails.
+   */
+  async replace(url: string, options: { readonly validateOnly?: boolean } = {}): Promise<void> {
+    checkValue('url', url, is.string)
+    const { validateOnly = false } = checkOptions('replace', options, { validateOnly: is.boolean })
+    await callAnyBroker(this.#cluster, {
+      service,
+      method: 'ReplaceStore',
+      request: { url, validateOnly },
+      operation: 'replace the object store',
+    })
+  }
 }
 
 function toPartitionStorage(message: PartitionMessage): PartitionStorage {

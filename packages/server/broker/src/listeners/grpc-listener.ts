@@ -53,6 +53,7 @@ export async function startGrpcListener(
       localAdmin: {
         ...services,
         restorer: services.tiering.restorer,
+        replaceStore: services.tiering.replaceStore,
         clock,
         random,
         localMetadata,

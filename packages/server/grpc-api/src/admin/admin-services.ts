@@ -29,7 +29,7 @@ export function adminServices(ports: AdminPorts): AnyService[] {
     configService({ nodeId, image, adminFor }),
     brokerService({ nodeId, image, health, adminFor }),
     partitionService({ partitions, image, adminFor }),
-    storageService(ports.storage),
+    storageService(ports.storage, adminFor),
     operationService(localMetadata, adminFor),
   ]
 }

@@ -28,7 +28,7 @@ import {
 } from '@naru/model'
 import { type Action, onTopic, onTopicConfigKeys, type RequestContext } from '@naru/pipeline'
 import type { TopicConfigs } from '@naru/replicas'
-import type { ClusterRestorer, RestoreStatus } from '@naru/tiering'
+import type { ClusterRestorer, RestoreStatus, StoreReplacement } from '@naru/tiering'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { ConfigChanges, ConfigResource } from './config-changes.ts'
 
@@ -44,6 +44,7 @@ export interface LocalAdminPorts {
   readonly topicConfigs: Pick<TopicConfigs, 'describe'>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly restorer: Pick<ClusterRestorer, 'restore'>
+  readonly replaceStore: (request: StoreReplacement) => Promise<KafkaError | undefined>
   readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
 
@@ -235,6 +236,16 @@ export class LocalAdmin {
       audit: { api: 'RestoreCluster', change: '*' },
       validateOnly,
       run: () => this.#ports.restorer.restore(validateOnly),
+    })
+  }
+
+  replaceStore({ url, validateOnly }: StoreReplacement): Promise<Result<undefined>> {
+    return this.#perform<undefined>({
+      description: 'replace the object store',
+      strings: [url],
+      audit: { api: 'ReplaceStore', change: '*' },
+      validateOnly,
+      run: () => this.#ports.replaceStore({ url, validateOnly }),
     })
   }
 

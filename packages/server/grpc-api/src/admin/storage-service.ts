@@ -3,10 +3,11 @@ import { isError } from '@naru/model'
 import type { PartitionStorage as PartitionMessage } from '@naru/proto/admin'
 import type { Service } from '../calls/service.ts'
 import { nodeIdOf } from '../data/topic-message.ts'
+import type { AdminFor } from './local-admin.ts'
 
 export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify'>
 
-export function storageService(storage: StorageInspector): Service<'naru.admin.v1.StorageService'> {
+export function storageService(storage: StorageInspector, adminFor: AdminFor): Service<'naru.admin.v1.StorageService'> {
   return {
     name: 'naru.admin.v1.StorageService',
     unary: {
@@ -15,6 +16,7 @@ export function storageService(storage: StorageInspector): Service<'naru.admin.v
         if (isError(status)) return status
         return { problems: status.problems, partitions: status.partitions.map(partitionMessage) }
       },
+      ReplaceStore: async (request, call) => (await adminFor(call).replaceStore(request)) ?? {},
     },
     streams: {
       async *VerifyStorage({ topic, deep }, { caller, signal }) {

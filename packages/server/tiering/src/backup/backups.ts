@@ -138,7 +138,7 @@ export class Backups {
     const { leader } = replica
     if (leader === undefined) return
     let backup = this.#backups.get(replica)
-    if (backup?.leader !== leader) {
+    if (backup?.leader !== leader || backup.storeId !== this.#ports.metadata.image.remoteStoreId) {
       backup = new PartitionBackup({ ...this.#ports, replica, leader, slots: this.#slots })
       this.#backups.set(replica, backup)
     }

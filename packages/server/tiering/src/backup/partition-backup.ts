@@ -47,6 +47,7 @@ export interface PartitionBackupOptions extends ClusterPorts {
 export class PartitionBackup {
   readonly status: TaskStatus
   readonly leader: Leader
+  readonly storeId: string | undefined
   readonly #options: PartitionBackupOptions
   readonly #objects: PartitionObjects
   readonly #losses: Losses
@@ -62,6 +63,7 @@ export class PartitionBackup {
     const { bucket, replica, logger } = options
     this.#options = options
     this.leader = options.leader
+    this.storeId = options.metadata.image.remoteStoreId
     this.status = new TaskStatus(logger, 'topic-backup', { log: replica.log.name })
     this.#objects = new PartitionObjects(
       bucket.store,
