@@ -458,7 +458,10 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
     segmentIndexBytes: Number(setting('segment.index.bytes')),
     indexIntervalBytes: Number(setting('index.interval.bytes')),
     ...retention,
-    tiering: parseTiering(setting, retention, { isSuspended: mirrorState === 'demoting', hasCompactPolicy }),
+    tiering: parseTiering(setting, retention, {
+      isSuspended: mirrorState === 'demoting',
+      hasCompactPolicy,
+    }),
     compaction,
     isDeletable: deletes || compaction === undefined,
     fileDeleteDelayMs: Number(setting('file.delete.delay.ms')),

@@ -27,5 +27,5 @@ export {
 export { type Verification, verifyRemoteLog } from './status/verification.ts'
 export { hasObjects, verifyMetadataBackup } from './status/verify-backups.ts'
 export type { VerificationOptions } from './status/verify-segment.ts'
-export { DirectoryStore } from './stores/directory-store.ts'
 export { replaceStore, type StoreReplacement } from './store-replacement.ts'
+export { DirectoryStore } from './stores/directory-store.ts'

@@ -43,7 +43,10 @@ it.each([
 ])('fits a local retention of %s into %s (copy disabled: %s)', (local, total, isPaused, fitted) => {
   for (const name of ['retention.ms', 'retention.bytes']) {
     const tiering = { 'remote.storage.enable': 'true', 'remote.log.copy.disable': isPaused }
-    const target = [...entries('topic', tiering), ...entries('broker', { [`local.${name}`]: local })]
+    const target = [
+      ...entries('topic', tiering),
+      ...entries('broker', { [`local.${name}`]: local }),
+    ]
     const changes = configChanges(entries('topic', { [name]: total }), target, toNaru)
     expect(changes).toEqual({ [name]: total, [`local.${name}`]: fitted })
   }

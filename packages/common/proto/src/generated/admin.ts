@@ -405,6 +405,14 @@ export interface RemoveVoterRequest {
 export interface RemoveVoterResponse {
 }
 
+export interface ReplaceStoreRequest {
+  readonly url: string
+  readonly validateOnly: boolean
+}
+
+export interface ReplaceStoreResponse {
+}
+
 export interface ReplicaExplanation {
   readonly nodeId: number
   readonly state: ReplicaState

@@ -37,6 +37,7 @@ export interface Services {
   }
   'naru.admin.v1.StorageService': {
     GetStorageStatus: { kind: 'Unary'; request: admin.GetStorageStatusRequest; response: admin.GetStorageStatusResponse }
+    ReplaceStore: { kind: 'Unary'; request: admin.ReplaceStoreRequest; response: admin.ReplaceStoreResponse }
     VerifyStorage: { kind: 'ServerStreaming'; request: admin.VerifyStorageRequest; response: admin.VerifyStorageResponse }
   }
   'naru.admin.v1.TopicService': {

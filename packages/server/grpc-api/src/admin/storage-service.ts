@@ -7,7 +7,10 @@ import type { AdminFor } from './local-admin.ts'
 
 export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify'>
 
-export function storageService(storage: StorageInspector, adminFor: AdminFor): Service<'naru.admin.v1.StorageService'> {
+export function storageService(
+  storage: StorageInspector,
+  adminFor: AdminFor,
+): Service<'naru.admin.v1.StorageService'> {
   return {
     name: 'naru.admin.v1.StorageService',
     unary: {

@@ -9,7 +9,12 @@ import {
   PartitionLeader,
   type PartitionRegistration,
 } from '@naru/partition'
-import { type BatchCacheBudget, FollowerReplica, LeaderReplica, type StartState } from '@naru/replication'
+import {
+  type BatchCacheBudget,
+  FollowerReplica,
+  LeaderReplica,
+  type StartState,
+} from '@naru/replication'
 import type { BatchDependencies } from './batch-dependencies.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'

@@ -69,7 +69,9 @@ export class ClusterRestorer {
     const written = await readSealed(bucket.store, reportKey(restore.ownerEpoch), reportCodec)
     // The store may have been replaced, and another takeover would fence this cluster's leaders.
     if (written === undefined && restore.phase === 'complete')
-      return INVALID_REQUEST.withMessage('The restore is complete, and the store has no report of it')
+      return INVALID_REQUEST.withMessage(
+        'The restore is complete, and the store has no report of it',
+      )
     if (isDryRun) return written ?? new Takeover(this.#ports, await this.#readMetadata()).run()
     await this.#takeMarker(restore)
     const report = written ?? (await this.#takeOver(restore))

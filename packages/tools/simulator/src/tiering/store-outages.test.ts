@@ -95,15 +95,18 @@ async function start(replicas: number[]) {
   }
 }
 
-it.each([[[1]], [[1, 2, 3]]])('replicas %j lead after all brokers were killed', async (replicas) => {
-  const { store, elect, killAll, expectValidPosition } = await start(replicas)
-  store.isDown = true
-  for (let round = 0; round < 2; round++) {
-    await elect(killAll)
-    expectValidPosition()
-  }
-  killAll()
-})
+it.each([[[1]], [[1, 2, 3]]])(
+  'replicas %j lead after all brokers were killed',
+  async (replicas) => {
+    const { store, elect, killAll, expectValidPosition } = await start(replicas)
+    store.isDown = true
+    for (let round = 0; round < 2; round++) {
+      await elect(killAll)
+      expectValidPosition()
+    }
+    killAll()
+  },
+)
 
 it('a sole replica waits for the store only at its unclean election', async () => {
   const { cluster, store, state, until, elect, killAll } = await start([1])
