@@ -79,6 +79,8 @@ function canDiscard(
   const { nodeId } = broker
   const { isr, elr, replicas } = before
   if (isMissing && replicas.length > 1) return true
+  // Rule T6: only an unclean leader continues after the remote log instead of reusing its offsets.
+  if (isMissing && image.remoteLogIds.has(before.topicId)) return true
   const others = isr.filter((other) => other !== nodeId)
   if (!isr.includes(nodeId)) return others.length > 0 || elr.some((other) => other !== nodeId)
   return others.some((other) => isAvailable(image, before, other))

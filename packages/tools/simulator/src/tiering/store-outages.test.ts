@@ -80,6 +80,7 @@ async function start(replicas: number[]) {
     cluster,
     store: cluster.objectStore as SimulatedObjectStore,
     state,
+    leader,
     until,
     elect,
     submit,
@@ -109,7 +110,12 @@ it.each([[[1]], [[1, 2, 3]]])(
 )
 
 it('a sole replica waits for the store only at its unclean election', async () => {
-  const { cluster, store, state, until, elect, killAll } = await start([1])
+  const { cluster, store, state, leader, until, elect, killAll } = await start([1])
+  // A broker misses only the logs that it has checkpointed.
+  let isCheckpointed = false
+  const { directory } = leader()
+  void directory.checkpoint().then(() => (isCheckpointed = true))
+  await until(() => isCheckpointed)
   await elect(() => {
     for (const node of cluster.nodes.slice(0, 1))
       for (const disk of cluster.disksOf(node)) cluster.loseLog(node, disk, `${name}-0`)
