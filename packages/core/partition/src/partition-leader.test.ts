@@ -248,7 +248,7 @@ describe('the recovery from an unclean election', () => {
     expect(test.propose()).toBeUndefined()
   })
 
-  it('is ended once the replica that stayed down has been removed', () => {
+  it('is ended once every member of a full ISR has subscribed', () => {
     const test = new TestLeader({ replicas: [1, 2], isr: [1, 2], isRecovering: true })
     expect(test.propose()).toBeUndefined()
     test.follow(2, 0n)

@@ -262,7 +262,10 @@ export class FollowerReplica {
     }
     if (lastEpoch < 0) return
     derived.epochs.assign(lastEpoch, startOffset - 1n)
-    this.#log.storage.persistEpochs(this.#log, encodeLeaderEpochs(derived.epochs.entries))
+    // No record can restore this entry after a crash.
+    const { storage } = this.#log
+    storage.persistEpochs(this.#log, encodeLeaderEpochs(derived.epochs.entries))
+    await storage.waitForIdle(this.#log)
   }
 
   /** Rule T5: the records that remain below the log end may differ from the leader's. */
