@@ -21,6 +21,7 @@ import { PartitionObjects } from '../partition-objects.ts'
 import { TestBroker } from '../testing/test-broker.ts'
 import { readBackupSegment } from './backup-reader.ts'
 import { ClusterRestorer } from './cluster-restorer.ts'
+import { reportKey } from './restore-report.ts'
 
 const record = { key: null, value: null, headers: [], timestamp: 7n }
 
@@ -141,6 +142,17 @@ it('reaches the same state after a failure of any request, and a rerun', async (
     ).toEqual([1, 1, 1, 1, 1, 1])
     expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
   }
+})
+
+it('does not take over again once it is complete and its report is gone', async () => {
+  const { store, newCluster } = await setUp()
+  const { image, restore } = newCluster('new')
+  await restore()
+  image.restore = image.restore && { ...image.restore, phase: 'complete' }
+  expect(await restore()).toMatchObject({ report: { topics: { length: 3 } } })
+  store.remove(reportKey(1))
+  store.onChange = ({ key }) => expect.unreachable(key)
+  expect(await restore()).toMatchObject({ message: expect.stringContaining('has no report') })
 })
 
 it('changes nothing in a dry run, or for a cluster that has a topic', async () => {
