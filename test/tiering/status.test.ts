@@ -217,9 +217,9 @@ it('a partition is unknown while its leader is down, and resumes unused after a 
 it('a store that is lost for good is replaced, and receives the backups again', async () => {
   const url = pathToFileURL(bucket).href
   const configs = { 'cleanup.policy': 'compact' }
-  await client.admin.createTopic('prices', { partitions: 1, configs })
-  const { topicId } = await client.admin.describeTopic('prices')
-  await client.producer().send({ topic: 'prices', key: 'a', value: '1' })
+  await client.admin.createTopic('rates', { partitions: 1, configs })
+  const { topicId } = await client.admin.describeTopic('rates')
+  await client.producer().send({ topic: 'rates', key: 'a', value: '1' })
   const hasBackup = () => {
     const directory = join(bucket, 'backups', topicId, '0')
     return existsSync(directory) && readdirSync(directory).some((key) => key.endsWith('.segment'))

@@ -146,7 +146,7 @@ export class RemoteLogHandle {
   }
 
   /**
-   * Rule T6: opens the remote log, and returns its `recovery` if the election may have been unclean.
+   * Rule T6: opens the remote log, and returns its `recovery` unless the election was clean.
    * `isRecovering` outlasts that election while a replica stays down. An unclean election follows
    * an epoch without a leader, so the direct successor of a leader was elected cleanly.
    */
