@@ -221,7 +221,7 @@ it('a store that is lost for good is replaced, and receives the backups again', 
   const { topicId } = await client.admin.describeTopic('rates')
   await client.producer().send({ topic: 'rates', key: 'a', value: '1' })
   const hasBackup = () => {
-    const directory = join(bucket, 'backups', topicId, '0')
+    const directory = join(bucket, 'backups', 'topics', topicId, '0')
     return existsSync(directory) && readdirSync(directory).some((key) => key.endsWith('.segment'))
   }
   await expect.poll(hasBackup, polling).toBe(true)
