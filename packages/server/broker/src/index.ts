@@ -1,3 +1,4 @@
+export type { ClusterRestorer } from '@naru/tiering'
 export type { Broker } from './broker.ts'
 export { createBroker } from './broker.ts'
 export type { BrokerConfig } from './config/config.ts'

@@ -98,6 +98,7 @@ export async function startPartitions(
   const created = { dynamicConfig, partitions, replication, ...coordinators }
   Object.assign(components, created)
   options.testHooks?.onPartitions(partitions)
+  options.testHooks?.onRestorer?.(tiering.restorer)
   replication.serve(partitions)
   serveProducerSnapshots(operations, (id, partition) => partitions.leaderReplica(id, partition))
   await metadata.follow(partitions)

@@ -1,7 +1,7 @@
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import type { Partitions } from '@naru/replicas'
-import type { TieringSettings } from '@naru/tiering'
+import type { ClusterRestorer, TieringSettings } from '@naru/tiering'
 
 /**
  * Lets the simulator replace LevelDB, whose I/O bypasses the injected file system, and observe the
@@ -13,5 +13,7 @@ export interface TestHooks {
   readonly openLogDirectory: typeof LogDirectory.open
   /** Called before the first replica is loaded. */
   readonly onPartitions: (partitions: Partitions) => void
+  /** The simulator has no gRPC listener through which to request a restore. */
+  readonly onRestorer?: (restorer: ClusterRestorer) => void
   readonly tieringSettings?: Partial<TieringSettings>
 }

@@ -1,5 +1,6 @@
 export { backupsRoot } from '@naru/remote-log'
 export { Backups, type StoragePeers } from './backup/backups.ts'
+export { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
 export { LeaderRemoteLog } from './leader/leader-remote-log.ts'
@@ -17,6 +18,7 @@ export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
 export { BackupLoader } from './restore/backup-loader.ts'
 export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'
+export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
 export {
   type Condition,
   conditionOf,

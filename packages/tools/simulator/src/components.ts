@@ -12,6 +12,7 @@ import {
   simulateDedicatedControllers,
   simulateReplication,
 } from './replication/replication-simulation.ts'
+import { simulateRestore } from './restore/restore-simulation.ts'
 import { simulateShares } from './shares/share-simulation.ts'
 import { simulateTiering } from './tiering/tiering-simulation.ts'
 import { simulateTransactions } from './transactions/transaction-simulation.ts'
@@ -46,6 +47,7 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['partition', withoutSummary(simulatePartition)],
   ['raft', withoutSummary(simulateRaft)],
   ['replication', simulateReplication],
+  ['restore', simulateRestore],
   ['shares', simulateShares],
   ['tiering', simulateTiering],
   ['transactions', simulateTransactions],

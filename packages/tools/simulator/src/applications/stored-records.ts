@@ -9,6 +9,7 @@ import {
   recordsOf,
   type StoredRecord,
 } from '@naru/records'
+import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { inputTopic, outputTopic } from './application-options.ts'
 
@@ -51,17 +52,20 @@ export function readPartitions(cluster: ReplicationCluster, count: number): Stor
   }))
 }
 
-/** Omits the records of aborted and open transactions. */
 function committedRecords(
   { committedMetadata, invariants }: ReplicationCluster,
   topic: string,
   partition: number,
 ): StoredRecord[] {
   const topicId = committedMetadata.image.topics.get(topic)?.topicId
-  if (topicId === undefined) return []
+  return topicId === undefined ? [] : visibleRecords(invariants.committedOf(topicId, partition))
+}
+
+/** Omits the records of aborted and open transactions. */
+export function visibleRecords({ batches }: CommittedLog): StoredRecord[] {
   const committed: StoredRecord[] = []
   const open = new Map<bigint, StoredRecord[]>()
-  for (const { bytes } of invariants.committedOf(topicId, partition).batches) {
+  for (const { bytes } of batches) {
     const header = readBatchHeader(bytes)
     const pending = open.get(header.producerId) ?? []
     if (isControl(header.attributes)) {

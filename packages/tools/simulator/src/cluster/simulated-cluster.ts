@@ -23,7 +23,7 @@ const maxEventsPerTimestamp = 5_000
 
 export class SimulatedCluster implements NodeEnvironment {
   readonly options: ClusterOptions
-  readonly clock = new SimulatedClock()
+  readonly clock: SimulatedClock
   readonly network: SimulatedNetwork
   readonly archive = new LogArchive()
   readonly committedMetadata: CommittedMetadata
@@ -43,7 +43,8 @@ export class SimulatedCluster implements NodeEnvironment {
   /** For each term, the last entry committed before a leader of a later term was elected. */
   readonly #lastCommittedByTerm = new Map<bigint, ArchivedEntry>()
 
-  constructor(seed: number, createOptions = randomClusterOptions) {
+  constructor(seed: number, createOptions = randomClusterOptions, clock = new SimulatedClock()) {
+    this.clock = clock
     this.random = new SeededRandom(seed)
     this.options = createOptions(this.random.split())
     this.disk = this.options.disk

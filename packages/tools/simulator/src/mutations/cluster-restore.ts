@@ -19,13 +19,6 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     detectedBy: `${source}/deletion`,
   },
   {
-    rule: 'T9: foreign objects are not deleted',
-    file: `${source}/deletion/purge.ts`,
-    from: '({ name }) => parseObjectName(name)',
-    to: '({ name }) => name !== manifestName',
-    detectedBy: `${source}/deletion`,
-  },
-  {
     rule: 'T9: the old cluster deletes no restored log',
     file: `${source}/deletion/purge.ts`,
     from: 'manifest.ownerEpoch > ownerEpoch',
@@ -67,32 +60,38 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     to: 'this.#ports.metadata.image.deletedIds',
     detectedBy: `${source}/deletion`,
   },
+]
+
+/** The mutations that the `restore` simulation detects. */
+export const simulatedRestoreMutations: readonly Mutation[] = [
+  {
+    rule: 'T9: foreign objects are not deleted',
+    file: `${source}/deletion/purge.ts`,
+    from: '({ name }) => parseObjectName(name)',
+    to: '({ name }) => name !== manifestName',
+  },
   {
     rule: 'B3: the old cluster cannot replace restored metadata',
     file: `${source}/backup/metadata-backup-writer.ts`,
     from: 'stored.ownerEpoch > ownerEpoch',
     to: 'false',
-    detectedBy: `${source}/restore`,
   },
   {
     rule: 'B3: a takeover fences every manifest',
     file: `${source}/restore/takeover.ts`,
     from: 'claim(await amend(current), writer)',
     to: 'claim(await amend(current), current)',
-    detectedBy: `${source}/restore`,
   },
   {
     rule: 'B3: positions move back to the restored ends',
     file: `${source}/restore/clamp-positions.ts`,
     from: 'record.value.offset <= offset',
     to: 'true',
-    detectedBy: `${source}/restore`,
   },
   {
     rule: 'B4: a leader loads its whole backup first',
     file: `${source}/restore/backup-loader.ts`,
     from: 'log.logEndOffset >= endOffset && ',
     to: '',
-    detectedBy: `${source}/backup/partition-backup.test.ts`,
   },
 ]

@@ -1,5 +1,5 @@
 import { clusterMutations } from './cluster.ts'
-import { clusterRestoreMutations } from './cluster-restore.ts'
+import { clusterRestoreMutations, simulatedRestoreMutations } from './cluster-restore.ts'
 import { compactionMutations } from './compaction.ts'
 import { controllerMutations } from './controller.ts'
 import { groupMutations } from './groups.ts'
@@ -25,6 +25,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['transactions', transactionMutations],
   ['shares', shareMutations],
   ['tiering', [...tieringMutations, ...clusterRestoreMutations]],
+  ['restore', simulatedRestoreMutations],
 ])
 
 export function mutationNamed(rule: string): Mutation {

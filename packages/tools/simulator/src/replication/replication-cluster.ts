@@ -52,8 +52,9 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   constructor(
     seed: number,
     createOptions = { cluster: randomFailoverOptions, data: randomReplicationOptions },
+    shared?: Pick<ReplicationCluster, 'clock' | 'objectStore'>,
   ) {
-    super(seed, createOptions.cluster)
+    super(seed, createOptions.cluster, shared?.clock)
     this.#dataRandom = this.random.split()
     this.dataOptions = createOptions.data(this.random.split())
     this.transport = new SimulatedTransport(
@@ -65,7 +66,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     this.transport.maxLatencyMs = this.dataOptions.maxClientLatencyMs
     this.clientTransport = this.transport.forProcess('clients', new SimulatedProcess(this.clock))
     this.objectStore =
-      this.dataOptions.tiering && new SimulatedObjectStore(this.clock, this.#dataRandom.split())
+      shared?.objectStore ??
+      (this.dataOptions.tiering && new SimulatedObjectStore(this.clock, this.#dataRandom.split()))
     this.invariants = new ReplicaInvariants(this)
     this.committedMetadata.onRecord = (record) => {
       if (record.type !== 'uncleanElection') return

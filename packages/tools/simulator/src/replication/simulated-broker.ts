@@ -1,6 +1,6 @@
 /** Runs `createBroker` on a simulated machine, and reports its state changes to the invariants. */
 import type { MessageNetwork } from '@naru/base'
-import { type Broker, createBroker, noSecurity } from '@naru/broker'
+import { type Broker, type ClusterRestorer, createBroker, noSecurity } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
@@ -54,6 +54,8 @@ export interface OpenedLog {
 export class SimulatedBroker implements NodeProgram {
   readonly incarnation: Incarnation
   partitions: Partitions | undefined
+  /** Set once the broker serves requests. */
+  restorer: ClusterRestorer | undefined
   /** By directory id. */
   readonly logDirectories = new Map<string, LogDirectory>()
   readonly #cluster: BrokerEnvironment
@@ -81,6 +83,7 @@ export class SimulatedBroker implements NodeProgram {
     const fileSystem = mount(
       new Map([metadataDisk, ...disks].map(({ path, disk }) => [path, disk])),
     )
+    let restorer: ClusterRestorer | undefined
     this.#broker = createBroker({
       config: brokerConfig(node, this.#machine, cluster),
       clock: process,
@@ -102,6 +105,9 @@ export class SimulatedBroker implements NodeProgram {
         openMetadata: (options) => this.#openMetadata(options),
         openLogDirectory: (options) => this.#openLogDirectory(options),
         tieringSettings: cluster.dataOptions.tiering ?? {},
+        onRestorer: (created) => {
+          restorer = created
+        },
         onPartitions: (partitions) => {
           this.partitions = partitions
           this.#instrumentLeaders(partitions)
@@ -109,6 +115,7 @@ export class SimulatedBroker implements NodeProgram {
       },
     })
     await this.#broker
+    this.restorer = restorer
   }
 
   async stop(): Promise<void> {

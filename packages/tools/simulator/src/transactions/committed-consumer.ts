@@ -9,6 +9,7 @@ import {
   isControl,
   readBatchHeader,
   recordsOf,
+  type StoredRecord,
 } from '@naru/records'
 import { ClientConnection } from '../replication/client-connection.ts'
 import { type FetchedPartition, fetchRequest } from '../replication/fetch-request.ts'
@@ -68,21 +69,23 @@ export class CommittedConsumer {
   }
 }
 
-/** Filters like Kafka's clients: a producer is ignored from a listed offset to its next abort. */
 function committedValues(records: Buffer, result: FetchedPartition): Map<bigint, number> {
+  const committed = readCommitted(records, result)
+  return new Map(committed.map(({ offset, value }) => [offset, Number(String(value))]))
+}
+
+/** Filters like Kafka's clients: a producer is ignored from a listed offset to its next abort. */
+export function readCommitted(records: Buffer, result: FetchedPartition): StoredRecord[] {
   const upcoming = [...(result.abortedTransactions ?? [])]
   const ignored = new Set<bigint | undefined>()
-  const values = new Map<bigint, number>()
+  const committed: StoredRecord[] = []
   for (const batch of batchesOf(records)) {
     const header = readBatchHeader(batch)
     while (upcoming[0] && upcoming[0].firstOffset <= header.lastOffset)
       ignored.add(upcoming.shift()?.producerId)
     if (isControl(header.attributes)) {
       if (decodeMarker(batch, header)?.isCommit === false) ignored.delete(header.producerId)
-    } else if (!ignored.has(header.producerId)) {
-      for (const { offset, value } of recordsOf(batch, header))
-        values.set(offset, Number(String(value)))
-    }
+    } else if (!ignored.has(header.producerId)) committed.push(...recordsOf(batch, header))
   }
-  return values
+  return committed
 }
