@@ -45,7 +45,7 @@ export type {
   ObjectStoreErrorCode,
   StoredObject,
 } from './object-store.ts'
-export { maxKeysPerRequest, ObjectStoreError } from './object-store.ts'
+export { maxKeysPerRequest, maxObjectBytes, ObjectStoreError } from './object-store.ts'
 export { pluralize } from './pluralize.ts'
 export { type Random, randomId } from './random.ts'
 export {

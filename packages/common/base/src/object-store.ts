@@ -35,6 +35,9 @@ export interface ObjectStore {
 /** The most keys in a listing or a deletion. */
 export const maxKeysPerRequest = 1_000
 
+/** The most that `get` reads into memory. Far above any object that a broker writes. */
+export const maxObjectBytes = 512 << 20
+
 export interface StoredObject {
   readonly bytes: Buffer
   /** Differs for different content, like an ETag. */

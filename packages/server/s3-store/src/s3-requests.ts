@@ -2,13 +2,11 @@
 import { createHash, hash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import type { GetObjectCommandOutput, S3 } from '@aws-sdk/client-s3'
-import { type ByteRange, maxKeysPerRequest, type ObjectListing } from '@naru/base'
+import { type ByteRange, maxKeysPerRequest, maxObjectBytes, type ObjectListing } from '@naru/base'
 import { statusOf } from './s3-errors.ts'
 
 const maxSockets = 32
 const maxAttempts = 3
-/** Far above any object that a broker writes. */
-const maxObjectBytes = 512 << 20
 
 export interface S3Options {
   readonly bucket: string

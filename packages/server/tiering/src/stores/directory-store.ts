@@ -7,6 +7,7 @@ import {
   FileSystemError,
   type ListedObject,
   maxKeysPerRequest,
+  maxObjectBytes,
   type ObjectListing,
   type ObjectStore,
   ObjectStoreError,
@@ -94,7 +95,14 @@ export class DirectoryStore implements ObjectStore, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   async #read(key: string): Promise<StoredObject | undefined> {
-    const bytes = await unlessAbsent(this.#options.fileSystem.readFile(this.#pathOf(key)))
+    const { fileSystem } = this.#options
+    const path = this.#pathOf(key)
+    const sizeBytes = (await unlessAbsent(fileSystem.stat(path)))?.sizeBytes ?? 0
+    if (sizeBytes > maxObjectBytes) {
+      const message = `Object ${this.location}/${key} must have at most ${maxObjectBytes} bytes, got ${sizeBytes}`
+      throw new ObjectStoreError('UNAVAILABLE', message)
+    }
+    const bytes = await unlessAbsent(fileSystem.readFile(path))
     return bytes && { bytes, version: versionOf(bytes) }
   }
 

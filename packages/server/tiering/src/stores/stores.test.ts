@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, readdirSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FileSystem, FileSystemError } from '@naru/base'
@@ -118,6 +118,15 @@ describe('DirectoryStore', () => {
     }
     await open(root, { fileSystem }).put('a/b/c', [bytesOf('x')])
     expect(calls).toEqual(['datasync', 'rename', 'sync /a/b/', 'sync /a/', 'sync /'])
+  })
+
+  it('refuses to read an object of more than 512 MiB into memory', async () => {
+    const root = newDirectory()
+    const store = open(root)
+    await store.put('a', [])
+    truncateSync(join(root, 'a'), (512 << 20) + 1)
+    const isRead = store.get('a').then(() => true)
+    await expect(isRead).rejects.toThrow('must have at most 536870912 bytes, got 536870913')
   })
 
   it('orders a directory by its slash', async () => {
