@@ -113,6 +113,9 @@ it('a restore brings back settings and committed data, and fences the old cluste
   await eventually('a backup', () => existsSync(join(bucket.path, 'backups/metadata')) || undefined)
   await hasEnds({ orders: 2n, prices: 4n })
 
+  const paused = { 'cleanup.policy': 'compact', 'remote.log.copy.disable': 'true' }
+  await before.admin.createTopic('paused', { partitions: 1, configs: paused })
+
   // The group is ahead of the uploads.
   await before.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '3600000' })
   await send('orders', 'lost')
@@ -143,6 +146,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(code, stderr).toBe(0)
   expect(stdout).toMatch(/^orders +0 +remote-log +1 +0 +2 /m)
   expect(stdout).toContain('not tiered, and therefore empty: plain')
+  expect(stdout).toContain('because remote.log.copy.disable was set: paused')
 
   const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
   await using ada = await connect(newCluster.bootstrap, {

@@ -68,10 +68,11 @@ export async function probeConditionalWrites(
   }
   // The probes of other brokers can conflict with this one.
   let current: StoredMarker | undefined = marker
-  for (let attempt = 0; attempt < maxAttempts && current !== undefined; attempt++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     if (await writeMarker(store, current, current.version)) return
     current = await readMarker(store)
-    if (current?.ownerEpoch !== marker.ownerEpoch) break
+    if (current?.ownerEpoch !== marker.ownerEpoch)
+      throw new ObjectStoreError('CONFLICT', `Object ${store.location}/${markerKey} has changed`)
   }
   throw new ObjectStoreError(
     'UNAVAILABLE',

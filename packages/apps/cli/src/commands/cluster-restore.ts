@@ -35,6 +35,7 @@ const view: View<RestoreReport> = {
     { name: 'previousClusterId', type: 'string', value: (it) => it.previousClusterId },
     { name: 'metadataTime', type: 'string', value: ({ metadataMs }) => formatTime(metadataMs) },
     { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
+    { name: 'outdatedTopics', type: 'string[]', value: (it) => topicsWhere(it, isOutdated) },
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
   ],
 }
@@ -80,6 +81,7 @@ function formatReport(report: RestoreReport): string {
   const isReduced = (it: RestoredPartition) => it.replicationFactor < it.previousReplicationFactor
   const warnings = Object.entries({
     'not tiered, and therefore empty': topicsWhere(report, isUntiered),
+    'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
     'fewer replicas than before, for lack of hosts': topicsWhere(report, isReduced),
     'remote logs that the metadata does not know, left in the store': unknownRemoteLogIds,
   }).filter(([, names]) => names.length > 0)
@@ -93,6 +95,10 @@ function formatReport(report: RestoreReport): string {
 
 function isUntiered({ source }: RestoredPartition): boolean {
   return source === 'none'
+}
+
+function isOutdated({ isCopyDisabled }: RestoredPartition): boolean {
+  return isCopyDisabled
 }
 
 function topicsWhere(

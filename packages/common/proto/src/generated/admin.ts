@@ -459,6 +459,7 @@ export interface RestoredTopic {
   readonly replicationFactor: number
   readonly previousReplicationFactor: number
   readonly partitions: readonly RestoredPartition[]
+  readonly copyDisabled: boolean
 }
 
 export interface StorageFinding {

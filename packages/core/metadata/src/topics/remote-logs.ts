@@ -13,6 +13,7 @@ import {
 import type { ControllerSettings, DecideContext } from '../controller-settings.ts'
 import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { validateLoadingTopic } from '../restore/cluster-restore.ts'
 import { dynamicTopicDefault, topicDefault } from '../settings/broker-settings.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
@@ -48,6 +49,8 @@ export function decideTiering(
     const change = changes.findLast((entry) => entry.name === name)
     return change === undefined ? overridesOf(image, topic)(name) : (change.value ?? undefined)
   }
+  const loading = validateLoadingTopic(image, topic, overrides('cleanup.policy'))
+  if (loading !== undefined) return loading
   const currentId = remoteLogIdOf(image, topicId)
   if (overrides('remote.storage.enable') !== 'true') {
     if (currentId === undefined) return []

@@ -26,6 +26,8 @@ export interface RestoredPartition {
   readonly replicationFactor: number
   /** Higher than `replicationFactor` if the new cluster has too few hosts. */
   readonly previousReplicationFactor: number
+  /** The topic had `remote.log.copy.disable=true`, so it lacks all records since that was set. */
+  readonly isCopyDisabled: boolean
 }
 
 /** What a cluster was restored to. */
@@ -77,6 +79,7 @@ function reportOf(message: ReportMessage): RestoreReport {
       lastRecordMs: toEpochMs(lastRecordTime),
       replicationFactor: topic.replicationFactor,
       previousReplicationFactor: topic.previousReplicationFactor,
+      isCopyDisabled: topic.copyDisabled,
     })),
   )
   const metadataMs = toEpochMs(metadataTime) ?? 0

@@ -24,6 +24,7 @@ export function restoreMessage({
         source: sources[topic.source] ?? 'RECORD_SOURCE_NONE',
         replicationFactor: topic.replicationFactor,
         previousReplicationFactor: topic.previousReplicationFactor,
+        copyDisabled: topic.isCopyDisabled,
         partitions: topic.partitions.map(({ startOffset, endOffset, lastTimestampMs }) => ({
           startOffset: String(startOffset),
           endOffset: String(endOffset),

@@ -68,7 +68,8 @@ export class MetadataBackupWriter {
       this.#validateNothingLost(stored.backup, backup)
     }
     const timestampMs = BigInt(Math.floor(clock.now()))
-    const bytes = storedMetadataCodec.encode({ ownerEpoch, index, timestampMs, backup })
+    const epochs = { ownerEpoch, authorEpoch: ownerEpoch }
+    const bytes = storedMetadataCodec.encode({ ...epochs, index, timestampMs, backup })
     await bucket.store.replace(metadataKey, bytes, stored?.version)
   }
 

@@ -1,7 +1,9 @@
 import { Semaphore } from '@naru/async'
+import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
-import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
-import { manifestCodec } from '@naru/remote-log'
+import { recoveryEpochGap, type TopicImage } from '@naru/metadata'
+import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@naru/records'
+import { emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { TestLog } from '@naru/replicas/testing'
 import fc from 'fast-check'
@@ -214,4 +216,82 @@ it('rewrites an idle backup that has lost a segment', async () => {
   await backUp()
   expect(backup.failure).toBeUndefined()
   expect([...(await restore(store)).latest.keys()]).toEqual(['a'])
+})
+
+it.each([
+  { leaderEpoch: 0, failure: undefined, keys: ['z'] },
+  { leaderEpoch: 2 * recoveryEpochGap, failure: 'DIVERGED', keys: ['a', 'b'] },
+])("replaces an earlier cluster's backup only in an added partition: %o", async (expected) => {
+  const { leaderEpoch } = expected
+  const zombie = await openPartition()
+  for (const key of ['a', 'b']) await zombie.test.append(key, 1n)
+  await zombie.backUp()
+  const { test, store, broker, backup, backUp } = await openPartition(zombie.store, leaderEpoch)
+  broker.ownerEpoch = 1
+  await test.append('z', 1n, { leaderEpoch })
+  await backUp()
+  expect(backup.status.failure?.code).toBe(expected.failure)
+  expect([...(await restore(store)).latest.keys()]).toEqual(expected.keys)
+})
+
+/** Runs a loader for at most ten steps. Returns the errors that it has logged. */
+async function load({ test, broker, replica }: Awaited<ReturnType<typeof openPartition>>) {
+  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  const errors: unknown[] = []
+  const logger = { ...silentLogger, error: (_: string, fields: unknown) => errors.push(fields) }
+  const loader = new BackupLoader({ ...broker.ports, logger })
+  for (let count = 0; count < 10; count++) {
+    const next = loader.step(replica)
+    if (next === undefined) return { isLoaded: true, errors }
+    await test.clock.drive(next)
+  }
+  return { isLoaded: false, errors }
+}
+
+it.each([false, true])(
+  "loads an earlier cluster's backup only if restored: %s",
+  async (isRecovering) => {
+    const zombie = await openPartition()
+    await zombie.test.append('a', 1n)
+    await zombie.backUp()
+    const partition = await openPartition(zombie.store)
+    partition.broker.ownerEpoch = 1
+    const topic = { partitions: [{ isRecovering }] } as unknown as TopicImage
+    partition.broker.cluster.image.topicsById.set('id', topic)
+    expect(await load(partition)).toEqual({ isLoaded: true, errors: [] })
+    expect(partition.test.log.logEndOffset).toBe(isRecovering ? 1n : 0n)
+  },
+)
+
+const batch = (baseOffset: bigint, endOffset: bigint) =>
+  fillerBatch({ baseOffset, lastOffsetDelta: Number(endOffset - baseOffset) - 1, leaderEpoch: 0 })
+
+/** Each follows a valid segment of offsets 0 and 1, in a manifest that ends at 6. */
+const forgeries: Record<string, { batches: Buffer[]; baseOffset?: bigint }> = {
+  'a gap between batches': { batches: [batch(2n, 3n), batch(4n, 6n)] },
+  'overlapping batches': { batches: [batch(2n, 5n), batch(4n, 6n)] },
+  'a batch without offsets': { batches: [batch(2n, 4n), batch(4n, 3n), batch(3n, 6n)] },
+  'a late start': { batches: [batch(3n, 6n)] },
+  'an early start': { batches: [batch(1n, 6n)] },
+  'an early end': { batches: [batch(2n, 4n)] },
+  'a damaged batch': { batches: [batch(2n, 6n).fill(7, 30, 31)] },
+  'a gap between segments': { batches: [batch(4n, 6n)], baseOffset: 4n },
+}
+
+it.each(Object.entries(forgeries))('reports a backup with %s as corrupt', async (_, forgery) => {
+  const partition = await openPartition()
+  const segment = (baseOffset: bigint, endOffset: bigint, batches: Buffer[]) => {
+    const builder = new SegmentBuilder(baseOffset)
+    builder.addChunk(Buffer.concat(batches))
+    const { parts, extent } = builder.build(`${endOffset}.segment`, [], 0)
+    partition.store.write(`backups/topics/id/0/${extent.name}`, Buffer.concat(parts))
+    return { ...extent, endOffset }
+  }
+  const { baseOffset = 2n, batches } = forgery
+  const extents = [segment(0n, 2n, [batch(0n, 2n)]), segment(baseOffset, 6n, batches)]
+  const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
+  const manifest = { ...empty, ownerEpoch: 0, endOffset: 6n, extents }
+  partition.store.write(manifestKey, manifestCodec.encode(manifest))
+  const errors = [{ err: { code: 'CORRUPT' } }]
+  expect(await load(partition)).toMatchObject({ isLoaded: false, errors })
 })

@@ -9,6 +9,8 @@ export const metadataKey = 'backups/metadata'
 
 export interface StoredMetadata {
   readonly ownerEpoch: number
+  /** The owner epoch of the cluster that `backup` describes. A takeover does not change it. */
+  readonly authorEpoch: number
   /** The last entry of the writer's metadata log. Orders the writes of one cluster. */
   readonly index: bigint
   readonly timestampMs: bigint
@@ -16,7 +18,13 @@ export interface StoredMetadata {
 }
 
 export const storedMetadataCodec = sealedCodec<StoredMetadata>(
-  struct({ ownerEpoch: int32, index: int64, timestampMs: int64, backup: metadataBackup }),
+  struct({
+    ownerEpoch: int32,
+    authorEpoch: int32,
+    index: int64,
+    timestampMs: int64,
+    backup: metadataBackup,
+  }),
 )
 
 /** Resolves with undefined if there is no such object. */

@@ -1,4 +1,5 @@
 import { assert } from '@naru/base'
+import { recoveryEpochGap } from '@naru/metadata'
 import type { MirrorTruncation } from '@naru/model'
 import {
   claim,
@@ -51,6 +52,9 @@ export class ManifestWriter {
     const stored = await this.#objects.readManifest()
     let manifest = stored?.manifest ?? (await this.#firstManifest(claimant.local))
     if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
+    // Rule B5. The leader epochs of a restored partition begin above the gap.
+    if (manifest.ownerEpoch < claimant.ownerEpoch && claimant.leaderEpoch < recoveryEpochGap)
+      manifest = { ...emptyManifest(claimant.local), sequence: manifest.sequence }
     const { truncation } = claimant
     const predatesDemotion =
       truncation !== undefined &&

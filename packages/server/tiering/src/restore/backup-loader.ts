@@ -7,7 +7,7 @@ import type { LocalReplica } from '@naru/replicas'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
-import { readBackupSegment } from './backup-reader.ts'
+import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
 
 const maxConcurrentSegments = 4
 const retryBackoffMs = 1_000
@@ -60,10 +60,9 @@ export class BackupLoader {
     await this.#slots.acquire()
     const isDone = await load.status
       .attempt(async () => {
-        await bucket.ownerEpoch()
-        // The takeover has written a manifest. Without one, an operator has given the backup up.
+        const ownerEpoch = await bucket.ownerEpoch()
         load.manifest ??=
-          (await objects.readManifest())?.manifest ??
+          (await this.#readManifest(replica, objects, ownerEpoch)) ??
           emptyManifest({ startOffset: 0n, endOffset: 0n })
         await this.#copy(replica, objects, load.manifest)
       }, signal)
@@ -72,6 +71,18 @@ export class BackupLoader {
     if (!isDone) await sleep(clock, retryBackoffMs, signal)
     // The replica would ask again at once, although its broker has stopped.
     if (signal.aborted) await new Promise(() => {})
+  }
+
+  /** Resolves with undefined if the partition was not restored, or its backup was given up. */
+  async #readManifest(replica: LocalReplica, objects: PartitionObjects, ownerEpoch: number) {
+    const { manifest } = (await objects.readManifest()) ?? {}
+    if (manifest === undefined) return undefined
+    const { topicsById } = this.#ports.metadata.image
+    const state = topicsById.get(replica.topicId)?.partitions[replica.partition]
+    // Rule B5. A restored partition accepts an older manifest, which an operator has put back.
+    if (manifest.ownerEpoch < ownerEpoch && !state?.isRecovering) return undefined
+    validateBackupManifest(objects, manifest)
+    return manifest
   }
 
   async #copy(replica: LocalReplica, objects: PartitionObjects, manifest: Manifest): Promise<void> {
@@ -86,7 +97,7 @@ export class BackupLoader {
       return
     }
     const from = isStarted ? log.logEndOffset : startOffset
-    const batches = (await readBackupSegment(objects, extent)).filter(
+    const batches = (await readBackupSegment(objects, manifest, extent)).filter(
       (it) => lastOffsetAt(it, 0) >= from,
     )
     if (this.#isStopped(replica)) return

@@ -1,28 +1,82 @@
-import { batchesOf, fillerBatch, readBatchHeader } from '@naru/records'
-import { type Extent, isChunkIntact, segmentIndexCodec } from '@naru/remote-log'
+/** Reads a backup as hostile input: anyone who can write to the store can compute its checksums. */
+import { DecodeError } from '@naru/base'
+import {
+  batchesOf,
+  fillerBatch,
+  isControl,
+  isCrcValid,
+  magicAt,
+  noProducerId,
+  readBatchHeader,
+} from '@naru/records'
+import {
+  type Extent,
+  isChunkIntact,
+  type Manifest,
+  manifestName,
+  segmentIndexCodec,
+} from '@naru/remote-log'
 import type { PartitionObjects } from '../partition-objects.ts'
+import { findGap } from '../status/verification.ts'
 
-/** The verified batches of one segment of a backup, up to the end of `extent`. */
+/** Throws RemoteLogError unless the extents cover the offsets of `manifest`. */
+export function validateBackupManifest(objects: PartitionObjects, manifest: Manifest): void {
+  const { extents, startOffset, endOffset } = manifest
+  const reason =
+    startOffset < 0n || startOffset > endOffset
+      ? `Its start offset must be in [0, ${endOffset}], got ${startOffset}`
+      : findGap(extents, startOffset, endOffset)
+  if (reason !== undefined) throw objects.corrupt(manifestName, reason)
+}
+
+/** The verified, contiguous batches of one segment of a backup, up to the end of `extent`. */
 export async function readBackupSegment(
   objects: PartitionObjects,
-  { name, sizeBytes, endOffset }: Extent,
+  { startOffset }: Manifest,
+  extent: Extent,
 ): Promise<Buffer[]> {
+  const { name, sizeBytes } = extent
   const { bytes } = (await objects.store.get(objects.keyOf(name))) ?? {}
   if (bytes === undefined) throw objects.missing(name)
   const index = objects.decode(name, segmentIndexCodec, bytes.subarray(Number(sizeBytes)))
   if (index.name !== name) throw objects.corrupt(name, `It holds segment ${index.name}`)
-  const batches: Buffer[] = []
-  for (const chunk of index.chunks) {
+  const chunks = index.chunks.map((chunk) => {
     const content = bytes.subarray(chunk.position, chunk.position + chunk.sizeBytes)
-    if (!isChunkIntact(chunk, content))
-      throw objects.corrupt(name, `The chunk at position ${chunk.position} has a wrong checksum`)
-    for (const batch of batchesOf(content)) {
-      const header = readBatchHeader(batch)
-      // A demotion may have cut the segment short.
-      const lastOffsetDelta = Number(endOffset - 1n - header.baseOffset)
-      if (header.lastOffset < endOffset) batches.push(batch)
-      else if (lastOffsetDelta >= 0) batches.push(fillerBatch({ ...header, lastOffsetDelta }))
-    }
+    if (isChunkIntact(chunk, content)) return content
+    throw objects.corrupt(name, `The chunk at position ${chunk.position} has a wrong checksum`)
+  })
+  try {
+    return batchesWithin(extent, chunks, startOffset)
+  } catch (error) {
+    throw error instanceof DecodeError ? objects.corrupt(name, error.message) : error
   }
-  return batches
+}
+
+/** Throws DecodeError. */
+function batchesWithin(extent: Extent, chunks: readonly Buffer[], startOffset: bigint): Buffer[] {
+  const { endOffset } = extent
+  const batches: Buffer[] = []
+  let next = extent.baseOffset
+  for (const batch of chunks.values().flatMap((chunk) => batchesOf(chunk))) {
+    const header = readBatchHeader(batch)
+    const { baseOffset, lastOffset } = header
+    // A deletion may have moved the start of the log into its first batch.
+    const isFirst = batches.length === 0 && baseOffset >= 0n && next <= startOffset
+    if (lastOffset < next || (isFirst ? baseOffset > next : baseOffset !== next))
+      throw new DecodeError(
+        `The next batch must start at offset ${next}, got [${baseOffset}, ${lastOffset}]`,
+      )
+    const isPlain = header.producerId === noProducerId && !isControl(header.attributes)
+    if (magicAt(batch, 0) !== 2 || !isPlain || !isCrcValid(batch, 0, batch.length))
+      throw new DecodeError(
+        `The batch at offset ${baseOffset} must be intact, and have no producer`,
+      )
+    // A demotion may have cut the segment short.
+    const lastOffsetDelta = Number(endOffset - 1n - baseOffset)
+    if (lastOffsetDelta < 0) break
+    batches.push(lastOffset < endOffset ? batch : fillerBatch({ ...header, lastOffsetDelta }))
+    next = lastOffset + 1n
+    if (next >= endOffset) return batches
+  }
+  throw new DecodeError(`Its batches must reach offset ${endOffset}, got ${next}`)
 }

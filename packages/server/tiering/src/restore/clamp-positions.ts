@@ -52,7 +52,7 @@ export async function clampBackup(
 ): Promise<Manifest> {
   const clamp = new PositionClamp(topic, ends)
   for (const extent of manifest.extents) {
-    const batches = await readBackupSegment(objects, extent)
+    const batches = await readBackupSegment(objects, manifest, extent)
     try {
       for (const batch of batches) clamp.replay(batch)
     } catch (error) {

@@ -1,126 +1,23 @@
 import { ObjectStoreError } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
-import { groupRecordCodec } from '@naru/group-coordinator'
-import { configKey, recoveryEpochGap, remoteLogIdOf } from '@naru/metadata'
+import { configKey, recoveryEpochGap } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
-import { encodeBatch, recordsOf } from '@naru/records'
-import {
-  append,
-  backupsRoot,
-  claim,
-  emptyManifest,
-  manifestCodec,
-  newObjectName,
-  SegmentBuilder,
-} from '@naru/remote-log'
+import { backupsRoot, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { metadataKey } from '../backup/stored-metadata.ts'
-import { markerKey, writeMarker } from '../marker.ts'
-import { PartitionObjects } from '../partition-objects.ts'
-import { TestBroker } from '../testing/test-broker.ts'
-import { readBackupSegment } from './backup-reader.ts'
+import { markerKey } from '../marker.ts'
+import { setUp } from '../testing/lost-cluster.ts'
+import type { TestBroker } from '../testing/test-broker.ts'
 import { ClusterRestorer } from './cluster-restorer.ts'
 import { reportKey } from './restore-report.ts'
 
-const record = { key: null, value: null, headers: [], timestamp: 7n }
-
-/** The bucket of three brokers. `orders` has one more partition than the metadata knows. */
-async function setUp(hasCompactedTopic = false) {
-  const clock = new SimulatedClock()
-  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
-  const old = new TestBroker(clock, store, [1, 2, 3])
-  const topicId = old.createTopic('orders', { 'remote.storage.enable': 'true' }, 3)
-  const offsetsId = old.createTopic(offsetsTopic)
-  old.createTopic('plain')
-  old.createTopic('__transaction_state')
-  old.cluster.runOrThrow({ type: 'allocateProducerIds' })
-  const upload = (prefix: string, records: Parameters<typeof encodeBatch>[0], leaderEpoch = 4) => {
-    const claimed = claim(emptyManifest({ startOffset: 0n, endOffset: 0n }), {
-      ownerEpoch: 0,
-      leaderEpoch,
-    })
-    const builder = new SegmentBuilder(0n)
-    builder.addChunk(encodeBatch(records, { leaderEpoch }))
-    const name = newObjectName(
-      claimed,
-      { kind: 'segment', endOffset: builder.endOffset },
-      old.ports.random,
-    )
-    const segment = builder.build(name, [], 0)
-    store.write(prefix + name, Buffer.concat(segment.parts))
-    store.write(`${prefix}manifest`, manifestCodec.encode(append(claimed, [segment])))
-  }
-  const logPrefix = `logs/${remoteLogIdOf(old.cluster.image, topicId)}/`
-  upload(`${logPrefix}0/`, [record, record, record])
-  upload(`${logPrefix}2/`, [record], 5_000_000)
-  upload('logs/later/0/', [record])
-  const compacted = hasCompactedTopic && old.createTopic('prices', { 'cleanup.policy': 'compact' })
-  const pricesPrefix = `${backupsRoot}${compacted}/0/`
-  if (compacted) upload(pricesPrefix, [record])
-  const commit = (groupId: string, partition: number, offset: bigint) => {
-    const value = {
-      offset,
-      leaderEpoch: 4,
-      metadata: '',
-      commitTimestamp: 1n,
-      expireTimestamp: -1n,
-      topicId,
-    }
-    return {
-      ...record,
-      ...groupRecordCodec.encode({ type: 'offset', groupId, topic: 'orders', partition, value }),
-    }
-  }
-  const commits = [
-    commit('ahead', 0, 9n),
-    commit('rewound', 0, 9n),
-    commit('rewound', 0, 1n),
-    commit('gone', 7, 1n),
-  ]
-  upload(`${backupsRoot}${offsetsId}/0/`, commits)
-  const marker = { storeId: 's', clusterId: 'old', ownerEpoch: 0 }
-  await clock.drive(writeMarker(old.ports.bucket.store, marker, undefined))
-  const writer = new MetadataBackupWriter(old.ports)
-  const backUp = () => clock.drive(clock.sleep(1_000).then(() => writer.runOnce()))
-  await backUp()
-  const newCluster = (clusterId: string) => {
-    const broker = new TestBroker(clock, store, [1, 2])
-    broker.cluster.image.clusterId = clusterId
-    const restore = (isDryRun = false) =>
-      clock.drive(new ClusterRestorer(broker.ports).restore(isDryRun))
-    return { ...broker.cluster, broker, restore }
-  }
-  const positions = async () => {
-    const objects = new PartitionObjects(store.connect(), offsetsId, 0, backupsRoot)
-    const { extents = [] } = (await objects.readManifest())?.manifest ?? {}
-    const batches = (await Promise.all(extents.map((it) => readBackupSegment(objects, it)))).flat()
-    return batches
-      .flatMap((batch) => recordsOf(batch))
-      .map(({ key, value }) => {
-        const decoded = groupRecordCodec.decode(key as Buffer, value)
-        return decoded?.type === 'offset' && `${decoded.groupId}:${decoded.value?.offset}`
-      })
-  }
-  return {
-    store,
-    old,
-    writer,
-    backUp,
-    newCluster,
-    logPrefix,
-    pricesPrefix,
-    positions: () => clock.drive(positions()),
-  }
-}
-
-it('reaches the same state after a failure of any request, and a rerun', async () => {
+it('reaches the same state after an outage from any request on, and a rerun', async () => {
   for (let failing = 1, isInterrupted = true; isInterrupted; failing++) {
     const { store, old, newCluster, positions } = await setUp()
     const { image, restore } = newCluster('new')
     let requests = 0
     store.fault = () =>
-      ++requests === failing ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined
+      ++requests >= failing ? new ObjectStoreError('UNAVAILABLE', 'down') : undefined
     isInterrupted = isError(await restore())
     store.fault = undefined
     expect(await restore()).toMatchObject({ report: undefined })
@@ -327,5 +224,87 @@ it('rejects a marker whose owner epoch has no successor', async () => {
   store.write(markerKey, Buffer.from(JSON.stringify(marker)))
   expect(await newCluster('new').restore()).toMatchObject({
     message: expect.stringContaining('is not a cluster marker'),
+  })
+})
+
+it('completes in one run although every request fails at first', async () => {
+  const { clock, store, newCluster, positions } = await setUp()
+  const { image, broker } = newCluster('new')
+  const failed = new Set<string>()
+  store.fault = ({ method, key }) => {
+    if (failed.delete(method + key)) return undefined
+    failed.add(method + key)
+    return new ObjectStoreError('UNAVAILABLE', 'down')
+  }
+  const restorer = new ClusterRestorer(broker.ports)
+  while (image.restore?.phase !== 'loading')
+    expect(await clock.drive(restorer.restore(false))).toMatchObject({ report: undefined })
+  store.fault = undefined
+  expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
+})
+
+it('tells the loser of a race for the marker that another cluster has won', async () => {
+  const { store, newCluster } = await setUp()
+  const winner = { format: 0, storeId: 's', clusterId: 'winner', ownerEpoch: 1 }
+  store.fault = ({ method }) =>
+    void (method === 'replace' && store.write(markerKey, Buffer.from(JSON.stringify(winner))))
+  expect(await newCluster('loser').restore()).toMatchObject({
+    message: expect.stringContaining('Another cluster has taken the store over'),
+  })
+})
+
+it('keeps a topic compacted until its backup is loaded', async () => {
+  const { newCluster } = await setUp(true)
+  const { image, broker, restore } = newCluster('new')
+  await restore()
+  const alter = (topic: string, value: string | null) => {
+    const operation = value === null ? 'delete' : 'set'
+    const changes = [{ name: 'cleanup.policy', operation, value }] as const
+    broker.cluster.runOrThrow({ type: 'alterTopicConfig', topic, changes, validateOnly: false })
+  }
+  for (const policy of ['delete', null])
+    expect(() => alter('prices', policy)).toThrow('until naru cluster restore has loaded')
+  alter('prices', 'compact,delete')
+  alter('orders', 'delete')
+  alter('plain', 'delete')
+  image.restore = image.restore && { ...image.restore, phase: 'complete' }
+  alter('prices', 'delete')
+})
+
+it('empties the backup of a topic that is no longer compacted', async () => {
+  const { store, old, upload, newCluster } = await setUp()
+  const prefix = `${backupsRoot}${old.cluster.image.topics.get('plain')?.topicId}/0/`
+  upload(prefix)
+  await newCluster('new').restore()
+  const manifest = manifestCodec.decode(store.read(`${prefix}manifest`) as Buffer)
+  expect(manifest).toMatchObject({ ownerEpoch: 1, endOffset: 0n, extents: [] })
+})
+
+it('reports the topics whose uploads were disabled', async () => {
+  const { old, backUp, newCluster } = await setUp(true)
+  old.createTopic('paused', { 'cleanup.policy': 'compact', 'remote.log.copy.disable': 'true' })
+  old.createTopic('local', { 'remote.log.copy.disable': 'true' })
+  await backUp()
+  const status = await newCluster('new').restore(true)
+  const topics = isError(status) ? [] : status.report?.topics
+  expect(topics?.filter((it) => it.isCopyDisabled)).toMatchObject([{ name: 'paused' }])
+})
+
+it('takes no partition that a fenced cluster has added into the next restore', async () => {
+  const { clock, upload, newCluster, pricesPrefix } = await setUp(true)
+  const { broker, restore } = newCluster('second')
+  await restore()
+  broker.ownerEpoch = 1
+  const backUp = () => clock.drive(new MetadataBackupWriter(broker.ports).runOnce())
+  await backUp()
+  upload(pricesPrefix.replace(/0\/$/, '2/'))
+  const prices = { name: 'prices', partitions: { length: 2 } }
+  const third = newCluster('third')
+  expect(await third.restore(true)).toMatchObject({ report: { topics: [{}, {}, prices, {}] } })
+  const growth = { name: 'prices', count: 3, assignments: null, validateOnly: false }
+  broker.cluster.runOrThrow({ type: 'createPartitions', ...growth })
+  await backUp()
+  expect(await third.restore()).toMatchObject({
+    message: expect.stringMatching(/an earlier cluster.*restore prices-2 without records/),
   })
 })

@@ -17,6 +17,7 @@ import { markerKey, probeConditionalWrites, readMarker, writeMarker } from '../m
 import type { ClusterPorts } from '../ports.ts'
 import { holdsPositions } from './clamp-positions.ts'
 import { type RestoredTopic, type RestoreReport, reportCodec, reportKey } from './restore-report.ts'
+import { retryingStore } from './retrying-store.ts'
 import { supersededError, Takeover } from './takeover.ts'
 
 const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
@@ -39,7 +40,8 @@ export class ClusterRestorer {
   readonly #runs = new Map<boolean, Promise<Result<RestoreReport>>>()
 
   constructor(ports: ClusterPorts) {
-    this.#ports = ports
+    const bucket = { store: retryingStore(ports), ownerEpoch: () => ports.bucket.ownerEpoch() }
+    this.#ports = { ...ports, bucket }
   }
 
   /** Starts a run unless one is in progress, and waits a few seconds for it. */

@@ -1,4 +1,4 @@
-import { array, int16, int64, string, struct, uuid, type ValueOf } from '@naru/protocol'
+import { array, boolean, int16, int64, string, struct, uuid, type ValueOf } from '@naru/protocol'
 import { sealedCodec } from '@naru/remote-log'
 
 const restoredPartition = struct({
@@ -15,6 +15,8 @@ const restoredTopic = struct({
   source: string,
   replicationFactor: int16,
   previousReplicationFactor: int16,
+  /** `remote.log.copy.disable` was set, so the records may be of any age. */
+  isCopyDisabled: boolean,
   partitions: array(restoredPartition),
 })
 

@@ -13,6 +13,7 @@ import {
   emptyManifest,
   logsRoot,
   type Manifest,
+  manifestName,
   type Root,
   truncateEnd,
 } from '@naru/remote-log'
@@ -22,7 +23,7 @@ import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { readBackupSegment } from './backup-reader.ts'
+import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
 import type { RestoredPartition, RestoredTopic, RestoreReport } from './restore-report.ts'
 
@@ -54,6 +55,7 @@ export class Takeover {
     const { backup, timestampMs } = this.#stored
     const others = backup.topics.filter(({ name }) => !holdsPositions(name))
     const topics = await mapConcurrently(others, maxConcurrentTopics, (it) => this.#topic(it))
+    await this.#emptyStaleBackups()
     const ends = indexEnds(topics)
     for (const topic of backup.topics.filter(({ name }) => holdsPositions(name))) {
       const clamp: Amendment = (objects, manifest) =>
@@ -78,6 +80,9 @@ export class Takeover {
       source,
       replicationFactor: Math.min(replicationFactor, countHosts(metadata.image.brokers.values())),
       previousReplicationFactor: replicationFactor,
+      isCopyDisabled:
+        source !== 'none' &&
+        configs.some((it) => it.name === 'remote.log.copy.disable' && it.value === 'true'),
     }
     if (source === 'none')
       return { ...summary, partitions: Array.from({ length: topic.partitions }, () => noRecords) }
@@ -86,11 +91,12 @@ export class Takeover {
     // Partitions may have been added since the metadata was backed up.
     let length = topic.partitions
     for (const partition of await listPartitions(bucket.store, id, root)) {
-      if (partition < length) continue
+      if (partition < topic.partitions) continue
       const objects = new PartitionObjects(bucket.store, id, partition, root)
       // A foreign object must not change the partition count, by which keys are assigned.
-      if (await objects.readManifest()) length = partition + 1
-      else await assertManifestNotLost(objects)
+      const stored = await objects.readManifest()
+      if (stored === undefined) await assertManifestNotLost(objects)
+      else if (!this.#isLeftover(stored.manifest)) length = Math.max(length, partition + 1)
     }
     const config = configs.find((it) => it.name === mirrorTruncationConfig)
     const truncations = parseMirrorTruncations(config?.value ?? '')
@@ -101,6 +107,14 @@ export class Takeover {
       const objects = new PartitionObjects(bucket.store, id, partition, root)
       const truncation = truncations[partition]
       const manifest = await this.#partition(objects, async (current) => {
+        if (root === backupsRoot) {
+          if (this.#isLeftover(current))
+            throw objects.corrupt(
+              manifestName,
+              'It was left by an earlier cluster than the lost one',
+            )
+          validateBackupManifest(objects, current)
+        }
         if (truncation !== undefined && current.leaderEpoch < truncation.leaderEpoch)
           return truncateEnd(current, truncation.offset)
         if (amend && this.#writer) return amend(objects, current)
@@ -119,6 +133,11 @@ export class Takeover {
       return { startOffset, endOffset, lastTimestampMs: last?.maxTimestamp ?? -1n }
     })
     return { ...summary, partitions }
+  }
+
+  /** Rule B5: whether a cluster that was already fenced wrote `manifest`. */
+  #isLeftover({ ownerEpoch, sequence }: Manifest): boolean {
+    return sequence > 0n && ownerEpoch < this.#stored.authorEpoch
   }
 
   /** One write fences and amends a manifest, so that a rerun finds it either untouched or done. */
@@ -142,7 +161,8 @@ export class Takeover {
    * A leader that cannot load its backup would stall the restore, after the report is written and
    * the positions are clamped. Only a writer downloads the segments, so that happens once.
    */
-  async #verifyBackup(objects: PartitionObjects, { extents }: Manifest): Promise<void> {
+  async #verifyBackup(objects: PartitionObjects, manifest: Manifest): Promise<void> {
+    const { extents } = manifest
     if (extents.length === 0) return
     if (this.#writer === undefined) {
       const missing = new Set(extents.map(({ name }) => name))
@@ -153,7 +173,7 @@ export class Takeover {
     }
     for (const extent of extents) {
       await this.#segmentSlots.acquire()
-      await readBackupSegment(objects, extent).finally(() => this.#segmentSlots.release())
+      await readBackupSegment(objects, manifest, extent).finally(() => this.#segmentSlots.release())
     }
   }
 
@@ -162,15 +182,31 @@ export class Takeover {
     const { topics, deletedRemoteLogs } = this.#stored.backup
     const known = new Set([...topics, ...deletedRemoteLogs].map(({ remoteLogId }) => remoteLogId))
     const unknown = (await listDirectories(store, logsRoot)).filter((id) => !known.has(id))
-    for (const id of this.#writer === undefined ? [] : unknown) {
-      for (const partition of await listPartitions(store, id, logsRoot)) {
-        const objects = new PartitionObjects(store, id, partition)
-        // Without a manifest, it is the late upload of a deleted log, or not ours.
-        if (await objects.readManifest().catch(ignoreCorrupt))
-          await this.#partition(objects, async (it) => it)
-      }
-    }
+    for (const id of unknown) await this.#fence(id, logsRoot, (it) => it)
     return unknown
+  }
+
+  /** A topic that is no longer compacted restarts without its backup, whose offsets it reuses. */
+  async #emptyStaleBackups(): Promise<void> {
+    const { backup } = this.#stored
+    const ids = new Set(await listDirectories(this.#ports.bucket.store, backupsRoot))
+    const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
+    for (const topic of backup.topics) {
+      if (ids.has(topic.topicId) && recordSourceOf(backup, topic) !== 'backup')
+        await this.#fence(topic.topicId, backupsRoot, ({ sequence }) => ({ ...empty, sequence }))
+    }
+  }
+
+  /** Takes over the manifests of a log that is not restored. */
+  async #fence(id: string, root: Root, amend: (manifest: Manifest) => Manifest): Promise<void> {
+    if (this.#writer === undefined) return
+    const { store } = this.#ports.bucket
+    for (const partition of await listPartitions(store, id, root)) {
+      const objects = new PartitionObjects(store, id, partition, root)
+      // Without a manifest, it is the late upload of a deleted log, or not ours.
+      if (await objects.readManifest().catch(ignoreCorrupt))
+        await this.#partition(objects, async (it) => amend(it))
+    }
   }
 }
 

@@ -169,7 +169,7 @@ class Verifier {
 }
 
 /** Why `extents` are not contiguous from `startOffset` or below, up to `endOffset`. */
-function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: bigint) {
+export function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: bigint) {
   let next = min(startOffset, extents[0]?.baseOffset ?? startOffset)
   for (const extent of extents) {
     if (extent.baseOffset !== next)

@@ -1,0 +1,28 @@
+import { retry } from '@naru/async'
+import { type ObjectStore, ObjectStoreError } from '@naru/base'
+import type { ClusterPorts } from '../ports.ts'
+
+const maxRetries = 4
+const backoff = { initialMs: 100, maxMs: 1_000 }
+
+/**
+ * Repeats each request that finds the store unavailable. A `replace` that has taken effect
+ * nevertheless then rejects with CONFLICT.
+ */
+export function retryingStore({ bucket: { store }, clock, signal }: ClusterPorts): ObjectStore {
+  const isRetriable = (error: unknown) =>
+    error instanceof ObjectStoreError && error.code === 'UNAVAILABLE'
+  const repeat = <T>(request: () => Promise<T>) =>
+    retry(request, { clock, backoff, maxRetries, signal, isRetriable })
+  // The store may take over the memory of what it writes.
+  const copy = (part: Buffer) => Buffer.from(new Uint8Array(part).buffer)
+  return {
+    location: store.location,
+    get: (key) => repeat(() => store.get(key)),
+    getRange: (key, range) => repeat(() => store.getRange(key, range)),
+    put: (key, parts) => repeat(() => store.put(key, parts.map(copy))),
+    replace: (key, bytes, version) => repeat(() => store.replace(key, bytes, version)),
+    list: (prefix, startAfter) => repeat(() => store.list(prefix, startAfter)),
+    delete: (keys) => repeat(() => store.delete(keys)),
+  }
+}
