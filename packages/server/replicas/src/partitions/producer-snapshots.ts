@@ -6,7 +6,7 @@ import { DecodeError } from '@naru/base'
 import { type Log, readSnapshots } from '@naru/log'
 import type { NodeId, TopicId } from '@naru/model'
 import { decodeProducerSnapshot, encodeProducerSnapshot, ProducerState } from '@naru/partition'
-import { bytes, int32, int64, struct, uuid } from '@naru/protocol'
+import { bytes, int32, int64, struct, tagged, uuid } from '@naru/protocol'
 import { batchesOf, decodeMarker, isControl, readBatchHeader } from '@naru/records'
 import type { StartState } from '@naru/replication'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
@@ -16,7 +16,7 @@ const producerSnapshot = defineOperation({
   name: 'producerSnapshot',
   request: struct({ topicId: uuid, partition: int32, leaderEpoch: int32, offset: int64 }),
   /** Empty if the broker does not lead in that epoch, or no longer has the offset. */
-  response: struct({ snapshot: bytes, lastEpoch: int32 }),
+  response: struct({ snapshot: bytes, lastEpoch: tagged(0, 0, int32, -1) }),
   timeoutMs: 10_000,
 })
 

@@ -1,7 +1,7 @@
 /** The object that holds the backup of the metadata. */
 import { DecodeError, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'
-import { int32, int64, struct } from '@naru/protocol'
+import { int32, int64, struct, tagged } from '@naru/protocol'
 import { type SealedCodec, sealedCodec } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 
@@ -20,10 +20,10 @@ export interface StoredMetadata {
 export const storedMetadataCodec = sealedCodec<StoredMetadata>(
   struct({
     ownerEpoch: int32,
-    authorEpoch: int32,
     index: int64,
     timestampMs: int64,
     backup: metadataBackup,
+    authorEpoch: tagged(0, 0, int32, 0),
   }),
 )
 

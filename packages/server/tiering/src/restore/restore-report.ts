@@ -1,4 +1,14 @@
-import { array, boolean, int16, int64, string, struct, uuid, type ValueOf } from '@naru/protocol'
+import {
+  array,
+  boolean,
+  int16,
+  int64,
+  string,
+  struct,
+  tagged,
+  uuid,
+  type ValueOf,
+} from '@naru/protocol'
 import { sealedCodec } from '@naru/remote-log'
 
 const restoredPartition = struct({
@@ -15,9 +25,9 @@ const restoredTopic = struct({
   source: string,
   replicationFactor: int16,
   previousReplicationFactor: int16,
-  /** `remote.log.copy.disable` was set, so the records may be of any age. */
-  isCopyDisabled: boolean,
   partitions: array(restoredPartition),
+  /** `remote.log.copy.disable` was set, so the records may be of any age. */
+  isCopyDisabled: tagged(0, 0, boolean, false),
 })
 
 const report = struct({
