@@ -13,6 +13,8 @@ import { mayMatch, TimestampSearch } from './timestamp-search.ts'
 
 /** After this time a read fails retriably. Its download continues. */
 export const readTimeoutMs = 5_000
+/** For how long a queued download stays wanted after its latest fetch. */
+const unpolledLoadMs = 2 * readTimeoutMs
 const retryBackoffMs = 500
 /** How long a new block is protected from eviction, for the fetch that asked for it to return. */
 const maxHoldMs = 3_000
@@ -73,7 +75,7 @@ export interface ReadFailure {
 /** A download for `poll`, which is queued or running. */
 interface Load {
   readonly startedMs: number
-  polledMs: number
+  wantedUntilMs: number
   timer: Timer | undefined
 }
 
@@ -120,13 +122,13 @@ export class RemoteLogReader implements RemoteReader {
       return isClaiming && !this.#isClosed ? undefined : manifest
     }
     const cached = this.#objects.slotOf(offset)?.cached
+    const load = this.#loads.get(offset)
+    // Once another download has served the offset, this one would hold a block that nobody reads.
+    if (load !== undefined) load.wantedUntilMs = cached === undefined ? nowMs + unpolledLoadMs : 0
     if (cached !== undefined) return this.#serve(cached, request)
     const failure = this.#failures.get(offset)
-    const load = this.#loads.get(offset)
-    if (load !== undefined) {
-      load.polledMs = nowMs
+    if (load !== undefined)
       return failure?.error ?? (nowMs >= load.startedMs + readTimeoutMs ? timedOut : undefined)
-    }
     const isDue = failure === undefined || nowMs >= failure.retryAtMs
     return isDue && !this.#load(offset, { principal }) ? overloaded : failure?.error
   }
@@ -212,10 +214,10 @@ export class RemoteLogReader implements RemoteReader {
   ): boolean {
     const { cache, clock } = this.#options
     const startedMs = clock.monotonic()
-    const load: Load = { startedMs, polledMs: startedMs, timer: undefined }
+    const load: Load = { startedMs, wantedUntilMs: startedMs + unpolledLoadMs, timer: undefined }
     const download = async () => {
       // The client may have left, or sought elsewhere, while the download was queued.
-      if (clock.monotonic() < load.polledMs + 2 * readTimeoutMs) {
+      if (clock.monotonic() < load.wantedUntilMs) {
         const onCached = (cached: CachedBlock) => this.#onLoaded(offset, cached)
         const result = await this.#attempt(offset, (manifest) =>
           this.#objects.blockOf(manifest, {

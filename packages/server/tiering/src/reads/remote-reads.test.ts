@@ -368,6 +368,29 @@ describe('a cache that is too small', () => {
     expect(broker.remoteLogs.cache.usedBytes).toBeLessThanOrEqual(cacheBytes)
   })
 
+  it('holds no block for a reader that another download has served', async () => {
+    const broker = new TestBroker({ cacheBytes: 40_000 })
+    const replicas: LocalReplica[] = []
+    while (replicas.length < 30) replicas.push(await broker.fill(9))
+    broker.store.faults = { ...broker.store.faults, delayMs: 2 }
+    const startMs = broker.clock.monotonic()
+    const readers = range(0, 4).map(async (from) => {
+      await broker.clock.sleep(Number(from))
+      let positions = replicas.map((replica): [LocalReplica, bigint] => [replica, from])
+      while (positions.length > 0) {
+        const results = await broker.fetchAll(positions)
+        positions = positions
+          .map(([replica, offset], index): [LocalReplica, bigint] => {
+            return [replica, endOffsetOf((results[index] as FetchedPartition).records) ?? offset]
+          })
+          .filter(([, offset]) => offset < 8n)
+      }
+    })
+    await broker.clock.drive(Promise.all(readers))
+    // The clock is simulated. Each hold that nobody ends takes 3 s.
+    expect(broker.clock.monotonic() - startMs).toBeLessThan(1_000)
+  })
+
   it('frees large blocks while searches and single reads use them', async () => {
     const settings = { cacheBytes: 200_000, chunkBytes: 70_000, segmentBytes: 140_000 }
     const broker = new TestBroker(settings)
