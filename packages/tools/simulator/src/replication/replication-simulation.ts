@@ -35,6 +35,8 @@ const stepIntervalMs = 25
 const idleMs = 3_000
 /** The most events per node and second of an idle cluster: heartbeats and what they cause. */
 const maxIdleEventRate = 200
+/** The periodic tasks of tiered storage on one broker, such as backups and deletions. */
+const tieringTasks = 4
 
 type WorkloadFactory = (cluster: ReplicationCluster) => Workload
 type OptionFactories = ConstructorParameters<typeof ReplicationCluster>[1]
@@ -174,14 +176,19 @@ class ReplicationSimulation {
     workload.close()
     await cluster.runUntil(cluster.clock.monotonic() + 3_000)
     const { length: nodes } = cluster.nodes
+    const { brokerSettings } = cluster.dataOptions
+    const taskIntervalMs = Number(
+      brokerSettings?.['remote.log.manager.task.interval.ms'] ?? Number.POSITIVE_INFINITY,
+    )
+    const maxEvents = (maxIdleEventRate + (tieringTasks * 1_000) / taskIntervalMs) * nodes
     // A compaction backlog may take longer to drain, whereas a busy loop never ends.
     const drainDeadlineMs = cluster.clock.monotonic() + recoveryTimeoutMs
     let sample = await this.#sampleIdle()
-    while (sample.events > maxIdleEventRate * nodes && cluster.clock.monotonic() < drainDeadlineMs)
+    while (sample.events > maxEvents && cluster.clock.monotonic() < drainDeadlineMs)
       sample = await this.#sampleIdle()
     const { before, after, events } = sample
     const detail = () => JSON.stringify({ before, after, events, nodes })
-    checkInvariant(events <= maxIdleEventRate * nodes, 'bounded event rate when idle', detail)
+    checkInvariant(events <= maxEvents, 'bounded event rate when idle', detail)
     checkInvariant(after.streams <= before.streams, 'no stream leak when idle', detail)
     checkInvariant(after.timers <= before.timers + 2 * nodes, 'no timer leak when idle', detail)
     checkInvariant(

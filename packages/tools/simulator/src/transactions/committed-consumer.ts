@@ -63,7 +63,9 @@ export class CommittedConsumer {
     if (result.errorCode !== kafkaErrors.NONE.code || result.records === null) return from
     const to = endOffsetOf(result.records) ?? from
     const { isCompacted } = this.name
-    model.checkStableOffset(source, result.logStartOffset, result.lastStableOffset)
+    // Without the manifest of a tiered log, a broker does not know which records are deleted.
+    const startOffset = result.logStartOffset < 0n ? model.log.deletedBefore : result.logStartOffset
+    model.checkStableOffset(source, startOffset, result.lastStableOffset)
     model.checkConsumed(source, committedValues(result.records, result), { from, to, isCompacted })
     return to
   }
