@@ -191,6 +191,27 @@ describe('advancing the log start offset', () => {
     expect(await restartAndAudit(env)).toEqual([])
   })
 
+  it('keeps the producer state if a crash precedes the snapshot of the new first segment', async () => {
+    const env = await setup({ 'a-0': 'ack' })
+    await fill(env, 'a-0', 2)
+    await env.idle()
+    env.disk.delay = (operation, path) =>
+      operation === 'rename' && path.endsWith('.snapshot.tmp') ? 60_000 : 0
+    await fill(env, 'a-0', 3)
+    const before = env.log('a-0').derived?.capture()
+    env.advanceStartOffset('a-0', segmentAt(env, 'a-0', 2))
+    await env.until(() => env.log('a-0').segments.length === 1)
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
+    expect(env.log('a-0').derived?.capture()).toEqual(before)
+    env.advanceStartOffset('a-0', Number(env.log('a-0').logStartOffset))
+    await env.settle()
+    env.crash()
+    expect(await restartAndAudit(env)).toEqual([])
+    expect(env.log('a-0').segments).toHaveLength(1)
+    expect(env.log('a-0').derived?.capture()).toEqual(before)
+  })
+
   it('makes a concurrent read of deleted records return empty', async () => {
     const env = await setup({ 'a-0': 'ack' })
     await fill(env, 'a-0', 3)

@@ -1,4 +1,4 @@
-import { type FileSystem, min } from '@naru/base'
+import { type FileSystem, max, min } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'
 import type { LogIdentity } from '../directories/log-identity.ts'
 import type { PartitionDirectory } from '../directories/partition-directories.ts'
@@ -297,16 +297,31 @@ export class LogRecovery {
     // Retain the segment with the recovery point: an interrupted recovery restarts from it.
     const firstRequired = min(lastKnown, last)
     const baseOffsets = await this.#baseOffsets()
-    for (const [index, baseOffset] of baseOffsets.entries()) {
+    const firstRetained = await this.#replayStart(
+      [...baseOffsets, firstRequired],
+      min(start, firstRequired),
+    )
+    for (const baseOffset of baseOffsets) {
       const isKnown = baseOffset <= lastKnown || this.#replayEnds.has(baseOffset)
-      const next = baseOffsets[index + 1] ?? firstRequired
-      const isBelowStart = baseOffset < firstRequired && min(next, firstRequired) <= start
+      const isBelowStart = baseOffset < firstRetained
       if (!isKnown || isBelowStart || baseOffset > last) {
         this.#fileNames = undefined
         await this.#fileSystem.remove(this.#pathOf(baseOffset))
         await this.#openFiles.evict(this.#pathOf(baseOffset))
       }
     }
+  }
+
+  /**
+   * The last of `baseOffsets`, up to `limit`, at which the producer state is known. A roll writes
+   * its snapshot in the background. If a crash has prevented that, only the earlier segments can
+   * restore the state, even if they are below the log start offset.
+   */
+  async #replayStart(baseOffsets: readonly bigint[], limit: bigint): Promise<bigint> {
+    const names = new Set(await this.#listNames())
+    return baseOffsets
+      .filter((offset) => offset <= limit && names.has(segmentFileName(offset, '.snapshot')))
+      .reduce(max, min(this.#partition.identity.firstOffset, limit))
   }
 
   /** Recovers the contiguous batches of all segments when there is no checkpoint. */

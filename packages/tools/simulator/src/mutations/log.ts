@@ -212,6 +212,13 @@ export const logMutations: readonly Mutation[] = [
     to: '      if (isBelowStart) {\n',
   },
   {
+    rule: 'recovery keeps the segments that precede a missing snapshot',
+    file: log('recovery/log-recovery'),
+    from: " && names.has(segmentFileName(offset, '.snapshot'))",
+    to: '',
+    detectedBy: 'packages/server/log/src/log-races.test.ts',
+  },
+  {
     rule: 'recovery scans for the end of unjournaled logs',
     file: log('recovery/log-recovery'),
     from: "    if (this.flushMode !== 'ack' && !this.#hasGap) await this.#extendByScan()\n",
