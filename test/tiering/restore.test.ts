@@ -15,6 +15,7 @@ import { executable, naru } from '../support/naru.ts'
 
 const timeoutMs = 400_000
 const tiered = { 'remote.storage.enable': 'true' }
+const createTime = { 'message.timestamp.type': 'CreateTime' }
 const acl = {
   resourceType: 'TOPIC',
   resourceName: 'orders',
@@ -74,7 +75,10 @@ it('a restore brings back settings and committed data, and fences the old cluste
         ...settings,
       ],
     })
-  await using oldCluster = await launch('log.retention.ms=-1')
+  await using oldCluster = await launch(
+    'log.retention.ms=-1',
+    'log.message.timestamp.type=LogAppendTime',
+  )
   await logged(oldCluster, 'remote-storage-ready')
   await using newCluster = await launch()
   await using before = await connectAsAdmin(oldCluster)
@@ -84,8 +88,11 @@ it('a restore brings back settings and committed data, and fences the old cluste
   await before.admin.acls.create([acl])
   await before.admin.quotas.alter({ user: 'ada' }, { consumer_byte_rate: 1_000_000 })
   await before.admin.configs.alter({ kind: 'broker', name: '' }, { 'message.max.bytes': '50000' })
-  await before.admin.createTopic('orders', { partitions: 1, configs: tiered })
-  await before.admin.createTopic('plain', { partitions: 2, configs: { 'retention.ms': '7000000' } })
+  await before.admin.createTopic('orders', { partitions: 1, configs: { ...tiered, ...createTime } })
+  await before.admin.createTopic('plain', {
+    partitions: 2,
+    configs: { 'retention.ms': '7000000', ...createTime },
+  })
   await before.admin.createTopic('prices', {
     partitions: 1,
     configs: { 'cleanup.policy': 'compact' },
@@ -147,6 +154,10 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(stdout).toMatch(/^orders +0 +remote-log +1 +0 +2 /m)
   expect(stdout).toContain('not tiered, and therefore empty: plain')
   expect(stdout).toContain('because remote.log.copy.disable was set: paused')
+  // Neither the retention, which topics keep, nor the cluster-wide config, which is restored.
+  expect(stdout).toMatch(
+    /other defaults for topics: message.timestamp.type=CreateTime \(was LogAppendTime\)$/m,
+  )
 
   const sasl = { mechanism: 'SCRAM-SHA-512', username: 'ada', password: 'secret' } as const
   await using ada = await connect(newCluster.bootstrap, {

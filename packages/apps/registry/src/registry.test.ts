@@ -295,6 +295,20 @@ describe('the topic', () => {
     expect(await register('a', int)).toMatchObject({ version: 2 })
   })
 
+  it('skips the ids that a restore may have lost, which can then be imported', async () => {
+    const { state, call, register } = await memoryRegistry([stored('a', 1, int.schema)])
+    state.enterEpoch(999_999)
+    expect(state.nextId(null)).toBe(2)
+    for (const leaderEpoch of [2_000_000, 2_000_001]) state.enterEpoch(leaderEpoch)
+    expect(await register('b', long)).toMatchObject({ id: 2002 })
+    expect(await register('c', int)).toMatchObject({ id: 1 })
+    expect(await register(':.lost:b', long)).toMatchObject({ id: 2001 })
+    await call('PUT /mode/d', { mode: 'IMPORT' })
+    expect(await register('d', { id: 2, schema: '"string"' })).toMatchObject({ id: 2 })
+    state.enterEpoch(4_000_000)
+    expect(state.nextId(null)).toBe(4003)
+  })
+
   it('reserves the id of a schema that cannot be read', () => {
     const state = new RegistryState({ defaultLevel: 'NONE', maxBytes: Infinity })
     const unsupported = { key, value: value.replace('{', '{"schemaType":"XML",') }

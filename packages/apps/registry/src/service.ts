@@ -42,7 +42,10 @@ export const schemaRegistry = defineService({
       await CompactedTopic.open(context, {
         name: config['kafkastore.topic'],
         replicationFactor: config['kafkastore.topic.replication.factor'],
-        apply: (record) => shares.replay(record),
+        apply(record, _offset, leaderEpoch) {
+          state.enterEpoch(leaderEpoch)
+          shares.replay(record)
+        },
       }),
     )
     // Followers forward credentials only to a leader that has written its URL.

@@ -111,6 +111,7 @@ export {
   isInternalTopic,
   isReservedTopic,
   offsetsTopic,
+  schemasTopic,
   shareGroupStateTopic,
   topicNamesCollide,
   transactionStateTopic,

@@ -29,6 +29,8 @@ export const offsetsTopic = '__consumer_offsets'
 export const transactionStateTopic = '__transaction_state'
 /** Stores the delivery state of share groups. */
 export const shareGroupStateTopic = '__share_group_state'
+/** The default topic of a schema registry. It is not internal. */
+export const schemasTopic = '_schemas'
 
 const internalTopics = new Set([offsetsTopic, transactionStateTopic, shareGroupStateTopic])
 

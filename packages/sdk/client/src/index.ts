@@ -29,7 +29,12 @@ export type {
 export type { AccessDecision, AclAdmin } from './admin/acl-admin.ts'
 export type { Admin, TopicConfigEntry } from './admin/admin.ts'
 export type { ClusterAdmin, FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
-export type { RestoredPartition, RestoreOptions, RestoreReport } from './admin/cluster-restore.ts'
+export type {
+  ChangedTopicDefault,
+  RestoredPartition,
+  RestoreOptions,
+  RestoreReport,
+} from './admin/cluster-restore.ts'
 export type {
   BrokerView,
   ClusterView,

@@ -71,17 +71,19 @@ export function startTiering(
     bucket,
     metadata,
     topicDefault: (name) => topicConfigs.setting('', name),
+    hasAuthorizer: options.config.get('authorizer.class.name') !== '',
     settings,
     clock,
     random,
     logger,
     signal: stopping.signal,
   }
-  const backups = store && new Backups(ports)
+  const backupLoader = new BackupLoader(ports)
+  const backups = store && new Backups(ports, backupLoader)
   return {
     bucket,
     remoteLogs: disposables.use(remoteLogs),
-    backupLoader: new BackupLoader(ports),
+    backupLoader,
     restorer: new ClusterRestorer(ports),
     replaceStore: (request) => replaceStore(ports, request),
     startBackups: (partitions, peers) => {

@@ -42,6 +42,8 @@ export interface ClusterPorts {
   }
   /** This broker's default for a topic config. */
   readonly topicDefault: (name: TopicConfigName) => string
+  /** Whether this broker enforces ACLs. */
+  readonly hasAuthorizer: boolean
   readonly settings: Omit<TieringSettings, 'pageSize' | 'cacheBytes'>
   readonly clock: Clock
   readonly random: Random

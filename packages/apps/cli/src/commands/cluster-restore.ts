@@ -37,6 +37,9 @@ const view: View<RestoreReport> = {
     { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
     { name: 'outdatedTopics', type: 'string[]', value: (it) => topicsWhere(it, isOutdated) },
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
+    { name: 'unknownBackups', type: 'string[]', value: (it) => it.unknownBackupIds },
+    { name: 'changedTopicDefaults', type: 'string[]', value: formatChangedDefaults },
+    { name: 'unenforcedAcls', type: 'int32', value: (it) => it.unenforcedAclCount },
   ],
 }
 
@@ -73,7 +76,8 @@ function onProgress(count: number, partitions: readonly string[]): void {
 }
 
 function formatReport(report: RestoreReport): string {
-  const { previousClusterId, metadataMs, partitions, unknownRemoteLogIds } = report
+  const { previousClusterId, metadataMs, partitions, unknownRemoteLogIds, unenforcedAclCount } =
+    report
   // Most of the coordinators' partitions are empty.
   const listed = partitions.filter(
     (it) => !isUntiered(it) && (it.endOffset > 0n || !it.topic.startsWith('__')),
@@ -84,6 +88,10 @@ function formatReport(report: RestoreReport): string {
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
     'fewer replicas than before, for lack of hosts': topicsWhere(report, isReduced),
     'remote logs that the metadata does not know, left in the store': unknownRemoteLogIds,
+    'backups of topics that the metadata does not know, left in the store': report.unknownBackupIds,
+    'these brokers have other defaults for topics': formatChangedDefaults(report),
+    'not enforced, because authorizer.class.name is not set':
+      unenforcedAclCount > 0 ? [pluralize(unenforcedAclCount, 'ACL')] : [],
   }).filter(([, names]) => names.length > 0)
   return [
     `${styled('bold', `cluster ${previousClusterId}`)} · metadata last changed ${formatTime(metadataMs)}\n`,
@@ -91,6 +99,10 @@ function formatReport(report: RestoreReport): string {
     'Records from each end offset on are lost. Groups that were further continue there.\n',
     ...warnings.map(([label, names]) => `${styled('yellow', `! ${label}: ${names.join(', ')}`)}\n`),
   ].join('')
+}
+
+function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[] {
+  return changedTopicDefaults.map((it) => `${it.name}=${it.value} (was ${it.previousValue})`)
 }
 
 function isUntiered({ source }: RestoredPartition): boolean {

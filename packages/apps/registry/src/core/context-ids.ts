@@ -10,7 +10,7 @@ export class ContextIds {
   readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
 
-  /** The highest id that was ever assigned. */
+  /** The highest id that was ever assigned or skipped. */
   get maxId(): number {
     return this.#maxId
   }

@@ -85,8 +85,7 @@ function newVersion(
       `Schema being registered is incompatible with an earlier schema for subject "${subject}", details: [${problems.join(' ')}]`,
     )
   }
-  const ids = state.idsOf(subject)
-  return { ...content, id: ids.find(content) ?? ids.maxId + 1, version }
+  return { ...content, id: state.idsOf(subject).find(content) ?? state.nextId(subject), version }
 }
 
 function importedVersion(

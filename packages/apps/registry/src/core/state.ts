@@ -24,6 +24,9 @@ export type ReadonlyIds = Omit<ContextIds, 'reserve' | 'retire' | 'replace'>
 
 /** A rough cost of the objects and index entries of one record or reference. */
 const entryBytes = 1024
+/** Leader epochs skip at least this many when a cluster is restored or its quorum is recovered. */
+const epochsPerGeneration = 1_000_000
+const skippedIdsPerGeneration = 1000
 const noIds: ReadonlyIds = new ContextIds()
 
 /** The contents of the topic, indexed. Lookups include soft-deleted versions. */
@@ -38,6 +41,7 @@ export class RegistryState {
   readonly #modes = new Map<Scope, Mode>()
   readonly #declaredContexts = new Set<string>()
   #bytes = 0
+  #generation = 0
 
   constructor(options: StateOptions) {
     this.options = options
@@ -103,6 +107,25 @@ export class RegistryState {
   /** The versions, of any context, that reference `target`. */
   referrers(target: SubjectVersion): readonly SchemaVersion[] {
     return this.#byReference.get(versionKey(target))
+  }
+
+  /** The id for a new schema in the context that has this scope. */
+  nextId(scope: Scope): number {
+    return Math.max(this.idsOf(scope).maxId, this.#generation * skippedIdsPerGeneration) + 1
+  }
+
+  /**
+   * Takes the leader epoch of the next record. A restore may have lost the last schemas, while
+   * records and clients still have their ids. Those ids are skipped, or the records would be read
+   * with another schema.
+   */
+  enterEpoch(leaderEpoch: number): void {
+    const generation = Math.floor(leaderEpoch / epochsPerGeneration)
+    if (generation <= this.#generation) return
+    const skipped = (generation - this.#generation) * skippedIdsPerGeneration
+    const floor = this.#generation * skippedIdsPerGeneration
+    for (const ids of this.#ids.values()) ids.reserve(Math.max(ids.maxId, floor) + skipped)
+    this.#generation = generation
   }
 
   reserveId(scope: Scope, id: number): void {

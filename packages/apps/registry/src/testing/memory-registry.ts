@@ -82,6 +82,7 @@ export async function memoryRegistry(
   return {
     app,
     log,
+    state,
     election,
     call,
     errorOf: async (line: string, payload?: object) => (await call(line, payload)).error_code,

@@ -47,6 +47,12 @@ export interface CancelOperationRequest {
 export interface CancelOperationResponse {
 }
 
+export interface ChangedTopicDefault {
+  readonly name: string
+  readonly previousValue: string
+  readonly value: string
+}
+
 export interface CheckSafeToStopRequest {
   readonly nodeId: number
   readonly wholeHost: boolean
@@ -445,6 +451,9 @@ export interface RestoreReport {
   readonly metadataTime?: google.Timestamp | null | undefined
   readonly topics: readonly RestoredTopic[]
   readonly unknownRemoteLogIds: readonly string[]
+  readonly unknownBackupIds: readonly string[]
+  readonly changedTopicDefaults: readonly ChangedTopicDefault[]
+  readonly unenforcedAclCount: number
 }
 
 export interface RestoredPartition {

@@ -4,6 +4,7 @@ import {
   reassignmentThrottleKey,
   resourceTypes,
   type TopicConfigName,
+  topicConfigKeys,
   transactionStateTopic,
 } from '@naru/model'
 import {
@@ -30,6 +31,9 @@ import { encodingLevel } from '../settings/feature-levels.ts'
 const settingsPerBatch = 100
 /** The defaults that decide which records a topic keeps. */
 const cleanupKeys = ['cleanup.policy', 'retention.bytes', 'retention.ms'] as const
+const otherKeys = topicConfigKeys
+  .filter(({ name, effect }) => effect !== 'accepted' && !cleanupKeys.some((key) => key === name))
+  .map(({ name }) => name)
 
 export const configList = array(struct({ name: string, value: string }))
 export const featureList = array(struct({ name: string, level: int16 }))
@@ -60,6 +64,8 @@ export const metadataBackup = struct({
   deletedRemoteLogs: deletedRemoteLogList,
   /** The topics whose backups may be deleted. */
   deletedTopicIds: tagged(0, 0, array(uuid), []),
+  /** The remaining defaults for topics. A restore only reports those that differ. */
+  otherTopicDefaults: tagged(1, 0, configList, []),
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
@@ -97,6 +103,7 @@ export function backUpMetadata(
     nextProducerId: image.nextProducerId,
     features: Array.from(image.features, ([name, level]) => ({ name, level })),
     topicDefaults: cleanupKeys.map((name) => ({ name, value: defaultOf(name) })),
+    otherTopicDefaults: otherKeys.map((name) => ({ name, value: defaultOf(name) })),
     settings,
     topics: topics
       .filter(({ name }) => name !== transactionStateTopic)

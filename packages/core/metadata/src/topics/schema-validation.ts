@@ -4,14 +4,12 @@ import {
   type KafkaError,
   kafkaErrors,
   resourceTypes,
+  schemasTopic,
   schemaValidationSwitches,
 } from '@naru/model'
 import type { ControllerSettings } from '../controller-settings.ts'
 import { configKey, type MetadataImage } from '../image.ts'
 import { validateSchemaValidationEnabled } from '../settings/feature-levels.ts'
-
-/** The default topic of a registry, whose records have no schema ids. */
-const schemasTopic = '_schemas'
 
 export function validatesSchemas(image: MetadataImage, topic: string): boolean {
   const overrides = image.configs.get(configKey(resourceTypes.topic, topic))

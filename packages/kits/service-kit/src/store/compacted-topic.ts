@@ -25,7 +25,7 @@ export interface CompactedTopicOptions {
   /** Used to create the topic. */
   readonly configs?: Readonly<Record<string, string>>
   /** Receives each committed record in order. If it throws, the record is logged and skipped. */
-  apply(record: StoreRecord, offset: bigint): void
+  apply(record: StoreRecord, offset: bigint, leaderEpoch: number): void
 }
 
 /** Offsets by partition. */
@@ -195,11 +195,11 @@ export class CompactedTopic implements AsyncDisposable {
     this.#isReadable = true
   }
 
-  #apply({ records }: ConsumedBatch): void {
+  #apply({ records, leaderEpoch }: ConsumedBatch): void {
     for (const { key, value, offset } of records) {
       try {
         const record = { key: String(key ?? ''), value: value === null ? null : String(value) }
-        this.#options.apply(record, offset)
+        this.#options.apply(record, offset, leaderEpoch)
       } catch (error) {
         this.#context.logger.warn('store-record-skipped', {
           topic: this.name,

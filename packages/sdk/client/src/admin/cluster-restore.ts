@@ -30,6 +30,14 @@ export interface RestoredPartition {
   readonly isCopyDisabled: boolean
 }
 
+/** A default that applies to every topic without a value of its own. */
+export interface ChangedTopicDefault {
+  /** The topic config, such as `max.message.bytes`. */
+  readonly name: string
+  readonly previousValue: string
+  readonly value: string
+}
+
 /** What a cluster was restored to. */
 export interface RestoreReport {
   readonly previousClusterId: string
@@ -39,6 +47,15 @@ export interface RestoreReport {
   readonly partitions: readonly RestoredPartition[]
   /** The remote logs of topics that were tiered after `metadataMs`. They stay in the store. */
   readonly unknownRemoteLogIds: readonly string[]
+  /** The ids of compacted topics that were created after `metadataMs`. Their backups stay too. */
+  readonly unknownBackupIds: readonly string[]
+  /**
+   * The defaults that differ from those of the previous cluster. Omits `cleanup.policy`,
+   * `retention.bytes` and `retention.ms`, whose previous values the restored topics keep.
+   */
+  readonly changedTopicDefaults: readonly ChangedTopicDefault[]
+  /** The number of restored ACLs if the broker has no authorizer, and otherwise 0. */
+  readonly unenforcedAclCount: number
 }
 
 const sources: Partial<Record<RecordSource, RestoredPartition['source']>> = {
@@ -67,7 +84,6 @@ export async function restoreCluster(
 }
 
 function reportOf(message: ReportMessage): RestoreReport {
-  const { previousClusterId, metadataTime, unknownRemoteLogIds } = message
   const topics = message.topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const partitions = topics.flatMap((topic) =>
     topic.partitions.map(({ startOffset, endOffset, lastRecordTime }, partition) => ({
@@ -82,6 +98,13 @@ function reportOf(message: ReportMessage): RestoreReport {
       isCopyDisabled: topic.copyDisabled,
     })),
   )
-  const metadataMs = toEpochMs(metadataTime) ?? 0
-  return { previousClusterId, metadataMs, partitions, unknownRemoteLogIds }
+  return {
+    previousClusterId: message.previousClusterId,
+    metadataMs: toEpochMs(message.metadataTime) ?? 0,
+    partitions,
+    unknownRemoteLogIds: message.unknownRemoteLogIds,
+    unknownBackupIds: message.unknownBackupIds,
+    changedTopicDefaults: message.changedTopicDefaults,
+    unenforcedAclCount: message.unenforcedAclCount,
+  }
 }

@@ -19,6 +19,9 @@ export function restoreMessage({
       previousClusterId: report.previousClusterId,
       metadataTime: timestampOf(Number(report.metadataTimestampMs)),
       unknownRemoteLogIds: report.unknownRemoteLogIds,
+      unknownBackupIds: report.unknownBackupIds,
+      changedTopicDefaults: report.changedTopicDefaults,
+      unenforcedAclCount: report.unenforcedAclCount,
       topics: report.topics.map((topic) => ({
         name: topic.name,
         source: sources[topic.source] ?? 'RECORD_SOURCE_NONE',

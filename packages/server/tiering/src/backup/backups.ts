@@ -8,6 +8,7 @@ import { RemoteLogDeleter } from '../deletion/remote-log-deleter.ts'
 import { toTieringError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { advanceRestore } from '../restore/advance-restore.ts'
+import type { BackupLoader } from '../restore/backup-loader.ts'
 import { type Condition, conditionOf, uploadGraceMs } from '../status/remote-log-status.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { PartitionBackup } from './partition-backup.ts'
@@ -28,14 +29,16 @@ export interface StoragePeers {
 
 export class Backups {
   readonly #ports: ClusterPorts
+  readonly #loader: Pick<BackupLoader, 'failureOf'> | undefined
   readonly #metadataBackup: MetadataBackupWriter
   readonly #deleter: RemoteLogDeleter
   readonly #backups = new WeakMap<LocalReplica, PartitionBackup>()
   readonly #slots = new Semaphore(maxConcurrentRequests)
   #failingPeers: ReadonlySet<NodeId> = new Set()
 
-  constructor(ports: ClusterPorts) {
+  constructor(ports: ClusterPorts, loader?: Pick<BackupLoader, 'failureOf'>) {
     this.#ports = ports
+    this.#loader = loader
     this.#metadataBackup = new MetadataBackupWriter(ports)
     this.#deleter = new RemoteLogDeleter(ports)
   }
@@ -66,7 +69,8 @@ export class Backups {
   /** The first reason for which a backup of this broker is stale. */
   condition(partitions: Pick<Partitions, 'all'>): Condition {
     const { bucket, metadata } = this.#ports
-    if (bucket.failure === undefined && isRestoring(metadata.image)) return restoring
+    if (bucket.failure === undefined && isRestoring(metadata.image))
+      return this.#restoreCondition(partitions)
     if (!this.#isReady) return conditionOf(bucket.failure)
     const stale = [
       conditionOf(this.#isResponsible ? this.#metadataBackup.status.failure : undefined),
@@ -91,6 +95,16 @@ export class Backups {
   backupOf(replica: LocalReplica): PartitionBackup | undefined {
     const backup = this.#backups.get(replica)
     return backup && backup.leader === replica.leader && needsBackup(replica) ? backup : undefined
+  }
+
+  #restoreCondition(partitions: Pick<Partitions, 'all'>): Condition {
+    for (const replica of partitions.all()) {
+      const failure = this.#loader?.failureOf(replica)
+      if (failure === undefined) continue
+      const { state, reason } = conditionOf(failure)
+      return { state, reason: `The restore cannot load ${replica.log.name}: ${reason}` }
+    }
+    return restoring
   }
 
   #conditionOf(replica: LocalReplica): Condition {

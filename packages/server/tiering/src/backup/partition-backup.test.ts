@@ -1,5 +1,5 @@
 import { Semaphore } from '@naru/async'
-import { silentLogger } from '@naru/base'
+import { ObjectStoreError, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
 import { recoveryEpochGap, type TopicImage } from '@naru/metadata'
 import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@naru/records'
@@ -10,6 +10,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BackupLoader } from '../restore/backup-loader.ts'
 import { TestBroker } from '../testing/test-broker.ts'
+import { Backups } from './backups.ts'
 import { readCommittedChunk } from './committed-batches.ts'
 import { PartitionBackup } from './partition-backup.ts'
 
@@ -294,4 +295,40 @@ it.each(Object.entries(forgeries))('reports a backup with %s as corrupt', async 
   partition.store.write(manifestKey, manifestCodec.encode(manifest))
   const errors = [{ err: { code: 'CORRUPT' } }]
   expect(await load(partition)).toMatchObject({ isLoaded: false, errors })
+})
+
+it.each(['prices', '_schemas'])('backs up %s as soon as its interval allows', async (topic) => {
+  const { test, store, replica, backUp } = await openPartition()
+  Object.assign(replica, { topic })
+  const endOffsetWith = async (uploadIntervalMs: number) => {
+    Object.assign(replica.config.tiering, { uploadIntervalMs })
+    await test.append('a', 1n)
+    await test.clock.drive(test.clock.sleep(1_000))
+    await backUp()
+    return manifestCodec.decode(store.read(manifestKey) as Buffer).endOffset
+  }
+  expect(await endOffsetWith(60_000)).toBe(1n)
+  expect(await endOffsetWith(60_000)).toBe(topic === '_schemas' ? 2n : 1n)
+  expect(await endOffsetWith(500)).toBe(3n)
+})
+
+it('shows in the status why a restore cannot load a backup', async () => {
+  const { test, store, broker, replica } = await openPartition()
+  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  const loader = new BackupLoader(broker.ports)
+  const conditionAfterStep = async () => {
+    await test.clock.drive(loader.step(replica) as Promise<void>)
+    return new Backups(broker.ports, loader).condition({
+      *all() {
+        yield replica
+      },
+    })
+  }
+  store.fault = () => new ObjectStoreError('UNAVAILABLE', 'down')
+  expect(await conditionAfterStep()).toEqual({
+    state: 'unavailable',
+    reason: `The restore cannot load ${test.log.name}: down`,
+  })
+  store.fault = undefined
+  expect(await conditionAfterStep()).toMatchObject({ state: 'recovering' })
 })

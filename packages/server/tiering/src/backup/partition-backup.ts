@@ -1,7 +1,7 @@
 /** The backup of a compacted partition, during one leader epoch. */
 import type { Semaphore } from '@naru/async'
-import { max } from '@naru/base'
 import { mirrorTruncationOf } from '@naru/metadata'
+import { schemasTopic } from '@naru/model'
 import {
   advanceStart,
   append,
@@ -54,8 +54,9 @@ export class PartitionBackup {
   #writer: ManifestWriter
   #isRunning = false
   #isSweepDue = true
-  /** Monotonic. */
-  #nextUpdateMs = 0
+  /** Monotonic. When the last update began, if it succeeded. */
+  #updatedMs: number | undefined
+  #retryMs = 0
   #nextSweepMs = 0
   #pendingSinceMs: number | undefined
 
@@ -97,7 +98,7 @@ export class PartitionBackup {
 
   /** Updates the backup, unless it is current, recent or being updated. */
   async runOnce(): Promise<void> {
-    const { replica, clock, settings, signal } = this.#options
+    const { replica, clock, signal } = this.#options
     const startedMs = clock.monotonic()
     const { manifest } = this.#writer
     if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
@@ -115,18 +116,26 @@ export class PartitionBackup {
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
     this.#isRunning = false
-    const { uploadIntervalMs } = replica.config.tiering
-    this.#nextUpdateMs = isDone
-      ? startedMs + uploadIntervalMs - settings.taskIntervalMs
-      : clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
+    this.#updatedMs = isDone ? startedMs : undefined
     if (isDone) {
       const isBehind = this.#isBehind(this.#writer.manifest as Manifest)
       this.#pendingSinceMs = isBehind ? startedMs : undefined
       return
     }
+    const { uploadIntervalMs } = replica.config.tiering
+    this.#retryMs = clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
     // Also starts afresh after an operator has deleted the backup.
     this.#writer = new ManifestWriter(this.#objects, this.#options.bucket)
     this.#isSweepDue = true
+  }
+
+  /** Follows the current upload interval, which may have changed since the last update. */
+  get #nextUpdateMs(): number {
+    const { replica, settings } = this.#options
+    if (this.#updatedMs === undefined) return this.#retryMs
+    // A schema must not wait longer than the records of other topics that carry its id.
+    const intervalMs = replica.topic === schemasTopic ? 0 : replica.config.tiering.uploadIntervalMs
+    return this.#updatedMs + intervalMs - settings.taskIntervalMs
   }
 
   #isBehind({ startOffset, endOffset }: Manifest): boolean {
@@ -210,7 +219,7 @@ export class PartitionBackup {
       segments.push(...more)
       endOffset = segments.at(-1)?.extent.endOffset ?? endOffset
     } while (segments.length > 0 && endOffset < log.compactedOffset)
-    if (endOffset < max(manifest.endOffset, log.compactedOffset)) throw this.#changed()
+    if (endOffset < manifest.endOffset || endOffset < log.compactedOffset) throw this.#changed()
     return append(clear(manifest, logStartOffset), segments)
   }
 

@@ -4,6 +4,7 @@ import { isRestoring } from '@naru/metadata'
 import { baseOffsetAt, lastOffsetAt, readBatchHeader } from '@naru/records'
 import { backupsRoot, emptyManifest, extentOf, type Manifest } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
+import type { TieringError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -47,6 +48,11 @@ export class BackupLoader {
     const isLoaded =
       endOffset !== undefined && log.logEndOffset >= endOffset && log.logStartOffset >= startOffset
     return isLoaded ? undefined : this.#attempt(replica, load)
+  }
+
+  /** Why the last step for `replica` failed, if it did. */
+  failureOf(replica: LocalReplica): TieringError | undefined {
+    return this.#loads.get(replica)?.status.failure
   }
 
   async #attempt(replica: LocalReplica, load: Load): Promise<void> {

@@ -308,3 +308,40 @@ it('takes no partition that a fenced cluster has added into the next restore', a
     message: expect.stringMatching(/an earlier cluster.*restore prices-2 without records/),
   })
 })
+
+it('reports the backups of topics that the metadata neither has nor has deleted', async () => {
+  const { old, upload, backUp, newCluster } = await setUp(true)
+  const deletedId = old.createTopic('deleted', { 'cleanup.policy': 'compact' })
+  old.deleteTopic('deleted')
+  await backUp()
+  const laterId = old.createTopic('later', { 'cleanup.policy': 'compact' })
+  for (const topicId of [deletedId, laterId]) upload(`${backupsRoot}${topicId}/0/`)
+  expect(await newCluster('new').restore(true)).toMatchObject({
+    report: { unknownBackupIds: [laterId] },
+  })
+})
+
+it.each([true, false])(
+  'reports ACLs only if it cannot enforce them (hasAuthorizer: %s)',
+  async (hasAuthorizer) => {
+    const { clock, old, backUp, newCluster } = await setUp()
+    const resource = {
+      resourceType: 'TOPIC',
+      resourceName: 'orders',
+      patternType: 'LITERAL',
+    } as const
+    const acl = {
+      ...resource,
+      principal: 'User:ada',
+      host: '*',
+      operation: 'READ',
+      permission: 'DENY',
+    } as const
+    old.cluster.runOrThrow({ type: 'createAcls', acls: [acl] })
+    await backUp()
+    const restorer = new ClusterRestorer({ ...newCluster('new').broker.ports, hasAuthorizer })
+    expect(await clock.drive(restorer.restore(true))).toMatchObject({
+      report: { unenforcedAclCount: hasAuthorizer ? 0 : 1, changedTopicDefaults: [] },
+    })
+  },
+)

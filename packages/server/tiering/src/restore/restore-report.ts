@@ -1,7 +1,11 @@
+import { DecodeError } from '@naru/base'
+import { decodeMetadataRecords, type MetadataBackup, type MetadataRecord } from '@naru/metadata'
+import { resourceTypes, topicConfigKey } from '@naru/model'
 import {
   array,
   boolean,
   int16,
+  int32,
   int64,
   string,
   struct,
@@ -10,6 +14,7 @@ import {
   type ValueOf,
 } from '@naru/protocol'
 import { sealedCodec } from '@naru/remote-log'
+import type { ClusterPorts } from '../ports.ts'
 
 const restoredPartition = struct({
   startOffset: int64,
@@ -30,6 +35,8 @@ const restoredTopic = struct({
   isCopyDisabled: tagged(0, 0, boolean, false),
 })
 
+const changedDefault = struct({ name: string, previousValue: string, value: string })
+
 const report = struct({
   previousClusterId: string,
   /** When the backup of the metadata last changed. */
@@ -37,6 +44,12 @@ const report = struct({
   topics: array(restoredTopic),
   /** The remote logs of topics that were tiered after that. They stay in the bucket. */
   unknownRemoteLogIds: array(string),
+  /** The ids of the compacted topics that were created after that. Their backups stay too. */
+  unknownBackupIds: tagged(0, 0, array(string), []),
+  /** Without the defaults for cleanup, which the topics keep. */
+  changedTopicDefaults: tagged(1, 0, array(changedDefault), []),
+  /** The restored ACLs, if the broker has no authorizer. */
+  unenforcedAclCount: tagged(2, 0, int32, 0),
 })
 
 export type RestoredPartition = ValueOf<typeof restoredPartition>
@@ -48,4 +61,36 @@ export const reportCodec = sealedCodec<RestoreReport>(report)
 /** A report is written once, when every manifest is taken over. Reruns continue from it. */
 export function reportKey(ownerEpoch: number): string {
   return `backups/restores/${ownerEpoch}`
+}
+
+/** Finds the static configs by which the new brokers treat the restored contents differently. */
+export function compareSettings(
+  { settings, otherTopicDefaults }: MetadataBackup,
+  { topicDefault, hasAuthorizer }: ClusterPorts,
+): Pick<RestoreReport, 'changedTopicDefaults' | 'unenforcedAclCount'> {
+  const records = settings.flatMap(decodeSettings)
+  // The cluster-wide configs are restored, and override the static ones.
+  const clusterWide = new Map<string, string | null>()
+  for (const record of records) {
+    if (record.type === 'config' && record.resourceType === resourceTypes.broker)
+      clusterWide.set(record.name, record.value)
+  }
+  const changedTopicDefaults = otherTopicDefaults.flatMap(({ name, value: previousValue }) => {
+    const key = topicConfigKey(name)
+    if (key === undefined) return []
+    const value = clusterWide.get(key.synonym) ?? topicDefault(key.name)
+    return value === previousValue ? [] : [{ name, previousValue, value }]
+  })
+  const unenforced = hasAuthorizer ? [] : records.filter(({ type }) => type === 'acl')
+  return { changedTopicDefaults, unenforcedAclCount: unenforced.length }
+}
+
+/** The controller rejects a malformed batch when it restores the settings. */
+function decodeSettings(batch: Buffer): readonly MetadataRecord[] {
+  try {
+    return decodeMetadataRecords(batch)
+  } catch (error) {
+    if (error instanceof DecodeError) return []
+    throw error
+  }
 }

@@ -25,7 +25,12 @@ import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
-import type { RestoredPartition, RestoredTopic, RestoreReport } from './restore-report.ts'
+import {
+  compareSettings,
+  type RestoredPartition,
+  type RestoredTopic,
+  type RestoreReport,
+} from './restore-report.ts'
 
 const maxConcurrentTopics = 4
 const maxConcurrentPartitions = 8
@@ -55,18 +60,22 @@ export class Takeover {
     const { backup, timestampMs } = this.#stored
     const others = backup.topics.filter(({ name }) => !holdsPositions(name))
     const topics = await mapConcurrently(others, maxConcurrentTopics, (it) => this.#topic(it))
-    await this.#emptyStaleBackups()
+    const backupIds = new Set(await listDirectories(this.#ports.bucket.store, backupsRoot))
+    await this.#emptyStaleBackups(backupIds)
     const ends = indexEnds(topics)
     for (const topic of backup.topics.filter(({ name }) => holdsPositions(name))) {
       const clamp: Amendment = (objects, manifest) =>
         clampBackup(this.#ports, { objects, manifest, topic: topic.name, ends })
       topics.push(await this.#topic(topic, clamp))
     }
+    const known = new Set([...topics.map(({ topicId }) => topicId), ...backup.deletedTopicIds])
     return {
       previousClusterId: backup.clusterId,
       metadataTimestampMs: timestampMs,
       topics,
       unknownRemoteLogIds: await this.#unknownLogs(),
+      unknownBackupIds: [...backupIds.difference(known)],
+      ...compareSettings(backup, this.#ports),
     }
   }
 
@@ -187,9 +196,8 @@ export class Takeover {
   }
 
   /** A topic that is no longer compacted restarts without its backup, whose offsets it reuses. */
-  async #emptyStaleBackups(): Promise<void> {
+  async #emptyStaleBackups(ids: ReadonlySet<string>): Promise<void> {
     const { backup } = this.#stored
-    const ids = new Set(await listDirectories(this.#ports.bucket.store, backupsRoot))
     const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
     for (const topic of backup.topics) {
       if (ids.has(topic.topicId) && recordSourceOf(backup, topic) !== 'backup')

@@ -28,6 +28,7 @@ export class TestBroker {
       bucket: { store: store.connect(), ownerEpoch: async () => this.ownerEpoch },
       metadata: metadata as ClusterPorts['metadata'],
       topicDefault: (name) => cluster.settings.configDefault(name),
+      hasAuthorizer: true,
       settings: {
         segmentBytes: 1_000,
         chunkBytes: 300,
