@@ -123,7 +123,7 @@ export class RemoteLogReader implements RemoteReader {
     }
     const cached = this.#objects.slotOf(offset)?.cached
     const load = this.#loads.get(offset)
-    // Once another download has served the offset, this one would hold a block that nobody reads.
+    // Once another download has served the offset, this one would hold an unread block.
     if (load !== undefined) load.wantedUntilMs = cached === undefined ? nowMs + unpolledLoadMs : 0
     if (cached !== undefined) return this.#serve(cached, request)
     const failure = this.#failures.get(offset)

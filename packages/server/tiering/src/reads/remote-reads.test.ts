@@ -387,7 +387,7 @@ describe('a cache that is too small', () => {
       }
     })
     await broker.clock.drive(Promise.all(readers))
-    // The clock is simulated. Each hold that nobody ends takes 3 s.
+    // The clock is simulated. Each hold that no read ends takes 3 s.
     expect(broker.clock.monotonic() - startMs).toBeLessThan(1_000)
   })
 
