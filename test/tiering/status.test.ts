@@ -138,6 +138,31 @@ it('a deleted and a corrupted object are reported until they are restored', asyn
   await expect.poll(states, polling).toEqual(['ok', 'ok', 'ok'])
 })
 
+it('a verification reports the records that an outdated manifest lacks', async () => {
+  const manifest = join(dirname(segments()[0] as string), 'manifest')
+  const outdated = readFileSync(manifest)
+  await write(2)
+  const localStart = async () => (await status()).partitions[0]?.localStart
+  await expect.poll(localStart, polling).toBe(BigInt(recordCount + 2))
+  const current = readFileSync(manifest)
+  const put = (bytes: Buffer) => {
+    writeFileSync(`${bucket}-manifest`, bytes)
+    renameSync(`${bucket}-manifest`, manifest)
+  }
+  put(outdated)
+  const { code, stdout } = await cli('storage', 'verify', topic)
+  expect(code).toBe(1)
+  expect(stdout).toContain(`it ends at offset ${recordCount}, but the leader's log starts at`)
+  await expect.poll(states, polling).toEqual(['diverged', 'ok', 'ok'])
+  // A diverged leader keeps claiming the manifest, and may overwrite the copy.
+  const repair = async () => {
+    const [state] = await states()
+    if (state === 'diverged') put(current)
+    return state
+  }
+  await expect.poll(repair, polling).toBe('ok')
+})
+
 it('a verification finds a lost backup, which its leader then rewrites', async () => {
   const configs = { 'cleanup.policy': 'compact' }
   await client.admin.createTopic('prices', { partitions: 1, replicas: 1, configs })

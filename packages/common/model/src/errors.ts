@@ -126,7 +126,11 @@ const table = {
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: [53, false, 'Not authorized for the transactional id'],
   SECURITY_DISABLED: [54, false, 'Security features are disabled'],
   OPERATION_NOT_ATTEMPTED: [55, false, 'The operation was not attempted'],
-  KAFKA_STORAGE_ERROR: [56, true, 'The log directory is full or has failed'],
+  KAFKA_STORAGE_ERROR: [
+    56,
+    true,
+    'The log directory is full or has failed, or the remote log is unavailable',
+  ],
   LOG_DIR_NOT_FOUND: [57, false, 'The log directory is not configured on the broker'],
   SASL_AUTHENTICATION_FAILED: [58, false, 'SASL authentication failed'],
   UNKNOWN_PRODUCER_ID: [59, false, 'The producer id is not known'],

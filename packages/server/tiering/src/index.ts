@@ -26,7 +26,7 @@ export {
   remoteLogStates,
   remoteLogStatus,
 } from './status/remote-log-status.ts'
-export { type Verification, verifyRemoteLog } from './status/verification.ts'
+export { findOutdatedManifest, type Verification, verifyRemoteLog } from './status/verification.ts'
 export { hasObjects, verifyMetadataBackup } from './status/verify-backups.ts'
 export type { VerificationOptions } from './status/verify-segment.ts'
 export { replaceStore, type StoreReplacement } from './store-replacement.ts'

@@ -6,7 +6,7 @@ import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, settingsWith, TestCluster } from '../testing/cluster.ts'
-import { remoteLogIdOf } from './remote-logs.ts'
+import { isTieredSinceCreation, remoteLogIdOf } from './remote-logs.ts'
 
 type Configs = Record<string, string | null>
 
@@ -60,6 +60,7 @@ describe('a remote log id', () => {
     expect(currentId()).toBeUndefined()
     expect(alter(tiered)).toBeUndefined()
     const second = currentId()
+    expect([first, second].map(isTieredSinceCreation)).toEqual([true, false])
     deleteTopic()
     expect(currentId()).toBeUndefined()
     expect([...cluster.image.deletedRemoteLogs.keys()]).toEqual([first, second])

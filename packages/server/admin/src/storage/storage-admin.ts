@@ -64,7 +64,8 @@ export class StorageAdmin {
       backup?.reportLosses(losses)
       if (replica?.remoteLog instanceof LeaderRemoteLog)
         replica.remoteLog.losses.addVerified(losses)
-      return { hasBackup: backup?.hasStarted ?? false }
+      const localStartOffset = replica?.leader?.logStartOffset ?? -1n
+      return { hasBackup: backup?.hasStarted ?? false, localStartOffset }
     })
   }
 

@@ -1,12 +1,13 @@
 /** Verifies everything in the store that clients or a restore need. */
 import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
 import { listOf, type NodeId, type TopicPartition } from '@naru/model'
-import { array, boolean, int32, string, struct } from '@naru/protocol'
+import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import type { TopicConfigs } from '@naru/replicas'
 import { defineOperation } from '@naru/rpc/operations'
 import {
   type Bucket,
   backupsRoot,
+  findOutdatedManifest,
   hasObjects,
   PartitionObjects,
   type Verification,
@@ -24,7 +25,7 @@ export const reportLossesOperation = defineOperation({
     partition: int32,
     losses: array(struct({ name: string, isMissing: boolean })),
   }),
-  response: struct({ hasBackup: boolean }),
+  response: struct({ hasBackup: boolean, localStartOffset: tagged(0, 0, int64, -1n) }),
   timeoutMs: 4_000,
 })
 
@@ -60,8 +61,10 @@ export async function* verifyStore(
       const result = { topic: name, partition, ...(await verifyRemoteLog(objects, options)) }
       if (options.signal.aborted) return
       // The objects of a deleted remote log are gone for a reason.
-      if (remoteLogIdOf(metadata.image, topicId) !== remoteLogId) break
-      await report(sources, result)
+      const isDeleted = () => remoteLogIdOf(metadata.image, topicId) !== remoteLogId
+      if (isDeleted()) break
+      await compareWithLeader(sources, objects, result)
+      if (isDeleted()) break
       yield result
     }
   }
@@ -83,6 +86,21 @@ export async function* verifyStore(
   if (topic !== '') return
   await bucket.ownerEpoch()
   yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket.store)) }
+}
+
+/** Reports `result` to the leader, and adds a finding if the manifest is outdated. */
+async function compareWithLeader(
+  sources: StorageSources,
+  objects: PartitionObjects,
+  result: PartitionVerification,
+): Promise<void> {
+  const { localStartOffset = -1n } = (await report(sources, result)) ?? {}
+  if (localStartOffset <= 0n) return
+  const finding = await findOutdatedManifest(objects, localStartOffset)
+  if (finding === undefined) return
+  result[finding.kind]++
+  result.findings.push(finding)
+  await report(sources, result)
 }
 
 async function report(

@@ -222,7 +222,8 @@ async function readPartition(
     return isEarly ? { ...base, error: divergence } : fetchError(divergence)
   }
   if (divergence !== undefined) return { ...base, divergingEpoch: divergence }
-  if (replica.leader !== undefined) {
+  // Followers adopt the leader's local start offset, and never read the remote log.
+  if (replica.leader !== undefined && !isRemoteOffset(replica, fetchOffset)) {
     const preferredReplica = followers?.selectReadReplica(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }

@@ -19,7 +19,9 @@ import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
-const prefix = 'logs/id/0/'
+/** The id of a topic that was created with tiering. */
+const remoteLogId = 'id-initial'
+const prefix = `logs/${remoteLogId}/0/`
 const manifestKey = `${prefix}manifest`
 const soleLeader = { ...assignment, leader: 1, replicas: [1], isr: [1] }
 const settings = {
@@ -52,7 +54,7 @@ class TestPartition {
       clock,
       random: this.#random,
       logger: silentLogger,
-      idOf: () => 'id',
+      idOf: () => remoteLogId,
       onFatal: (error) => expect.unreachable(String(error)),
     })
     const all = {
@@ -207,6 +209,25 @@ it('reports a lost manifest to every later leader, and keeps all objects', async
   expect(failureOf(replica)?.message).toBe(`Object simulated://bucket/${manifestKey} is missing`)
   expect(test.store.keys(prefix)).toEqual(keys)
   expect(replica.log.logStartOffset).toBe(2n)
+})
+
+it('reports the loss of all objects to a later leader, instead of skipping their records', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 4)
+  const objects = test.store.keys(prefix).map((key) => [key, test.store.read(key)] as const)
+  for (const [key] of objects) test.store.remove(key)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 2 })
+  await test.run(replica, 7_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({
+    state: 'missing',
+    reason: expect.stringContaining('disable and enable tiering'),
+    logStartOffset: -1n,
+  })
+  expect(test.store.keys(prefix)).toEqual([])
+  for (const [key, bytes] of objects) test.store.write(key, bytes as Buffer)
+  await test.run(replica, 7_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'ok', logStartOffset: 0n })
 })
 
 it('starts no remote log in a directory that was unmounted since the last check', async () => {

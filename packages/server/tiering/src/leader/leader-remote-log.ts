@@ -191,12 +191,13 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #claim(): Promise<void> {
     if (this.#writer.isClaimed) return
-    const { bucket, assignment, onClaimed } = this.#options
+    const { id, bucket, assignment, onClaimed } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
     const { leaderEpoch, truncation } = assignment
+    const claimant = { ownerEpoch, leaderEpoch, truncation, remoteLogId: id }
     try {
       const { losses } = await this.#request(() =>
-        this.#writer.claim({ ownerEpoch, leaderEpoch, truncation, local: this.#local }),
+        this.#writer.claim({ ...claimant, local: this.#local }),
       )
       this.losses.add(losses)
     } catch (error) {

@@ -1,5 +1,5 @@
 import { assert } from '@naru/base'
-import { recoveryEpochGap } from '@naru/metadata'
+import { isTieredSinceCreation, recoveryEpochGap } from '@naru/metadata'
 import type { MirrorTruncation } from '@naru/model'
 import {
   claim,
@@ -18,6 +18,8 @@ import type { Bucket } from '../ports.ts'
 
 export interface Claimant extends WriterEpoch {
   readonly local: LocalLog
+  /** Not set for the backup of a compacted topic. */
+  readonly remoteLogId?: string
   /** Set if the topic has been demoted to a mirror topic. */
   readonly truncation: MirrorTruncation | undefined
 }
@@ -50,7 +52,7 @@ export class ManifestWriter {
    */
   async claim(claimant: Claimant): Promise<Manifest> {
     const stored = await this.#objects.readManifest()
-    let manifest = stored?.manifest ?? (await this.#firstManifest(claimant.local))
+    let manifest = stored?.manifest ?? (await this.#firstManifest(claimant))
     if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
     // Rule B5. The leader epochs of a restored partition begin above the gap.
     if (manifest.ownerEpoch < claimant.ownerEpoch && claimant.leaderEpoch < recoveryEpochGap)
@@ -85,10 +87,12 @@ export class ManifestWriter {
   }
 
   /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
-  async #firstManifest(local: LocalLog): Promise<Manifest> {
+  async #firstManifest({ local, remoteLogId = '' }: Claimant): Promise<Manifest> {
     // Rule T1: a directory that was unmounted since the last check has no manifest either.
     await this.#bucket.verify?.()
-    if (this.#manifest !== undefined) throw this.#objects.missing(manifestName)
+    // Rule T4: only a manifest lets the local log of a tiered partition leave offset 0.
+    const hasDeleted = isTieredSinceCreation(remoteLogId) && local.startOffset > 0n
+    if (this.#manifest !== undefined || hasDeleted) throw this.#objects.missing(manifestName)
     await assertManifestNotLost(this.#objects)
     return emptyManifest(local)
   }

@@ -590,6 +590,16 @@ describe('a lost object', () => {
   })
 })
 
+it('a leader sends a client to a follower only for local records', async () => {
+  const broker = new TestBroker()
+  const replica = await broker.fill(6)
+  const followers = { selectReadReplica: () => 2 }
+  const remote = await broker.fetch(replica, 4n, { followers })
+  expect(remote.preferredReplica).toBeUndefined()
+  expect(remote.records.readBigInt64BE()).toBe(4n)
+  expect(await broker.fetch(replica, 5n, { followers })).toMatchObject({ preferredReplica: 2 })
+})
+
 it('a follower sends a client back to the leader below its local log', async () => {
   const broker = new TestBroker()
   const { replica, follower } = await broker.start({ role: assignment })

@@ -1,9 +1,9 @@
 /** What the leader of a tiered partition knows about its remote log. */
 import { ObjectStoreError } from '@naru/base'
 import { bytesFrom, LogDirectoryError } from '@naru/log'
-import { sizeOf } from '@naru/remote-log'
+import { manifestName, sizeOf } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf } from '@naru/replicas'
-import { type TieringError, toTieringError } from '../errors.ts'
+import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import type { Bucket } from '../ports.ts'
 
@@ -94,6 +94,11 @@ function remoteLogCondition(
     const reason = 'The partition is offline until its uncleanly elected leader reads the manifest'
     return { state: 'recovering', reason: failure ? `${reason}. ${failure.message}` : reason }
   }
+  if (failure instanceof RemoteLogError && isUnusable(failure)) {
+    const remedy =
+      'Put a current copy back, or disable and enable tiering, which gives up all remote records of the topic'
+    return { ...conditionOf(failure), reason: `${failure.message}. ${remedy}` }
+  }
   if (failure !== undefined) return conditionOf(failure)
   if (remoteLog?.manifest === undefined)
     return { state: 'starting', reason: 'The leader has not read the manifest yet' }
@@ -107,6 +112,11 @@ function remoteLogCondition(
   if (lagMs <= uploadIntervalMs + uploadGraceMs) return conditionOf(undefined)
   const reason = `Records have waited for up to ${lagMs} ms, but naru.remote.upload.interval.ms is ${uploadIntervalMs}`
   return { state: 'lagging', reason }
+}
+
+/** Whether the whole remote log is affected, so that deleting records does not help. */
+function isUnusable({ code, loss }: RemoteLogError): boolean {
+  return code === 'DIVERGED' || loss?.name === manifestName
 }
 
 async function bytesAfter({ log }: LocalReplica, offset: bigint): Promise<bigint> {

@@ -45,6 +45,26 @@ export function verifyRemoteLog(
   return new Verifier(objects, options).run()
 }
 
+/**
+ * Rule T4: finds records that have left the leader's disk, but that the manifest lacks.
+ * `localStartOffset` must be read first, because it follows the manifest's end offset.
+ */
+export async function findOutdatedManifest(
+  objects: PartitionObjects,
+  localStartOffset: bigint,
+): Promise<Finding | undefined> {
+  const stored = await objects.readManifest().catch((error: unknown) => {
+    // `verifyRemoteLog` reports a corrupt manifest.
+    if (!(error instanceof RemoteLogError)) throw error
+  })
+  const manifest = stored?.manifest
+  if (manifest === undefined || manifest.isDeleted) return undefined
+  if (localStartOffset <= max(manifest.endOffset, manifest.initialEndOffset)) return undefined
+  const key = objects.keyOf(manifestName)
+  const reason = `Object ${key} is outdated: it ends at offset ${manifest.endOffset}, but the leader's log starts at ${localStartOffset}`
+  return { kind: 'missing', key, reason }
+}
+
 class Verifier {
   readonly #objects: PartitionObjects
   readonly #options: VerificationOptions
