@@ -107,6 +107,19 @@ it('keeps a log that was moved away and back while older metadata is replayed', 
   await expectSettled(broker, '/a')
 })
 
+it('a topic that is deleted after a crash in the handover leaves no log', async () => {
+  const broker = await started()
+  broker.isControllerDown = true
+  await broker.clock.drive(broker.move('/b'))
+  await broker.until(() => broker.logsOnDisk.join() === '/a/orders-0,/b/orders-0')
+  await broker.clock.drive(sleep(broker.clock, 1_000))
+  broker.disk.crash()
+  broker.isControllerDown = false
+  broker.submitWhileDown({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
+  await broker.start({ isStale: true })
+  await broker.until(() => broker.logsOnDisk.length === 0)
+})
+
 describe('a throttled move', () => {
   async function throttled(): Promise<TwoDisks> {
     const broker = await started()

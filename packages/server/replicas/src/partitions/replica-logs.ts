@@ -91,6 +91,19 @@ export async function removeMisplacedLogs(local: LocalLogs): Promise<Uncommitted
   return uncommitted
 }
 
+/** Removes the second log that an interrupted move may have left of a replica that is now gone. */
+export async function removeLogsOf(
+  { directories }: Pick<LocalLogs, 'directories'>,
+  { topic, topicId, partition }: TopicPartition & { readonly topicId: TopicId },
+  suffix: 'delete' | 'stray',
+): Promise<void> {
+  for (const directory of directories.values()) {
+    const log = directory.logs.get(topicPartitionKey(topic, partition))
+    if (log !== undefined && directory.topicIdOf(log) === topicId)
+      await ignoreDirectoryFailure(() => directory.deleteLog(log, { suffix }))
+  }
+}
+
 interface DiscoveredLog {
   readonly nodeId: NodeId
   readonly name: string

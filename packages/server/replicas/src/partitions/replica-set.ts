@@ -31,6 +31,7 @@ import {
   getOrCreateLog,
   ignoreDirectoryFailure,
   parallelLogs,
+  removeLogsOf,
   removeMisplacedLogs,
   type UncommittedMove,
 } from './replica-logs.ts'
@@ -354,6 +355,7 @@ export class ReplicaSet {
     delete replicas[partition]
     replica.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     await this.#deleteLogs(replica, 'delete')
+    if (!this.#isSettled) await removeLogsOf(this.#options, replica, 'delete')
   }
 
   async #deleteLogs(replica: LocalReplica, suffix: 'delete' | 'stray' | 'damaged'): Promise<void> {
@@ -418,6 +420,7 @@ export class ReplicaSet {
       const suffix = this.#options.image.deletedTopics.has(replica.topicId) ? 'delete' : 'stray'
       replica.remove(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
       await this.#deleteLogs(replica, suffix)
+      if (!this.#isSettled) await removeLogsOf(this.#options, replica, suffix)
     })
   }
 

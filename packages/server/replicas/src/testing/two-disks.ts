@@ -77,6 +77,12 @@ export class TwoDisks {
     return response
   }
 
+  /** Has the controller decide a command that the broker sees only at its next startup. */
+  submitWhileDown(command: Command): void {
+    this.controller.run(command)
+    this.#history.push(this.controller.records)
+  }
+
   async move(path: string): Promise<string | undefined> {
     const [error] = await this.moves.alter([{ topic: 'orders', partition: 0, path }])
     return error?.name
