@@ -172,6 +172,18 @@ export class ReplicaInvariants {
     )
   }
 
+  /** A replica may delete records if those that it keeps reach `retention.bytes`. */
+  onAdvancingStartOffset(log: Log, startOffset: bigint): void {
+    const tracker = this.#byLog.get(log)
+    const { retentionBytes } = log.config
+    const kept = log.segments.filter(({ baseOffset }) => baseOffset >= startOffset)
+    const keptBytes = kept.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    if (tracker === undefined || retentionBytes < 0 || keptBytes < retentionBytes) return
+    const { topicId, partition } = this.#partitionOf(tracker)
+    const committed = this.committedOf(topicId, partition)
+    if (startOffset > committed.deletedBefore) committed.deletedBefore = startOffset
+  }
+
   /** Rule D16: an electable replica never resets its log, since a crash could leave it empty. */
   onResetting(broker: SimulatedBroker, log: Log, startOffset: bigint): void {
     const tracker = this.#byLog.get(log)

@@ -107,8 +107,9 @@ export class BucketHistory {
       const offset = expiry === 'retention' ? manifest.startOffset : manifest.endOffset
       committed.deletedBefore = max(committed.deletedBefore, offset)
     }
-    committed.checkStartOffset(`manifest at ${prefix}`, manifest.startOffset)
+    // A leader that has not yet seen the deletion may start another manifest after the purge.
     if (!isLive) return
+    committed.checkStartOffset(`manifest at ${prefix}`, manifest.startOffset)
     checkStable(committed, manifest)
     let offset = manifest.startOffset
     for (const segment of this.#segments(prefix, manifest)) {
