@@ -239,6 +239,16 @@ it('a partition is unknown while its leader is down, and resumes unused after a 
   await expect.poll(status, polling).toMatchObject({ problems: [] })
 })
 
+it('a restarted leader reports a partition that has lost all its objects', async () => {
+  const prefix = dirname(segments()[0] as string)
+  await cluster.broker((await status()).partitions[0]!.leader).kill()
+  renameSync(prefix, `${bucket}-lost`)
+  await cluster.startAll()
+  await expect.poll(states, polling).toEqual(['missing', 'ok', 'ok'])
+  renameSync(`${bucket}-lost`, prefix)
+  await expect.poll(status, polling).toMatchObject({ problems: [] })
+})
+
 it('a store that is lost for good is replaced, and receives the backups again', async () => {
   const url = pathToFileURL(bucket).href
   const configs = { 'cleanup.policy': 'compact' }

@@ -69,6 +69,8 @@ export interface MetadataImage {
   recovery: QuorumRecovery | undefined
   /** The tiered topics, each with the id of its remote log. */
   readonly remoteLogIds: Map<TopicId, string>
+  /** By remote log id, the partitions that are known to have had a manifest. */
+  readonly remoteManifests: Map<string, Set<number>>
   /** Tombstones by remote log id, oldest first. */
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
@@ -97,6 +99,7 @@ export function emptyImage(): MetadataImage {
     pendingVoters: new Map(),
     recovery: undefined,
     remoteLogIds: new Map(),
+    remoteManifests: new Map(),
     deletedRemoteLogs: new Map(),
     remoteStoreId: undefined,
     restore: undefined,
@@ -128,6 +131,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     pendingVoters: new Map(image.pendingVoters),
     recovery: image.recovery,
     remoteLogIds: new Map(image.remoteLogIds),
+    remoteManifests: new Map([...image.remoteManifests].map(([id, set]) => [id, new Set(set)])),
     deletedRemoteLogs: new Map(image.deletedRemoteLogs),
     remoteStoreId: image.remoteStoreId,
     restore: image.restore,

@@ -107,6 +107,6 @@ export {
 } from './settings/static-configs.ts'
 export { mirrorStateOf, mirrorTruncationOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
-export { isTieredSinceCreation, remoteLogIdOf } from './topics/remote-logs.ts'
+export { remoteLogIdOf } from './topics/remote-logs.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'

@@ -63,6 +63,11 @@ export function startTiering(
     logger,
     onFatal,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
+    manifests: {
+      has: ({ remoteLogId, partition }) =>
+        metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
+      add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
+    },
   })
   const stopping = disposables.adopt(new AbortController(), (controller) => controller.abort())
   const topicConfigs = new TopicConfigs(metadata.image, options.config)

@@ -4,7 +4,7 @@ import type { TopicId } from '@naru/model'
 import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
 import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
 import { PartitionObjects } from './partition-objects.ts'
-import type { Bucket, TieringSettings } from './ports.ts'
+import type { Bucket, ManifestRegistry, TieringSettings } from './ports.ts'
 import { ReadCache } from './reads/read-cache.ts'
 
 const maxConcurrentUploads = 4
@@ -12,6 +12,7 @@ const maxConcurrentRequests = 16
 
 export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
+  readonly manifests: ManifestRegistry
   readonly settings: TieringSettings
   readonly clock: Clock
   readonly random: Random

@@ -1,6 +1,6 @@
 import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { NodeId, TopicConfigName } from '@naru/model'
+import type { NodeId, TopicConfigName, TopicId } from '@naru/model'
 
 /** The object store of this cluster. */
 export interface Bucket {
@@ -50,4 +50,17 @@ export interface ClusterPorts {
   readonly logger: Logger
   /** Aborts when the broker stops. */
   readonly signal: AbortSignal
+}
+
+export interface ManifestKey {
+  readonly remoteLogId: string
+  readonly topicId: TopicId
+  readonly partition: number
+}
+
+/** Remembers the partitions that have a manifest, outside the store, which may lose all of one. */
+export interface ManifestRegistry {
+  has(key: ManifestKey): boolean
+  /** Resolves when the attempt has ended, even if it failed. */
+  add(key: ManifestKey): Promise<unknown>
 }

@@ -1,5 +1,5 @@
 import { kafkaErrors } from '@naru/model'
-import { string, struct } from '@naru/protocol'
+import { int32, string, struct, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { isRestoring } from '../restore/cluster-restore.ts'
@@ -22,6 +22,16 @@ export const tieringCommands = {
       return { records: [{ type: 'remoteStore', storeId }], response: { storeId } }
     },
   }),
+  /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
+  confirmRemoteLogDeletion: defineCommand({
+    request: struct({ remoteLogId: string }),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, { remoteLogId }) {
+      if (!image.deletedRemoteLogs.has(remoteLogId)) return { records: [], response: {} }
+      return { records: [{ type: 'remoteLogDeletionConfirmed', remoteLogId }], response: {} }
+    },
+  }),
   /** Binds the cluster to another store, and forgets the deletions that the previous one awaits. */
   replaceRemoteStore: defineCommand({
     request: struct({ previousStoreId: string, storeId: string }),
@@ -38,14 +48,17 @@ export const tieringCommands = {
       return { records: [...records, { type: 'remoteStore', storeId }], response: {} }
     },
   }),
-  /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
-  confirmRemoteLogDeletion: defineCommand({
-    request: struct({ remoteLogId: string }),
+  /** Rule T10: remembers that a partition has a manifest. Ignores a deleted remote log. */
+  recordManifest: defineCommand({
+    request: struct({ remoteLogId: string, topicId: uuid, partition: int32 }),
     response: struct({}),
     isIdempotent: true,
-    decide(image, { remoteLogId }) {
-      if (!image.deletedRemoteLogs.has(remoteLogId)) return { records: [], response: {} }
-      return { records: [{ type: 'remoteLogDeletionConfirmed', remoteLogId }], response: {} }
+    decide(image, { remoteLogId, topicId, partition }) {
+      const isNew =
+        image.remoteLogIds.get(topicId) === remoteLogId &&
+        !image.remoteManifests.get(remoteLogId)?.has(partition)
+      const record = { type: 'remoteLog', remoteLogId, topicId, manifests: [partition] } as const
+      return { records: isNew ? [record] : [], response: {} }
     },
   }),
 }

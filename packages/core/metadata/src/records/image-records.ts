@@ -68,8 +68,10 @@ function tieringRecords(image: MetadataImage): MetadataRecord[] {
   const { remoteStoreId: storeId } = image
   const records: MetadataRecord[] = storeId === undefined ? [] : [{ type: 'remoteStore', storeId }]
   if (image.restore !== undefined) records.push({ type: 'clusterRestore', ...image.restore })
-  for (const [topicId, remoteLogId] of image.remoteLogIds)
-    records.push({ type: 'remoteLog', remoteLogId, topicId })
+  for (const [topicId, remoteLogId] of image.remoteLogIds) {
+    const manifests = [...(image.remoteManifests.get(remoteLogId) ?? [])]
+    records.push({ type: 'remoteLog', remoteLogId, topicId, manifests })
+  }
   for (const deleted of image.deletedRemoteLogs.values())
     records.push({ type: 'removeRemoteLog', ...deleted })
   return records
@@ -88,6 +90,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.remoteStoreId = undefined
   image.restore = undefined
   image.remoteLogIds.clear()
+  image.remoteManifests.clear()
   image.deletedRemoteLogs.clear()
   image.controllers.clear()
   image.staticConfigs.clear()

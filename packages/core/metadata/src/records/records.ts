@@ -19,6 +19,7 @@ import {
   string,
   struct,
   type Type,
+  tagged,
   uuid,
   type ValueOf,
 } from '@naru/protocol'
@@ -147,8 +148,13 @@ const schemas = {
   unregisterController: struct({ nodeId: int32 }),
   /** Replaces all static configs that the broker has reported. */
   staticConfigs: struct({ nodeId: int32, configs: array(struct({ name: string, value: string })) }),
-  /** The topic is tiered from now on. */
-  remoteLog: struct({ remoteLogId: string, topicId: uuid }),
+  /** The topic is tiered from now on. The record is repeated to add to `manifests`. */
+  remoteLog: struct({
+    remoteLogId: string,
+    topicId: uuid,
+    /** Partitions whose first manifest has been written. */
+    manifests: tagged(0, 0, array(int32), []),
+  }),
   /** Makes a remote log a tombstone. `removeTopic` implies this record. */
   removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
   remoteLogDeletionConfirmed: struct({ remoteLogId: string }),

@@ -157,13 +157,18 @@ const handlers: ReplayHandlers = {
   quorumRecovery(image, { type: _, ...recovery }) {
     image.recovery = recovery
   },
-  remoteLog(image, { remoteLogId, topicId }) {
+  remoteLog(image, { remoteLogId, topicId, manifests }) {
     assert(image.topicsById.has(topicId), `remoteLog record for unknown topic ${topicId}`)
     image.remoteLogIds.set(topicId, remoteLogId)
+    if (manifests.length === 0) return
+    const partitions = image.remoteManifests.get(remoteLogId) ?? new Set()
+    for (const partition of manifests) partitions.add(partition)
+    image.remoteManifests.set(remoteLogId, partitions)
   },
-  removeRemoteLog({ remoteLogIds, deletedRemoteLogs }, { type: _, ...deleted }) {
+  removeRemoteLog({ remoteLogIds, remoteManifests, deletedRemoteLogs }, { type: _, ...deleted }) {
     const { remoteLogId, topicId } = deleted
     if (remoteLogIds.get(topicId) === remoteLogId) remoteLogIds.delete(topicId)
+    remoteManifests.delete(remoteLogId)
     deletedRemoteLogs.set(remoteLogId, deleted)
   },
   remoteLogDeletionConfirmed(image, { remoteLogId }) {

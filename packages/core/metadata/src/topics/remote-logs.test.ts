@@ -6,7 +6,7 @@ import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, settingsWith, TestCluster } from '../testing/cluster.ts'
-import { isTieredSinceCreation, remoteLogIdOf } from './remote-logs.ts'
+import { remoteLogIdOf } from './remote-logs.ts'
 
 type Configs = Record<string, string | null>
 
@@ -46,6 +46,8 @@ const downgrade = () =>
     validateOnly: false,
   })
 const currentId = () => remoteLogIdOf(cluster.image, idOf(1)) as string
+const recordManifest = (remoteLogId: string, partition: number) =>
+  run({ type: 'recordManifest', remoteLogId, topicId: idOf(1), partition })
 const deleteTopic = () => run({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
 
 describe('a remote log id', () => {
@@ -60,7 +62,6 @@ describe('a remote log id', () => {
     expect(currentId()).toBeUndefined()
     expect(alter(tiered)).toBeUndefined()
     const second = currentId()
-    expect([first, second].map(isTieredSinceCreation)).toEqual([true, false])
     deleteTopic()
     expect(currentId()).toBeUndefined()
     expect([...cluster.image.deletedRemoteLogs.keys()]).toEqual([first, second])
@@ -68,10 +69,24 @@ describe('a remote log id', () => {
     expect([...cluster.image.deletedRemoteLogs.keys()]).toEqual([second])
   })
 
+  it('has the partitions whose manifests were recorded, until it is deleted', () => {
+    cluster.topic([1], tiered)
+    const remoteLogId = currentId()
+    for (const partition of [0, 3, 0]) recordManifest(remoteLogId, partition)
+    expect(cluster.records).toEqual([])
+    expect(cluster.image.remoteManifests).toEqual(new Map([[remoteLogId, new Set([0, 3])]]))
+    alter(disabled)
+    alter(tiered)
+    recordManifest(remoteLogId, 1)
+    expect(currentId()).not.toBe(remoteLogId)
+    expect(cluster.image.remoteManifests.size).toBe(0)
+  })
+
   it('survives a snapshot, with the tombstones and the store id', () => {
     cluster.topic([1], tiered)
     alter(disabled)
     alter(tiered)
+    recordManifest(currentId(), 0)
     run({ type: 'bindRemoteStore', storeId: 'a' })
     const restored = emptyImage()
     restoreImage(

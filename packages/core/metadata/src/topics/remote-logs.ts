@@ -23,7 +23,6 @@ const lagKeys = ['remote.copy.lag.bytes', 'remote.copy.lag.ms'] as const
 /** The keys that no broker default may set to a value that tiering does not support. */
 const restrictedKeys = ['cleanup.policy', ...lagKeys] as const
 const relevantKey = /^(remote\.|local\.retention\.|retention\.|cleanup\.policy$)/
-const initialSuffix = '-initial'
 
 /** A topic's own value of a key, if it has one. */
 type Overrides = (name: TopicConfigName) => string | undefined
@@ -31,11 +30,6 @@ type Overrides = (name: TopicConfigName) => string | undefined
 /** Undefined unless the topic is tiered. The id is safe in an object's key, and is never reused. */
 export function remoteLogIdOf(image: MetadataImage, topicId: TopicId): string | undefined {
   return image.remoteLogIds.get(topicId)
-}
-
-/** Whether the topic was created with this remote log, whose partitions then began at offset 0. */
-export function isTieredSinceCreation(remoteLogId: string): boolean {
-  return remoteLogId.endsWith(initialSuffix)
 }
 
 interface TieringChange {
@@ -73,10 +67,9 @@ export function decideTiering(
   if (problem !== undefined)
     return INVALID_CONFIG.withMessage(`Topic ${topic} cannot use tiered storage: ${problem}`)
   if (currentId !== undefined) return []
-  const suffix = image.topicsById.has(topicId) ? '' : initialSuffix
   // The time separates the histories that continue one metadata log after a recovery or a restore.
-  const remoteLogId = `${topicId}-${Math.floor(nowMs).toString(36)}-${index.toString(36)}${suffix}`
-  return [{ type: 'remoteLog', remoteLogId, topicId }]
+  const remoteLogId = `${topicId}-${Math.floor(nowMs).toString(36)}-${index.toString(36)}`
+  return [{ type: 'remoteLog', remoteLogId, topicId, manifests: [] }]
 }
 
 /** Checks the tiered topics against `image`, in which the broker keys `changed` have new values. */

@@ -19,9 +19,7 @@ import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
-/** The id of a topic that was created with tiering. */
-const remoteLogId = 'id-initial'
-const prefix = `logs/${remoteLogId}/0/`
+const prefix = 'logs/id/0/'
 const manifestKey = `${prefix}manifest`
 const soleLeader = { ...assignment, leader: 1, replicas: [1], isr: [1] }
 const settings = {
@@ -40,6 +38,7 @@ class TestPartition {
   readonly clock = new SimulatedClock()
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
   readonly #random = new SeededRandom(2)
+  readonly #registered = new Set<number>()
   bucket: Bucket | undefined
 
   get manifest(): Manifest {
@@ -54,7 +53,11 @@ class TestPartition {
       clock,
       random: this.#random,
       logger: silentLogger,
-      idOf: () => remoteLogId,
+      idOf: () => 'id',
+      manifests: {
+        has: ({ partition }) => this.#registered.has(partition),
+        add: async ({ partition }) => this.#registered.add(partition),
+      },
       onFatal: (error) => expect.unreachable(String(error)),
     })
     const all = {

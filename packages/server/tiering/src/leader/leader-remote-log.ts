@@ -21,7 +21,7 @@ import {
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError, withRemedy } from '../errors.ts'
-import type { Bucket } from '../ports.ts'
+import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { deleteExpired, sweep } from './garbage.ts'
 import { Losses } from './losses.ts'
@@ -33,6 +33,7 @@ const maxBackoffMs = 5_000
 
 export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>, RemoteLogStart {
   readonly bucket: Bucket
+  readonly manifests: ManifestRegistry
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
@@ -60,16 +61,20 @@ export class LeaderRemoteLog implements RemoteLog {
   readonly #operations = new SerialQueue()
   readonly #writer: ManifestWriter
   readonly #uploader: Uploader
+  readonly #key: ManifestKey
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
   #failure: TieringError | undefined
   #failureCount = 0
+  #isRegistering = false
   #isRetentionDue = true
   #hasExpiredObjects = false
   #nextSweepMs = 0
 
   constructor(options: LeaderRemoteLogOptions) {
     this.#options = options
+    const { topicId, partition } = options.replica
+    this.#key = { remoteLogId: options.id, topicId, partition }
     this.losses = new Losses(options.objects, options.logger, options.replica.log.name)
     const onLoss = (loss: Loss) => this.losses.add([loss])
     this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
@@ -170,6 +175,7 @@ export class LeaderRemoteLog implements RemoteLog {
   async #upload(): Promise<boolean> {
     const { replica } = this.#options
     await this.#claim()
+    this.#register()
     // After an unclean election, the replica leads only once it has seen the manifest.
     if (replica.leader === undefined) return false
     const manifest = await this.#reconcile()
@@ -191,10 +197,10 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #claim(): Promise<void> {
     if (this.#writer.isClaimed) return
-    const { id, bucket, assignment, onClaimed } = this.#options
+    const { bucket, manifests, assignment, onClaimed } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
     const { leaderEpoch, truncation } = assignment
-    const claimant = { ownerEpoch, leaderEpoch, truncation, remoteLogId: id }
+    const claimant = { ownerEpoch, leaderEpoch, truncation, hadManifest: manifests.has(this.#key) }
     try {
       const { losses } = await this.#request(() =>
         this.#writer.claim({ ...claimant, local: this.#local }),
@@ -208,6 +214,16 @@ export class LeaderRemoteLog implements RemoteLog {
     // A write with an unknown outcome may have advanced the start offset.
     this.#hasExpiredObjects ||= this.#nextSweepMs > 0
     if (!this.#isClosed) onClaimed()
+  }
+
+  /** Rule T10. Uploads do not wait for the controller, and a failure is retried in the next round. */
+  #register(): void {
+    const { manifests, onFatal } = this.#options
+    if (this.#isRegistering || manifests.has(this.#key)) return
+    this.#isRegistering = true
+    manifests.add(this.#key).then(() => {
+      this.#isRegistering = false
+    }, onFatal)
   }
 
   /** Rule T6: returns the claimed manifest, provided that the local log continues it. */

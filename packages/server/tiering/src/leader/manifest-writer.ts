@@ -1,5 +1,5 @@
 import { assert } from '@naru/base'
-import { isTieredSinceCreation, recoveryEpochGap } from '@naru/metadata'
+import { recoveryEpochGap } from '@naru/metadata'
 import type { MirrorTruncation } from '@naru/model'
 import {
   claim,
@@ -18,8 +18,8 @@ import type { Bucket } from '../ports.ts'
 
 export interface Claimant extends WriterEpoch {
   readonly local: LocalLog
-  /** Not set for the backup of a compacted topic. */
-  readonly remoteLogId?: string
+  /** Whether a manifest is known to have existed before the claim began. */
+  readonly hadManifest?: boolean
   /** Set if the topic has been demoted to a mirror topic. */
   readonly truncation: MirrorTruncation | undefined
 }
@@ -87,12 +87,10 @@ export class ManifestWriter {
   }
 
   /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
-  async #firstManifest({ local, remoteLogId = '' }: Claimant): Promise<Manifest> {
+  async #firstManifest({ local, hadManifest }: Claimant): Promise<Manifest> {
     // Rule T1: a directory that was unmounted since the last check has no manifest either.
     await this.#bucket.verify?.()
-    // Rule T4: only a manifest lets the local log of a tiered partition leave offset 0.
-    const hasDeleted = isTieredSinceCreation(remoteLogId) && local.startOffset > 0n
-    if (this.#manifest !== undefined || hasDeleted) throw this.#objects.missing(manifestName)
+    if (this.#manifest !== undefined || hadManifest) throw this.#objects.missing(manifestName)
     await assertManifestNotLost(this.#objects)
     return emptyManifest(local)
   }
