@@ -17,8 +17,11 @@ export interface FileSystem {
   openDirect(path: string): Promise<DirectFile>
   /** Names only, in no particular order. */
   list(directory: string): Promise<string[]>
-  /** Like `mkdir -p`. New entries are durable after `syncDirectory` of each modified parent. */
-  makeDirectory(path: string): Promise<void>
+  /**
+   * Like `mkdir -p`. New entries are durable after `syncDirectory` of each modified parent. With
+   * `requiresParent`, a missing parent is ENOENT.
+   */
+  makeDirectory(path: string, options?: { readonly requiresParent: boolean }): Promise<void>
   rename(from: string, to: string): Promise<void>
   /** Removes a file if it exists. */
   remove(path: string): Promise<void>

@@ -77,9 +77,12 @@ export const nodeFileSystem: FileSystem = {
 
   list: (directory) => operate<string[]>('list', directory, (done) => fs.readdir(directory, done)),
 
-  async makeDirectory(path) {
+  async makeDirectory(path, options) {
+    const recursive = !options?.requiresParent
     await operate<unknown>('make directory', path, (done) =>
-      fs.mkdir(path, { recursive: true, mode: directoryMode }, done),
+      fs.mkdir(path, { recursive, mode: directoryMode }, (error) =>
+        done(!recursive && error?.code === 'EEXIST' ? null : error, undefined),
+      ),
     )
   },
 

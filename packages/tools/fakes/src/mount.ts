@@ -13,7 +13,7 @@ export function mount(mounts: ReadonlyMap<string, FileSystem>): FileSystem {
     setModifiedTime: (path, modifiedMs) => at(path).setModifiedTime(path, modifiedMs),
     openDirect: (path) => at(path).openDirect(path),
     list: (path) => at(path).list(path),
-    makeDirectory: (path) => at(path).makeDirectory(path),
+    makeDirectory: (path, options) => at(path).makeDirectory(path, options),
     remove: (path) => at(path).remove(path),
     removeDirectoryIfEmpty: (path) => at(path).removeDirectoryIfEmpty(path),
     syncDirectory: (path) => at(path).syncDirectory(path),

@@ -134,10 +134,13 @@ export class SimulatedDisk implements FileSystem {
     return this.#execute('list', directory, () => [...this.#directory(directory).names.keys()])
   }
 
-  makeDirectory(path: string): Promise<void> {
+  makeDirectory(path: string, { requiresParent = false } = {}): Promise<void> {
     return this.#execute('make directory', path, () => {
       let directory = this.#root
-      for (const name of path.split('/').filter((part) => part !== '')) {
+      const parts = path.split('/').filter((part) => part !== '')
+      for (const [index, name] of parts.entries()) {
+        if (requiresParent && index < parts.length - 1 && !directory.names.has(name))
+          throw new FileSystemError('ENOENT', 'make directory', path)
         const created = new SimulatedDirectory()
         if (!directory.names.has(name)) directory.change((names) => names.set(name, created))
         directory = directory.names.get(name) as SimulatedDirectory

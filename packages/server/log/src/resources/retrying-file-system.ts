@@ -50,7 +50,7 @@ export function retryingFileSystem(inner: FileSystem, options: RetryOptions): Fi
     },
     openDirect: (path) => retryOpen(path, () => inner.openDirect(path)),
     list: (path) => retryOpen(path, () => inner.list(path)),
-    makeDirectory: (path) => retryWrite(path, () => inner.makeDirectory(path)),
+    makeDirectory: (path, options) => retryWrite(path, () => inner.makeDirectory(path, options)),
     rename: (from, to) => retryWrite(to, () => inner.rename(from, to)),
     remove: (path) => retryWrite(path, () => inner.remove(path)),
     removeDirectoryIfEmpty: (path) => retryWrite(path, () => inner.removeDirectoryIfEmpty(path)),

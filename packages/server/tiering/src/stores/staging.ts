@@ -24,6 +24,8 @@ export const stagingName = '.staging'
 const maxEntryAgeMs = 600_000
 /** `FILE_HASH-CREATED_MS-RANDOM.KIND`. The entry of a deletion is a directory. */
 const entryName = /^([0-9a-f]{32})-(\d+)-[0-9a-f]{16}\.(write|delete)$/
+/** A root that disappears during a request must not be created again. */
+const belowRoot = { requiresParent: true }
 
 export interface StagingOptions {
   /** An absolute path without a trailing slash. */
@@ -61,7 +63,8 @@ export class Staging {
       }
       await this.#removeRivals(entry)
       await check?.()
-      await fileSystem.makeDirectory(dirname(path))
+      for (const directory of this.#ancestorsOf(path).slice(0, -1).reverse())
+        await fileSystem.makeDirectory(directory, belowRoot)
       await fileSystem.rename(entry, path)
     })
     await this.#sync(this.#ancestorsOf(path))
@@ -73,7 +76,7 @@ export class Staging {
     for (const path of paths) {
       await this.#change(path, 'delete', signal, async (entry) => {
         if ((await unlessAbsent(fileSystem.stat(path)))?.isDirectory !== false) return
-        await fileSystem.makeDirectory(entry)
+        await fileSystem.makeDirectory(entry, belowRoot)
         await this.#removeRivals(entry)
         await fileSystem.rename(path, `${entry}/file`)
       })
@@ -99,7 +102,7 @@ export class Staging {
       signal.throwIfAborted()
       const unique = `${Math.floor(clock.now())}-${random.bytes(8).toString('hex')}`
       const entry = `${this.#directory}/${fileHash}-${unique}.${kind}`
-      await this.#fileSystem.makeDirectory(this.#directory)
+      await this.#fileSystem.makeDirectory(this.#directory, belowRoot)
       try {
         return await attempt(entry)
       } catch (error) {

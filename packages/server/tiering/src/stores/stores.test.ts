@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, readdirSync, truncateSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, readdirSync, rmSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FileSystem, FileSystemError } from '@naru/base'
@@ -149,6 +149,21 @@ describe('DirectoryStore', () => {
     }
     expect(readdirSync(parent)).toEqual([])
   })
+
+  it.each([0, 1, 2])(
+    'does not recreate a directory that vanishes during a write, step %i',
+    async (step) => {
+      const root = newDirectory()
+      let remaining = step
+      const makeDirectory: typeof unsynced.makeDirectory = (path, options) => {
+        if (remaining-- === 0) rmSync(root, { recursive: true })
+        return unsynced.makeDirectory(path, options)
+      }
+      const store = open(root, { fileSystem: { ...unsynced, makeDirectory } })
+      await expect(store.put('a/b/c', [bytesOf('x')])).rejects.toThrow('ENOENT')
+      expect(existsSync(root)).toBe(false)
+    },
+  )
 
   it.each(['../x', 'a/../../x', '/x', '', '.staging/x'])('rejects the key %j', async (key) => {
     await expect(open(newDirectory()).delete([key])).rejects.toThrow('must be a relative path')
