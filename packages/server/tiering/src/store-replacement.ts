@@ -23,7 +23,8 @@ export async function replaceStore(
     return (await validateStore(ports, request.url)) ?? (await bind(ports, request))
   } catch (error) {
     if (!(error instanceof ObjectStoreError)) throw error
-    return KAFKA_STORAGE_ERROR.withMessage(error.message)
+    const kind = error.code === 'MISCONFIGURED' ? INVALID_REQUEST : KAFKA_STORAGE_ERROR
+    return kind.withMessage(error.message)
   }
 }
 
