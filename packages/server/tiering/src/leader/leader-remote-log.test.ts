@@ -39,6 +39,8 @@ class TestPartition {
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
   readonly #random = new SeededRandom(2)
   readonly #registered = new Set<number>()
+  /** While set, no manifest is registered. */
+  isControllerDown = false
   bucket: Bucket | undefined
 
   get manifest(): Manifest {
@@ -56,7 +58,7 @@ class TestPartition {
       idOf: () => 'id',
       manifests: {
         has: ({ partition }) => this.#registered.has(partition),
-        add: async ({ partition }) => this.#registered.add(partition),
+        add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
       },
       onFatal: (error) => expect.unreachable(String(error)),
     })
@@ -202,6 +204,7 @@ it('deletes a failed upload, but no foreign object and none that a later write m
 
 it('reports a lost manifest to every later leader, and keeps all objects', async () => {
   const test = new TestPartition()
+  test.isControllerDown = true
   const replica = await test.lead(1)
   await test.write(replica, 4)
   test.store.remove(manifestKey)

@@ -60,6 +60,20 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     to: 'this.#ports.metadata.image.deletedIds',
     detectedBy: `${source}/deletion`,
   },
+  {
+    rule: "B5: an added partition does not continue an earlier cluster's manifest",
+    file: `${source}/leader/manifest-writer.ts`,
+    from: 'manifest.ownerEpoch < claimant.ownerEpoch && ',
+    to: 'false && ',
+    detectedBy: `${source}/backup/partition-backup.test.ts`,
+  },
+  {
+    rule: 'T10: a partition that has lost all its objects does not start again',
+    file: `${source}/leader/manifest-writer.ts`,
+    from: ' || hadManifest',
+    to: '',
+    detectedBy: `${source}/leader`,
+  },
 ]
 
 /** The mutations that the `restore` simulation detects. */
