@@ -141,7 +141,7 @@ export class TieringWorkload implements Workload {
     if (replica === undefined || endOffset !== replica.lastStableOffset)
       yield `${prefix} ends at ${endOffset} of ${replica?.lastStableOffset}`
     else if (
-      replica.log.segments.length > 1 &&
+      replica.log.segments.filter(({ sizeBytes }) => sizeBytes > 0).length > 1 &&
       replica.lastStableOffset === replica.log.logEndOffset
     )
       yield `${name}-${partition} has ${replica.log.segments.length} local segments`
