@@ -216,7 +216,7 @@ export class LeaderRemoteLog implements RemoteLog {
     if (!this.#isClosed) onClaimed()
   }
 
-  /** Rule T10. Uploads do not wait for the controller, and a failure is retried in the next round. */
+  /** Rule T10. Uploads do not wait for the controller. A failure is retried in the next round. */
   #register(): void {
     const { manifests, onFatal } = this.#options
     if (this.#isRegistering || manifests.has(this.#key)) return
