@@ -146,6 +146,11 @@ export class TieringWorkload implements Workload {
       replica.lastStableOffset === replica.log.logEndOffset
     )
       yield `${name}-${partition} has ${replica.log.segments.length} local segments`
+    // A replica that has just been moved has no producer state yet.
+    for (const nodeId of partitions[partition]?.replicas ?? []) {
+      if (this.#cluster.brokerOf(nodeId)?.partitions?.get(name, partition)?.isLoaded === false)
+        yield `${name}-${partition} is not loaded on broker ${nodeId}`
+    }
     const position = this.#readers.get(`${topicId}-${partition}`)?.position
     if (position !== undefined && position < (endOffset ?? 0n))
       yield `the reader of ${name}-${partition} is at ${position} of ${endOffset}`
