@@ -171,6 +171,9 @@ function changeOnRestart(
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
   if (directory?.shutdownKind === 'restored') return changeOnRestore(partition, nodeId)
   if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
+  // Its log may have later leader epochs than the metadata, which the election of D19 skips.
+  if (partition.replicas.length === 1 && isAheadOfMetadata(directory, stored))
+    return changeOnRestore(partition, nodeId)
   const shutdownKind = trustedShutdownKind(directory, stored)
   if (shutdownKind === 'unknown') {
     // A sole replica is the best copy, so it stays a candidate while its disk exists.
@@ -183,6 +186,16 @@ function changeOnRestart(
   }
   const mayHaveLostTail = shutdownKind === 'os-crash' && !partition.isFlushed
   return mayHaveLostTail ? { targetIsr, unclean: { nodeId, lost: 'end' } } : { targetIsr }
+}
+
+/** Whether an intact directory has seen a registration that a restored metadata log has lost. */
+function isAheadOfMetadata(
+  directory: RegisteredDirectory | undefined,
+  stored: BrokerImage | undefined,
+): boolean {
+  if (directory === undefined || stored === undefined) return false
+  const isIntact = directory.shutdownKind === 'clean' || directory.shutdownKind === 'process-crash'
+  return isIntact && directory.brokerEpoch > stored.brokerEpoch
 }
 
 /**
