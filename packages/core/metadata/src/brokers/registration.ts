@@ -171,7 +171,7 @@ function changeOnRestart(
   const directory = request.directories.find((entry) => entry.directoryId === directoryId)
   if (directory?.shutdownKind === 'restored') return changeOnRestore(partition, nodeId)
   if (isSoleReplicaIntact(partition, directory, stored)) return { targetIsr }
-  // Its log may have later leader epochs than the metadata, which the election of D19 skips.
+  // The log may have later leader epochs than the metadata, which the election of D19 skips.
   if (partition.replicas.length === 1 && isAheadOfMetadata(directory, stored))
     return changeOnRestore(partition, nodeId)
   const shutdownKind = trustedShutdownKind(directory, stored)
