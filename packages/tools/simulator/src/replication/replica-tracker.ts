@@ -54,10 +54,10 @@ export class ReplicaTracker {
         'confirmed records survive a restart',
         () => `${this.name}: confirmed ${this.#confirmedAtExit}, found ${shadow.endOffset}`,
       )
-      // An interrupted reset leaves the log marked corrupt, which keeps it from a clean election.
-      const isPartlyReset = this.#truncationOffset === 0n || log.logStartOffset === log.logEndOffset
+      // An interrupted reset leaves an empty log marked corrupt, so no records can reappear.
+      const isEmptied = log.isCorrupt && log.logStartOffset === log.logEndOffset
       checkInvariant(
-        (log.isCorrupt && isPartlyReset) || log.logStartOffset >= this.#deletedBefore,
+        isEmptied || log.logStartOffset >= this.#deletedBefore,
         'deleted records never reappear',
         () =>
           `${this.name}: log start offset ${log.logStartOffset}, expected >= ${this.#deletedBefore}`,

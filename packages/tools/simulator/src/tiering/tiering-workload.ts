@@ -115,7 +115,6 @@ export class TieringWorkload implements Workload {
     const headers = committed.batches.map(({ bytes }) => readBatchHeader(bytes))
     const lastBatches = new Map(headers.map((header) => [header.producerId, header]))
     for (const { partitions, incarnation } of brokers) {
-      if (!topic.partitions[partition]?.replicas.includes(incarnation.node.id)) continue
       const producers = partitions?.get(topic.name, partition)?.state.producers
       for (const [producerId, header] of producers === undefined ? [] : lastBatches) {
         if (producerId < 0n || header.baseOffset < committed.deletedBefore) continue
