@@ -419,6 +419,24 @@ describe.each(modes)('a log reset in flush mode %s', (mode) => {
     expect(env.log('a-0').isCorrupt).toBe(true)
   })
 
+  it.each(failureModes)('never brings deleted records back (%s)', async (failureMode) => {
+    for (let steps = 0, isReset = false; !isReset; steps++) {
+      const env = await setup(mode)
+      await env.idle()
+      const start = middleOf(env, 0)
+      env.advanceStartOffset('a-0', start)
+      await env.settle()
+      env.reset('a-0', 500)
+      await env.run(steps)
+      isReset = env.log('a-0').logStartOffset === 500n
+      interrupt(env, failureMode)
+      await env.open()
+      const { logStartOffset, logEndOffset } = env.log('a-0')
+      const lowestStart = Math.min(start, Number(logEndOffset))
+      expect(Number(logStartOffset), `step ${steps}`).toBeGreaterThanOrEqual(lowestStart)
+    }
+  })
+
   it('deletes all old segments', async () => {
     const env = await setup(mode)
     env.reset('a-0', 500)

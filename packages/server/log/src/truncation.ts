@@ -24,12 +24,15 @@ export interface TruncationOptions {
   readonly checkpoint: () => Promise<void>
 }
 
+type LowerBounds = Pick<LogCheckpoint, 'logStartOffset' | 'cleanOffset' | 'compactedOffset'>
+
 export class Truncation {
   readonly #options: TruncationOptions
   /**
    * Post-reset states of logs being reset. Each takes effect when the identity file is replaced.
    */
   readonly #pendingResets = new Map<Log, LogCheckpoint>()
+  readonly #boundsBeforeReset = new Map<Log, LowerBounds>()
 
   constructor(options: TruncationOptions) {
     this.#options = options
@@ -38,6 +41,15 @@ export class Truncation {
   /** Additional checkpoint entries for logs being reset. */
   get pendingResets(): ReadonlyMap<Log, LogCheckpoint> {
     return this.#pendingResets
+  }
+
+  /**
+   * The offsets that a checkpoint must record. A reset lowers them in memory before it truncates
+   * the files, and recovery may find the records that they guard.
+   */
+  boundsOf(log: Log): LowerBounds {
+    const { logStartOffset, cleanOffset, compactedOffset } = log
+    return this.#boundsBeforeReset.get(log) ?? { logStartOffset, cleanOffset, compactedOffset }
   }
 
   /**
@@ -83,7 +95,9 @@ export class Truncation {
       await checkpoint()
     }
     if (log.logEndOffset > first) {
+      this.#boundsBeforeReset.set(log, this.boundsOf(log))
       await this.#truncateTo(log, { endOffset: first, segmentBaseOffset: first, position: 0 })
+      this.#boundsBeforeReset.delete(log)
     }
     const end = { endOffset: offset, segmentBaseOffset: offset, position: 0 }
     const resetState = {
