@@ -288,6 +288,23 @@ it('a replica reassigned away and immediately back uses its new directory', asyn
   expect(env.directory.logs.size).toBe(0)
 })
 
+it('a replica is set aside if an outdated confirmation has hidden its removal', async () => {
+  const env = new TestEnvironment()
+  const partitions = await env.start()
+  const [before] = (env.image.topics.get('orders') as TopicImage).partitions as [PartitionImage]
+  const moved = { ...before, replicas: [2], isr: [2], leader: 2, removedReplicas: [1] }
+  const records = [
+    { type: 'partition', ...moved },
+    { type: 'deletionConfirmed', topicId: before.topicId, partition: 0, nodeId: 1 },
+  ] as const
+  for (const record of records) replay(env.image, record)
+  await env.clock.drive(partitions.applyRecords(records))
+  expect(partitions.get('orders', 0)).toBeUndefined()
+  expect(env.disk.paths().filter((path) => path.includes('orders-0'))).toContainEqual(
+    expect.stringContaining('stray'),
+  )
+})
+
 describe('a change of leaders and ISRs', () => {
   /** Broker 2 leads all partitions. `elect` makes this broker the leader of some, in the image. */
   async function setUp(count: number) {

@@ -261,11 +261,17 @@ export class ReplicaSet {
       replicas[number] = replica
       if (partition.replicas.length > 1 || replica.isTiered) this.#loader.add(replica)
     })
-    const removed = topic.partitions.filter(({ removedReplicas }) =>
-      removedReplicas.includes(nodeId),
+    const removed = topic.partitions.filter(
+      (partition) => replicas[partition.partition] && !partition.replicas.includes(nodeId),
     )
-    await mapConcurrently(removed, parallelLogs, ({ partition }) =>
-      this.#removeReplica(replicas, partition),
+    // A delayed confirmation of an earlier removal can clear `removedReplicas`, and with it the
+    // proof that the log may be deleted.
+    await mapConcurrently(removed, parallelLogs, ({ partition, removedReplicas }) =>
+      this.#removeReplica(
+        replicas,
+        partition,
+        removedReplicas.includes(nodeId) ? 'delete' : 'stray',
+      ),
     )
   }
 
@@ -349,13 +355,18 @@ export class ReplicaSet {
   }
 
   /** Removes a replica that was reassigned away (KIP-455). */
-  async #removeReplica(replicas: LocalReplica[], partition: number): Promise<void> {
+  async #removeReplica(
+    replicas: LocalReplica[],
+    partition: number,
+    suffix: 'delete' | 'stray' = 'delete',
+  ): Promise<void> {
     const replica = replicas[partition]
     if (replica === undefined) return
     delete replicas[partition]
     replica.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await this.#deleteLogs(replica, 'delete')
-    if (!this.#isSettled) await removeLogsOf(this.#options, replica, 'delete')
+    if (suffix === 'stray') this.#options.logger.error('stray-log', { log: replica.log.path })
+    await this.#deleteLogs(replica, suffix)
+    if (!this.#isSettled) await removeLogsOf(this.#options, replica, suffix)
   }
 
   async #deleteLogs(replica: LocalReplica, suffix: 'delete' | 'stray' | 'damaged'): Promise<void> {
