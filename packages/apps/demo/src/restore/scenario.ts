@@ -23,6 +23,8 @@ const counts = { uploaded: 2_000, late: 100 }
 const positions = [500, 1_200, 2_000]
 const schema = '{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}'
 const timeoutMs = 180_000
+/** The registry skips at least this many ids after a restore, in case their schemas were lost. */
+const skippedSchemaIds = 1_000
 
 /** A cluster, its bucket, and the empty cluster that will replace it. */
 export interface Site extends AsyncDisposable {
@@ -66,7 +68,8 @@ export async function runRestore(
 
   const report = await client.admin.cluster.restore()
   onStep('restored a new cluster of 2 brokers from the bucket')
-  const restored = await readContents(replacement, client)
+  const registry = await replacement.services.start('registry')
+  const restored = await readContents(client, registry.url)
   const reportedEnds = report.partitions
     .filter((it) => it.topic === topic)
     .map((it) => Number(it.endOffset))
@@ -75,6 +78,8 @@ export async function runRestore(
   onStep("read the records, the schema and the group's position")
   const { offset } = await client.producer().send({ topic, partition: 0, value: 'next' })
   if (Number(offset) !== reportedEnds[0]) problems.push(`a new record got offset ${offset}`)
+  const schemaId = await registerNextSchema(registry.url)
+  if (!(schemaId > skippedSchemaIds)) problems.push(`a new schema got id ${schemaId}`)
   return {
     writtenCount: records.flat().length,
     restoredCount: restored.records.flat().length,
@@ -138,9 +143,15 @@ async function awaitBackups({ admin }: Client, standby: Client): Promise<void> {
   })
 }
 
-async function readContents(cluster: TemporaryCluster, client: Client): Promise<Contents> {
-  const registry = await cluster.services.start('registry')
-  const url = `${registry.url}/subjects/${topic}-value/versions/1`
+/** Resolves with the id of the schema, or NaN if the registry rejects it. */
+async function registerNextSchema(registryUrl: string): Promise<number> {
+  const request = { method: 'POST', body: { schema: '"string"' }, timeoutMs } as const
+  const { ok, text } = await sendRequest(fetch, `${registryUrl}/subjects/next/versions`, request)
+  return ok ? JSON.parse(text).id : Number.NaN
+}
+
+async function readContents(client: Client, registryUrl: string): Promise<Contents> {
+  const url = `${registryUrl}/subjects/${topic}-value/versions/1`
   const { ok, text } = await sendRequest(fetch, url, { method: 'GET', timeoutMs })
   const records = partitions.map((): (string | undefined)[] => [])
   const options = { from: 'earliest', untilEnd: true, valueDeserializer: serdes.string } as const
