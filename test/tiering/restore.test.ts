@@ -72,6 +72,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
         'remote.log.manager.task.interval.ms=100',
         'offsets.topic.num.partitions=1',
         'transaction.state.log.num.partitions=1',
+        'log.retention.check.interval.ms=3600000',
         ...settings,
       ],
     })
@@ -97,7 +98,12 @@ it('a restore brings back settings and committed data, and fences the old cluste
     partitions: 1,
     configs: { 'cleanup.policy': 'compact' },
   })
+  await before.admin.createTopic('audit', {
+    partitions: 1,
+    configs: { ...tiered, ...createTime, 'retention.ms': '60000' },
+  })
   const producer = before.producer()
+  await producer.send({ topic: 'audit', value: 'expired', timestamp: 1n })
   const send = (topic: string, value: string) =>
     producer.send({ topic, partition: 0, key: value, value })
   for (const value of ['a', 'b']) await send('orders', value)
@@ -118,7 +124,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
       return Object.entries(ends).every(has) || undefined
     })
   await eventually('a backup', () => existsSync(join(bucket.path, 'backups/metadata')) || undefined)
-  await hasEnds({ orders: 2n, prices: 4n })
+  await hasEnds({ orders: 2n, prices: 4n, audit: 1n })
 
   const paused = { 'cleanup.policy': 'compact', 'remote.log.copy.disable': 'true' }
   await before.admin.createTopic('paused', { partitions: 1, configs: paused })
@@ -154,6 +160,8 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(stdout).toMatch(/^orders +0 +remote-log +1 +0 +2 /m)
   expect(stdout).toContain('not tiered, and therefore empty: plain')
   expect(stdout).toContain('because remote.log.copy.disable was set: paused')
+  expect(stdout).toMatch(/^audit +0 +remote-log +1 +0 +1 +1 /m)
+  expect(stdout).toMatch(/unless you raise the retention: audit$/m)
   // Neither the retention, which topics keep, nor the cluster-wide config, which is restored.
   expect(stdout).toMatch(
     /other defaults for topics: message.timestamp.type=CreateTime \(was LogAppendTime\)$/m,
@@ -167,6 +175,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(await read(ada, 'orders')).toEqual(['0:a', '1:b'])
   await expect(read(ada, 'prices')).rejects.toThrow(/authoriz/i)
   expect(await read(after, 'prices')).toEqual(['2:committed'])
+  expect(await read(after, 'audit')).toEqual(['0:expired'])
   expect(await read(after, 'plain')).toEqual([])
   expect(await after.admin.quotas.list()).toEqual(await before.admin.quotas.list())
   for (const topic of ['orders', 'plain']) {
@@ -195,7 +204,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   )
 
   // The new cluster has resumed backups, and with them deletions.
-  await after.admin.deleteTopic('orders')
+  for (const topic of ['orders', 'audit']) await after.admin.deleteTopic(topic)
   await eventually('the remote log is deleted', () => {
     const entries = existsSync(join(bucket.path, 'logs'))
       ? readdirSync(join(bucket.path, 'logs'), { recursive: true })

@@ -73,7 +73,12 @@ export {
 export { replay } from './records/replay.ts'
 export { isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
-export { backUpMetadata, metadataBackup, recordSourceOf } from './restore/metadata-backup.ts'
+export {
+  backUpMetadata,
+  metadataBackup,
+  recordSourceOf,
+  retentionOf,
+} from './restore/metadata-backup.ts'
 export {
   brokerSetting,
   dynamicBrokerSetting,

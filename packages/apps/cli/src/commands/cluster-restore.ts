@@ -23,6 +23,7 @@ const partitionView: View<RestoredPartition> = {
     { name: 'replicas', type: 'int32', value: ({ replicationFactor }) => replicationFactor },
     { name: 'startOffset', type: 'int64', value: ({ startOffset }) => startOffset },
     { name: 'endOffset', type: 'int64', value: ({ endOffset }) => endOffset },
+    { name: 'expired', type: 'int64', value: ({ expiredCount }) => expiredCount },
     { name: 'lastRecord', type: 'string', value: ({ lastRecordMs }) => formatTime(lastRecordMs) },
   ],
 }
@@ -86,6 +87,8 @@ function formatReport(report: RestoreReport): string {
   const warnings = Object.entries({
     'not tiered, and therefore empty': topicsWhere(report, isUntiered),
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
+    'expired records, which the next retention check deletes unless you raise the retention':
+      topicsWhere(report, (it) => it.expiredCount > 0n),
     'fewer replicas than before, for lack of hosts': topicsWhere(report, isReduced),
     'remote logs that the metadata does not know, left in the store': unknownRemoteLogIds,
     'backups of topics that the metadata does not know, left in the store': report.unknownBackupIds,

@@ -460,6 +460,7 @@ export interface RestoredPartition {
   readonly startOffset: string
   readonly endOffset: string
   readonly lastRecordTime?: google.Timestamp | null | undefined
+  readonly expiredCount: string
 }
 
 export interface RestoredTopic {

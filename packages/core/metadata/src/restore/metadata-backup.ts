@@ -31,6 +31,7 @@ import { encodingLevel } from '../settings/feature-levels.ts'
 const settingsPerBatch = 100
 /** The defaults that decide which records a topic keeps. */
 const cleanupKeys = ['cleanup.policy', 'retention.bytes', 'retention.ms'] as const
+type CleanupKey = (typeof cleanupKeys)[number]
 const otherKeys = topicConfigKeys
   .filter(({ name, effect }) => effect !== 'accepted' && !cleanupKeys.some((key) => key === name))
   .map(({ name }) => name)
@@ -124,13 +125,29 @@ export function isRestorableSetting(record: MetadataRecord): boolean {
   )
 }
 
-export function recordSourceOf(
-  { topicDefaults }: Pick<MetadataBackup, 'topicDefaults'>,
-  { remoteLogId, configs }: BackupTopic,
-): RecordSource {
-  if (remoteLogId !== null) return 'remote-log'
-  const policy = [...configs, ...topicDefaults].find(({ name }) => name === 'cleanup.policy')
-  return listOf(policy?.value ?? '').includes('compact') ? 'backup' : 'none'
+type Defaults = Pick<MetadataBackup, 'topicDefaults'>
+
+export function recordSourceOf(backup: Defaults, topic: BackupTopic): RecordSource {
+  if (topic.remoteLogId !== null) return 'remote-log'
+  return hasPolicy(backup, topic, 'compact') ? 'backup' : 'none'
+}
+
+/** The limits that apply to the restored topic. -1 means no limit. */
+export function retentionOf(
+  backup: Defaults,
+  topic: BackupTopic,
+): { retentionMs: number; retentionBytes: number } {
+  const limit = (key: CleanupKey) =>
+    hasPolicy(backup, topic, 'delete') ? Number(cleanupSetting(backup, topic, key) ?? -1) : -1
+  return { retentionMs: limit('retention.ms'), retentionBytes: limit('retention.bytes') }
+}
+
+function hasPolicy(backup: Defaults, topic: BackupTopic, policy: 'compact' | 'delete'): boolean {
+  return listOf(cleanupSetting(backup, topic, 'cleanup.policy') ?? '').includes(policy)
+}
+
+function cleanupSetting({ topicDefaults }: Defaults, { configs }: BackupTopic, key: CleanupKey) {
+  return [...configs, ...topicDefaults].find(({ name }) => name === key)?.value
 }
 
 function backUp(image: MetadataImage, { topicId, name, partitions }: TopicImage) {

@@ -23,6 +23,11 @@ export interface RestoredPartition {
   readonly endOffset: bigint
   /** The largest timestamp among the last records, in epoch milliseconds. */
   readonly lastRecordMs: number | undefined
+  /**
+   * At least this many offsets from `startOffset` on are past the topic's retention. A retention
+   * check deletes their records, also from the store.
+   */
+  readonly expiredCount: bigint
   readonly replicationFactor: number
   /** Higher than `replicationFactor` if the new cluster has too few hosts. */
   readonly previousReplicationFactor: number
@@ -86,13 +91,14 @@ export async function restoreCluster(
 function reportOf(message: ReportMessage): RestoreReport {
   const topics = message.topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const partitions = topics.flatMap((topic) =>
-    topic.partitions.map(({ startOffset, endOffset, lastRecordTime }, partition) => ({
+    topic.partitions.map(({ startOffset, endOffset, lastRecordTime, expiredCount }, partition) => ({
       topic: topic.name,
       partition,
       source: sources[topic.source] ?? 'none',
       startOffset: BigInt(startOffset),
       endOffset: BigInt(endOffset),
       lastRecordMs: toEpochMs(lastRecordTime),
+      expiredCount: BigInt(expiredCount),
       replicationFactor: topic.replicationFactor,
       previousReplicationFactor: topic.previousReplicationFactor,
       isCopyDisabled: topic.copyDisabled,

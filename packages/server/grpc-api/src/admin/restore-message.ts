@@ -28,11 +28,14 @@ export function restoreMessage({
         replicationFactor: topic.replicationFactor,
         previousReplicationFactor: topic.previousReplicationFactor,
         copyDisabled: topic.isCopyDisabled,
-        partitions: topic.partitions.map(({ startOffset, endOffset, lastTimestampMs }) => ({
-          startOffset: String(startOffset),
-          endOffset: String(endOffset),
-          lastRecordTime: timestampOf(Number(lastTimestampMs)),
-        })),
+        partitions: topic.partitions.map(
+          ({ startOffset, endOffset, lastTimestampMs, expiredCount }) => ({
+            startOffset: String(startOffset),
+            endOffset: String(endOffset),
+            lastRecordTime: timestampOf(Number(lastTimestampMs)),
+            expiredCount: String(expiredCount),
+          }),
+        ),
       })),
     },
   }

@@ -174,6 +174,18 @@ it('expires the segments of a page by their own timestamps', async () => {
   expect(replica.log.logStartOffset).toBe(12n)
 })
 
+it('a new leader deletes expired records only at a retention check', async () => {
+  const test = new TestPartition()
+  const previous = await test.lead(1)
+  await test.write(previous, 3, 7n)
+  previous.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+  const replica = await test.lead(2, { 'retention.ms': 1 }, { isRecovering: true })
+  await test.clock.drive(test.clock.sleep(10_000))
+  expect(test.manifest).toMatchObject({ leaderEpoch: 2, startOffset: 0n, endOffset: 3n })
+  await test.run(replica, 1_000)
+  expect(test.manifest.startOffset).toBe(3n)
+})
+
 it.each([
   ['a later leader', { ownerEpoch: 0, leaderEpoch: 2 }],
   ['a restored cluster', { ownerEpoch: 1, leaderEpoch: -1 }],

@@ -67,7 +67,8 @@ export class LeaderRemoteLog implements RemoteLog {
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
-  #isRetentionDue = true
+  /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
+  #isRetentionDue = false
   #hasExpiredObjects = false
   #nextSweepMs = 0
 

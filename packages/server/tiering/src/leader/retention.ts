@@ -1,4 +1,11 @@
-import { bytesFrom, describeSegments, expiredSegments, type RetainedSegment } from '@naru/log'
+import { max } from '@naru/base'
+import {
+  bytesFrom,
+  describeSegments,
+  expiredSegments,
+  type RetainedSegment,
+  type RetentionPolicy,
+} from '@naru/log'
 import type { Extent, Manifest } from '@naru/remote-log'
 import type { TieredReplica } from '@naru/replicas'
 
@@ -15,6 +22,18 @@ export async function retainedStartOffset(
   const highWatermark = leader?.highWatermark ?? 0n
   const count = expiredSegments(segments, config, { nowMs: deps.clock.now(), highWatermark })
   return count === 0 ? manifest.startOffset : (segments[count] as RetainedSegment).baseOffset
+}
+
+/** The same for a log without a local tail. A lower bound, since a page counts as one segment. */
+export function retainedRemoteOffset(
+  { extents, startOffset, endOffset }: Manifest,
+  policy: RetentionPolicy,
+  nowMs: number,
+): bigint {
+  const tail = { baseOffset: endOffset, sizeBytes: 0, largestTimestampMs: undefined }
+  const segments = [...extents.map(describe), tail]
+  const count = expiredSegments(segments, policy, { nowMs, highWatermark: endOffset })
+  return max(startOffset, (segments[count] as RetainedSegment).baseOffset)
 }
 
 function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSegment {

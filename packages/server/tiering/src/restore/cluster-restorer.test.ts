@@ -1,5 +1,5 @@
 import { ObjectStoreError } from '@naru/base'
-import { configKey, recoveryEpochGap } from '@naru/metadata'
+import { configKey, recoveryEpochGap, replay } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
 import { backupsRoot, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
@@ -307,6 +307,23 @@ it('takes no partition that a fenced cluster has added into the next restore', a
   expect(await third.restore()).toMatchObject({
     message: expect.stringMatching(/an earlier cluster.*restore prices-2 without records/),
   })
+})
+
+it.each([
+  [{}, [3n, 0n, 1n]],
+  [{ 'retention.ms': '-1' }, [0n, 0n, 0n]],
+  [{ 'retention.ms': '-1', 'retention.bytes': '0' }, [3n, 0n, 1n]],
+])('reports the records that are past the retention of %j', async (configs, orders) => {
+  const { old, backUp, newCluster } = await setUp(true)
+  const resource = { resourceType: resourceTypes.topic, resourceName: 'orders' }
+  for (const [name, value] of Object.entries(configs))
+    replay(old.cluster.image, { type: 'config', ...resource, name, value })
+  old.createTopic('later')
+  await backUp()
+  const status = await newCluster('new').restore(true)
+  const topics = isError(status) ? [] : (status.report?.topics ?? [])
+  const expired = topics.map((it) => [it.name, it.partitions.map((p) => p.expiredCount)])
+  expect(Object.fromEntries(expired)).toMatchObject({ orders, prices: [0n, 0n] })
 })
 
 it('reports the backups of topics that the metadata neither has nor has deleted', async () => {

@@ -21,6 +21,8 @@ const restoredPartition = struct({
   endOffset: int64,
   /** The largest record timestamp in the last segment that has one, or -1. */
   lastTimestampMs: int64,
+  /** At least this many offsets from the start on are past the topic's retention. */
+  expiredCount: tagged(0, 0, int64, 0n),
 })
 
 const restoredTopic = struct({

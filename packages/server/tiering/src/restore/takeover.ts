@@ -1,6 +1,6 @@
 /** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
 import { mapConcurrently, Semaphore } from '@naru/async'
-import { type BackupTopic, type ClusterRestore, recordSourceOf } from '@naru/metadata'
+import { type BackupTopic, type ClusterRestore, recordSourceOf, retentionOf } from '@naru/metadata'
 import {
   countHosts,
   mirrorTruncationConfig,
@@ -20,6 +20,7 @@ import {
 import type { StoredMetadata } from '../backup/stored-metadata.ts'
 import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import { assertManifestNotLost } from '../leader/manifest-writer.ts'
+import { retainedRemoteOffset } from '../leader/retention.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
@@ -35,7 +36,12 @@ import {
 const maxConcurrentTopics = 4
 const maxConcurrentPartitions = 8
 const maxConcurrentSegments = 4
-const noRecords: RestoredPartition = { startOffset: 0n, endOffset: 0n, lastTimestampMs: -1n }
+const noRecords: RestoredPartition = {
+  startOffset: 0n,
+  endOffset: 0n,
+  lastTimestampMs: -1n,
+  expiredCount: 0n,
+}
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
 type Amendment = (objects: PartitionObjects, manifest: Manifest) => Promise<Manifest>
@@ -80,7 +86,7 @@ export class Takeover {
   }
 
   async #topic(topic: BackupTopic, amend?: Amendment): Promise<RestoredTopic> {
-    const { bucket, metadata } = this.#ports
+    const { bucket, metadata, clock } = this.#ports
     const { topicId, name, remoteLogId, replicationFactor, configs } = topic
     const source = recordSourceOf(this.#stored.backup, topic)
     const summary = {
@@ -109,6 +115,7 @@ export class Takeover {
     }
     const config = configs.find((it) => it.name === mirrorTruncationConfig)
     const truncations = parseMirrorTruncations(config?.value ?? '')
+    const retention = retentionOf(this.#stored.backup, topic)
     const numbers = Array.from({ length }, (_, partition) => partition)
     // An amendment holds a segment in memory.
     const concurrency = amend === undefined ? maxConcurrentPartitions : maxConcurrentTopics
@@ -139,7 +146,8 @@ export class Takeover {
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
       const last = manifest.extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
       const { startOffset, endOffset } = manifest
-      return { startOffset, endOffset, lastTimestampMs: last?.maxTimestamp ?? -1n }
+      const expiredCount = retainedRemoteOffset(manifest, retention, clock.now()) - startOffset
+      return { startOffset, endOffset, lastTimestampMs: last?.maxTimestamp ?? -1n, expiredCount }
     })
     return { ...summary, partitions }
   }
