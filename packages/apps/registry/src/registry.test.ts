@@ -1,6 +1,7 @@
 import { createServer } from 'node:net'
 import { listenOn, systemClock } from '@naru/platform'
 import { Sandbox, SandboxUnavailableError } from '@naru/platform/isolation'
+import type { StoreRecord } from '@naru/service-kit'
 import { describe, expect, it, vi } from 'vitest'
 import { RecordCodec } from './core/record-codec.ts'
 import { moduleUrl, type Tasks } from './core/schema-tasks.ts'
@@ -297,16 +298,31 @@ describe('the topic', () => {
 
   it('skips the ids that a restore may have lost, which can then be imported', async () => {
     const { state, call, register } = await memoryRegistry([stored('a', 1, int.schema)])
-    state.enterEpoch(999_999)
+    state.observeEpoch(999_999)
     expect(state.nextId(null)).toBe(2)
-    for (const leaderEpoch of [2_000_000, 2_000_001]) state.enterEpoch(leaderEpoch)
+    for (const leaderEpoch of [2_000_000, 2_000_001]) state.observeEpoch(leaderEpoch)
     expect(await register('b', long)).toMatchObject({ id: 2002 })
     expect(await register('c', int)).toMatchObject({ id: 1 })
     expect(await register(':.lost:b', long)).toMatchObject({ id: 2001 })
     await call('PUT /mode/d', { mode: 'IMPORT' })
     expect(await register('d', { id: 2, schema: '"string"' })).toMatchObject({ id: 2 })
-    state.enterEpoch(4_000_000)
+    state.observeEpoch(4_000_000)
     expect(state.nextId(null)).toBe(4003)
+  })
+
+  it('skips ids once per restore, whenever an instance learns of it', async () => {
+    const restart = async (log: StoreRecord[]) => {
+      const registry = await memoryRegistry()
+      registry.state.observeEpoch(2_000_000)
+      registry.log.push(...compacted(log))
+      return registry
+    }
+    const first = await restart([storedVersion('a', 1, { id: 100_050, ...int })])
+    await first.call('DELETE /subjects/a')
+    const second = await restart(first.log)
+    expect(await second.register('b', long)).toMatchObject({ id: 102_051 })
+    const third = await restart(second.log)
+    expect(await third.register('c', { schema: '"string"' })).toMatchObject({ id: 102_052 })
   })
 
   it('reserves the id of a schema that cannot be read', () => {

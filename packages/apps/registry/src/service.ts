@@ -43,7 +43,7 @@ export const schemaRegistry = defineService({
         name: config['kafkastore.topic'],
         replicationFactor: config['kafkastore.topic.replication.factor'],
         apply(record, _offset, leaderEpoch) {
-          state.enterEpoch(leaderEpoch)
+          state.observeEpoch(leaderEpoch)
           shares.replay(record)
         },
       }),

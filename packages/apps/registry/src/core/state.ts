@@ -20,11 +20,11 @@ export interface StateOptions {
   readonly maxBytes: number
 }
 
-export type ReadonlyIds = Omit<ContextIds, 'reserve' | 'retire' | 'replace'>
+export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'replace'>>
 
 /** A rough cost of the objects and index entries of one record or reference. */
 const entryBytes = 1024
-/** Leader epochs skip at least this many when a cluster is restored or its quorum is recovered. */
+/** Leader epochs skip at least this many when a cluster is restored. */
 const epochsPerGeneration = 1_000_000
 const skippedIdsPerGeneration = 1000
 const noIds: ReadonlyIds = new ContextIds()
@@ -109,23 +109,25 @@ export class RegistryState {
     return this.#byReference.get(versionKey(target))
   }
 
-  /** The id for a new schema in the context that has this scope. */
-  nextId(scope: Scope): number {
-    return Math.max(this.idsOf(scope).maxId, this.#generation * skippedIdsPerGeneration) + 1
+  /** Increases with each restore of the cluster. */
+  get generation(): number {
+    return this.#generation
   }
 
   /**
-   * Takes the leader epoch of the next record. A restore may have lost the last schemas, while
-   * records and clients still have their ids. Those ids are skipped, or the records would be read
-   * with another schema.
+   * The id for a new schema in the context that has this scope. A restore may have lost the last
+   * schemas, while records and clients still have their ids. The first id of a generation skips
+   * those, or the records would be read with another schema.
    */
-  enterEpoch(leaderEpoch: number): void {
-    const generation = Math.floor(leaderEpoch / epochsPerGeneration)
-    if (generation <= this.#generation) return
-    const skipped = (generation - this.#generation) * skippedIdsPerGeneration
-    const floor = this.#generation * skippedIdsPerGeneration
-    for (const ids of this.#ids.values()) ids.reserve(Math.max(ids.maxId, floor) + skipped)
-    this.#generation = generation
+  nextId(scope: Scope): number {
+    const { maxId, generation } = this.idsOf(scope)
+    // A topic that was copied from another cluster may have a higher generation.
+    return maxId + Math.abs(this.#generation - generation) * skippedIdsPerGeneration + 1
+  }
+
+  /** Takes a leader epoch that the topic has reached. */
+  observeEpoch(leaderEpoch: number): void {
+    this.#generation = Math.max(this.#generation, Math.floor(leaderEpoch / epochsPerGeneration))
   }
 
   reserveId(scope: Scope, id: number): void {
@@ -151,6 +153,9 @@ export class RegistryState {
         if (this.#mutableIds(change.context).retire(change)) {
           this.#bytes += entryBytes
         }
+        break
+      case 'GENERATION':
+        this.#mutableIds(change.context).generation = change.value
         break
       case 'DELETE_SUBJECT':
         for (const entry of [...this.versions(change.subject)]) {

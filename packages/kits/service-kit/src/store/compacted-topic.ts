@@ -24,7 +24,10 @@ export interface CompactedTopicOptions {
   readonly partitions?: number
   /** Used to create the topic. */
   readonly configs?: Readonly<Record<string, string>>
-  /** Receives each committed record in order. If it throws, the record is logged and skipped. */
+  /**
+   * Receives each committed record in order. If it throws, the record is logged and skipped.
+   * `leaderEpoch` is that of the last record of the same poll.
+   */
   apply(record: StoreRecord, offset: bigint, leaderEpoch: number): void
 }
 
