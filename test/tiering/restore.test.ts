@@ -162,6 +162,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   expect(stdout).toContain('because remote.log.copy.disable was set: paused')
   expect(stdout).toMatch(/^audit +0 +remote-log +1 +0 +1 +1 /m)
   expect(stdout).toMatch(/unless you raise the retention: audit$/m)
+  expect(stdout).not.toContain('missing from the store')
   // Neither the retention, which topics keep, nor the cluster-wide config, which is restored.
   expect(stdout).toMatch(
     /other defaults for topics: message.timestamp.type=CreateTime \(was LogAppendTime\)$/m,

@@ -37,6 +37,7 @@ const view: View<RestoreReport> = {
     { name: 'metadataTime', type: 'string', value: ({ metadataMs }) => formatTime(metadataMs) },
     { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
     { name: 'outdatedTopics', type: 'string[]', value: (it) => topicsWhere(it, isOutdated) },
+    { name: 'missingPartitions', type: 'string[]', value: missingPartitions },
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
     { name: 'unknownBackups', type: 'string[]', value: (it) => it.unknownBackupIds },
     { name: 'changedTopicDefaults', type: 'string[]', value: formatChangedDefaults },
@@ -86,6 +87,7 @@ function formatReport(report: RestoreReport): string {
   const isReduced = (it: RestoredPartition) => it.replicationFactor < it.previousReplicationFactor
   const warnings = Object.entries({
     'not tiered, and therefore empty': topicsWhere(report, isUntiered),
+    'missing from the store, and therefore empty': missingPartitions(report),
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
     'expired records, which the next retention check deletes unless you raise the retention':
       topicsWhere(report, (it) => it.expiredCount > 0n),
@@ -106,6 +108,10 @@ function formatReport(report: RestoreReport): string {
 
 function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[] {
   return changedTopicDefaults.map((it) => `${it.name}=${it.value} (was ${it.previousValue})`)
+}
+
+function missingPartitions({ partitions }: RestoreReport): string[] {
+  return partitions.filter((it) => it.isMissing && !isOutdated(it)).map(formatPartition)
 }
 
 function isUntiered({ source }: RestoredPartition): boolean {

@@ -461,6 +461,7 @@ export interface RestoredPartition {
   readonly endOffset: string
   readonly lastRecordTime?: google.Timestamp | null | undefined
   readonly expiredCount: string
+  readonly missing: boolean
 }
 
 export interface RestoredTopic {

@@ -72,7 +72,9 @@ export function decideRestoreTopic(
   const configs = new Map([...pinned, ...topic.configs].map((it) => [it.name, it.value]))
   const settingOf = (key: string) => configs.get(key) ?? defaultOf(key)
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]
-  if (remoteLogId !== null) records.push({ type: 'remoteLog', remoteLogId, topicId, manifests: [] })
+  // The takeover has written every manifest (rule B3).
+  const manifests = [...assignment.keys()]
+  if (remoteLogId !== null) records.push({ type: 'remoteLog', remoteLogId, topicId, manifests })
   const resource = { resourceType: resourceTypes.topic, resourceName: name }
   for (const [key, value] of configs)
     records.push({ type: 'config', ...resource, name: key, value })

@@ -28,6 +28,11 @@ export interface RestoredPartition {
    * check deletes their records, also from the store.
    */
   readonly expiredCount: bigint
+  /**
+   * The store has no object of this tiered or compacted partition. Either the store has lost them,
+   * or no leader had reached it yet.
+   */
+  readonly isMissing: boolean
   readonly replicationFactor: number
   /** Higher than `replicationFactor` if the new cluster has too few hosts. */
   readonly previousReplicationFactor: number
@@ -91,18 +96,21 @@ export async function restoreCluster(
 function reportOf(message: ReportMessage): RestoreReport {
   const topics = message.topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const partitions = topics.flatMap((topic) =>
-    topic.partitions.map(({ startOffset, endOffset, lastRecordTime, expiredCount }, partition) => ({
-      topic: topic.name,
-      partition,
-      source: sources[topic.source] ?? 'none',
-      startOffset: BigInt(startOffset),
-      endOffset: BigInt(endOffset),
-      lastRecordMs: toEpochMs(lastRecordTime),
-      expiredCount: BigInt(expiredCount),
-      replicationFactor: topic.replicationFactor,
-      previousReplicationFactor: topic.previousReplicationFactor,
-      isCopyDisabled: topic.copyDisabled,
-    })),
+    topic.partitions.map(
+      ({ startOffset, endOffset, lastRecordTime, expiredCount, missing }, partition) => ({
+        topic: topic.name,
+        partition,
+        source: sources[topic.source] ?? 'none',
+        startOffset: BigInt(startOffset),
+        endOffset: BigInt(endOffset),
+        lastRecordMs: toEpochMs(lastRecordTime),
+        expiredCount: BigInt(expiredCount),
+        isMissing: missing,
+        replicationFactor: topic.replicationFactor,
+        previousReplicationFactor: topic.previousReplicationFactor,
+        isCopyDisabled: topic.copyDisabled,
+      }),
+    ),
   )
   return {
     previousClusterId: message.previousClusterId,

@@ -28,14 +28,13 @@ export function restoreMessage({
         replicationFactor: topic.replicationFactor,
         previousReplicationFactor: topic.previousReplicationFactor,
         copyDisabled: topic.isCopyDisabled,
-        partitions: topic.partitions.map(
-          ({ startOffset, endOffset, lastTimestampMs, expiredCount }) => ({
-            startOffset: String(startOffset),
-            endOffset: String(endOffset),
-            lastRecordTime: timestampOf(Number(lastTimestampMs)),
-            expiredCount: String(expiredCount),
-          }),
-        ),
+        partitions: topic.partitions.map((partition) => ({
+          startOffset: String(partition.startOffset),
+          endOffset: String(partition.endOffset),
+          lastRecordTime: timestampOf(Number(partition.lastTimestampMs)),
+          expiredCount: String(partition.expiredCount),
+          missing: partition.isMissing,
+        })),
       })),
     },
   }

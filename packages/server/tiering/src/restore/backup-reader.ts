@@ -66,10 +66,11 @@ function batchesWithin(extent: Extent, chunks: readonly Buffer[], startOffset: b
       throw new DecodeError(
         `The next batch must start at offset ${next}, got [${baseOffset}, ${lastOffset}]`,
       )
-    const isPlain = header.producerId === noProducerId && !isControl(header.attributes)
-    if (magicAt(batch, 0) !== 2 || !isPlain || !isCrcValid(batch, 0, batch.length))
+    if (magicAt(batch, 0) !== 2 || !isCrcValid(batch, 0, batch.length))
+      throw new DecodeError(`The batch at offset ${baseOffset} has a wrong magic or checksum`)
+    if (header.producerId !== noProducerId || isControl(header.attributes))
       throw new DecodeError(
-        `The batch at offset ${baseOffset} must be intact, and have no producer`,
+        `The batch at offset ${baseOffset} must have no producer id and no marker`,
       )
     // A demotion may have cut the segment short.
     const lastOffsetDelta = Number(endOffset - 1n - baseOffset)

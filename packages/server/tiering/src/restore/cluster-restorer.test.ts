@@ -1,7 +1,7 @@
 import { ObjectStoreError } from '@naru/base'
 import { configKey, recoveryEpochGap, replay } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
-import { backupsRoot, manifestCodec } from '@naru/remote-log'
+import { backupsRoot, claim, emptyManifest, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { metadataKey } from '../backup/stored-metadata.ts'
@@ -24,6 +24,9 @@ it('reaches the same state after an outage from any request on, and a rerun', as
     expect(image.restore).toMatchObject({ phase: 'loading', ownerEpoch: 1 })
     expect([...image.topics.keys()]).toEqual(['orders', 'plain', offsetsTopic])
     expect(image.remoteLogIds).toEqual(old.cluster.image.remoteLogIds)
+    expect([...image.remoteManifests.values()]).toEqual([new Set([0, 1, 2])])
+    const orders = { partitions: [false, true, false].map((isMissing) => ({ isMissing })) }
+    expect(await restore(true)).toMatchObject({ report: { topics: [orders, {}, {}] } })
     expect(image.nextProducerId).toBeGreaterThan(10n ** 9n)
     const leaderEpoch = 5_000_000 + recoveryEpochGap
     const partition = {
@@ -114,6 +117,20 @@ it('refuses a partition whose manifest is lost, before it fences anything', asyn
   expect(await newCluster('new').restore()).toMatchObject({
     message: expect.stringContaining('manifest is missing'),
   })
+})
+
+it('reports a partition that has lost all its objects, unlike one without records', async () => {
+  const { store, newCluster, logPrefix } = await setUp()
+  for (const key of store.keys(`${logPrefix}0/`)) store.remove(key)
+  const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
+  const claimed = claim(empty, { ownerEpoch: 0, leaderEpoch: 0 })
+  store.write(`${logPrefix}1/manifest`, manifestCodec.encode(claimed))
+  const orders = { partitions: [true, false, false].map((isMissing) => ({ isMissing })) }
+  const expected = { report: { topics: [orders, {}, {}] } }
+  const { restore } = newCluster('new')
+  expect(await restore(true)).toMatchObject(expected)
+  await restore()
+  expect(await restore(true)).toMatchObject(expected)
 })
 
 it.each(['missing', 'corrupt'])(

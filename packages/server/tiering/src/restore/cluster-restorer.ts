@@ -72,7 +72,7 @@ export class ClusterRestorer {
     // The store may have been replaced, and another takeover would fence this cluster's leaders.
     if (written === undefined && restore.phase === 'complete')
       return INVALID_REQUEST.withMessage(
-        'The restore is complete, and the store has no report of it',
+        `The restore is complete, and the store has no report of it at ${bucket.store.location}/${reportKey(restore.ownerEpoch)}`,
       )
     if (isDryRun) return written ?? new Takeover(this.#ports, await this.#readMetadata()).run()
     await this.#takeMarker(restore)

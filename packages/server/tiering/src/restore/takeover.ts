@@ -1,5 +1,6 @@
 /** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
 import { mapConcurrently, Semaphore } from '@naru/async'
+import type { RetentionPolicy } from '@naru/log'
 import { type BackupTopic, type ClusterRestore, recordSourceOf, retentionOf } from '@naru/metadata'
 import {
   countHosts,
@@ -41,6 +42,7 @@ const noRecords: RestoredPartition = {
   endOffset: 0n,
   lastTimestampMs: -1n,
   expiredCount: 0n,
+  isMissing: false,
 }
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
@@ -86,7 +88,7 @@ export class Takeover {
   }
 
   async #topic(topic: BackupTopic, amend?: Amendment): Promise<RestoredTopic> {
-    const { bucket, metadata, clock } = this.#ports
+    const { bucket, metadata } = this.#ports
     const { topicId, name, remoteLogId, replicationFactor, configs } = topic
     const source = recordSourceOf(this.#stored.backup, topic)
     const summary = {
@@ -127,11 +129,15 @@ export class Takeover {
           if (this.#isLeftover(current))
             throw objects.corrupt(
               manifestName,
-              'It was left by an earlier cluster than the lost one',
+              `Its owner epoch must be >= ${this.#stored.authorEpoch}, got ${current.ownerEpoch}: a fenced cluster has written it`,
             )
           validateBackupManifest(objects, current)
         }
-        if (truncation !== undefined && current.leaderEpoch < truncation.leaderEpoch)
+        if (
+          truncation !== undefined &&
+          current.sequence > 0n &&
+          current.leaderEpoch < truncation.leaderEpoch
+        )
           return truncateEnd(current, truncation.offset)
         if (amend && this.#writer) return amend(objects, current)
         if (root === backupsRoot) await this.#verifyBackup(objects, current)
@@ -144,12 +150,23 @@ export class Takeover {
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
-      const last = manifest.extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
-      const { startOffset, endOffset } = manifest
-      const expiredCount = retainedRemoteOffset(manifest, retention, clock.now()) - startOffset
-      return { startOffset, endOffset, lastTimestampMs: last?.maxTimestamp ?? -1n, expiredCount }
+      return this.#describe(manifest, retention)
     })
     return { ...summary, partitions }
+  }
+
+  #describe(manifest: Manifest, retention: RetentionPolicy): RestoredPartition {
+    const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
+    const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
+    const retainedOffset = retainedRemoteOffset(manifest, retention, this.#ports.clock.now())
+    return {
+      startOffset,
+      endOffset,
+      lastTimestampMs: last?.maxTimestamp ?? -1n,
+      expiredCount: retainedOffset - startOffset,
+      // The first version is the takeover's own if the lost cluster has not written it.
+      isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > this.#stored.authorEpoch),
+    }
   }
 
   /** Rule B5: whether a cluster that was already fenced wrote `manifest`. */
