@@ -251,16 +251,17 @@ async function load({ test, broker, replica }: Awaited<ReturnType<typeof openPar
 
 it.each([false, true])(
   "loads an earlier cluster's backup only if restored: %s",
-  async (isRecovering) => {
+  async (isRestored) => {
     const zombie = await openPartition()
     await zombie.test.append('a', 1n)
     await zombie.backUp()
     const partition = await openPartition(zombie.store)
     partition.broker.ownerEpoch = 1
-    const topic = { partitions: [{ isRecovering }] } as unknown as TopicImage
+    const state = { isRecovering: true, leaderEpoch: isRestored ? 2 * recoveryEpochGap : 1 }
+    const topic = { partitions: [state] } as unknown as TopicImage
     partition.broker.cluster.image.topicsById.set('id', topic)
     expect(await load(partition)).toEqual({ isLoaded: true, errors: [] })
-    expect(partition.test.log.logEndOffset).toBe(isRecovering ? 1n : 0n)
+    expect(partition.test.log.logEndOffset).toBe(isRestored ? 1n : 0n)
   },
 )
 

@@ -54,7 +54,8 @@ export class ManifestWriter {
     const stored = await this.#objects.readManifest()
     let manifest = stored?.manifest ?? (await this.#firstManifest(claimant))
     if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
-    // Rule B5. The leader epochs of a restored partition begin above the gap.
+    // Rule B5: a partition that was added after a restore discards what the old cluster has left.
+    // The leader epochs of a restored partition begin above the gap.
     if (manifest.ownerEpoch < claimant.ownerEpoch && claimant.leaderEpoch < recoveryEpochGap)
       manifest = { ...emptyManifest(claimant.local), sequence: manifest.sequence }
     const { truncation } = claimant

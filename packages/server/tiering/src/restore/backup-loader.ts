@@ -1,6 +1,6 @@
 import { Semaphore } from '@naru/async'
 import { sleep } from '@naru/base'
-import { isRestoring } from '@naru/metadata'
+import { isRestoring, recoveryEpochGap } from '@naru/metadata'
 import { baseOffsetAt, lastOffsetAt, readBatchHeader } from '@naru/records'
 import { backupsRoot, emptyManifest, extentOf, type Manifest } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
@@ -86,7 +86,8 @@ export class BackupLoader {
     const { topicsById } = this.#ports.metadata.image
     const state = topicsById.get(replica.topicId)?.partitions[replica.partition]
     // Rule B5. A restored partition accepts an older manifest, which an operator has put back.
-    if (manifest.ownerEpoch < ownerEpoch && !state?.isRecovering) return undefined
+    const isAdded = state !== undefined && state.leaderEpoch < recoveryEpochGap
+    if (manifest.ownerEpoch < ownerEpoch && isAdded) return undefined
     validateBackupManifest(objects, manifest)
     return manifest
   }
