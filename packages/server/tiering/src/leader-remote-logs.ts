@@ -29,6 +29,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly #options: LeaderRemoteLogsOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
+  readonly #registrations = new Semaphore(maxConcurrentRequests)
   readonly #running = new Map<LeaderRemoteLog, TopicId>()
   /** The traffic of the remote logs that have ended, while their topic is tiered. */
   readonly #pastTraffic = new Map<TopicId, Traffic>()
@@ -46,7 +47,12 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   open(replica: TieredReplica, start: RemoteLogStart): LeaderRemoteLog {
     const { bucket, onFatal } = this.#options
     const objects = new PartitionObjects(bucket.store, start.id, replica.partition)
-    const limits = { uploads: this.#uploads, requests: this.#requests, cache: this.cache }
+    const limits = {
+      uploads: this.#uploads,
+      requests: this.#requests,
+      registrations: this.#registrations,
+      cache: this.cache,
+    }
     const remoteLog = new LeaderRemoteLog({
       ...this.#options,
       ...limits,

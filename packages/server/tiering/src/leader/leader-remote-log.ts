@@ -37,6 +37,8 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
+  /** Bounds this broker's requests to record a manifest, which may wait for a controller. */
+  readonly registrations: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
   readonly onFatal: (error: unknown) => void
 }
@@ -219,12 +221,16 @@ export class LeaderRemoteLog implements RemoteLog {
 
   /** Rule T10. Uploads do not wait for the controller. A failure is retried in the next round. */
   #register(): void {
-    const { manifests, onFatal } = this.#options
+    const { manifests, registrations, onFatal } = this.#options
     if (this.#isRegistering || manifests.has(this.#key)) return
     this.#isRegistering = true
-    manifests.add(this.#key).then(() => {
-      this.#isRegistering = false
-    }, onFatal)
+    registrations
+      .acquire()
+      .then(() => this.#isClosed || manifests.add(this.#key))
+      .then(() => {
+        registrations.release()
+        this.#isRegistering = false
+      }, onFatal)
   }
 
   /** Rule T6: returns the claimed manifest, provided that the local log continues it. */
