@@ -172,8 +172,9 @@ export class ReplicaInvariants {
     )
   }
 
-  /** A replica may delete records if those that it keeps reach `retention.bytes`. */
-  onAdvancingStartOffset(log: Log, startOffset: bigint): void {
+  /** An untiered replica may delete records if those that it keeps reach `retention.bytes`. */
+  onAdvancingStartOffset({ partitions }: SimulatedBroker, log: Log, startOffset: bigint): void {
+    if (partitions?.all().some((replica) => replica.log === log && replica.isTiered)) return
     const tracker = this.#byLog.get(log)
     const { retentionBytes } = log.config
     const kept = log.segments.filter(({ baseOffset }) => baseOffset >= startOffset)

@@ -250,8 +250,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   }
 
   /** Retention deletes records without a request. */
-  onAdvancingStartOffset(log: Log, startOffset: bigint): void {
-    this.invariants.onAdvancingStartOffset(log, startOffset)
+  onAdvancingStartOffset(broker: SimulatedBroker, log: Log, startOffset: bigint): void {
+    this.invariants.onAdvancingStartOffset(broker, log, startOffset)
     const partition = this.expiringLogs.get(log.name)
     if (partition === undefined) return
     const committed = this.invariants.committedOf(partition.topicId, partition.partition)

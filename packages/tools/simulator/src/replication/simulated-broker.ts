@@ -35,7 +35,7 @@ export interface BrokerEnvironment extends NodeEnvironment {
   onDeleting(log: Log): void
   onResetting(broker: SimulatedBroker, log: Log, startOffset: bigint): void
   onReset(log: Log): void
-  onAdvancingStartOffset(log: Log, startOffset: bigint): void
+  onAdvancingStartOffset(broker: SimulatedBroker, log: Log, startOffset: bigint): void
   onStartOffsetAdvanced(log: Log): void
   /** Called before the cleaner removes the records that those below `endOffset` supersede. */
   onCompacting(logName: string, endOffset: bigint): void
@@ -239,7 +239,7 @@ export class SimulatedBroker implements NodeProgram {
     }
     const advanceStartOffset = directory.advanceStartOffset.bind(directory)
     directory.advanceStartOffset = async (log, offset) => {
-      cluster.onAdvancingStartOffset(log, offset)
+      cluster.onAdvancingStartOffset(this, log, offset)
       await advanceStartOffset(log, offset)
       cluster.onStartOffsetAdvanced(log)
     }

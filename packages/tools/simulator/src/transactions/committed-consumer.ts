@@ -64,7 +64,8 @@ export class CommittedConsumer {
     const to = endOffsetOf(result.records) ?? from
     const { isCompacted } = this.name
     // Without the manifest of a tiered log, a broker does not know which records are deleted.
-    const startOffset = result.logStartOffset < 0n ? model.log.deletedBefore : result.logStartOffset
+    const isUnknown = result.logStartOffset < 0n && this.#cluster.dataOptions.tiering !== undefined
+    const startOffset = isUnknown ? model.log.deletedBefore : result.logStartOffset
     model.checkStableOffset(source, startOffset, result.lastStableOffset)
     model.checkConsumed(source, committedValues(result.records, result), { from, to, isCompacted })
     return to
