@@ -322,7 +322,7 @@ it('takes no partition that a fenced cluster has added into the next restore', a
   broker.cluster.runOrThrow({ type: 'createPartitions', ...growth })
   await backUp()
   expect(await third.restore()).toMatchObject({
-    message: expect.stringMatching(/an earlier cluster.*restore prices-2 without records/),
+    message: expect.stringMatching(/a fenced cluster.*restore prices-2 without records/),
   })
 })
 

@@ -1,4 +1,5 @@
 import { DecodeError } from '@naru/base'
+import type { RetentionPolicy } from '@naru/log'
 import { decodeMetadataRecords, type MetadataBackup, type MetadataRecord } from '@naru/metadata'
 import { resourceTypes, topicConfigKey } from '@naru/model'
 import {
@@ -13,7 +14,8 @@ import {
   uuid,
   type ValueOf,
 } from '@naru/protocol'
-import { sealedCodec } from '@naru/remote-log'
+import { type Manifest, sealedCodec } from '@naru/remote-log'
+import { retainedRemoteOffset } from '../leader/retention.ts'
 import type { ClusterPorts } from '../ports.ts'
 
 const restoredPartition = struct({
@@ -65,6 +67,27 @@ export const reportCodec = sealedCodec<RestoreReport>(report)
 /** A report is written once, when every manifest is taken over. Reruns continue from it. */
 export function reportKey(ownerEpoch: number): string {
   return `backups/restores/${ownerEpoch}`
+}
+
+/** `authorEpoch` is the owner epoch of the lost cluster. */
+export function describePartition(
+  manifest: Manifest,
+  {
+    retention,
+    nowMs,
+    authorEpoch,
+  }: { retention: RetentionPolicy; nowMs: number; authorEpoch: number },
+): RestoredPartition {
+  const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
+  const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
+  return {
+    startOffset,
+    endOffset,
+    lastTimestampMs: last?.maxTimestamp ?? -1n,
+    expiredCount: retainedRemoteOffset(manifest, retention, nowMs) - startOffset,
+    // A first version with a later owner epoch was written by the takeover itself.
+    isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > authorEpoch),
+  }
 }
 
 /** Finds the static configs by which the new brokers treat the restored contents differently. */

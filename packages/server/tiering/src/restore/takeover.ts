@@ -1,6 +1,5 @@
 /** Reads what the bucket has of each topic, and fences the cluster that wrote it (rule B3). */
 import { mapConcurrently, Semaphore } from '@naru/async'
-import type { RetentionPolicy } from '@naru/log'
 import { type BackupTopic, type ClusterRestore, recordSourceOf, retentionOf } from '@naru/metadata'
 import {
   countHosts,
@@ -21,7 +20,6 @@ import {
 import type { StoredMetadata } from '../backup/stored-metadata.ts'
 import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import { assertManifestNotLost } from '../leader/manifest-writer.ts'
-import { retainedRemoteOffset } from '../leader/retention.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
@@ -29,6 +27,7 @@ import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
 import {
   compareSettings,
+  describePartition,
   type RestoredPartition,
   type RestoredTopic,
   type RestoreReport,
@@ -88,9 +87,10 @@ export class Takeover {
   }
 
   async #topic(topic: BackupTopic, amend?: Amendment): Promise<RestoredTopic> {
-    const { bucket, metadata } = this.#ports
+    const { bucket, metadata, clock } = this.#ports
     const { topicId, name, remoteLogId, replicationFactor, configs } = topic
-    const source = recordSourceOf(this.#stored.backup, topic)
+    const { backup, authorEpoch } = this.#stored
+    const source = recordSourceOf(backup, topic)
     const summary = {
       topicId,
       name,
@@ -117,7 +117,7 @@ export class Takeover {
     }
     const config = configs.find((it) => it.name === mirrorTruncationConfig)
     const truncations = parseMirrorTruncations(config?.value ?? '')
-    const retention = retentionOf(this.#stored.backup, topic)
+    const retention = retentionOf(backup, topic)
     const numbers = Array.from({ length }, (_, partition) => partition)
     // An amendment holds a segment in memory.
     const concurrency = amend === undefined ? maxConcurrentPartitions : maxConcurrentTopics
@@ -129,7 +129,7 @@ export class Takeover {
           if (this.#isLeftover(current))
             throw objects.corrupt(
               manifestName,
-              `Its owner epoch must be >= ${this.#stored.authorEpoch}, got ${current.ownerEpoch}: a fenced cluster has written it`,
+              `Its owner epoch must be >= ${authorEpoch}, got ${current.ownerEpoch}: a fenced cluster has written it`,
             )
           validateBackupManifest(objects, current)
         }
@@ -150,23 +150,9 @@ export class Takeover {
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
-      return this.#describe(manifest, retention)
+      return describePartition(manifest, { retention, nowMs: clock.now(), authorEpoch })
     })
     return { ...summary, partitions }
-  }
-
-  #describe(manifest: Manifest, retention: RetentionPolicy): RestoredPartition {
-    const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
-    const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
-    const retainedOffset = retainedRemoteOffset(manifest, retention, this.#ports.clock.now())
-    return {
-      startOffset,
-      endOffset,
-      lastTimestampMs: last?.maxTimestamp ?? -1n,
-      expiredCount: retainedOffset - startOffset,
-      // The first version is the takeover's own if the lost cluster has not written it.
-      isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > this.#stored.authorEpoch),
-    }
   }
 
   /** Rule B5: whether a cluster that was already fenced wrote `manifest`. */
