@@ -111,7 +111,7 @@ function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[
 }
 
 function missingPartitions({ partitions }: RestoreReport): string[] {
-  return partitions.filter((it) => it.isMissing && !isOutdated(it)).map(formatPartition)
+  return partitions.filter((it) => it.isMissing).map(formatPartition)
 }
 
 function isUntiered({ source }: RestoredPartition): boolean {

@@ -150,7 +150,9 @@ export class Takeover {
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
-      return describePartition(manifest, { retention, nowMs: clock.now(), authorEpoch })
+      const restored = describePartition(manifest, { retention, nowMs: clock.now(), authorEpoch })
+      // A compacted partition has no backup until it has a record.
+      return root === logsRoot ? restored : { ...restored, isMissing: false }
     })
     return { ...summary, partitions }
   }
