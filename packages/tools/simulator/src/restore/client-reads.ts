@@ -22,8 +22,11 @@ export async function readPositions(cluster: ReplicationCluster) {
   return positions
 }
 
-/** Reads as `read_committed`. `ends` has the high watermark and the last stable offset. */
-export async function readAll(cluster: ReplicationCluster, name: TopicIdPartition) {
+/**
+ * Reads as `read_committed`, at least up to `minEnd`: a replica that has just restarted responds
+ * with an old high watermark. `ends` has the high watermark and the last stable offset.
+ */
+export async function readAll(cluster: ReplicationCluster, name: TopicIdPartition, minEnd: bigint) {
   const leader = new LeaderCache(cluster, cluster.random.split(), name)
   const fetch = (offset: bigint) =>
     new Promise<FetchedPartition | undefined>((resolve) => {
@@ -43,7 +46,7 @@ export async function readAll(cluster: ReplicationCluster, name: TopicIdPartitio
     const bytes = result.records ?? Buffer.alloc(0)
     records.push(...readCommitted(bytes, result).filter(({ offset }) => offset >= position))
     position = endOffsetOf(bytes) ?? position
-    if (position < result.lastStableOffset) continue
+    if (position < result.lastStableOffset || result.highWatermark < minEnd) continue
     leader.invalidate()
     return { records, ends: [result.highWatermark, result.lastStableOffset] }
   }
