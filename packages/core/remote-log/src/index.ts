@@ -1,6 +1,6 @@
-export { compareLog, type Lineage, type LocalLog } from './lineage.ts'
+export { compareLog, fingerprintOf, type Lineage, type LocalLog } from './lineage.ts'
 export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
-export { extentOf, isPage, manifestCodec, pageCodec, sizeOf } from './manifest.ts'
+export { extentOf, isPage, manifestCodec, noFingerprint, pageCodec, sizeOf } from './manifest.ts'
 export {
   backupsRoot,
   isGarbage,

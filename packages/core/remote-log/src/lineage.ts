@@ -1,4 +1,6 @@
-import type { Manifest } from './manifest.ts'
+import { crc32c } from '@naru/base'
+import { batchHeaderBytes, hasDeleteHorizon, readBatchHeader } from '@naru/records'
+import { type Manifest, noFingerprint } from './manifest.ts'
 
 /** The part of a partition that a replica has on its disk. */
 export interface LocalLog {
@@ -25,4 +27,14 @@ export function compareLog(manifest: Manifest, local: LocalLog): Lineage {
   // A replica deletes records only after reconciling them with a leader that had the manifest.
   if (last === undefined || local.startOffset === endOffset) return 'continues'
   return local.epochOf(endOffset - 1n) === last.epoch ? 'continues' : 'diverged'
+}
+
+/**
+ * A checksum of the header, which has the offsets, the leader epoch and the CRC of the records.
+ * A batch that compaction has rewritten has none, because replicas compact independently.
+ */
+export function fingerprintOf(batch: Buffer): bigint {
+  const { recordCount, lastOffsetDelta, attributes } = readBatchHeader(batch)
+  if (recordCount <= lastOffsetDelta || hasDeleteHorizon(attributes)) return noFingerprint
+  return BigInt(crc32c(batch.subarray(0, batchHeaderBytes)))
 }

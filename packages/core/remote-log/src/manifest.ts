@@ -60,7 +60,11 @@ export interface Manifest extends WriterEpoch {
   readonly extents: readonly Extent[]
   /** What a leader has found lost. Its successor could not tell corruption from a listing. */
   readonly losses: readonly Loss[]
+  /** Identifies the batch that ends at `endOffset` in the leader's log, or is `noFingerprint`. */
+  readonly lastFingerprint: bigint
 }
+
+export const noFingerprint = -1n
 
 const extents = array(
   struct({
@@ -86,6 +90,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     epochs: array(struct({ epoch: int32, startOffset: int64 })),
     extents,
     losses: tagged(0, 0, array(struct({ name: string, isMissing: boolean })), []),
+    lastFingerprint: tagged(1, 0, int64, noFingerprint),
   }),
 )
 

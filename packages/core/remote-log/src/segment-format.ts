@@ -14,6 +14,7 @@ import {
   recordCountAt,
   type TransactionRange,
 } from '@naru/records'
+import { fingerprintOf } from './lineage.ts'
 import type { EpochStart } from './manifest.ts'
 import { sealedCodec } from './sealed-codec.ts'
 import type { UploadedSegment } from './transitions.ts'
@@ -70,6 +71,7 @@ export class SegmentBuilder {
   #endOffset: bigint
   #sizeBytes = 0
   #maxTimestamp = noTimestamp
+  #lastBatch: Buffer | undefined
 
   /** The first batch may begin below `baseOffset`, after a deletion within it. */
   constructor(baseOffset: bigint) {
@@ -94,6 +96,7 @@ export class SegmentBuilder {
         this.#epochs.push({ epoch, startOffset: this.#endOffset })
       if (recordCountAt(batch, 0) > 0) maxTimestamp = max(maxTimestamp, maxTimestampAt(batch, 0))
       this.#endOffset = lastOffsetAt(batch, 0) + 1n
+      this.#lastBatch = batch
     }
     this.#chunks.push({
       endOffset: this.#endOffset,
@@ -108,7 +111,7 @@ export class SegmentBuilder {
   }
 
   build(name: string, aborted: readonly TransactionRange[], nowMs: number): BuiltSegment {
-    assert(this.#sizeBytes > 0, `Segment ${name} has no batches`)
+    assert(this.#lastBatch !== undefined, `Segment ${name} has no batches`)
     const index = segmentIndexCodec.encode({ name, chunks: this.#chunks, aborted })
     const maxTimestamp = this.#maxTimestamp
     const extent = {
@@ -120,7 +123,8 @@ export class SegmentBuilder {
       maxTimestamp,
       retainedFromMs: maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp,
     }
-    return { extent, epochs: this.#epochs, parts: [...this.#parts, index] }
+    const lastFingerprint = fingerprintOf(this.#lastBatch)
+    return { extent, epochs: this.#epochs, lastFingerprint, parts: [...this.#parts, index] }
   }
 }
 

@@ -30,7 +30,9 @@ function upload(manifest: Manifest, count: number, epoch: number): Manifest {
   const name = newObjectName(manifest, { kind: 'segment', endOffset }, random)
   const times = { maxTimestamp: endOffset, retainedFromMs: endOffset }
   const extent = { name, baseOffset, endOffset, sizeBytes: BigInt(count), indexBytes: 1, ...times }
-  return append(manifest, [{ extent, epochs: [{ epoch, startOffset: baseOffset }] }])
+  return append(manifest, [
+    { extent, epochs: [{ epoch, startOffset: baseOffset }], lastFingerprint: 7n },
+  ])
 }
 
 /** A remote log beside a model that stores the object and the epoch of every offset. */

@@ -6,6 +6,7 @@ import {
   isPage,
   type Loss,
   type Manifest,
+  noFingerprint,
   sizeOf,
   type WriterEpoch,
 } from './manifest.ts'
@@ -23,6 +24,7 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     epochs: [],
     extents: [],
     losses: [],
+    lastFingerprint: noFingerprint,
   }
 }
 
@@ -52,6 +54,7 @@ export function recordLosses(manifest: Manifest, losses: readonly Loss[]): Manif
 export interface UploadedSegment {
   readonly extent: Extent
   readonly epochs: readonly EpochStart[]
+  readonly lastFingerprint: bigint
 }
 
 /** Rule T3: adds segments that continue the remote log. */
@@ -69,7 +72,8 @@ export function append(manifest: Manifest, segments: readonly UploadedSegment[])
       if (start.epoch > (epochs.at(-1)?.epoch ?? -1)) epochs.push(start)
   }
   const extents = [...manifest.extents, ...segments.map(({ extent }) => extent)]
-  return next(manifest, { endOffset, epochs, extents })
+  const { lastFingerprint } = segments.at(-1) ?? manifest
+  return next(manifest, { endOffset, epochs, extents, lastFingerprint })
 }
 
 /** Deletes the records below `offset`. Beyond the end offset, uploads continue from `offset`. */
@@ -95,7 +99,8 @@ export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
 
 /** The base for an {@link append} that replaces all segments. It is not a version of its own. */
 export function clear(manifest: Manifest, startOffset: bigint): Manifest {
-  return { ...manifest, startOffset, endOffset: startOffset, epochs: [], extents: [] }
+  const empty = { epochs: [], extents: [], lastFingerprint: noFingerprint }
+  return { ...manifest, ...empty, startOffset, endOffset: startOffset }
 }
 
 /** The part of `extents` below `endOffset`. A truncation may have cut a page or a segment short. */
@@ -142,5 +147,9 @@ export function inlineFirstPage(manifest: Manifest, segments: readonly Extent[])
 }
 
 function next(manifest: Manifest, change: Partial<Manifest>): Manifest {
-  return { ...manifest, ...change, sequence: manifest.sequence + 1n }
+  const { endOffset, ownerEpoch } = { ...manifest, ...change }
+  // The log of a restored cluster has the batches of a backup, which lack their producers.
+  const isSameBatch = endOffset === manifest.endOffset && ownerEpoch === manifest.ownerEpoch
+  const lastFingerprint = isSameBatch ? manifest.lastFingerprint : noFingerprint
+  return { ...manifest, lastFingerprint, ...change, sequence: manifest.sequence + 1n }
 }

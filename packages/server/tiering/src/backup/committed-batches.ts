@@ -8,12 +8,15 @@ import {
   readBatchHeader,
   withoutProducer,
 } from '@naru/records'
+import { fingerprintOf } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 
 export interface CommittedChunk {
   readonly bytes: Buffer
   /** Whether compaction has removed records from it. */
   readonly isCompacted: boolean
+  /** Of the last batch as the log has it. */
+  readonly lastFingerprint: bigint
 }
 
 /**
@@ -35,7 +38,8 @@ export function readCommittedChunk(
     if (bytes.length === 0 || offset < log.logStartOffset) return undefined
     const transactions = new AbortedBatches(aborted)
     let isCompacted = false
-    const batches = Array.from(batchesOf(bytes), (batch) => {
+    const originals = [...batchesOf(bytes)]
+    const batches = originals.map((batch) => {
       const header = readBatchHeader(batch)
       isCompacted ||= header.recordCount <= header.lastOffsetDelta
       // Since the previous chunk, compaction may have merged batches across its end.
@@ -47,6 +51,7 @@ export function readCommittedChunk(
         return fillerBatch(header)
       return header.producerId === noProducerId ? batch : withoutProducer(batch, header)
     })
-    return { bytes: Buffer.concat(batches), isCompacted }
+    const lastFingerprint = fingerprintOf(originals.at(-1) as Buffer)
+    return { bytes: Buffer.concat(batches), isCompacted, lastFingerprint }
   })
 }

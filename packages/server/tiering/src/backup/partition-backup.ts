@@ -12,6 +12,7 @@ import {
   type Loss,
   type Manifest,
   newObjectName,
+  noFingerprint,
   SegmentBuilder,
   sizeOf,
   type UploadedSegment,
@@ -19,6 +20,7 @@ import {
 import type { LocalReplica } from '@naru/replicas'
 import { RemoteLogError, type TieringError, withRemedy } from '../errors.ts'
 import { sweep } from '../leader/garbage.ts'
+import { compareLastBatch } from '../leader/last-batch.ts'
 import { Losses } from '../leader/losses.ts'
 import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
@@ -144,10 +146,10 @@ export class PartitionBackup {
   }
 
   async #update(): Promise<void> {
-    const claimed = await this.#claim()
+    const { claimed, isExtensible } = await this.#claim()
     const isIntact = this.#losses.known.length === 0
     if (this.#isBehind(claimed) || !isIntact) {
-      const extended = isIntact ? await this.#extend(claimed) : undefined
+      const extended = isIntact && isExtensible ? await this.#extend(claimed) : undefined
       const manifest = extended ?? (await this.#rewrite(claimed))
       await this.#withSlot(() => this.#writer.write(manifest))
     }
@@ -161,8 +163,11 @@ export class PartitionBackup {
     this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
   }
 
-  /** Rule B2: returns the claimed manifest, provided that the log has all its records. */
-  async #claim(): Promise<Manifest> {
+  /**
+   * Rule B2: returns the claimed manifest, provided that the log has all its records. A backup is
+   * extensible only if the log is known to have its last batch.
+   */
+  async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
     const { bucket, replica, metadata } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
     const remedy = `To replace the backup with the current log, delete all objects below ${bucket.store.location}/${this.#objects.keyOf('')}`
@@ -175,9 +180,11 @@ export class PartitionBackup {
       })
     }
     const manifest = this.#writer.manifest as Manifest
+    const lastBatch = await this.#withSlot(() => compareLastBatch(replica.log, manifest))
     const local = this.#local()
-    if (local.startOffset > manifest.endOffset || compareLog(manifest, local) !== 'diverged')
-      return manifest
+    const hasDiverged = lastBatch === 'different' || compareLog(manifest, local) === 'diverged'
+    if (local.startOffset > manifest.endOffset || !hasDiverged)
+      return { claimed: manifest, isExtensible: lastBatch === 'same' }
     throw new RemoteLogError(
       'DIVERGED',
       `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${remedy}`,
@@ -235,11 +242,13 @@ export class PartitionBackup {
     for (let offset = from; offset < upTo; ) {
       const segment = await this.#withSlot(async () => {
         const builder = new SegmentBuilder(offset)
+        let lastFingerprint = noFingerprint
         while (builder.endOffset < upTo && builder.sizeBytes < settings.segmentBytes) {
           const request = { offset: builder.endOffset, upTo, maxBytes: settings.chunkBytes }
           const chunk = await readCommittedChunk(replica, request)
           if (chunk === undefined || (chunk.isCompacted && !allowsCompacted)) return undefined
           builder.addChunk(chunk.bytes)
+          lastFingerprint = chunk.lastFingerprint
         }
         const name = newObjectName(
           manifest,
@@ -248,7 +257,7 @@ export class PartitionBackup {
         )
         const { parts, ...built } = builder.build(name, [], clock.now())
         await this.#objects.store.put(this.#objects.keyOf(name), parts)
-        return built
+        return { ...built, lastFingerprint }
       })
       if (segment === undefined) return undefined
       segments.push(segment)

@@ -174,6 +174,19 @@ it('expires the segments of a page by their own timestamps', async () => {
   expect(replica.log.logStartOffset).toBe(12n)
 })
 
+it('stays diverged from another history with the same leader epoch', async () => {
+  const test = new TestPartition()
+  const lost = await test.lead(0)
+  await test.write(lost, 3)
+  lost.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+  const replica = await test.lead(0)
+  await test.write(replica, 8)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 1 })
+  await test.run(replica, 10_000)
+  expect(failureOf(replica)?.code).toBe('DIVERGED')
+  expect([replica.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 3n])
+})
+
 it('a new leader deletes expired records only at a retention check', async () => {
   const test = new TestPartition()
   const previous = await test.lead(1)

@@ -14,6 +14,7 @@ import {
   type Loss,
   type Manifest,
   newObjectName,
+  noFingerprint,
   pageCodec,
   parseObjectName,
   recordLosses,
@@ -24,6 +25,7 @@ import { RemoteLogError, type TieringError, toTieringError, withRemedy } from '.
 import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { deleteExpired, sweep } from './garbage.ts'
+import { compareLastBatch } from './last-batch.ts'
 import { Losses } from './losses.ts'
 import { ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
@@ -66,6 +68,8 @@ export class LeaderRemoteLog implements RemoteLog {
   readonly #key: ManifestKey
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
+  /** The fingerprint of the last batch that the remote log and the local one are known to share. */
+  #sharedFingerprint = noFingerprint
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
@@ -236,9 +240,10 @@ export class LeaderRemoteLog implements RemoteLog {
   /** Rule T6: returns the claimed manifest, provided that the local log continues it. */
   async #reconcile(): Promise<Manifest> {
     await this.#claim()
-    this.#throwIfClosed()
     const manifest = this.#writer.manifest as Manifest
-    const lineage = this.#lineage(manifest)
+    const isShared = await this.#sharesLastBatch(manifest)
+    this.#throwIfClosed()
+    const lineage = isShared ? this.#lineage(manifest) : 'diverged'
     this.#publish(lineage === 'continues' ? manifest : undefined)
     if (lineage === 'continues') return manifest
     const { startOffset, endOffset } = this.#local
@@ -246,6 +251,14 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#writer.release()
     const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
     throw new RemoteLogError('DIVERGED', message)
+  }
+
+  async #sharesLastBatch(manifest: Manifest): Promise<boolean> {
+    if (manifest.lastFingerprint === this.#sharedFingerprint) return true
+    const { log } = this.#options.replica
+    if ((await this.#request(() => compareLastBatch(log, manifest))) === 'different') return false
+    this.#sharedFingerprint = manifest.lastFingerprint
+    return true
   }
 
   async #recordLosses(manifest: Manifest): Promise<Manifest> {
@@ -304,6 +317,7 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#throwIfClosed()
     await this.#writer.write(manifest)
     this.#throwIfClosed()
+    this.#sharedFingerprint = manifest.lastFingerprint
     this.#publish(manifest)
     return manifest
   }
