@@ -67,6 +67,8 @@ export function startTiering(
       has: ({ remoteLogId, partition }) =>
         metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
       add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
+      skipEpochs: ({ topicId, partition }, epochs) =>
+        metadata.submit({ type: 'skipLeaderEpochs', topicId, partition, ...epochs }),
     },
   })
   const stopping = disposables.adopt(new AbortController(), (controller) => controller.abort())

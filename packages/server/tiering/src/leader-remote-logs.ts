@@ -29,7 +29,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly #options: LeaderRemoteLogsOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
-  readonly #registrations = new Semaphore(maxConcurrentRequests)
+  readonly #commands = new Semaphore(maxConcurrentRequests)
   readonly #running = new Map<LeaderRemoteLog, TopicId>()
   /** The traffic of the remote logs that have ended, while their topic is tiered. */
   readonly #pastTraffic = new Map<TopicId, Traffic>()
@@ -50,7 +50,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
     const limits = {
       uploads: this.#uploads,
       requests: this.#requests,
-      registrations: this.#registrations,
+      commands: this.#commands,
       cache: this.cache,
     }
     const remoteLog = new LeaderRemoteLog({

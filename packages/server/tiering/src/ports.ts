@@ -58,9 +58,14 @@ export interface ManifestKey {
   readonly partition: number
 }
 
-/** Remembers the partitions that have a manifest, outside the store, which may lose all of one. */
+/** What the metadata knows about manifests. The store may lose all objects of a partition. */
 export interface ManifestRegistry {
   has(key: ManifestKey): boolean
   /** Resolves when the attempt has ended, even if it failed. */
   add(key: ManifestKey): Promise<unknown>
+  /** Asks for a leader epoch above `manifestEpoch`, unless `leaderEpoch` is over. Like `add`. */
+  skipEpochs(
+    key: ManifestKey,
+    epochs: { leaderEpoch: number; manifestEpoch: number },
+  ): Promise<unknown>
 }

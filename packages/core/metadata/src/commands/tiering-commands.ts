@@ -2,7 +2,7 @@ import { kafkaErrors } from '@naru/model'
 import { int32, string, struct, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { isRestoring } from '../restore/cluster-restore.ts'
+import { isRestoring, maxLeaderEpoch } from '../restore/cluster-restore.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
@@ -59,6 +59,23 @@ export const tieringCommands = {
         !image.remoteManifests.get(remoteLogId)?.has(partition)
       const record = { type: 'remoteLog', remoteLogId, topicId, manifests: [partition] } as const
       return { records: isNew ? [record] : [], response: {} }
+    },
+  }),
+  /**
+   * Rule T6: moves a recovering partition past the leader epoch of its manifest. If `leaderEpoch`
+   * is still current, the later one belongs to a history that a restore of the disks has abandoned.
+   */
+  skipLeaderEpochs: defineCommand({
+    request: struct({ topicId: uuid, partition: int32, leaderEpoch: int32, manifestEpoch: int32 }),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, { topicId, partition, leaderEpoch, manifestEpoch }) {
+      const state = image.topicsById.get(topicId)?.partitions[partition]
+      const isAhead = manifestEpoch > leaderEpoch && manifestEpoch < maxLeaderEpoch
+      if (state?.leaderEpoch !== leaderEpoch || !state.isRecovering || !isAhead)
+        return { records: [], response: {} }
+      const epochs = { leaderEpoch: manifestEpoch + 1, partitionEpoch: state.partitionEpoch + 1 }
+      return { records: [{ ...state, ...epochs, type: 'partition' }], response: {} }
     },
   }),
 }

@@ -22,7 +22,7 @@ import { decideUpdateFeatures } from '../settings/features.ts'
 import type { BackupPart } from './metadata-backup.ts'
 
 const { INVALID_REQUEST } = kafkaErrors
-const maxLeaderEpoch = 2 ** 31 - 1 - recoveryEpochGap
+export const maxLeaderEpoch = 2 ** 31 - 1 - recoveryEpochGap
 
 type Records = Result<readonly MetadataRecord[]>
 

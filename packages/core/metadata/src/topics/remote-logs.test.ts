@@ -2,8 +2,10 @@ import { isError, parseTopicConfig, topicConfigKey } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Command } from '../commands/commands.ts'
 import { cloneImage, emptyImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
+import { replay } from '../records/replay.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, settingsWith, TestCluster } from '../testing/cluster.ts'
 import { remoteLogIdOf } from './remote-logs.ts'
@@ -49,6 +51,19 @@ const currentId = () => remoteLogIdOf(cluster.image, idOf(1)) as string
 const recordManifest = (remoteLogId: string, partition: number) =>
   run({ type: 'recordManifest', remoteLogId, topicId: idOf(1), partition })
 const deleteTopic = () => run({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
+
+it('skips leader epochs only for the current leader of a recovering partition', () => {
+  cluster.topic([1], tiered)
+  const state = () => cluster.image.topicsById.get(idOf(1))?.partitions[0] as PartitionImage
+  const skip = (leaderEpoch: number, manifestEpoch: number) => {
+    run({ type: 'skipLeaderEpochs', topicId: idOf(1), partition: 0, leaderEpoch, manifestEpoch })
+    return state().leaderEpoch
+  }
+  expect(skip(0, 9)).toBe(0)
+  replay(cluster.image, { ...state(), type: 'partition', leaderEpoch: 4, isRecovering: true })
+  const epochs = [skip(3, 9), skip(4, 2), skip(4, 2 ** 31 - 1), skip(4, 9), skip(4, 20)]
+  expect(epochs).toEqual([4, 4, 4, 10, 10])
+})
 
 describe('a remote log id', () => {
   it('is new each time that tiering is enabled, and a tombstone until it is confirmed', () => {

@@ -42,6 +42,7 @@ class TestPartition {
   /** While set, no manifest is registered. */
   isControllerDown = false
   bucket: Bucket | undefined
+  readonly skips: object[] = []
 
   get manifest(): Manifest {
     return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
@@ -59,6 +60,7 @@ class TestPartition {
       manifests: {
         has: ({ partition }) => this.#registered.has(partition),
         add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
+        skipEpochs: async (_, epochs) => this.skips.push(epochs),
       },
       onFatal: (error) => expect.unreachable(String(error)),
     })
@@ -186,6 +188,20 @@ it('stays diverged from another history with the same leader epoch', async () =>
   expect(failureOf(replica)?.code).toBe('DIVERGED')
   expect([replica.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 3n])
 })
+
+it.each([true, false])(
+  'asks to skip the leader epochs of its manifest only while it cannot lead (recovering: %s)',
+  async (isRecovering) => {
+    const test = new TestPartition()
+    await test.write(await test.lead(9), 3)
+    const replica = await test.lead(4, {}, { isRecovering })
+    await test.run(replica, 1_000)
+    // A request that has no effect is repeated.
+    const request = { leaderEpoch: 4, manifestEpoch: 9 }
+    expect(test.skips.slice(0, 2)).toEqual(isRecovering ? [request, request] : [])
+    expect(test.manifest.leaderEpoch).toBe(9)
+  },
+)
 
 it('a new leader deletes expired records only at a retention check', async () => {
   const test = new TestPartition()

@@ -39,8 +39,8 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
-  /** Bounds this broker's requests to record a manifest, which may wait for a controller. */
-  readonly registrations: Semaphore
+  /** Bounds this broker's metadata commands, which may wait for a controller. */
+  readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
   readonly onFatal: (error: unknown) => void
 }
@@ -167,7 +167,7 @@ export class LeaderRemoteLog implements RemoteLog {
       })
       if (this.#isClosed) return
       this.#report(failure)
-      if (failure?.code === 'FENCED') return
+      if (failure?.code === 'FENCED' && !(await this.#skipEpochs())) return
       failures = failure === undefined ? 0 : failures + 1
       const delayMs = failures > 0 ? backoffMs(backoff, failures - 1) : settings.taskIntervalMs
       if (!hasMore) await sleep(clock, delayMs, this.#closing.signal)
@@ -223,18 +223,34 @@ export class LeaderRemoteLog implements RemoteLog {
     if (!this.#isClosed) onClaimed()
   }
 
+  /**
+   * Rule T6: on restored disks, a partition has forgotten the leader epochs that its manifest has
+   * seen, and would never lead again. Returns false unless that may be so.
+   */
+  async #skipEpochs(): Promise<boolean> {
+    const { manifests, replica, assignment } = this.#options
+    const manifestEpoch = this.#writer.laterEpoch
+    if (manifestEpoch === undefined || replica.leader !== undefined) return false
+    const epochs = { leaderEpoch: assignment.leaderEpoch, manifestEpoch }
+    await this.#submit(() => manifests.skipEpochs(this.#key, epochs))
+    return true
+  }
+
+  async #submit(send: () => Promise<unknown>): Promise<void> {
+    const { commands } = this.#options
+    await commands.acquire()
+    if (!this.#isClosed) await send()
+    commands.release()
+  }
+
   /** Rule T10. Uploads do not wait for the controller. A failure is retried in the next round. */
   #register(): void {
-    const { manifests, registrations, onFatal } = this.#options
+    const { manifests, onFatal } = this.#options
     if (this.#isRegistering || manifests.has(this.#key)) return
     this.#isRegistering = true
-    registrations
-      .acquire()
-      .then(() => this.#isClosed || manifests.add(this.#key))
-      .then(() => {
-        registrations.release()
-        this.#isRegistering = false
-      }, onFatal)
+    this.#submit(() => manifests.add(this.#key)).then(() => {
+      this.#isRegistering = false
+    }, onFatal)
   }
 
   /** Rule T6: returns the claimed manifest, provided that the local log continues it. */

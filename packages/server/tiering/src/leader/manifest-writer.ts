@@ -26,6 +26,8 @@ export interface Claimant extends WriterEpoch {
 
 /** One leader's right to replace a manifest. The caller runs one method at a time. */
 export class ManifestWriter {
+  /** Set if the last claim has found a later leader epoch of this cluster. */
+  laterEpoch: number | undefined
   readonly #objects: PartitionObjects
   readonly #bucket: Bucket
   #manifest: Manifest | undefined
@@ -51,8 +53,12 @@ export class ManifestWriter {
    * that is still in flight fails, including this leader's own.
    */
   async claim(claimant: Claimant): Promise<Manifest> {
+    this.laterEpoch = undefined
     const stored = await this.#objects.readManifest()
     let manifest = stored?.manifest ?? (await this.#firstManifest(claimant))
+    const isOurs = manifest.ownerEpoch === claimant.ownerEpoch && !manifest.isDeleted
+    if (isOurs && manifest.leaderEpoch > claimant.leaderEpoch)
+      this.laterEpoch = manifest.leaderEpoch
     if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
     // Rule B5: a partition that was added after a restore discards what the old cluster has left.
     // The leader epochs of a restored partition begin above the gap.

@@ -92,14 +92,9 @@ function remoteLogCondition(
     failures.find((error) => error !== undefined)
   if (remoteLog !== undefined && replica.leader === undefined) {
     const reason = 'The partition is offline until its uncleanly elected leader reads the manifest'
-    return { state: 'recovering', reason: failure ? `${reason}. ${failure.message}` : reason }
+    return { state: 'recovering', reason: failure ? `${reason}. ${explain(failure)}` : reason }
   }
-  if (failure instanceof RemoteLogError && isUnusable(failure)) {
-    const remedy =
-      'Put a current copy back, or disable and enable tiering, which gives up all remote records of the topic'
-    return { ...conditionOf(failure), reason: `${failure.message}. ${remedy}` }
-  }
-  if (failure !== undefined) return conditionOf(failure)
+  if (failure !== undefined) return { ...conditionOf(failure), reason: explain(failure) }
   if (remoteLog?.manifest === undefined)
     return { state: 'starting', reason: 'The leader has not read the manifest yet' }
   const { isCopyDisabled, uploadIntervalMs, hasCompactPolicy } = replica.config.tiering
@@ -112,6 +107,11 @@ function remoteLogCondition(
   if (lagMs <= uploadIntervalMs + uploadGraceMs) return conditionOf(undefined)
   const reason = `Records have waited for up to ${lagMs} ms, but naru.remote.upload.interval.ms is ${uploadIntervalMs}`
   return { state: 'lagging', reason }
+}
+
+function explain(failure: TieringError): string {
+  if (!(failure instanceof RemoteLogError && isUnusable(failure))) return failure.message
+  return `${failure.message}. Put a current copy back, or disable and enable tiering, which gives up all remote records of the topic`
 }
 
 /** Whether the whole remote log is affected, so that deleting records does not help. */
