@@ -15,7 +15,7 @@ export interface CommittedChunk {
   readonly bytes: Buffer
   /** Whether compaction has removed records from it. */
   readonly isCompacted: boolean
-  /** Of the last batch as the log has it. */
+  /** The fingerprint of the last batch, in the form that the log has. */
   readonly lastFingerprint: bigint
 }
 

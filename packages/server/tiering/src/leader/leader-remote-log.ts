@@ -25,9 +25,8 @@ import { RemoteLogError, type TieringError, toTieringError, withRemedy } from '.
 import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { deleteExpired, sweep } from './garbage.ts'
-import { compareLastBatch } from './last-batch.ts'
 import { Losses } from './losses.ts'
-import { ManifestWriter } from './manifest-writer.ts'
+import { compareLastBatch, ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
 

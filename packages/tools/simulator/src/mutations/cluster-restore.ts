@@ -42,7 +42,7 @@ export const clusterRestoreMutations: readonly Mutation[] = [
   {
     rule: 'B2: a diverged log does not replace its backup',
     file: `${source}/backup/partition-backup.ts`,
-    from: "compareLog(manifest, local) !== 'diverged'",
+    from: '!hasDiverged',
     to: 'true',
     detectedBy: `${source}/backup/partition-backup.test.ts`,
   },
@@ -65,6 +65,20 @@ export const clusterRestoreMutations: readonly Mutation[] = [
     file: `${source}/leader/manifest-writer.ts`,
     from: 'manifest.ownerEpoch < claimant.ownerEpoch && ',
     to: 'false && ',
+    detectedBy: `${source}/backup/partition-backup.test.ts`,
+  },
+  {
+    rule: 'T6: a log with the same leader epoch must have the same last batch',
+    file: `${source}/leader/manifest-writer.ts`,
+    from: "local === lastFingerprint ? 'same' : 'different'",
+    to: "'same'",
+    detectedBy: `${source}/leader`,
+  },
+  {
+    rule: 'B2: a backup is extended only if the log has its last batch',
+    file: `${source}/backup/partition-backup.ts`,
+    from: 'isIntact && isExtensible',
+    to: 'isIntact',
     detectedBy: `${source}/backup/partition-backup.test.ts`,
   },
   {
