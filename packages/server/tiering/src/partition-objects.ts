@@ -1,4 +1,4 @@
-import { DecodeError, type ListedObject, min, type ObjectStore } from '@naru/base'
+import { DecodeError, type ListedObject, max, min, type ObjectStore } from '@naru/base'
 import {
   clipExtents,
   type Extent,
@@ -8,6 +8,7 @@ import {
   manifestCodec,
   manifestName,
   pageCodec,
+  parseObjectName,
   partitionPrefix,
   type Root,
   type SealedCodec,
@@ -75,6 +76,15 @@ export class PartitionObjects {
       // Unless the page is lost, retention has just moved its segments into the manifest.
       return !(await this.isListed(extent)) && this.isListed({ name, endOffset })
     }
+  }
+
+  /** The highest end offset of any object, even of one that the manifest lacks. 0 if none. */
+  async highestEndOffset(): Promise<bigint> {
+    let highest = 0n
+    for await (const objects of this.list())
+      for (const { name } of objects) highest = max(highest, parseObjectName(name)?.endOffset ?? 0n)
+    // A name has room for more than an int64.
+    return min(highest, 2n ** 63n - 1n)
   }
 
   /** Yields all objects by name, one request at a time. */

@@ -38,6 +38,7 @@ const view: View<RestoreReport> = {
     { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
     { name: 'outdatedTopics', type: 'string[]', value: (it) => topicsWhere(it, isOutdated) },
     { name: 'missingPartitions', type: 'string[]', value: missingPartitions },
+    { name: 'unlistedSegments', type: 'string[]', value: unlistedSegments },
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
     { name: 'unknownBackups', type: 'string[]', value: (it) => it.unknownBackupIds },
     { name: 'changedTopicDefaults', type: 'string[]', value: formatChangedDefaults },
@@ -88,6 +89,8 @@ function formatReport(report: RestoreReport): string {
   const warnings = Object.entries({
     'not tiered, and therefore empty': topicsWhere(report, isUntiered),
     'missing from the store, and therefore empty': missingPartitions(report),
+    'segments that an interrupted upload or an outdated manifest has left unlisted, to be deleted':
+      unlistedSegments(report),
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
     'expired records, which the next retention check deletes unless you raise the retention':
       topicsWhere(report, (it) => it.expiredCount > 0n),
@@ -112,6 +115,12 @@ function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[
 
 function missingPartitions({ partitions }: RestoreReport): string[] {
   return partitions.filter((it) => it.isMissing).map(formatPartition)
+}
+
+function unlistedSegments({ partitions }: RestoreReport): string[] {
+  return partitions
+    .filter((it) => it.unlistedEndOffset !== undefined)
+    .map((it) => `${formatPartition(it)} (offsets ${it.endOffset} to ${it.unlistedEndOffset})`)
 }
 
 function isUntiered({ source }: RestoredPartition): boolean {

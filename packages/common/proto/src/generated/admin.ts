@@ -462,6 +462,7 @@ export interface RestoredPartition {
   readonly lastRecordTime?: google.Timestamp | null | undefined
   readonly expiredCount: string
   readonly missing: boolean
+  readonly unlistedEndOffset: string
 }
 
 export interface RestoredTopic {

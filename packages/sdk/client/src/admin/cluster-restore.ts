@@ -33,6 +33,11 @@ export interface RestoredPartition {
    * leader had reached it yet.
    */
   readonly isMissing: boolean
+  /**
+   * The end of the segments beyond `endOffset`, which the restored cluster deletes. Either their
+   * upload was interrupted, or the manifest is an outdated copy. Undefined if there are none.
+   */
+  readonly unlistedEndOffset: bigint | undefined
   readonly replicationFactor: number
   /** Higher than `replicationFactor` if the new cluster has too few hosts. */
   readonly previousReplicationFactor: number
@@ -96,21 +101,20 @@ export async function restoreCluster(
 function reportOf(message: ReportMessage): RestoreReport {
   const topics = message.topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const partitions = topics.flatMap((topic) =>
-    topic.partitions.map(
-      ({ startOffset, endOffset, lastRecordTime, expiredCount, missing }, partition) => ({
-        topic: topic.name,
-        partition,
-        source: sources[topic.source] ?? 'none',
-        startOffset: BigInt(startOffset),
-        endOffset: BigInt(endOffset),
-        lastRecordMs: toEpochMs(lastRecordTime),
-        expiredCount: BigInt(expiredCount),
-        isMissing: missing,
-        replicationFactor: topic.replicationFactor,
-        previousReplicationFactor: topic.previousReplicationFactor,
-        isCopyDisabled: topic.copyDisabled,
-      }),
-    ),
+    topic.partitions.map((entry, partition) => ({
+      topic: topic.name,
+      partition,
+      source: sources[topic.source] ?? 'none',
+      startOffset: BigInt(entry.startOffset),
+      endOffset: BigInt(entry.endOffset),
+      lastRecordMs: toEpochMs(entry.lastRecordTime),
+      expiredCount: BigInt(entry.expiredCount),
+      isMissing: entry.missing,
+      unlistedEndOffset: BigInt(entry.unlistedEndOffset) || undefined,
+      replicationFactor: topic.replicationFactor,
+      previousReplicationFactor: topic.previousReplicationFactor,
+      isCopyDisabled: topic.copyDisabled,
+    })),
   )
   return {
     previousClusterId: message.previousClusterId,

@@ -34,6 +34,7 @@ export function restoreMessage({
           lastRecordTime: timestampOf(Number(partition.lastTimestampMs)),
           expiredCount: String(partition.expiredCount),
           missing: partition.isMissing,
+          unlistedEndOffset: String(partition.unlistedEndOffset),
         })),
       })),
     },

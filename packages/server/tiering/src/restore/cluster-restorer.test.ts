@@ -133,6 +133,17 @@ it('reports a partition that has lost all its objects, unlike one without record
   expect(await restore(true)).toMatchObject(expected)
 })
 
+it('reports the segments that an outdated manifest does not list', async () => {
+  const { store, newCluster, logPrefix } = await setUp()
+  const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })
+  const outdated = claim(empty, { ownerEpoch: 0, leaderEpoch: 0 })
+  store.write(`${logPrefix}0/manifest`, manifestCodec.encode(outdated))
+  const orders = { partitions: [3n, 0n, 0n].map((unlistedEndOffset) => ({ unlistedEndOffset })) }
+  expect(await newCluster('new').restore(true)).toMatchObject({
+    report: { topics: [orders, {}, {}] },
+  })
+})
+
 it.each(['missing', 'corrupt'])(
   'names the partition of a %s backup segment, and restores the rest once it is given up',
   async (damage) => {

@@ -27,6 +27,8 @@ const restoredPartition = struct({
   expiredCount: tagged(0, 0, int64, 0n),
   /** The bucket had no object of a tiered partition, not even the manifest of an empty log. */
   isMissing: tagged(1, 0, boolean, false),
+  /** The end of the segments beyond the manifest, which the next leader deletes. 0 if none. */
+  unlistedEndOffset: tagged(2, 0, int64, 0n),
 })
 
 const restoredTopic = struct({
@@ -69,14 +71,18 @@ export function reportKey(ownerEpoch: number): string {
   return `backups/restores/${ownerEpoch}`
 }
 
-/** `authorEpoch` is the owner epoch of the lost cluster. */
+interface PartitionContext {
+  readonly retention: RetentionPolicy
+  readonly nowMs: number
+  /** The owner epoch of the lost cluster. */
+  readonly authorEpoch: number
+  /** The highest end offset of the partition's objects. */
+  readonly storedEndOffset: bigint
+}
+
 export function describePartition(
   manifest: Manifest,
-  {
-    retention,
-    nowMs,
-    authorEpoch,
-  }: { retention: RetentionPolicy; nowMs: number; authorEpoch: number },
+  { retention, nowMs, authorEpoch, storedEndOffset }: PartitionContext,
 ): RestoredPartition {
   const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
   const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
@@ -87,6 +93,7 @@ export function describePartition(
     expiredCount: retainedRemoteOffset(manifest, retention, nowMs) - startOffset,
     // A first version with a later owner epoch was written by the takeover itself.
     isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > authorEpoch),
+    unlistedEndOffset: storedEndOffset > endOffset ? storedEndOffset : 0n,
   }
 }
 

@@ -42,6 +42,7 @@ const noRecords: RestoredPartition = {
   lastTimestampMs: -1n,
   expiredCount: 0n,
   isMissing: false,
+  unlistedEndOffset: 0n,
 }
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
@@ -124,6 +125,8 @@ export class Takeover {
     const partitions = await mapConcurrently(numbers, concurrency, async (partition) => {
       const objects = new PartitionObjects(bucket.store, id, partition, root)
       const truncation = truncations[partition]
+      // Listed first, so that the manifest has whatever a running cluster has completed.
+      const storedEndOffset = await objects.highestEndOffset()
       const manifest = await this.#partition(objects, async (current) => {
         if (root === backupsRoot) {
           if (this.#isLeftover(current))
@@ -150,7 +153,12 @@ export class Takeover {
       })
       if (manifest.isDeleted)
         throw objects.corrupt('manifest', `Topic ${name} needs it, but it is deleted`)
-      const restored = describePartition(manifest, { retention, nowMs: clock.now(), authorEpoch })
+      const restored = describePartition(manifest, {
+        retention,
+        nowMs: clock.now(),
+        authorEpoch,
+        storedEndOffset,
+      })
       // A compacted partition has no backup until it has a record.
       return root === logsRoot ? restored : { ...restored, isMissing: false }
     })
