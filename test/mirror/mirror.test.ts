@@ -420,6 +420,23 @@ describe('a prefixed mirror', { timeout: 120_000 }, () => {
     expect(records.map(({ value }) => value)).toEqual(['v0', 'v1', 'v2'])
   })
 
+  it('stops a copy that is ahead of its checkpoint until the copy is deleted', async () => {
+    await createFilled('ahead', 2)
+    await mirror('ahead', ['ahead'], 'prefixed')
+    await untilCaughtUp(worker, 'ahead')
+    await pause('ahead', 'ahead')
+    const { topicId } = await target.admin.describeTopic('ahead.ahead')
+    const value = JSON.stringify({ offset: 1, leaderEpoch: -1, runs: [[0, 0, 1]] })
+    await target.producer().send({ topic: '_mirror-state', key: `checkpoint/${topicId}/0`, value })
+    await post('ahead/add', { topics: ['ahead'] })
+    await untilError('ahead', 'ahead.ahead:0 must end at offset 1')
+    await target.admin.deleteTopic('ahead.ahead')
+    await untilStatus(worker, 'ahead', ({ lag, topics }) => lag === 0 && topics[0]?.error === null)
+    await eventually('the records are copied once', async () => {
+      return (await recordsIn(target, 'ahead.ahead')).length === 2 || undefined
+    })
+  })
+
   it('leaves no topics to a successor of the other mode', async () => {
     await callJson(worker, 'DELETE /mirrors/again')
     await mirror('again', [])

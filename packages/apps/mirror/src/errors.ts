@@ -3,7 +3,7 @@ import { isError, type KafkaError } from '@naru/model'
 
 export const failbackGuide = 'docs/guides/RECOVERY.md#failback'
 
-/** The source no longer continues what was copied from it, so no retry can succeed. */
+/** The source or the copy no longer continues what was copied, so no retry can succeed. */
 export class DivergenceError extends Error {
   override readonly name = 'DivergenceError'
 

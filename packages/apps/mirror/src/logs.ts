@@ -1,7 +1,7 @@
 /** Reads and compares the logs of either cluster. */
 
 import { crc32c } from '@naru/base'
-import type { Client, Position, TopicPartition } from '@naru/client'
+import type { Client, IsolationLevel, Position, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
 import { type Mirror, partitionsOf } from './mirror.ts'
@@ -18,8 +18,11 @@ export async function offsetOf(
   client: Client,
   { topic, partition }: TopicPartition,
   position: Position,
+  isolationLevel?: IsolationLevel,
 ): Promise<bigint> {
-  return (await client.offsets(topic, position, [partition])).get(partition) as bigint
+  return (await client.offsets(topic, position, [partition], isolationLevel)).get(
+    partition,
+  ) as bigint
 }
 
 /** The next source offset that each partition will copy, if it is known. */

@@ -55,7 +55,8 @@ async function copyFromOffset5(first: bigint, nextOffset: bigint) {
       failure = value
     },
   }
-  const target = { producer: () => producer, topic, admin }
+  const offsets = async () => new Map([[0, 0n]])
+  const target = { producer: () => producer, topic, offsets, admin }
   const context = { clock, random: new SeededRandom(1), logger: silentLogger, target, store }
   const { signal } = new AbortController()
   const mirror = {

@@ -12,6 +12,12 @@ export function addRecord(runs: Run[], source: number, target: number): void {
   else if (runs.push([source, target, 1]) > maxRuns) runs.splice(leastUseful(runs), 1)
 }
 
+/** The target offset after the last copied record. */
+export function targetEndOf(runs: readonly Run[]): number {
+  const [, target = 0, count = 0] = runs.at(-1) ?? []
+  return target + count
+}
+
 /**
  * The target offset from which a consumer receives every record from `source` on. Exact unless the
  * run of that record was dropped; the consumer then also receives some earlier records.

@@ -1,6 +1,12 @@
 /** Copies committed records exactly once: a transaction holds them and their checkpoint. */
 import { assert, isAssertionFailure, max } from '@naru/base'
-import type { Client, Producer, TopicConfigEntry, Transaction } from '@naru/client'
+import {
+  type Client,
+  formatPartition,
+  type Producer,
+  type TopicConfigEntry,
+  type Transaction,
+} from '@naru/client'
 import type { FetchedBatches } from '@naru/client/internal'
 import {
   type CompressionType,
@@ -12,8 +18,9 @@ import { deletedError } from '../errors.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { shardOf } from '../shards.ts'
 import { type Checkpoint, partitionKey, stateTopic } from '../store.ts'
-import { changesToAccept } from '../sync/topic-configs.ts'
-import { addRecord } from './offset-runs.ts'
+import { changesToAccept, hasPolicy } from '../sync/topic-configs.ts'
+import { checkCopy, stableEndOf } from './checkpoint-check.ts'
+import { addRecord, targetEndOf } from './offset-runs.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
 
 /** Until it expires or is fenced, the transaction of a dead worker blocks the state topic. */
@@ -119,12 +126,18 @@ export class PrefixedCopy implements CopyStrategy {
     const writer = this.#writerOf(at)
     // The checkpoint is final once the previous owner is fenced and its transaction has ended.
     await writer.ready
+    const copy = { topic: at.link.targetTopic, partition: at.partition }
+    // In this order, the checkpoint covers `stableEnd` even if another worker is writing.
+    const stableEnd = await stableEndOf(target, copy)
     await store.state.awaitTransactions()
     const initial = { offset: Number(sourceStart), leaderEpoch: -1, runs: [] }
     const checkpoint = structuredClone(
       store.checkpoints.get(partitionKey(at.link, at.partition)) ?? initial,
     )
     const configs = await target.admin.describeTopicConfigs(at.link.targetTopic)
+    const copiedEnd = BigInt(targetEndOf(checkpoint.runs))
+    const isCompacted = hasPolicy(configs, 'compact')
+    await checkCopy(target, copy, { copiedEnd, stableEnd, isCompacted })
     const progress = { at, checkpoint, configs }
     const skippedOffsets = max(0n, sourceStart - BigInt(checkpoint.offset))
     return {
@@ -174,6 +187,13 @@ export class PrefixedCopy implements CopyStrategy {
         }
         await this.#makeRoom(progress, batch)
         let targetOffset = Number(await transaction.sendBatch(target, records))
+        const copiedEnd = targetEndOf(checkpoint.runs)
+        // Retriable, because the whole shard fails with this error. `resume` stops the partition.
+        if (targetOffset < copiedEnd) {
+          throw new Error(
+            `Target partition ${formatPartition(target)} must continue at offset >= ${copiedEnd}, got ${targetOffset}`,
+          )
+        }
         for (const { offset } of records) addRecord(checkpoint.runs, Number(offset), targetOffset++)
       }
       checkpoint.offset = Number(batches.nextOffset)
