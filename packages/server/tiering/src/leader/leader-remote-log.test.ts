@@ -344,6 +344,19 @@ it('a clean leader with other records neither uploads nor deletes', async () => 
   expect(replica.log.logStartOffset).toBe(0n)
 })
 
+it('an unclean leader with a longer log of other records continues after the remote log', async () => {
+  const test = new TestPartition()
+  await test.write(await test.lead(1), 5)
+  test.store.isDown = true
+  const replica = await test.lead(2)
+  await test.write(replica, 8)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 4, isRecovering: true })
+  test.store.isDown = false
+  await test.run(replica, 10_000)
+  expect(failureOf(replica)).toBeUndefined()
+  expect([replica.log.logStartOffset, replica.log.logEndOffset]).toEqual([5n, 5n])
+})
+
 it('a demotion to a mirror topic truncates the remote log too', async () => {
   const test = new TestPartition()
   const replica = await test.lead(1)
