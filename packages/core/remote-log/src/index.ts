@@ -26,6 +26,7 @@ export {
   inlineFirstPage,
   isFenced,
   markDeleted,
+  markDiverged,
   recordLosses,
   segmentsToPage,
   truncateEnd,

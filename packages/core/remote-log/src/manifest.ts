@@ -62,6 +62,8 @@ export interface Manifest extends WriterEpoch {
   readonly losses: readonly Loss[]
   /** Identifies the batch that ends at `endOffset` in the leader's log, or is `noFingerprint`. */
   readonly lastFingerprint: bigint
+  /** A leader has found another batch there. Compaction may remove the evidence from its log. */
+  readonly hasDiverged: boolean
 }
 
 export const noFingerprint = -1n
@@ -91,6 +93,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     extents,
     losses: tagged(0, 0, array(struct({ name: string, isMissing: boolean })), []),
     lastFingerprint: tagged(1, 0, int64, noFingerprint),
+    hasDiverged: tagged(2, 0, boolean, false),
   }),
 )
 

@@ -11,6 +11,8 @@ import {
   type WriterEpoch,
 } from './manifest.ts'
 
+const noLastBatch = { lastFingerprint: noFingerprint, hasDiverged: false }
+
 /** The manifest of a partition whose records are all local. It must be claimed to be written. */
 export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): Manifest {
   return {
@@ -24,7 +26,7 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     epochs: [],
     extents: [],
     losses: [],
-    lastFingerprint: noFingerprint,
+    ...noLastBatch,
   }
 }
 
@@ -48,6 +50,11 @@ export function markDeleted(manifest: Manifest): Manifest {
 /** Rule T10: passes the known losses on to later leaders. */
 export function recordLosses(manifest: Manifest, losses: readonly Loss[]): Manifest {
   return next(manifest, { losses })
+}
+
+/** Rule B2: tells later leaders that the log does not have the last batch of the manifest. */
+export function markDiverged(manifest: Manifest): Manifest {
+  return next(manifest, { hasDiverged: true })
 }
 
 /** An uploaded segment, and the leader epochs of its batches. */
@@ -99,7 +106,7 @@ export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
 
 /** The base for an {@link append} that replaces all segments. It is not a version of its own. */
 export function clear(manifest: Manifest, startOffset: bigint): Manifest {
-  const empty = { epochs: [], extents: [], lastFingerprint: noFingerprint }
+  const empty = { epochs: [], extents: [], ...noLastBatch }
   return { ...manifest, ...empty, startOffset, endOffset: startOffset }
 }
 
@@ -150,6 +157,6 @@ function next(manifest: Manifest, change: Partial<Manifest>): Manifest {
   const { endOffset, ownerEpoch } = { ...manifest, ...change }
   // The log of a restored cluster has the batches of a backup, which lack their producers.
   const isSameBatch = endOffset === manifest.endOffset && ownerEpoch === manifest.ownerEpoch
-  const lastFingerprint = isSameBatch ? manifest.lastFingerprint : noFingerprint
-  return { ...manifest, lastFingerprint, ...change, sequence: manifest.sequence + 1n }
+  const base = isSameBatch ? manifest : { ...manifest, ...noLastBatch }
+  return { ...base, ...change, sequence: manifest.sequence + 1n }
 }

@@ -206,20 +206,22 @@ it('continues at its offset after compaction has merged the batches around it', 
   expect(readBatchHeader(chunk?.bytes as Buffer)).toMatchObject({ baseOffset: 2n, lastOffset: 3n })
 })
 
-it('never extends the backup of another history with the same leader epoch', async () => {
+it.each([
+  { isSeenFirst: true, failure: 'DIVERGED', keys: ['a', 'b'] },
+  { isSeenFirst: false, failure: undefined, keys: ['x', 'y'] },
+])('never extends the backup of another history in the same epoch: %o', async (expected) => {
   const lost = await openPartition()
   for (const key of ['a', 'b']) await lost.test.append(key, 1n)
   await lost.backUp()
   const { test, store, backup, backUp } = await openPartition(lost.store)
   for (const key of ['x', 'y', 'y']) await test.append(key, 1n)
-  await backUp()
-  expect(backup.status.failure?.code).toBe('DIVERGED')
-  expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b'])
-  // Compaction removes the evidence, but leaves the records after the backup intact.
+  if (expected.isSeenFirst) await backUp()
+  // Compaction removes the batch that differs, but none after the end of the backup.
   test.log.roll()
   await test.clean()
   await backUp()
-  expect([...(await restore(store)).latest.keys()]).toEqual(['x', 'y'])
+  expect(backup.status.failure?.code).toBe(expected.failure)
+  expect([...(await restore(store)).latest.keys()]).toEqual(expected.keys)
 })
 
 it('rewrites an idle backup that has lost a segment', async () => {

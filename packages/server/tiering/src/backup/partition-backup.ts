@@ -11,6 +11,7 @@ import {
   type LocalLog,
   type Loss,
   type Manifest,
+  markDiverged,
   newObjectName,
   noFingerprint,
   SegmentBuilder,
@@ -164,7 +165,7 @@ export class PartitionBackup {
 
   /**
    * Rule B2: returns the claimed manifest, provided that the log has all its records. A backup is
-   * extensible only if the log is known to have its last batch.
+   * not extensible if its last batch can no longer be compared with the log's.
    */
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
     const { bucket, replica, metadata } = this.#options
@@ -184,6 +185,8 @@ export class PartitionBackup {
     const hasDiverged = lastBatch === 'different' || compareLog(manifest, local) === 'diverged'
     if (local.startOffset > manifest.endOffset || !hasDiverged)
       return { claimed: manifest, isExtensible: lastBatch === 'same' }
+    if (lastBatch === 'different' && !manifest.hasDiverged)
+      await this.#withSlot(() => this.#writer.write(markDiverged(manifest)))
     throw new RemoteLogError(
       'DIVERGED',
       `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${remedy}`,
