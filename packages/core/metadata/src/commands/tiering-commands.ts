@@ -1,6 +1,7 @@
 import { kafkaErrors } from '@naru/model'
 import { int32, string, struct, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
+import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { isRestoring, maxLeaderEpoch } from '../restore/cluster-restore.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
@@ -71,7 +72,9 @@ export const tieringCommands = {
     isIdempotent: true,
     decide(image, { topicId, partition, leaderEpoch, manifestEpoch }) {
       const state = image.topicsById.get(topicId)?.partitions[partition]
-      const isAhead = manifestEpoch > leaderEpoch && manifestEpoch < maxLeaderEpoch
+      // The gap of a quorum recovery must still fence the old majority.
+      const limit = Math.min(leaderEpoch + recoveryEpochGap / 2, maxLeaderEpoch)
+      const isAhead = manifestEpoch > leaderEpoch && manifestEpoch < limit
       if (state?.leaderEpoch !== leaderEpoch || !state.isRecovering || !isAhead)
         return { records: [], response: {} }
       const epochs = { leaderEpoch: manifestEpoch + 1, partitionEpoch: state.partitionEpoch + 1 }
