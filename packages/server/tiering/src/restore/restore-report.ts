@@ -1,4 +1,4 @@
-import { DecodeError } from '@naru/base'
+import { DecodeError, max } from '@naru/base'
 import type { RetentionPolicy } from '@naru/log'
 import { decodeMetadataRecords, type MetadataBackup, type MetadataRecord } from '@naru/metadata'
 import { resourceTypes, topicConfigKey } from '@naru/model'
@@ -14,7 +14,7 @@ import {
   uuid,
   type ValueOf,
 } from '@naru/protocol'
-import { type Manifest, sealedCodec } from '@naru/remote-log'
+import { type Manifest, parseObjectName, sealedCodec } from '@naru/remote-log'
 import { retainedRemoteOffset } from '../leader/retention.ts'
 import type { ClusterPorts } from '../ports.ts'
 
@@ -85,6 +85,8 @@ export function describePartition(
   { retention, nowMs, authorEpoch, storedEndOffset }: PartitionContext,
 ): RestoredPartition {
   const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
+  // A demotion may have cut the last segment short.
+  const listedEndOffset = parseObjectName(extents.at(-1)?.name ?? '')?.endOffset ?? 0n
   const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
   return {
     startOffset,
@@ -93,7 +95,7 @@ export function describePartition(
     expiredCount: retainedRemoteOffset(manifest, retention, nowMs) - startOffset,
     // A first version with a later owner epoch was written by the takeover itself.
     isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > authorEpoch),
-    unlistedEndOffset: storedEndOffset > endOffset ? storedEndOffset : 0n,
+    unlistedEndOffset: storedEndOffset > max(endOffset, listedEndOffset) ? storedEndOffset : 0n,
   }
 }
 
