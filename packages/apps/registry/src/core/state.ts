@@ -24,7 +24,7 @@ export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'repl
 
 /** A rough cost of the objects and index entries of one record or reference. */
 const entryBytes = 1024
-/** Leader epochs skip at least this many when a cluster is restored. */
+/** Leader epochs skip at least this many when a cluster is restored or its quorum is recovered. */
 const epochsPerGeneration = 1_000_000
 const skippedIdsPerGeneration = 1000
 const noIds: ReadonlyIds = new ContextIds()
@@ -109,7 +109,7 @@ export class RegistryState {
     return this.#byReference.get(versionKey(target))
   }
 
-  /** Increases with each restore of the cluster. */
+  /** Increases with each restore or quorum recovery of the cluster. */
   get generation(): number {
     return this.#generation
   }
