@@ -22,11 +22,8 @@ export async function readPositions(cluster: ReplicationCluster) {
   return positions
 }
 
-/**
- * Reads as `read_committed`, at least up to `minEnd`: a replica that has just restarted responds
- * with an old high watermark. `ends` has the high watermark and the last stable offset.
- */
-export async function readAll(cluster: ReplicationCluster, name: TopicIdPartition, minEnd: bigint) {
+/** Reads as `read_committed`. `ends` has the high watermark and the last stable offset. */
+export async function readAll(cluster: ReplicationCluster, name: TopicIdPartition) {
   const leader = new LeaderCache(cluster, cluster.random.split(), name)
   const fetch = (offset: bigint) =>
     new Promise<FetchedPartition | undefined>((resolve) => {
@@ -35,7 +32,10 @@ export async function readAll(cluster: ReplicationCluster, name: TopicIdPartitio
       if (connection === undefined) return resolve(undefined)
       connection.send(apis.fetch, request, requestTimeoutMs, (response) => {
         const result = response?.responses[0]?.partitions[0]
-        if (result?.errorCode === kafkaErrors.NONE.code) return resolve(result)
+        // A former leader still serves fetches, with a follower's high watermark (KIP-392).
+        const topic = cluster.committedMetadata.image.topicsById.get(name.topicId)
+        const isLeader = topic?.partitions[name.partition]?.leader === connection.node.id
+        if (isLeader && result?.errorCode === kafkaErrors.NONE.code) return resolve(result)
         leader.invalidate()
         resolve(undefined)
       })
@@ -46,7 +46,7 @@ export async function readAll(cluster: ReplicationCluster, name: TopicIdPartitio
     const bytes = result.records ?? Buffer.alloc(0)
     records.push(...readCommitted(bytes, result).filter(({ offset }) => offset >= position))
     position = endOffsetOf(bytes) ?? position
-    if (position < result.lastStableOffset || result.highWatermark < minEnd) continue
+    if (position < result.lastStableOffset) continue
     leader.invalidate()
     return { records, ends: [result.highWatermark, result.lastStableOffset] }
   }

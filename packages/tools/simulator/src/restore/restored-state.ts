@@ -50,7 +50,7 @@ async function checkPartition(restore: Restore, topic: BackupTopic, partition: n
   // The restore and the coordinator append to it.
   if (name === offsetsTopic) return
   const committed = restore.lost.invariants.committedOf(topicId, partition)
-  const read = await readAll(restore.restored, { topic: name, topicId, partition }, endOffset)
+  const read = await readAll(restore.restored, { topic: name, topicId, partition })
   checkEqual('a partition ends where the report says', subject, read.ends, [endOffset, endOffset])
   checkInvariant(endOffset <= committed.endOffset, 'only commits are restored', () => subject)
   const history = visibleRecords(committed).filter(({ offset }) => offset < endOffset)
