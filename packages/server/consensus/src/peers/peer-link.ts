@@ -20,6 +20,8 @@ const handshakeTimeoutMs = 2_000
  * minutes.
  */
 const responseTimeoutMs = 5_000
+/** How long a received frame waits for a response before an empty frame acknowledges it. */
+const ackDelayMs = 1_000
 /** A frame that reaches this size is flushed before the end of the tick. */
 const frameBytes = 4 << 20
 
@@ -53,6 +55,7 @@ export class PeerLink {
   /** Time of the first send since the peer's last message. Shared by all links to that process. */
   #awaitingResponse: { sinceMs: number | undefined } = { sinceMs: undefined }
   readonly #handshakeTimer: Timer
+  #ackTimer: Timer | undefined
 
   constructor(options: LinkOptions) {
     this.#options = options
@@ -116,6 +119,18 @@ export class PeerLink {
     if (!this.isClosed) this.#outbox.add(frame)
   }
 
+  /**
+   * Ensures that the sender of `frame` receives a frame in return. A vote response has no reply,
+   * and a call may be slow, so the sender would otherwise take the silence for a broken link.
+   */
+  acknowledge(frame: Frame): void {
+    if (!expectsResponse(frame)) return
+    this.#ackTimer ??= this.#options.clock.setTimer(ackDelayMs, () => {
+      this.#ackTimer = undefined
+      if (!this.isClosed && !this.#isBlocked) this.#send({})
+    })
+  }
+
   /** Closes the link gracefully, so that the peer does not see a failure. */
   end(): void {
     if (this.isClosed) return
@@ -153,9 +168,19 @@ export class PeerLink {
     while (!this.isClosed && !this.#isBlocked && this.#peer !== undefined) {
       const frame = this.#outbox.take(frameBytes)
       if (frame === undefined) return
-      if (expectsResponse(frame)) this.#awaitingResponse.sinceMs ??= this.#options.clock.monotonic()
-      this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
+      this.#send(frame)
     }
+  }
+
+  #send(frame: Frame): void {
+    this.#cancelAck()
+    if (expectsResponse(frame)) this.#awaitingResponse.sinceMs ??= this.#options.clock.monotonic()
+    this.#isBlocked = !this.#options.stream.send(frameToWire(frame))
+  }
+
+  #cancelAck(): void {
+    this.#ackTimer?.cancel()
+    this.#ackTimer = undefined
   }
 
   #receive(message: object): void {
@@ -193,11 +218,12 @@ export class PeerLink {
   #close(reason: StreamClose): void {
     this.#isStreamClosed = true
     this.#handshakeTimer.cancel()
+    this.#cancelAck()
     this.#options.events.close(this, this.#receivedShutdownNotice ? 'shutdown' : reason)
   }
 }
 
-/** Call results are not acknowledged, so silence after them does not indicate a failure. */
-function expectsResponse({ results = [], calls = [], raft = [] }: Frame): boolean {
-  return results.length === 0 || calls.length + raft.length > 0
+/** Call results and empty frames are not acknowledged, so silence after them is no failure. */
+function expectsResponse({ calls = [], raft = [], heartbeat, session }: Frame): boolean {
+  return calls.length + raft.length > 0 || heartbeat !== undefined || session !== undefined
 }

@@ -120,16 +120,48 @@ it('uses a new link regardless of how long the old one was unresponsive', async 
   expect(received).toHaveLength(1)
 })
 
-it('delivers a call on a link that has been idle since its last result', async () => {
-  const clock = new SimulatedClock()
-  const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
-  const received: Frame[] = []
-  const broker1 = await startPeers(hosts, 1, [])
-  await startPeers(hosts, 2, received)
-  await clock.drive(broker1.handshake(address(2)))
-  broker1.post(2, { results: [{ id: 1, index: 0n, payload: Buffer.alloc(0) }] })
-  await clock.drive(clock.sleep(10_000))
-  broker1.post(2, { calls: [{ id: 2, operation: 'a', payload: Buffer.alloc(0) }] })
-  await clock.drive(clock.sleep(100))
-  expect(received.at(-1)?.calls).toMatchObject([{ id: 2 }])
+it('keeps a healthy link whatever messages go unanswered and however long it is idle', async () => {
+  const payload = Buffer.alloc(0)
+  const frames: Frame[] = [
+    { calls: [{ id: 1, operation: 'slow', payload }] },
+    { results: [{ id: 1, index: 0n, payload }] },
+    {
+      session: {
+        brokerEpoch: 1n,
+        sequence: 1n,
+        isFenced: false,
+        shouldShutDown: false,
+        isStale: false,
+      },
+    },
+  ]
+  for (let seed = 1; seed <= 50; seed++) {
+    const random = new SeededRandom(seed)
+    const clock = new SimulatedClock()
+    const hosts = new SimulatedNetwork(clock, random)
+    const received: Frame[] = []
+    const downPeers: PeerHandshake[] = []
+    const start = (nodeId: number) =>
+      startPeers(hosts, nodeId, received, (peer) => downPeers.push(peer))
+    const brokers = [await start(1), await start(2)]
+    for (let step = 0; step < 40; step++) {
+      const from = random.pick([1, 2])
+      const broker = brokers[from - 1] as Peers
+      // The frame may arrive on a link that the receiver has just replaced.
+      if (random.chance(0.3)) void brokers[2 - from]?.handshake(address(from))
+      await clock.drive(clock.sleep(random.pick([0, 1, 2, 3, 4, 5])))
+      broker.post(3 - from, random.pick(frames))
+      await clock.drive(clock.sleep(random.pick([100, 3_000, 12_000])))
+    }
+    const delivered = received.filter((f) => f.calls?.length || f.results?.length || f.session)
+    expect({ seed, delivered: delivered.length, downPeers }).toEqual({
+      seed,
+      delivered: 40,
+      downPeers: [],
+    })
+    received.length = 0
+    await clock.drive(clock.sleep(10_000))
+    // At most the last acknowledgement, which is not acknowledged in turn.
+    expect(received.length).toBeLessThanOrEqual(1)
+  }
 })

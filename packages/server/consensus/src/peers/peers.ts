@@ -94,8 +94,7 @@ export class Peers implements AsyncDisposable {
 
   /** Responds on the same link or, if it is closed, on another link to the same process. */
   reply(link: PeerLink, frame: Frame): void {
-    const route = link.isClosed ? this.#otherLink(link) : link
-    route?.post(frame)
+    this.#returnLink(link)?.post(frame)
   }
 
   /** Adds to the next frame for a node. Does nothing if there is no link. */
@@ -134,6 +133,7 @@ export class Peers implements AsyncDisposable {
           // This node's log may have been empty at the handshake.
           if (!this.#isCompatible(link.peer)) return link.reset()
           this.#markActive(link)
+          this.#returnLink(link)?.acknowledge(frame)
           this.#events.frame(link.peer, frame, link)
         },
         close: (_, reason) => this.#handleClose(link, reason),
@@ -213,6 +213,10 @@ export class Peers implements AsyncDisposable {
   #requeueUnsent(link: PeerLink | undefined, closed: PeerLink): void {
     const unsent = closed.takeUnsent()
     if (unsent !== undefined) link?.post(unsent)
+  }
+
+  #returnLink(link: PeerLink): PeerLink | undefined {
+    return link.isClosed ? this.#otherLink(link) : link
   }
 
   /** The newest other link to the same process. */

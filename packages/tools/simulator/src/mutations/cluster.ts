@@ -170,6 +170,13 @@ export const clusterMutations: readonly Mutation[] = [
     detectedBy: 'packages/server/consensus/src/peers/peer-links.test.ts',
   },
   {
+    rule: 'links: a frame without a response is acknowledged',
+    file: consensus('peers/peers'),
+    from: '          this.#returnLink(link)?.acknowledge(frame)\n',
+    to: '',
+    detectedBy: 'packages/server/consensus/src/peers/peer-links.test.ts',
+  },
+  {
     rule: 'links: a node does not monitor itself',
     file: consensus('peers/peer-link'),
     from: '      this.#peer = undefined\n',
