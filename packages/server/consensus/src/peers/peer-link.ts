@@ -190,7 +190,8 @@ export class PeerLink {
       const frame = frameFromWire(message as WireFrame)
       if (this.#peer === undefined && !this.#handleHandshake(frame.handshake)) return
       if (frame.isShuttingDown === true) this.#receivedShutdownNotice = true
-      this.#options.events.frame(this, frame)
+      // An acknowledgement must not divert traffic to this link, which would reorder messages.
+      if (!isAck(frame)) this.#options.events.frame(this, frame)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       this.reset()
@@ -226,4 +227,9 @@ export class PeerLink {
 /** Call results and empty frames are not acknowledged, so silence after them is no failure. */
 function expectsResponse({ calls = [], raft = [], heartbeat, session }: Frame): boolean {
   return calls.length + raft.length > 0 || heartbeat !== undefined || session !== undefined
+}
+
+function isAck(frame: Frame): boolean {
+  const { handshake, results = [], isShuttingDown = false } = frame
+  return !expectsResponse(frame) && results.length === 0 && !handshake && !isShuttingDown
 }

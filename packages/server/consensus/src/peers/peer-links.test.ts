@@ -159,9 +159,27 @@ it('keeps a healthy link whatever messages go unanswered and however long it is 
       delivered: 40,
       downPeers: [],
     })
-    received.length = 0
     await clock.drive(clock.sleep(10_000))
-    // At most the last acknowledgement, which is not acknowledged in turn.
-    expect(received.length).toBeLessThanOrEqual(1)
+    // An acknowledgement is not acknowledged in turn.
+    expect(hosts.usage).toMatchObject({ messages: 0, timers: 0 })
   }
+})
+
+it('stays on its link when an acknowledgement arrives on another', async () => {
+  const clock = new SimulatedClock()
+  const hosts = new SimulatedNetwork(clock, new SeededRandom(1))
+  const received: Frame[] = []
+  const broker1 = await startPeers(hosts, 1, [])
+  const broker2 = await startPeers(hosts, 2, received)
+  const request = { calls: [{ id: 1, operation: 'a', payload: Buffer.alloc(0) }] }
+  await clock.drive(broker1.handshake(address(2)))
+  broker1.post(2, request)
+  await clock.drive(clock.sleep(100))
+  await clock.drive(broker2.handshake(address(1)))
+  await clock.drive(clock.sleep(2_000))
+  hosts.streams[0]?.makeHalfOpen(1)
+  received.length = 0
+  broker1.post(2, request)
+  await clock.drive(clock.sleep(100))
+  expect(received).toMatchObject([request])
 })
