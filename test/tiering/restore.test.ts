@@ -94,10 +94,9 @@ it('a restore brings back settings and committed data, and fences the old cluste
     partitions: 2,
     configs: { 'retention.ms': '7000000', ...createTime },
   })
-  await before.admin.createTopic('prices', {
-    partitions: 1,
-    configs: { 'cleanup.policy': 'compact' },
-  })
+  const compacted = { 'cleanup.policy': 'compact' }
+  await before.admin.createTopic('prices', { partitions: 1, configs: compacted })
+  await before.admin.createTopic('unused', { partitions: 1, configs: compacted })
   await before.admin.createTopic('audit', {
     partitions: 1,
     configs: { ...tiered, ...createTime, 'retention.ms': '60000' },
@@ -121,12 +120,13 @@ it('a restore brings back settings and committed data, and fences the old cluste
       const { partitions } = await after.admin.cluster.restore({ validateOnly: true })
       const has = ([name, end]: [string, bigint]) =>
         partitions.some(({ topic, endOffset }) => topic === name && endOffset >= end)
-      return Object.entries(ends).every(has) || undefined
+      const isComplete = !partitions.some(({ isMissing }) => isMissing)
+      return (isComplete && Object.entries(ends).every(has)) || undefined
     })
   await eventually('a backup', () => existsSync(join(bucket.path, 'backups/metadata')) || undefined)
-  await hasEnds({ orders: 2n, prices: 4n, audit: 1n })
+  await hasEnds({ orders: 2n, prices: 4n, audit: 1n, unused: 0n })
 
-  const paused = { 'cleanup.policy': 'compact', 'remote.log.copy.disable': 'true' }
+  const paused = { ...compacted, 'remote.log.copy.disable': 'true' }
   await before.admin.createTopic('paused', { partitions: 1, configs: paused })
 
   // The group is ahead of the uploads.

@@ -29,8 +29,8 @@ export interface RestoredPartition {
    */
   readonly expiredCount: bigint
   /**
-   * The store has no object of this tiered partition. Either the store has lost them, or no
-   * leader had reached it yet.
+   * The store has no object of this tiered or compacted partition. Either the store has lost them,
+   * or no leader had reached it yet.
    */
   readonly isMissing: boolean
   /**

@@ -74,13 +74,14 @@ export async function* verifyStore(
       if (options.signal.aborted) return
       const objects = new PartitionObjects(bucket.store, topicId, partition, backupsRoot)
       const subject = { topic: name, partition }
-      // Only the leader can tell an empty partition from a backup that has lost all its objects.
+      // Only the leader can tell a backup that has not begun from one that has lost all objects.
       if (!(await hasObjects(objects)) && !(await report(sources, subject))?.hasBackup) continue
       const result = { ...subject, ...(await verifyRemoteLog(objects, options)) }
       if (options.signal.aborted) return
       if (!metadata.image.topicsById.has(topicId)) break
       await report(sources, result)
-      yield result
+      // Most of the coordinators' partitions are empty.
+      if (result.segments + result.findings.length > 0) yield result
     }
   }
   if (topic !== '') return

@@ -168,7 +168,8 @@ export class Backups {
   }
 }
 
-function needsBackup({ config, isLeading, topic, log }: LocalReplica): boolean {
+/** An empty partition has a manifest too, so that a restore notices the loss of all objects. */
+function needsBackup({ config, isLeading, topic }: LocalReplica): boolean {
   if (config.compaction === undefined || config.tiering.isCopyDisabled) return false
-  return isLeading && topic !== transactionStateTopic && log.logEndOffset > 0n
+  return isLeading && topic !== transactionStateTopic
 }

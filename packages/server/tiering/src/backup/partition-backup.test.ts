@@ -331,6 +331,31 @@ it.each(['prices', '_schemas'])('backs up %s as soon as its interval allows', as
   expect(await endOffsetWith(500)).toBe(3n)
 })
 
+it('writes the manifest of an empty log once, and its first record without waiting', async () => {
+  const first = await openPartition()
+  await first.backUp()
+  expect(first.store.keys()).toEqual([manifestKey])
+  const { test, store, replica, backup, backUp } = await openPartition(first.store, 1)
+  Object.assign(replica.config.tiering, { uploadIntervalMs: 60_000 })
+  await backUp()
+  await test.clock.drive(test.clock.sleep(1_000))
+  await backUp()
+  expect(store.read(manifestKey)).toEqual(first.store.read(manifestKey))
+  expect(backup).toMatchObject({ lagMs: 0, failure: undefined })
+  await test.append('a', 1n, { leaderEpoch: 1 })
+  await backUp()
+  expect([...(await restore(store)).latest.keys()]).toEqual(['a'])
+})
+
+it('reports an empty log whose backup has records as diverged', async () => {
+  const lost = await openPartition()
+  await lost.test.append('a', 1n)
+  await lost.backUp()
+  const { backup, backUp } = await openPartition(lost.store, 1)
+  await backUp()
+  expect(backup.failure?.code).toBe('DIVERGED')
+})
+
 it('shows in the status why a restore cannot load a backup', async () => {
   const { test, store, broker, replica } = await openPartition()
   broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }

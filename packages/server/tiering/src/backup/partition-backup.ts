@@ -56,10 +56,11 @@ export class PartitionBackup {
   #writer: ManifestWriter
   #isRunning = false
   #isSweepDue = true
-  /** Monotonic. When the last update began, if it succeeded. */
+  /** Monotonic. When the last update began, if it succeeded and the backup has records. */
   #updatedMs: number | undefined
   #retryMs = 0
   #nextSweepMs = 0
+  #nextEmptyCheckMs = 0
   #pendingSinceMs: number | undefined
 
   constructor(options: PartitionBackupOptions) {
@@ -102,6 +103,7 @@ export class PartitionBackup {
   async runOnce(): Promise<void> {
     const { replica, clock, signal } = this.#options
     const startedMs = clock.monotonic()
+    if (replica.log.logEndOffset === 0n && startedMs < this.#nextEmptyCheckMs) return
     const { manifest } = this.#writer
     if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
     // Until then, a new leader does not know what is committed (KIP-207).
@@ -118,10 +120,10 @@ export class PartitionBackup {
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
     this.#isRunning = false
-    this.#updatedMs = isDone ? startedMs : undefined
+    const written = this.#writer.manifest
+    this.#updatedMs = isDone && written?.endOffset ? startedMs : undefined
     if (isDone) {
-      const isBehind = this.#isBehind(this.#writer.manifest as Manifest)
-      this.#pendingSinceMs = isBehind ? startedMs : undefined
+      this.#pendingSinceMs = written && this.#isBehind(written) ? startedMs : undefined
       return
     }
     const { uploadIntervalMs } = replica.config.tiering
@@ -146,6 +148,11 @@ export class PartitionBackup {
   }
 
   async #update(): Promise<void> {
+    if (await this.#isStoredAsEmpty()) {
+      const { clock, settings } = this.#options
+      this.#nextEmptyCheckMs = clock.monotonic() + settings.sweepIntervalMs
+      return
+    }
     const { claimed, isExtensible } = await this.#claim()
     const isIntact = this.#losses.known.length === 0
     if (this.#isBehind(claimed) || !isIntact) {
@@ -155,6 +162,15 @@ export class PartitionBackup {
     }
     if (this.#isSweepDue) await this.#withSlot(() => this.#sweep())
     this.#isSweepDue = false
+  }
+
+  /** Most of the coordinators' partitions are empty, so a failover does not claim such backups. */
+  async #isStoredAsEmpty(): Promise<boolean> {
+    const { bucket, replica } = this.#options
+    if (replica.log.logEndOffset > 0n) return false
+    const ownerEpoch = await bucket.ownerEpoch()
+    const { manifest } = (await this.#request(() => this.#objects.readManifest())) ?? {}
+    return manifest?.endOffset === 0n && manifest.ownerEpoch === ownerEpoch
   }
 
   async #sweep(): Promise<void> {
@@ -170,14 +186,11 @@ export class PartitionBackup {
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
     const { bucket, replica, metadata } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
-    const remedy = `To replace the backup with the current log, delete all objects below ${bucket.store.location}/${this.#objects.keyOf('')}`
     if (!this.#writer.isClaimed) {
       const { leaderEpoch } = this.leader
       const truncation = mirrorTruncationOf(metadata.image, replica.topic, replica.partition)
       const claimant = { ownerEpoch, leaderEpoch, truncation, local: this.#local() }
-      await this.#withSlot(() => this.#writer.claim(claimant)).catch((error: unknown) => {
-        throw withRemedy(error, remedy)
-      })
+      await this.#request(() => this.#writer.claim(claimant))
     }
     const manifest = this.#writer.manifest as Manifest
     const lastBatch = await this.#withSlot(() => compareLastBatch(replica.log, manifest))
@@ -189,7 +202,7 @@ export class PartitionBackup {
       await this.#withSlot(() => this.#writer.write(markDiverged(manifest)))
     throw new RemoteLogError(
       'DIVERGED',
-      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${remedy}`,
+      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${this.#remedy}`,
     )
   }
 
@@ -278,6 +291,18 @@ export class PartitionBackup {
     } finally {
       slots.release()
     }
+  }
+
+  /** Like `withSlot`, for a request that fails for good if the stored manifest is unusable. */
+  #request<T>(send: () => Promise<T>): Promise<T> {
+    return this.#withSlot(send).catch((error: unknown) => {
+      throw withRemedy(error, this.#remedy)
+    })
+  }
+
+  get #remedy(): string {
+    const prefix = `${this.#options.bucket.store.location}/${this.#objects.keyOf('')}`
+    return `To replace the backup with the current log, delete all objects below ${prefix}`
   }
 
   #changed(): RemoteLogError {

@@ -133,6 +133,17 @@ it('reports a partition that has lost all its objects, unlike one without record
   expect(await restore(true)).toMatchObject(expected)
 })
 
+it.each([false, true])('reports whether a backup has lost all its objects: %s', async (isLost) => {
+  const { store, newCluster, pricesPrefix } = await setUp(true)
+  for (const key of isLost ? store.keys(pricesPrefix) : []) store.remove(key)
+  const prices = { name: 'prices', partitions: [{ isMissing: isLost }, {}] }
+  const expected = { report: { topics: [{}, {}, prices, {}] } }
+  const { restore } = newCluster('new')
+  expect(await restore(true)).toMatchObject(expected)
+  await restore()
+  expect(await restore(true)).toMatchObject(expected)
+})
+
 it('reports the segments that an outdated manifest does not list', async () => {
   const { store, newCluster, logPrefix } = await setUp()
   const empty = emptyManifest({ startOffset: 0n, endOffset: 0n })

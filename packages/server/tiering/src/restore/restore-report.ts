@@ -25,7 +25,7 @@ const restoredPartition = struct({
   lastTimestampMs: int64,
   /** At least this many offsets from the start on are past the topic's retention. */
   expiredCount: tagged(0, 0, int64, 0n),
-  /** The bucket had no object of a tiered partition, not even the manifest of an empty log. */
+  /** The bucket had no object of the partition, not even the manifest of an empty log. */
   isMissing: tagged(1, 0, boolean, false),
   /** The end of the segments beyond the manifest, which the next leader deletes. 0 if none. */
   unlistedEndOffset: tagged(2, 0, int64, 0n),

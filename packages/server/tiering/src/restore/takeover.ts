@@ -159,8 +159,8 @@ export class Takeover {
         authorEpoch,
         storedEndOffset,
       })
-      // A compacted partition has no backup until it has a record.
-      return root === logsRoot ? restored : { ...restored, isMissing: false }
+      const isExpected = root === logsRoot || !summary.isCopyDisabled
+      return { ...restored, isMissing: restored.isMissing && isExpected }
     })
     return { ...summary, partitions }
   }
