@@ -1,5 +1,6 @@
 // What operators see of tiered storage: its commands, health checks, metrics and the console.
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -173,6 +174,28 @@ it('a verification finds a lost backup, which its leader then rewrites', async (
   rmSync(join(bucket, 'backups', 'topics'), { recursive: true })
   expect(await verify()).toMatchObject([{ missing: 1 }])
   await expect.poll(verify, polling).toMatchObject([{ segments: 1, findings: [] }])
+})
+
+it('a verification fails for an intact backup of other records', async () => {
+  const configs = { 'cleanup.policy': 'compact' }
+  await using producer = client.producer()
+  const verify = (name: string) => client.admin.storage.verify(name, { deep: true })
+  const backUp = async (name: string) => {
+    await client.admin.createTopic(name, { partitions: 1, replicas: 1, configs })
+    await producer.send({ topic: name, key: 'a', value: name })
+    await expect.poll(() => verify(name), polling).toMatchObject([{ segments: 1 }])
+    return join(bucket, 'backups', 'topics', (await client.admin.describeTopic(name)).topicId)
+  }
+  const [fees, taxes] = [await backUp('fees'), await backUp('taxes')]
+  cpSync(taxes, fees, { recursive: true })
+  await producer.send({ topic: 'fees', key: 'b', value: '2' })
+  const problems = [expect.stringMatching(/^backups diverged on 1 broker/)]
+  await expect.poll(status, polling).toMatchObject({ problems })
+  const { code, stdout } = await cli('storage', 'verify', 'fees')
+  expect(code).toBe(1)
+  expect(stdout).toContain('has lost records that its backup has')
+  await client.admin.deleteTopic('fees')
+  await expect.poll(status, polling).toMatchObject({ problems: [] })
 })
 
 it('no health report is healthy during an outage of the store', async () => {

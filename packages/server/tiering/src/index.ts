@@ -1,4 +1,4 @@
-export { backupsRoot } from '@naru/remote-log'
+export { backupsRoot, manifestName } from '@naru/remote-log'
 export { Backups, type StoragePeers } from './backup/backups.ts'
 export { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'

@@ -62,10 +62,15 @@ export class StorageAdmin {
       const replica = options.partitions.get(topic, partition)
       const backup = replica && options.backups?.backupOf(replica)
       backup?.reportLosses(losses)
-      if (replica?.remoteLog instanceof LeaderRemoteLog)
-        replica.remoteLog.losses.addVerified(losses)
-      const localStartOffset = replica?.leader?.logStartOffset ?? -1n
-      return { hasBackup: backup?.hasStarted ?? false, localStartOffset }
+      const remoteLog =
+        replica?.remoteLog instanceof LeaderRemoteLog ? replica.remoteLog : undefined
+      remoteLog?.losses.addVerified(losses)
+      const failure = (remoteLog ?? backup)?.failure
+      return {
+        hasBackup: backup?.hasStarted ?? false,
+        localStartOffset: replica?.leader?.logStartOffset ?? -1n,
+        divergence: failure?.code === 'DIVERGED' ? failure.message : '',
+      }
     })
   }
 

@@ -9,6 +9,7 @@ import {
   backupsRoot,
   findOutdatedManifest,
   hasObjects,
+  manifestName,
   PartitionObjects,
   type Verification,
   type VerificationOptions,
@@ -25,7 +26,12 @@ export const reportLossesOperation = defineOperation({
     partition: int32,
     losses: array(struct({ name: string, isMissing: boolean })),
   }),
-  response: struct({ hasBackup: boolean, localStartOffset: tagged(0, 0, int64, -1n) }),
+  response: struct({
+    hasBackup: boolean,
+    localStartOffset: tagged(0, 0, int64, -1n),
+    /** Why the leader's log does not continue the manifest. Empty if it does. */
+    divergence: tagged(1, 0, string, ''),
+  }),
   timeoutMs: 4_000,
 })
 
@@ -79,7 +85,7 @@ export async function* verifyStore(
       const result = { ...subject, ...(await verifyRemoteLog(objects, options)) }
       if (options.signal.aborted) return
       if (!metadata.image.topicsById.has(topicId)) break
-      await report(sources, result)
+      addDivergence(objects, result, (await report(sources, result))?.divergence)
       // Most of the coordinators' partitions are empty.
       if (result.segments + result.findings.length > 0) yield result
     }
@@ -89,19 +95,25 @@ export async function* verifyStore(
   yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket.store)) }
 }
 
-/** Reports `result` to the leader, and adds a finding if the manifest is outdated. */
+/** Reports `result` to the leader, and adds a finding if the manifest is outdated or diverged. */
 async function compareWithLeader(
   sources: StorageSources,
   objects: PartitionObjects,
   result: PartitionVerification,
 ): Promise<void> {
-  const { localStartOffset = -1n } = (await report(sources, result)) ?? {}
-  if (localStartOffset <= 0n) return
-  const finding = await findOutdatedManifest(objects, localStartOffset)
-  if (finding === undefined) return
+  const { localStartOffset = -1n, divergence } = (await report(sources, result)) ?? {}
+  const finding = localStartOffset > 0n && (await findOutdatedManifest(objects, localStartOffset))
+  if (!finding) return addDivergence(objects, result, divergence)
   result[finding.kind]++
   result.findings.push(finding)
   await report(sources, result)
+}
+
+/** Intact objects of another history do not hold this partition's records. */
+function addDivergence(objects: PartitionObjects, result: Verification, reason = ''): void {
+  if (reason === '') return
+  result.corrupt++
+  result.findings.push({ kind: 'corrupt', key: objects.keyOf(manifestName), reason })
 }
 
 async function report(
