@@ -161,9 +161,14 @@ class ClusterSimulation {
       'no timer leak when idle',
       detail,
     )
-    // Messages queued on a half-open stream are never delivered.
-    const maxMessages = before.messages + 2 * cluster.nodes.length
-    checkInvariant(after.messages <= maxMessages, 'no queue growth when idle', detail)
+    // Messages may queue on a half-open stream for 5 s, after which its sender resets it.
+    await cluster.runUntil(cluster.clock.monotonic() + idleMs)
+    const last = cluster.network.usage
+    checkInvariant(
+      last.messages <= after.messages + 2 * cluster.nodes.length,
+      'no queue growth when idle',
+      () => JSON.stringify({ before: after, after: last }),
+    )
   }
 
   #hasConverged(): boolean {

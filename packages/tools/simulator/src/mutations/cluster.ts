@@ -181,6 +181,7 @@ export const clusterMutations: readonly Mutation[] = [
     file: consensus('peers/peer-link'),
     from: '      this.#peer = undefined\n',
     to: '',
+    detectedBy: 'packages/server/consensus/src/peers/peer-links.test.ts',
   },
   {
     rule: 'sessions: the broker co-located with the controller retries',
