@@ -109,8 +109,11 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     if (found === undefined || start.kind === 'new' || !isRecoveryEnabled(image)) return
     const reported = reportedGeneration(image, config.nodeId, directoryId)
     const isOutdated = found.generation < reported
-    // A copy of a cleanly closed directory is complete unless its broker has run since.
-    const copyReason = start.kind === 'clean' ? undefined : this.#copyReason(found)
+    // A copy of a cleanly closed directory is complete unless its broker has run since. Restored
+    // metadata may have forgotten such a run, whose uploads remain in the remote logs (T6).
+    const mayTrailRemoteLogs = this.restoredReason !== undefined && image.remoteLogIds.size > 0
+    const isComplete = start.kind === 'clean' && !mayTrailRemoteLogs
+    const copyReason = isComplete ? undefined : this.#copyReason(found)
     const reason = isOutdated
       ? `its generation is ${found.generation}, but the cluster has seen generation ${reported}`
       : copyReason
