@@ -3,7 +3,7 @@ import { type Clock, type Logger, min, type Timer } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { endOffsetOf } from '@naru/records'
-import type { Loss, Manifest } from '@naru/remote-log'
+import { type Loss, type Manifest, manifestName } from '@naru/remote-log'
 import type { RemoteReader, RemoteRecords, RemoteSearch, TieredReplica } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
@@ -46,7 +46,7 @@ export interface RemoteLogReaderOptions {
   }
   /** Called when `poll` may have a new result. */
   readonly onReadable: () => void
-  /** Called with each download of a lost object. */
+  /** Called with each download of a lost object, or with a manifest that may be outdated. */
   readonly onLoss: (loss: Loss) => void
   /** Called with a bug. */
   readonly onFatal: (error: unknown) => void
@@ -291,7 +291,7 @@ export class RemoteLogReader implements RemoteReader {
     const manifest = this.#manifest
     if (isError(manifest)) return manifest
     const result = await download(manifest)
-      .catch((error: unknown) => this.#report(offset, toTieringError(error)))
+      .catch((error: unknown) => this.#report(offset, manifest, toTieringError(error)))
       .catch((error: unknown) => {
         this.#options.onFatal(error)
         return kafkaErrors.UNKNOWN_SERVER_ERROR
@@ -301,8 +301,11 @@ export class RemoteLogReader implements RemoteReader {
     return kafkaErrors.NOT_LEADER_OR_FOLLOWER
   }
 
-  #report(offset: bigint, error: TieringError): KafkaError {
-    const { clock, logger, replica } = this.#options
+  #report(offset: bigint, manifest: Manifest, error: TieringError): KafkaError {
+    const { clock, logger, replica, source, onLoss } = this.#options
+    // The store has another manifest, and this leader has not replaced its own. It may be outdated.
+    if (error.code === 'CONFLICT' && source.manifest === manifest)
+      onLoss({ name: manifestName, isMissing: true })
     // A read that has raced with a deletion is not a fault.
     if (error.code === 'CONFLICT' || this.#isClosed) return toKafkaError(error)
     const isNews = error.code !== this.#lastFailure?.error.code

@@ -582,12 +582,27 @@ describe('a lost object', () => {
     const page = manifest.extents.find(isPage) as Extent
     // As if a later leader had deleted the first segment of the page.
     const startOffset = page.baseOffset + 4n
-    broker.store.write('logs/t0/0/manifest', manifestCodec.encode({ ...manifest, startOffset }))
+    const later = { ...manifest, startOffset, leaderEpoch: manifest.leaderEpoch + 1 }
+    broker.store.write('logs/t0/0/manifest', manifestCodec.encode(later))
     for (const key of broker.store.keys(`logs/t0/0/${String(startOffset).padStart(20, '0')}`))
       broker.store.remove(key)
     const { error } = await broker.fetch(replica, page.baseOffset)
     expect(error.code).toBe(KAFKA_STORAGE_ERROR.code)
     expect(statsOf(replica).losses).toBe(0)
+  })
+
+  it('makes an idle leader notice that the store was rolled back', async () => {
+    const broker = new TestBroker()
+    const { store } = broker
+    const replica = await broker.fill(5)
+    const older = store.keys().map((key) => [key, store.read(key) as Buffer] as const)
+    for (let offset = 5; offset < 15; offset++) append(replica, [offset], 1_000)
+    await broker.evict(replica, 14n)
+    for (const key of store.keys()) store.remove(key)
+    for (const [key, bytes] of older) store.write(key, bytes)
+    expect((await broker.fetch(replica, 8n)).error.code).toBe(KAFKA_STORAGE_ERROR.code)
+    await broker.wait(1_000)
+    expect((replica.remoteLog as LeaderRemoteLog).failure?.code).toBe('DIVERGED')
   })
 })
 
