@@ -19,10 +19,11 @@ export type Lineage = 'continues' | 'expired' | 'diverged'
 
 /** Rule T6: compares a leader's log with the remote log, at the latter's last record (KIP-101). */
 export function compareLog(manifest: Manifest, local: LocalLog): Lineage {
-  const { endOffset, initialEndOffset, epochs } = manifest
+  const { endOffset, initialEndOffset, epochs, hasDiverged } = manifest
   if (local.endOffset < endOffset) return 'diverged'
   if (local.startOffset > endOffset)
     return local.startOffset <= initialEndOffset ? 'expired' : 'diverged'
+  if (hasDiverged && local.startOffset < endOffset) return 'diverged'
   const last = epochs.at(-1)
   // A replica deletes records only after reconciling them with a leader that had the manifest.
   if (last === undefined || local.startOffset === endOffset) return 'continues'

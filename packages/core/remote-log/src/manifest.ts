@@ -62,7 +62,7 @@ export interface Manifest extends WriterEpoch {
   readonly losses: readonly Loss[]
   /** Identifies the batch that ends at `endOffset` in the leader's log, or is `noFingerprint`. */
   readonly lastFingerprint: bigint
-  /** A leader has found another batch there. Compaction may remove the evidence from its log. */
+  /** A leader has lacked these records. Later appends and compaction may hide that in its log. */
   readonly hasDiverged: boolean
 }
 

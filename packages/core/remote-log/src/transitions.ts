@@ -52,7 +52,7 @@ export function recordLosses(manifest: Manifest, losses: readonly Loss[]): Manif
   return next(manifest, { losses })
 }
 
-/** Rule B2: tells later leaders that the log does not have the last batch of the manifest. */
+/** Rules T6 and B2: records for later leaders that the log lacks records of the manifest. */
 export function markDiverged(manifest: Manifest): Manifest {
   return next(manifest, { hasDiverged: true })
 }

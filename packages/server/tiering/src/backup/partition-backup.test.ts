@@ -224,6 +224,30 @@ it.each([
   expect([...(await restore(store)).latest.keys()]).toEqual(expected.keys)
 })
 
+it('never extends the backup of another history that ends with the same batch', async () => {
+  const lost = await openPartition()
+  for (const key of ['a', 'b']) await lost.test.append(key, 1n)
+  await lost.backUp()
+  const { test, store, backup, backUp } = await openPartition(lost.store)
+  for (const key of ['x', 'b', 'y']) {
+    await test.append(key, 1n)
+    await backUp()
+    expect(backup.failure?.code).toBe('DIVERGED')
+  }
+  expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b'])
+})
+
+it('names the partition and the remedy if a backup has a later leader epoch', async () => {
+  const lost = await openPartition(undefined, 5)
+  await lost.test.append('a', 1n)
+  await lost.backUp()
+  const { test, backup, backUp } = await openPartition(lost.store, 2)
+  await backUp()
+  expect(backup.failure?.message).toMatch(
+    new RegExp(`${test.log.name} has leader epoch 5, expected <= 2.*below .*backups/topics/id/0/`),
+  )
+})
+
 it('rewrites an idle backup that has lost a segment', async () => {
   const { test, store, backup, backUp } = await openPartition()
   await test.append('a', 1n)

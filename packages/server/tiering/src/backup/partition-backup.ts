@@ -83,6 +83,11 @@ export class PartitionBackup {
     return this.status.failure ?? withRemedy(this.#losses.failure, 'The backup is being rewritten')
   }
 
+  /** What the store has confirmed to this leader. Undefined after a failure. */
+  get manifest(): Manifest | undefined {
+    return this.#writer.manifest
+  }
+
   /** False until this leader has claimed the backup, or has failed to. */
   get hasStarted(): boolean {
     return this.#writer.manifest !== undefined || this.status.failure !== undefined
@@ -198,7 +203,7 @@ export class PartitionBackup {
     const hasDiverged = lastBatch === 'different' || compareLog(manifest, local) === 'diverged'
     if (local.startOffset > manifest.endOffset || !hasDiverged)
       return { claimed: manifest, isExtensible: lastBatch === 'same' }
-    if (lastBatch === 'different' && !manifest.hasDiverged)
+    if (!manifest.hasDiverged)
       await this.#withSlot(() => this.#writer.write(markDiverged(manifest)))
     throw new RemoteLogError(
       'DIVERGED',
@@ -296,7 +301,12 @@ export class PartitionBackup {
   /** Like `withSlot`, for a request that fails for good if the stored manifest is unusable. */
   #request<T>(send: () => Promise<T>): Promise<T> {
     return this.#withSlot(send).catch((error: unknown) => {
-      throw withRemedy(error, this.#remedy)
+      const { laterEpoch } = this.#writer
+      if (laterEpoch === undefined) throw withRemedy(error, this.#remedy)
+      throw new RemoteLogError(
+        'FENCED',
+        `The backup of ${this.#options.replica.log.name} has leader epoch ${laterEpoch}, expected <= ${this.leader.leaderEpoch}. If this persists, the brokers were restored from older disks, and the backup is kept for naru cluster restore. ${this.#remedy}`,
+      )
     })
   }
 

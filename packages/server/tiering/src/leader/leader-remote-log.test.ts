@@ -189,6 +189,34 @@ it('stays diverged from another history with the same leader epoch', async () =>
   expect([replica.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 3n])
 })
 
+it('stays diverged from another history that ends with the same batch', async () => {
+  const test = new TestPartition()
+  const lost = await test.lead(0)
+  await test.write(lost, 2, 1n)
+  await test.write(lost, 1, 9n)
+  lost.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
+  const replica = await test.lead(0)
+  await test.write(replica, 2, 2n)
+  await test.write(replica, 6, 9n)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 1 })
+  await test.run(replica, 10_000)
+  expect(failureOf(replica)?.code).toBe('DIVERGED')
+  expect([replica.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 3n])
+})
+
+it('continues once an unclean election has replaced the leader that lacked records', async () => {
+  const test = new TestPartition()
+  const complete = await test.lead(0, { 'local.retention.bytes': -1 })
+  await test.write(complete, 3)
+  await test.run(await test.lead(1), 1_000)
+  expect(test.manifest.hasDiverged).toBe(true)
+  await test.write(complete, 2)
+  complete.applyAssignment({ ...soleLeader, leaderEpoch: 3, isRecovering: true })
+  await test.run(complete, 1_000)
+  expect(failureOf(complete)).toBeUndefined()
+  expect([complete.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 5n])
+})
+
 it.each([true, false])(
   'asks to skip the leader epochs of its manifest only while it cannot lead (recovering: %s)',
   async (isRecovering) => {

@@ -13,6 +13,7 @@ import {
   type LocalLog,
   type Loss,
   type Manifest,
+  markDiverged,
   newObjectName,
   noFingerprint,
   pageCodec,
@@ -205,8 +206,9 @@ export class LeaderRemoteLog implements RemoteLog {
     if (this.#writer.isClaimed) return
     const { bucket, manifests, assignment, onClaimed } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
-    const { leaderEpoch, truncation } = assignment
-    const claimant = { ownerEpoch, leaderEpoch, truncation, hadManifest: manifests.has(this.#key) }
+    const { leaderEpoch, truncation, isRecovering: isUnclean } = assignment
+    const hadManifest = manifests.has(this.#key)
+    const claimant = { ownerEpoch, leaderEpoch, truncation, isUnclean, hadManifest }
     try {
       const { losses } = await this.#request(() =>
         this.#writer.claim({ ...claimant, local: this.#local }),
@@ -263,6 +265,8 @@ export class LeaderRemoteLog implements RemoteLog {
     if (lineage === 'continues') return manifest
     const { startOffset, endOffset } = this.#local
     if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
+    if (startOffset < manifest.endOffset && !manifest.hasDiverged)
+      await this.#writer.write(markDiverged(manifest))
     this.#writer.release()
     const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
     throw new RemoteLogError('DIVERGED', message)

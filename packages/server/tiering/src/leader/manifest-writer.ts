@@ -23,6 +23,8 @@ export interface Claimant extends WriterEpoch {
   readonly local: LocalLog
   /** Whether a manifest is known to have existed before the claim began. */
   readonly hadManifest?: boolean
+  /** An unclean election may have brought back the records that an earlier leader lacked. */
+  readonly isUnclean?: boolean
   /** Set if the topic has been demoted to a mirror topic. */
   readonly truncation: MirrorTruncation | undefined
 }
@@ -74,6 +76,8 @@ export class ManifestWriter {
       claimant.leaderEpoch >= truncation.leaderEpoch
     if (stored !== undefined && predatesDemotion)
       manifest = truncateEnd(manifest, truncation.offset)
+    if (claimant.isUnclean && this.#manifest === undefined)
+      manifest = { ...manifest, hasDiverged: false }
     return this.#write(claim(manifest, claimant), stored?.version)
   }
 
@@ -113,7 +117,7 @@ export class ManifestWriter {
  */
 export async function compareLastBatch(
   log: Log,
-  { endOffset, lastFingerprint, hasDiverged }: Manifest,
+  { endOffset, lastFingerprint }: Manifest,
 ): Promise<'same' | 'different' | 'unknown'> {
   if (lastFingerprint === noFingerprint || log.logStartOffset >= endOffset) return 'same'
   const upTo = log.confirmedOffset
@@ -121,7 +125,7 @@ export async function compareLastBatch(
   try {
     const batch = await log.read({ offset: endOffset - 1n, upTo, maxBytes: 1, minOneBatch: true })
     const local = batch.length === 0 ? noFingerprint : fingerprintOf(batch)
-    if (local === noFingerprint) return hasDiverged ? 'different' : 'unknown'
+    if (local === noFingerprint) return 'unknown'
     return local === lastFingerprint ? 'same' : 'different'
   } catch (error) {
     if (error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT') return 'unknown'

@@ -91,6 +91,20 @@ export const tieringMutations: readonly Mutation[] = [
     detectedBy: leaderTests,
   },
   {
+    rule: 'T6: later appends do not hide a divergence',
+    file: core('lineage'),
+    from: 'hasDiverged && local.startOffset < endOffset',
+    to: 'false',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T6: an unclean election resets a recorded divergence',
+    file: leader('manifest-writer'),
+    from: 'claimant.isUnclean && ',
+    to: 'false && ',
+    detectedBy: leaderTests,
+  },
+  {
     rule: "T7: a later leader's objects are not garbage",
     file: core('object-names'),
     from: 'parsed.sequence <= manifest.sequence && ',
