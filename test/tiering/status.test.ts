@@ -176,6 +176,20 @@ it('a verification finds a lost backup, which its leader then rewrites', async (
   await expect.poll(verify, polling).toMatchObject([{ segments: 1, findings: [] }])
 })
 
+it('a verification finds an outdated backup, which its leader then updates', async () => {
+  await using producer = client.producer()
+  const verify = () => client.admin.storage.verify('prices')
+  const { topicId } = await client.admin.describeTopic('prices')
+  const manifest = join(bucket, 'backups', 'topics', topicId, '0', 'manifest')
+  cpSync(manifest, `${bucket}-manifest`)
+  await producer.send({ topic: 'prices', key: 'b', value: '2' })
+  await expect.poll(verify, polling).toMatchObject([{ segments: 2, findings: [] }])
+  renameSync(`${bucket}-manifest`, manifest)
+  const reason = expect.stringContaining('ends at offset 1, but the leader has uploaded up to 2')
+  await expect.poll(verify, polling).toMatchObject([{ missing: 1, findings: [{ reason }] }])
+  await expect.poll(verify, polling).toMatchObject([{ segments: 2, findings: [] }])
+})
+
 it('a verification fails for an intact backup of other records', async () => {
   const configs = { 'cleanup.policy': 'compact' }
   await using producer = client.producer()

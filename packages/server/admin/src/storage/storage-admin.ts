@@ -65,10 +65,11 @@ export class StorageAdmin {
       const remoteLog =
         replica?.remoteLog instanceof LeaderRemoteLog ? replica.remoteLog : undefined
       remoteLog?.losses.addVerified(losses)
-      const failure = (remoteLog ?? backup)?.failure
+      const { failure, manifest } = remoteLog ?? backup ?? {}
       return {
         hasBackup: backup?.hasStarted ?? false,
-        localStartOffset: replica?.leader?.logStartOffset ?? -1n,
+        localStartOffset: (remoteLog && replica?.leader?.logStartOffset) ?? -1n,
+        uploadedEndOffset: manifest?.endOffset ?? -1n,
         divergence: failure?.code === 'DIVERGED' ? failure.message : '',
       }
     })

@@ -31,6 +31,7 @@ export const reportLossesOperation = defineOperation({
     localStartOffset: tagged(0, 0, int64, -1n),
     /** Why the leader's log does not continue the manifest. Empty if it does. */
     divergence: tagged(1, 0, string, ''),
+    uploadedEndOffset: tagged(2, 0, int64, -1n),
   }),
   timeoutMs: 4_000,
 })
@@ -85,7 +86,7 @@ export async function* verifyStore(
       const result = { ...subject, ...(await verifyRemoteLog(objects, options)) }
       if (options.signal.aborted) return
       if (!metadata.image.topicsById.has(topicId)) break
-      addDivergence(objects, result, (await report(sources, result))?.divergence)
+      await compareWithLeader(sources, objects, result)
       // Most of the coordinators' partitions are empty.
       if (result.segments + result.findings.length > 0) yield result
     }
@@ -101,19 +102,20 @@ async function compareWithLeader(
   objects: PartitionObjects,
   result: PartitionVerification,
 ): Promise<void> {
-  const { localStartOffset = -1n, divergence } = (await report(sources, result)) ?? {}
-  const finding = localStartOffset > 0n && (await findOutdatedManifest(objects, localStartOffset))
-  if (!finding) return addDivergence(objects, result, divergence)
-  result[finding.kind]++
-  result.findings.push(finding)
-  await report(sources, result)
-}
-
-/** Intact objects of another history do not hold this partition's records. */
-function addDivergence(objects: PartitionObjects, result: Verification, reason = ''): void {
-  if (reason === '') return
-  result.corrupt++
-  result.findings.push({ kind: 'corrupt', key: objects.keyOf(manifestName), reason })
+  const key = objects.keyOf(manifestName)
+  const leader = await report(sources, result)
+  // The leader may already be replacing a manifest that was reported as lost.
+  if (leader === undefined || result.findings.some((finding) => finding.key === key)) return
+  const outdated = await findOutdatedManifest(objects, leader)
+  if (outdated !== undefined) {
+    result[outdated.kind]++
+    result.findings.push(outdated)
+    await report(sources, result)
+  } else if (leader.divergence !== '') {
+    // Intact objects of another history do not hold this partition's records.
+    result.corrupt++
+    result.findings.push({ kind: 'corrupt', key, reason: leader.divergence })
+  }
 }
 
 async function report(

@@ -45,23 +45,33 @@ export function verifyRemoteLog(
   return new Verifier(objects, options).run()
 }
 
-/**
- * Rule T4: finds records that have left the leader's disk, but that the manifest lacks.
- * `localStartOffset` must be read first, because it follows the manifest's end offset.
- */
+/** What a partition's leader knows to be in the store. An unknown offset is -1. */
+export interface UploadedOffsets {
+  /** Rule T4: the records below this have left the disk of a tiered partition's leader. */
+  readonly localStartOffset: bigint
+  /** The end of the last manifest that the store has confirmed. */
+  readonly uploadedEndOffset: bigint
+}
+
+/** Finds uploaded records that the manifest lacks. The offsets must be read before the call. */
 export async function findOutdatedManifest(
   objects: PartitionObjects,
-  localStartOffset: bigint,
+  { localStartOffset, uploadedEndOffset }: UploadedOffsets,
 ): Promise<Finding | undefined> {
+  if (max(localStartOffset, uploadedEndOffset) <= 0n) return undefined
   const stored = await objects.readManifest().catch((error: unknown) => {
     // `verifyRemoteLog` reports a corrupt manifest.
     if (!(error instanceof RemoteLogError)) throw error
   })
   const manifest = stored?.manifest
   if (manifest === undefined || manifest.isDeleted) return undefined
-  if (localStartOffset <= max(manifest.endOffset, manifest.initialEndOffset)) return undefined
+  const hasGap = localStartOffset > max(manifest.endOffset, manifest.initialEndOffset)
+  if (!hasGap && uploadedEndOffset <= manifest.endOffset) return undefined
+  const evidence = hasGap
+    ? `the leader's log starts at ${localStartOffset}`
+    : `the leader has uploaded up to ${uploadedEndOffset}`
   const key = objects.keyOf(manifestName)
-  const reason = `Object ${key} is outdated: it ends at offset ${manifest.endOffset}, but the leader's log starts at ${localStartOffset}`
+  const reason = `Object ${key} is outdated: it ends at offset ${manifest.endOffset}, but ${evidence}`
   return { kind: 'missing', key, reason }
 }
 
