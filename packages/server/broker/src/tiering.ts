@@ -63,6 +63,7 @@ export function startTiering(
     logger,
     onFatal,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
+    mayExpire: () => backups?.mayExpire ?? false,
     manifests: {
       has: ({ remoteLogId, partition }) =>
         metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
@@ -121,7 +122,7 @@ function storeOwner(metadata: MetadataRuntime): StoreOwner {
       // Below that level, the controller may not know the command.
       const result =
         validateTieringEnabled(metadata.image) ??
-        (await metadata.submit({ type: 'bindRemoteStore', storeId }))
+        (await metadata.submit({ type: 'bindRemoteStore', storeId, backupIndex: 0n }))
       return isError(result) ? result : result.storeId
     },
   }

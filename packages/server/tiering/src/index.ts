@@ -1,5 +1,6 @@
 export { backupsRoot, manifestName } from '@naru/remote-log'
 export { Backups, type StoragePeers } from './backup/backups.ts'
+export type { LineagePorts } from './backup/metadata-lineage.ts'
 export { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
 export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'

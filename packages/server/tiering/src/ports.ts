@@ -37,7 +37,10 @@ export interface TieringSettings {
 export interface ClusterPorts {
   readonly nodeId: NodeId
   readonly bucket: Bucket
-  readonly metadata: Pick<MetadataRuntime, 'image' | 'lastIndex' | 'submit' | 'dryRun'> & {
+  readonly metadata: Pick<
+    MetadataRuntime,
+    'image' | 'lastIndex' | 'isCurrent' | 'submit' | 'dryRun'
+  > & {
     readonly membership: Pick<MetadataRuntime['membership'], 'brokerEpoch'>
   }
   /** This broker's default for a topic config. */

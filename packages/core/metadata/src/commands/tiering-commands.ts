@@ -1,5 +1,6 @@
+import { max } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
-import { int32, string, struct, uuid } from '@naru/protocol'
+import { int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import type { MetadataRecord } from '../records/records.ts'
@@ -8,19 +9,24 @@ import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
-  /** Binds the cluster to an object store, unless it has one. Responds with the one that it has. */
+  /**
+   * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
+   * `backupIndex` announces a backup of the metadata up to that index (rule B2).
+   */
   bindRemoteStore: defineCommand({
-    request: struct({ storeId: string }),
+    request: struct({ storeId: string, backupIndex: tagged(0, 0, int64, 0n) }),
     response: struct({ storeId: string }),
     isIdempotent: true,
-    decide(image, { storeId }) {
+    decide(image, { storeId, backupIndex }) {
       const disabled = validateTieringEnabled(image)
       if (disabled !== undefined) return rejectCommand(disabled)
       if (storeId === '')
         return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage('storeId must not be empty'))
       const current = image.remoteStoreId
-      if (current !== undefined) return { records: [], response: { storeId: current } }
-      return { records: [{ type: 'remoteStore', storeId }], response: { storeId } }
+      const isAnnouncement = current === storeId && backupIndex > max(image.backupIndex, 0n)
+      if (current !== undefined && !isAnnouncement)
+        return { records: [], response: { storeId: current } }
+      return { records: [{ type: 'remoteStore', storeId, backupIndex }], response: { storeId } }
     },
   }),
   /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
@@ -46,7 +52,8 @@ export const tieringCommands = {
       const records = [...image.deletedRemoteLogs.keys()].map(
         (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
       )
-      return { records: [...records, { type: 'remoteStore', storeId }], response: {} }
+      records.push({ type: 'remoteStore', storeId, backupIndex: image.backupIndex })
+      return { records, response: {} }
     },
   }),
   /** Rule T10: remembers that a partition has a manifest. Ignores a deleted remote log. */

@@ -126,6 +126,7 @@ const handlers: ReplayHandlers = {
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
     if (validateTieringEnabled(image) === undefined) return
     image.remoteStoreId = undefined
+    image.backupIndex = -1n
     image.restore = undefined
   },
   storageGenerations(image, { nodeId, generations }) {
@@ -174,8 +175,9 @@ const handlers: ReplayHandlers = {
   remoteLogDeletionConfirmed(image, { remoteLogId }) {
     image.deletedRemoteLogs.delete(remoteLogId)
   },
-  remoteStore(image, { storeId }) {
+  remoteStore(image, { storeId, backupIndex }) {
     image.remoteStoreId = storeId
+    image.backupIndex = backupIndex
   },
   clusterRestore(image, { type: _, ...restore }) {
     image.restore = restore

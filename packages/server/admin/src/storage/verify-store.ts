@@ -1,6 +1,6 @@
 /** Verifies everything in the store that clients or a restore need. */
 import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
-import { listOf, type NodeId, type TopicPartition } from '@naru/model'
+import { listOf, type NodeId, type TopicConfigName, type TopicPartition } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import type { TopicConfigs } from '@naru/replicas'
 import { defineOperation } from '@naru/rpc/operations'
@@ -9,6 +9,7 @@ import {
   backupsRoot,
   findOutdatedManifest,
   hasObjects,
+  type LineagePorts,
   manifestName,
   PartitionObjects,
   type Verification,
@@ -37,6 +38,7 @@ export const reportLossesOperation = defineOperation({
 })
 
 export interface VerificationSources extends StorageSources {
+  readonly metadata: LineagePorts['metadata']
   readonly bucket: Bucket
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
 }
@@ -93,7 +95,8 @@ export async function* verifyStore(
   }
   if (topic !== '') return
   await bucket.ownerEpoch()
-  yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket.store)) }
+  const topicDefault = (name: TopicConfigName) => sources.topicConfigs.setting('', name)
+  yield { topic, partition: -1, ...(await verifyMetadataBackup({ ...sources, topicDefault })) }
 }
 
 /** Reports `result` to the leader, and adds a finding if the manifest is outdated or diverged. */

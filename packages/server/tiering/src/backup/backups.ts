@@ -49,7 +49,9 @@ export class Backups {
     const tasks = [
       this.#repeat(() => advanceRestore(this.#ports, partitions)),
       this.#repeat(async () => {
-        if (this.#isReady && this.#isResponsible) await this.#metadataBackup.runOnce()
+        if (!this.#isReady) return
+        if (this.#isResponsible) await this.#metadataBackup.runOnce()
+        else await this.#metadataBackup.validateOnce()
       }),
       this.#repeat(async () => {
         const { backup } = this.#metadataBackup
@@ -66,15 +68,19 @@ export class Backups {
     await Promise.race([Promise.all(tasks), failed])
   }
 
+  /** Rule B2: metadata that has lost changes may have a shorter retention than the records need. */
+  get mayExpire(): boolean {
+    return this.#metadataBackup.isValidated
+  }
+
   /** The first reason for which a backup of this broker is stale. */
   condition(partitions: Pick<Partitions, 'all'>): Condition {
     const { bucket, metadata } = this.#ports
     if (bucket.failure === undefined && isRestoring(metadata.image))
       return this.#restoreCondition(partitions)
     if (!this.#isReady) return conditionOf(bucket.failure)
-    const stale = [
-      conditionOf(this.#isResponsible ? this.#metadataBackup.status.failure : undefined),
-    ]
+    const { status, isValidated } = this.#metadataBackup
+    const stale = [conditionOf(this.#isResponsible || !isValidated ? status.failure : undefined)]
     for (const replica of partitions.all()) stale.push(this.#conditionOf(replica))
     const [first = conditionOf(undefined), ...others] = stale.filter(({ state }) => state !== 'ok')
     if (others.length === 0) return first

@@ -1,17 +1,23 @@
-import { backUpMetadata, type MetadataBackup, metadataBackup, recordSourceOf } from '@naru/metadata'
-import { sealedCodec } from '@naru/remote-log'
-import { RemoteLogError, withRemedy } from '../errors.ts'
+import { backUpMetadata, type MetadataBackup } from '@naru/metadata'
+import { isError } from '@naru/model'
+import { withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
-import { metadataKey, readSealed, storedMetadataCodec } from './stored-metadata.ts'
+import { fenced, isInMetadataLog, remedyOf, validateNothingLost } from './metadata-lineage.ts'
+import { contentCodec, metadataKey, readSealed, storedMetadataCodec } from './stored-metadata.ts'
 
-const contentCodec = sealedCodec(metadataBackup)
+const announceTimeoutMs = 2_000
 /** A change is backed up within this many task intervals. Each backup visits every partition. */
 const tasksPerUpdate = 3
 
 /** Keeps `backups/metadata` up to date. Two brokers may do so at once. */
 export class MetadataBackupWriter {
   readonly status: TaskStatus
+  /**
+   * Whether the backup is known to have no change that the cluster has lost. That is final, because
+   * the metadata can only be rolled back while this broker is stopped.
+   */
+  isValidated = false
   readonly #ports: ClusterPorts
   #confirmed: { backup: MetadataBackup; content: Buffer; index: bigint } | undefined
   /** Monotonic times. */
@@ -47,52 +53,56 @@ export class MetadataBackupWriter {
     this.#confirmed = update
   }
 
+  /** For a broker that does not write the backup. Reads it until `isValidated` holds. */
+  async validateOnce(): Promise<void> {
+    const { settings, clock, signal } = this.#ports
+    if (this.isValidated || clock.monotonic() < this.#nextUpdateMs) return
+    if (await this.status.attempt(async () => void (await this.#read()), signal)) return
+    this.#nextUpdateMs = clock.monotonic() + tasksPerUpdate * settings.taskIntervalMs
+  }
+
   async #write(update: { backup: MetadataBackup; content: Buffer; index: bigint }): Promise<void> {
     const { backup, content, index } = update
     const { bucket, clock } = this.#ports
+    const { ownerEpoch, stored } = await this.#read()
+    const isOurs = stored !== undefined && isInMetadataLog(this.#ports, stored)
+    const isCurrent = isOurs && contentCodec.encode(stored.backup).equals(content)
+    if (isCurrent && (stored.isAnnounced || stored.index > index)) return
+    if (isOurs && stored.index > index)
+      throw fenced(`it has index ${stored.index}, expected <= ${index}`)
+    // The last changes before the loss of a quorum are backed up too.
+    const isAnnounced = await this.#announce(index)
+    if (isCurrent && !isAnnounced) return
+    const timestampMs = BigInt(Math.floor(clock.now()))
+    const epochs = { ownerEpoch, authorEpoch: ownerEpoch }
+    const bytes = storedMetadataCodec.encode({ ...epochs, index, isAnnounced, timestampMs, backup })
+    await bucket.store.replace(metadataKey, bytes, stored?.version)
+  }
+
+  /** Rejects unless this cluster may replace the stored backup. */
+  async #read() {
+    const { bucket } = this.#ports
     const ownerEpoch = await bucket.ownerEpoch()
     const stored = await readSealed(bucket.store, metadataKey, storedMetadataCodec).catch(
       (error: unknown) => {
-        throw withRemedy(error, this.#remedy)
+        throw withRemedy(error, remedyOf(this.#ports))
       },
     )
     // Rule T1: a directory that was unmounted since the last check has no backup either.
     if (stored === undefined) await bucket.verify?.()
-    else {
-      if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
-      if (contentCodec.encode(stored.backup).equals(content)) return
-      if (stored.index > index)
-        throw fenced(
-          `it has index ${stored.index}, expected <= ${index}. If this persists, the quorum has lost changes that naru cluster restore can bring back. ${this.#remedy}`,
-        )
-      this.#validateNothingLost(stored.backup, backup)
-    }
-    const timestampMs = BigInt(Math.floor(clock.now()))
-    const epochs = { ownerEpoch, authorEpoch: ownerEpoch }
-    const bytes = storedMetadataCodec.encode({ ...epochs, index, timestampMs, backup })
-    await bucket.store.replace(metadataKey, bytes, stored?.version)
+    else if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
+    else await validateNothingLost(this.#ports, stored)
+    this.isValidated = true
+    return { ownerEpoch, stored }
   }
 
-  /** A quorum that was rebuilt from an outdated copy may not know a topic that has records. */
-  #validateNothingLost(stored: MetadataBackup, current: MetadataBackup): void {
+  /** Resolves with whether the metadata's `backupIndex` has reached `backupIndex`. */
+  async #announce(backupIndex: bigint): Promise<boolean> {
     const { metadata } = this.#ports
-    const topicIds = new Set(current.topics.map(({ topicId }) => topicId))
-    for (const topic of stored.topics) {
-      if (topicIds.has(topic.topicId) || metadata.image.deletedIds.has(topic.topicId)) continue
-      if (recordSourceOf(stored, topic) === 'none') continue
-      throw new RemoteLogError(
-        'DIVERGED',
-        `The backup of the metadata has topic ${topic.name}, which this cluster has lost, so it is kept for naru cluster restore. ${this.#remedy}`,
-      )
-    }
+    const storeId = metadata.image.remoteStoreId
+    if (storeId === undefined) return false
+    const command = { type: 'bindRemoteStore', storeId, backupIndex } as const
+    const result = await metadata.submit(command, announceTimeoutMs)
+    return !isError(result) && metadata.image.backupIndex >= backupIndex
   }
-
-  get #remedy(): string {
-    const { location } = this.#ports.bucket.store
-    return `To replace the backup with the current metadata, delete ${location}/${metadataKey}`
-  }
-}
-
-function fenced(reason: string): RemoteLogError {
-  return new RemoteLogError('FENCED', `Cannot replace the backup of the metadata: ${reason}`)
 }

@@ -41,6 +41,7 @@ class TestPartition {
   readonly #registered = new Set<number>()
   /** While set, no manifest is registered. */
   isControllerDown = false
+  mayExpire = true
   bucket: Bucket | undefined
   readonly skips: object[] = []
 
@@ -57,6 +58,7 @@ class TestPartition {
       random: this.#random,
       logger: silentLogger,
       idOf: () => 'id',
+      mayExpire: () => this.mayExpire,
       manifests: {
         has: ({ partition }) => this.#registered.has(partition),
         add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
@@ -239,6 +241,18 @@ it('a new leader deletes expired records only at a retention check', async () =>
   const replica = await test.lead(2, { 'retention.ms': 1 }, { isRecovering: true })
   await test.clock.drive(test.clock.sleep(10_000))
   expect(test.manifest).toMatchObject({ leaderEpoch: 2, startOffset: 0n, endOffset: 3n })
+  await test.run(replica, 1_000)
+  expect(test.manifest.startOffset).toBe(3n)
+})
+
+it('keeps expired records until the metadata is known to have the latest retention', async () => {
+  const test = new TestPartition()
+  test.mayExpire = false
+  const replica = await test.lead(1, { 'retention.ms': 1 })
+  await test.write(replica, 3, 7n)
+  await test.run(replica, 5_000)
+  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 3n })
+  test.mayExpire = true
   await test.run(replica, 1_000)
   expect(test.manifest.startOffset).toBe(3n)
 })

@@ -42,6 +42,7 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   /** Bounds this broker's metadata commands, which may wait for a controller. */
   readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
+  readonly mayExpire: () => boolean
   readonly onFatal: (error: unknown) => void
 }
 
@@ -288,9 +289,9 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   async #expire(current: Manifest): Promise<Manifest> {
-    const { replica, objects } = this.#options
+    const { replica, objects, mayExpire } = this.#options
     let manifest = current
-    while (this.#isRetentionDue) {
+    while (this.#isRetentionDue && mayExpire()) {
       const [first] = manifest.extents
       if (first !== undefined && isPage(first))
         manifest = await this.#write(inlineFirstPage(manifest, await objects.segmentsOf(first)))

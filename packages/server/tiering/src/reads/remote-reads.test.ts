@@ -69,6 +69,7 @@ class TestBroker {
       random: new SeededRandom(2),
       logger: { ...silentLogger, error: (event) => this.errorsLogged.push(event) },
       idOf: () => undefined,
+      mayExpire: () => true,
       manifests: { has: () => false, add: async () => {}, skipEpochs: async () => {} },
       onFatal: (error) => expect.unreachable(String(error)),
     })

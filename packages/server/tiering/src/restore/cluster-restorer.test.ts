@@ -203,20 +203,20 @@ it('backs up only changed metadata, and none that is older or has lost a topic',
   cluster.fence(2)
   await backUp()
   expect(store.read(metadataKey)).toBe(first)
-  old.createTopic('prices', { 'cleanup.policy': 'compact' })
+  const topicId = old.createTopic('prices', { 'cleanup.policy': 'compact' })
   await backUp()
   const second = store.read(metadataKey)
   expect(second).not.toBe(first)
-  cluster.image.topics.delete('prices')
-  for (const [step, code] of [
-    [-5n, 'FENCED'],
-    [100n, 'DIVERGED'],
-  ] as const) {
+  const failureAfter = async (step: bigint) => {
     cluster.index += step
     await backUp()
-    expect(writer.status.failure?.code).toBe(code)
     expect(store.read(metadataKey)).toBe(second)
+    return writer.status.failure?.code
   }
+  cluster.image.topics.delete('prices')
+  expect(await failureAfter(-5n)).toBe('DIVERGED')
+  cluster.image.topicsById.delete(topicId)
+  expect(await failureAfter(100n)).toBe('DIVERGED')
 })
 
 it('inherits the deleted topics, whose backups may remain', async () => {

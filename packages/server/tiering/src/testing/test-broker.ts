@@ -19,6 +19,7 @@ export class TestBroker {
       get lastIndex() {
         return cluster.index
       },
+      isCurrent: async () => true,
       membership: { brokerEpoch: 1n },
       submit: async (command: Command) => cluster.run(decodeCommand(encodeCommand(command))),
       dryRun: async (command: Command) => decide(cluster.image, command, cluster).response,

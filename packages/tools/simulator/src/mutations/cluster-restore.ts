@@ -48,10 +48,24 @@ export const clusterRestoreMutations: readonly Mutation[] = [
   },
   {
     rule: 'B2: metadata that has lost a topic does not replace its backup',
-    file: `${source}/backup/metadata-backup-writer.ts`,
-    from: '      this.#validateNothingLost(stored.backup, backup)\n',
+    file: `${source}/backup/metadata-lineage.ts`,
+    from: 'findLostTopic(ports, stored.backup) ?? ',
     to: '',
     detectedBy: `${source}/restore`,
+  },
+  {
+    rule: 'B2: restored metadata does not replace its backup by reaching the same index',
+    file: `${source}/backup/metadata-lineage.ts`,
+    from: 'stored.isAnnounced && backupIndex >= 0n',
+    to: 'false',
+    detectedBy: `${source}/backup/metadata-backup-writer.test.ts`,
+  },
+  {
+    rule: 'B2: metadata that has lost changes expires no remote records',
+    file: `${source}/leader/leader-remote-log.ts`,
+    from: ' && mayExpire()',
+    to: '',
+    detectedBy: `${source}/leader`,
   },
   {
     rule: 'B2: a backup is deleted only if the stored metadata says so',

@@ -1,0 +1,116 @@
+import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { imageRecords, restoreImage } from '@naru/metadata'
+import { kafkaErrors } from '@naru/model'
+import fc from 'fast-check'
+import { expect, it, vi } from 'vitest'
+import { verifyMetadataBackup } from '../status/verify-backups.ts'
+import { TestBroker } from '../testing/test-broker.ts'
+import { MetadataBackupWriter } from './metadata-backup-writer.ts'
+import { metadataKey, storedMetadataCodec } from './stored-metadata.ts'
+
+function setUp() {
+  const clock = new SimulatedClock()
+  const store = new SimulatedObjectStore(clock, new SeededRandom(1))
+  const broker = new TestBroker(clock, store)
+  const { cluster, ports } = broker
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupIndex: 0n })
+  /** Runs the writer of a broker that has just started. */
+  const backUp = async () => {
+    const writer = new MetadataBackupWriter(ports)
+    await clock.drive(writer.runOnce())
+    return writer
+  }
+  /** Returns a function that rolls the metadata back to its current state. */
+  const copy = () => {
+    const [records, index] = [imageRecords(cluster.image), cluster.index]
+    return () => {
+      restoreImage(cluster.image, records)
+      cluster.index = index
+    }
+  }
+  const stored = () => storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
+  return { clock, store, broker, cluster, ports, backUp, copy, stored }
+}
+
+it('keeps a backup with lost changes, however far the restored metadata advances', async () => {
+  const count = (min: number) => fc.integer({ min, max: 4 })
+  const property = fc.asyncProperty(count(0), count(1), count(0), async (kept, lost, later) => {
+    const { clock, store, broker, ports, backUp, copy, stored } = setUp()
+    const change = async (prefix: string, times: number) => {
+      for (let index = 0; index < times; index++) {
+        broker.createTopic(`${prefix}-${index}`)
+        await backUp()
+      }
+    }
+    await change('kept', kept)
+    const restore = copy()
+    await change('lost', lost)
+    const latest = stored()
+    restore()
+    await change('later', later)
+    broker.cluster.index += 100n
+    const message = expect.stringContaining('lost-0')
+    const rejected = { isValidated: false, status: { failure: { code: 'DIVERGED', message } } }
+    expect(await backUp()).toMatchObject(rejected)
+    const other = new MetadataBackupWriter(ports)
+    await clock.drive(other.validateOnce())
+    expect(other).toMatchObject(rejected)
+    expect(await clock.drive(verifyMetadataBackup(ports))).toMatchObject({ corrupt: 1 })
+    expect(stored()).toEqual(latest)
+
+    store.remove(metadataKey)
+    await change('after', 2)
+    expect(stored().backup.topics).toHaveLength(kept + later + 2)
+    await clock.drive(clock.sleep(1_000).then(() => other.validateOnce()))
+    expect(other.isValidated).toBe(true)
+  })
+  await fc.assert(property, { numRuns: 30 })
+})
+
+it('replaces a later backup that differs only in a lower bound of producer ids', async () => {
+  const { cluster, backUp, copy, stored } = setUp()
+  await backUp()
+  const restore = copy()
+  cluster.image.nextProducerId = 1_000n
+  cluster.index += 10n
+  await backUp()
+  restore()
+  expect((await backUp()).status.failure?.code).toBe('DIVERGED')
+  cluster.image.nextProducerId = 2_000n
+  expect((await backUp()).status.failure).toBeUndefined()
+  expect(stored().backup.nextProducerId).toBe(2_000n)
+})
+
+it('reports no divergence on a broker that lags behind the writer', async () => {
+  const { clock, broker, ports, backUp, copy, stored } = setUp()
+  const fallBehind = copy()
+  broker.createTopic('orders', { 'remote.storage.enable': 'true' })
+  await backUp()
+  const catchUp = copy()
+  fallBehind()
+  const isCurrent = vi.spyOn(ports.metadata, 'isCurrent').mockResolvedValue(false)
+  expect((await backUp()).status.failure?.code).toBe('FENCED')
+  expect(await clock.drive(verifyMetadataBackup(ports))).toMatchObject({ findings: [] })
+  isCurrent.mockImplementation(async () => {
+    catchUp()
+    return true
+  })
+  expect(await clock.drive(verifyMetadataBackup(ports))).toMatchObject({ findings: [] })
+  fallBehind()
+  expect((await backUp()).status.failure?.code).toBe('FENCED')
+  expect(stored().backup.topics).toHaveLength(1)
+})
+
+it('backs up changes without a controller, and announces the backup later', async () => {
+  const { broker, ports, backUp, stored } = setUp()
+  await backUp()
+  const submit = vi.spyOn(ports.metadata, 'submit').mockResolvedValue(kafkaErrors.REQUEST_TIMED_OUT)
+  for (const name of ['a', 'b']) {
+    broker.createTopic(name)
+    await backUp()
+  }
+  expect(stored()).toMatchObject({ isAnnounced: false, backup: { topics: [{}, {}] } })
+  submit.mockRestore()
+  await backUp()
+  expect(stored().isAnnounced).toBe(true)
+})
