@@ -28,7 +28,7 @@ export async function validateNothingLost(
   // This broker may merely lag behind the writer.
   if (!isInMetadataLog(ports, stored) && !(await ports.metadata.isCurrent()))
     throw fenced(`it has index ${stored.index}, and no controller responds`)
-  const loss = findLostTopic(ports, stored.backup) ?? findLostChanges(ports, stored)
+  const loss = findLostChanges(ports, stored) ?? findLostTopic(ports, stored.backup)
   if (loss === undefined) return
   throw new RemoteLogError(
     'DIVERGED',

@@ -49,7 +49,7 @@ export const clusterRestoreMutations: readonly Mutation[] = [
   {
     rule: 'B2: metadata that has lost a topic does not replace its backup',
     file: `${source}/backup/metadata-lineage.ts`,
-    from: 'findLostTopic(ports, stored.backup) ?? ',
+    from: ' ?? findLostTopic(ports, stored.backup)',
     to: '',
     detectedBy: `${source}/restore`,
   },
