@@ -43,7 +43,7 @@ export function toTieringError(error: unknown): TieringError {
 
 const maxRaceAttempts = 20
 
-/** In a restore, the old cluster may replace and delete objects until it sees the marker. */
+/** Another broker, or in a restore the old cluster, may replace and delete objects meanwhile. */
 export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
   for (let count = 1; ; count++) {
     try {

@@ -101,6 +101,13 @@ it('reports no divergence on a broker that lags behind the writer', async () => 
   expect(stored().backup.topics).toHaveLength(1)
 })
 
+it('reports no failure if two brokers write the same backup at once', async () => {
+  const { clock, ports } = setUp()
+  const writers = [new MetadataBackupWriter(ports), new MetadataBackupWriter(ports)]
+  await clock.drive(Promise.all(writers.map((writer) => writer.runOnce())))
+  expect(writers.map(({ status }) => status.failure)).toEqual([undefined, undefined])
+})
+
 it('backs up changes without a controller, and announces the backup later', async () => {
   const { broker, ports, backUp, stored } = setUp()
   await backUp()

@@ -1,6 +1,6 @@
 import { backUpMetadata, type MetadataBackup } from '@naru/metadata'
 import { isError } from '@naru/model'
-import { withRemedy } from '../errors.ts'
+import { retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
 import { fenced, isInMetadataLog, remedyOf, validateNothingLost } from './metadata-lineage.ts'
@@ -47,7 +47,8 @@ export class MetadataBackupWriter {
     const update = { backup, content: contentCodec.encode(backup), index }
     if (!confirmed?.content.equals(update.content)) {
       this.#confirmed = undefined
-      if (!(await this.status.attempt(() => this.#write(update), signal))) return
+      const write = () => retryOnRace(() => this.#write(update))
+      if (!(await this.status.attempt(write, signal))) return
       this.#nextReadMs = nowMs + intervalMs
     }
     this.#confirmed = update
