@@ -102,10 +102,14 @@ it('reports no divergence on a broker that lags behind the writer', async () => 
 })
 
 it('reports no failure if two brokers write the same backup at once', async () => {
-  const { clock, ports } = setUp()
-  const writers = [new MetadataBackupWriter(ports), new MetadataBackupWriter(ports)]
-  await clock.drive(Promise.all(writers.map((writer) => writer.runOnce())))
-  expect(writers.map(({ status }) => status.failure)).toEqual([undefined, undefined])
+  const { ports, backUp } = setUp()
+  const { submit } = ports.metadata
+  // The other broker writes between the read and the write of this one.
+  vi.spyOn(ports.metadata, 'submit').mockImplementationOnce(async (command) => {
+    await new MetadataBackupWriter(ports).runOnce()
+    return submit(command)
+  })
+  expect((await backUp()).status.failure).toBeUndefined()
 })
 
 it('backs up changes without a controller, and announces the backup later', async () => {
