@@ -75,8 +75,8 @@ export interface MetadataImage {
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
   remoteStoreId: string | undefined
-  /** No announced backup of this metadata has a higher log index. -1 if unknown. */
-  backupIndex: bigint
+  /** The highest generation that was announced for a backup of the metadata. -1 if unknown. */
+  backupGeneration: bigint
   /** Set if this cluster was, or is being, restored from the bucket of another. */
   restore: ClusterRestore | undefined
 }
@@ -104,7 +104,7 @@ export function emptyImage(): MetadataImage {
     remoteManifests: new Map(),
     deletedRemoteLogs: new Map(),
     remoteStoreId: undefined,
-    backupIndex: -1n,
+    backupGeneration: -1n,
     restore: undefined,
   }
 }
@@ -137,7 +137,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     remoteManifests: new Map([...image.remoteManifests].map(([id, set]) => [id, new Set(set)])),
     deletedRemoteLogs: new Map(image.deletedRemoteLogs),
     remoteStoreId: image.remoteStoreId,
-    backupIndex: image.backupIndex,
+    backupGeneration: image.backupGeneration,
     restore: image.restore,
   }
 }

@@ -122,7 +122,7 @@ function storeOwner(metadata: MetadataRuntime): StoreOwner {
       // Below that level, the controller may not know the command.
       const result =
         validateTieringEnabled(metadata.image) ??
-        (await metadata.submit({ type: 'bindRemoteStore', storeId, backupIndex: 0n }))
+        (await metadata.submit({ type: 'bindRemoteStore', storeId, backupGeneration: 0n }))
       return isError(result) ? result : result.storeId
     },
   }

@@ -10,7 +10,7 @@ function setUp() {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store)
   const { cluster, ports } = broker
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 'lost', backupIndex: 0n })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 'lost', backupGeneration: 0n })
   const replace = async (url = store.location, validateOnly = false) =>
     (await clock.drive(replaceStore(ports, { url, validateOnly })))?.message
   const mark = (storeId: string, clusterId = cluster.image.clusterId) =>

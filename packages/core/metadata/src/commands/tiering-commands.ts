@@ -11,22 +11,26 @@ import { defineCommand, rejectCommand } from './command-definition.ts'
 export const tieringCommands = {
   /**
    * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
-   * `backupIndex` announces a backup of the metadata up to that index (rule B2).
+   * `backupGeneration` announces a backup of the metadata (rule B2), unless it is 0.
    */
   bindRemoteStore: defineCommand({
-    request: struct({ storeId: string, backupIndex: tagged(0, 0, int64, 0n) }),
+    request: struct({ storeId: string, backupGeneration: tagged(0, 0, int64, 0n) }),
     response: struct({ storeId: string }),
     isIdempotent: true,
-    decide(image, { storeId, backupIndex }) {
+    decide(image, { storeId, backupGeneration }) {
       const disabled = validateTieringEnabled(image)
       if (disabled !== undefined) return rejectCommand(disabled)
       if (storeId === '')
         return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage('storeId must not be empty'))
       const current = image.remoteStoreId
-      const isAnnouncement = current === storeId && backupIndex > max(image.backupIndex, 0n)
+      const isAnnouncement =
+        current === storeId && backupGeneration > max(image.backupGeneration, 0n)
       if (current !== undefined && !isAnnouncement)
         return { records: [], response: { storeId: current } }
-      return { records: [{ type: 'remoteStore', storeId, backupIndex }], response: { storeId } }
+      return {
+        records: [{ type: 'remoteStore', storeId, backupGeneration }],
+        response: { storeId },
+      }
     },
   }),
   /** Rule T9: forgets a deleted remote log, whose prefix is empty. Ignores any other id. */
@@ -52,7 +56,7 @@ export const tieringCommands = {
       const records = [...image.deletedRemoteLogs.keys()].map(
         (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
       )
-      records.push({ type: 'remoteStore', storeId, backupIndex: image.backupIndex })
+      records.push({ type: 'remoteStore', storeId, backupGeneration: image.backupGeneration })
       return { records, response: {} }
     },
   }),

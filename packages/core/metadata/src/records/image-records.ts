@@ -65,9 +65,9 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
 }
 
 function tieringRecords(image: MetadataImage): MetadataRecord[] {
-  const { remoteStoreId: storeId, backupIndex } = image
+  const { remoteStoreId: storeId, backupGeneration } = image
   const records: MetadataRecord[] =
-    storeId === undefined ? [] : [{ type: 'remoteStore', storeId, backupIndex }]
+    storeId === undefined ? [] : [{ type: 'remoteStore', storeId, backupGeneration }]
   if (image.restore !== undefined) records.push({ type: 'clusterRestore', ...image.restore })
   for (const [topicId, remoteLogId] of image.remoteLogIds) {
     const manifests = [...(image.remoteManifests.get(remoteLogId) ?? [])]
@@ -89,7 +89,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.nextProducerId = 0n
   image.recovery = undefined
   image.remoteStoreId = undefined
-  image.backupIndex = -1n
+  image.backupGeneration = -1n
   image.restore = undefined
   image.remoteLogIds.clear()
   image.remoteManifests.clear()

@@ -158,7 +158,7 @@ const schemas = {
   /** Makes a remote log a tombstone. `removeTopic` implies this record. */
   removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
   remoteLogDeletionConfirmed: struct({ remoteLogId: string }),
-  remoteStore: struct({ storeId: string, backupIndex: tagged(0, 0, int64, -1n) }),
+  remoteStore: struct({ storeId: string, backupGeneration: tagged(0, 0, int64, -1n) }),
   clusterRestore: struct({
     /** `creating`: topics are missing. `loading`: their leaders are reading the bucket. */
     phase: enumeration(['creating', 'loading', 'complete']),

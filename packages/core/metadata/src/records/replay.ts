@@ -126,7 +126,7 @@ const handlers: ReplayHandlers = {
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
     if (validateTieringEnabled(image) === undefined) return
     image.remoteStoreId = undefined
-    image.backupIndex = -1n
+    image.backupGeneration = -1n
     image.restore = undefined
   },
   storageGenerations(image, { nodeId, generations }) {
@@ -175,9 +175,9 @@ const handlers: ReplayHandlers = {
   remoteLogDeletionConfirmed(image, { remoteLogId }) {
     image.deletedRemoteLogs.delete(remoteLogId)
   },
-  remoteStore(image, { storeId, backupIndex }) {
+  remoteStore(image, { storeId, backupGeneration }) {
     image.remoteStoreId = storeId
-    image.backupIndex = backupIndex
+    image.backupGeneration = backupGeneration
   },
   clusterRestore(image, { type: _, ...restore }) {
     image.restore = restore

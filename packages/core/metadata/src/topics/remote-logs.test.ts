@@ -102,7 +102,7 @@ describe('a remote log id', () => {
     alter(disabled)
     alter(tiered)
     recordManifest(currentId(), 0)
-    run({ type: 'bindRemoteStore', storeId: 'a', backupIndex: 7n })
+    run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 7n })
     const restored = emptyImage()
     restoreImage(
       restored,
@@ -116,7 +116,7 @@ describe('a remote log id', () => {
 
   it('prevents a downgrade until its deletion is confirmed', () => {
     cluster.topic([1], tiered)
-    run({ type: 'bindRemoteStore', storeId: 'a', backupIndex: 0n })
+    run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 0n })
     const remoteLogId = currentId()
     expect(downgrade()).toContain('topic orders')
     deleteTopic()
@@ -125,7 +125,7 @@ describe('a remote log id', () => {
     expect(downgrade()).toBeUndefined()
     expect(() => encodeMetadataRecords(imageRecords(cluster.image), 9)).not.toThrow()
     expect(() => cluster.topic([1], tiered, idOf(2))).toThrow('naru.version 10')
-    expect(run({ type: 'bindRemoteStore', storeId: 'a', backupIndex: 0n })).toContain(
+    expect(run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 0n })).toContain(
       'naru.version 10',
     )
   })
@@ -133,18 +133,18 @@ describe('a remote log id', () => {
 
 it('binds the cluster to the first store', () => {
   for (const storeId of ['a', 'b', 'a'])
-    expect(cluster.run({ type: 'bindRemoteStore', storeId, backupIndex: 0n })).toEqual({
+    expect(cluster.run({ type: 'bindRemoteStore', storeId, backupGeneration: 0n })).toEqual({
       storeId: 'a',
     })
 })
 
-it('records the highest index that is announced for a backup in its store', () => {
-  const announce = (storeId: string, backupIndex: bigint) => {
-    cluster.run({ type: 'bindRemoteStore', storeId, backupIndex })
-    return cluster.image.backupIndex
+it('records the highest generation that is announced for a backup in its store', () => {
+  const announce = (storeId: string, backupGeneration: bigint) => {
+    cluster.run({ type: 'bindRemoteStore', storeId, backupGeneration })
+    return cluster.image.backupGeneration
   }
-  const indexes = [announce('a', 0n), announce('a', 5n), announce('a', 3n), announce('b', 9n)]
-  expect(indexes).toEqual([0n, 5n, 5n, 5n])
+  const results = [announce('a', 0n), announce('a', 5n), announce('a', 3n), announce('b', 9n)]
+  expect(results).toEqual([0n, 5n, 5n, 5n])
 })
 
 describe('tiering', () => {

@@ -12,7 +12,7 @@ it('writes no backup until the restore is complete, and completes it without its
   const { cluster, ports } = new TestBroker(clock, store)
   const begin = { ownerEpoch: 1, leaderEpoch: 0, nextProducerId: 0n, features: [] }
   cluster.runOrThrow({ type: 'beginRestore', ...begin })
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupIndex: 0n })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
   const topic = {
     topicId: 'A'.repeat(22),
     name: 'orders',
@@ -42,7 +42,7 @@ it('the next broker takes over while the store fails the first, and reports what
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store, [1, 2])
-  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupIndex: 0n })
+  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
   broker.createTopic('orders', { 'remote.storage.enable': 'true' })
   const manifestKey = `logs/${[...broker.cluster.image.remoteLogIds.values()][0]}/0/manifest`
   const stopping = new AbortController()

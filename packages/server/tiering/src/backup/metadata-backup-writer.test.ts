@@ -13,7 +13,7 @@ function setUp() {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store)
   const { cluster, ports } = broker
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupIndex: 0n })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
   /** Runs the writer of a broker that has just started. */
   const backUp = async () => {
     const writer = new MetadataBackupWriter(ports)
@@ -65,6 +65,24 @@ it('keeps a backup with lost changes, however far the restored metadata advances
     expect(other.isValidated).toBe(true)
   })
   await fc.assert(property, { numRuns: 30 })
+})
+
+it('keeps the backup when a longer copy of an abandoned history is restored', async () => {
+  const { clock, store, broker, backUp, copy, stored } = setUp()
+  const restoreFirst = copy()
+  for (const name of ['a', 'b', 'c']) {
+    broker.createTopic(name)
+    await backUp()
+  }
+  const restoreAbandoned = copy()
+  await clock.drive(clock.sleep(1_000))
+  restoreFirst()
+  store.remove(metadataKey)
+  broker.createTopic('current')
+  await backUp()
+  restoreAbandoned()
+  expect((await backUp()).status.failure?.code).toBe('DIVERGED')
+  expect(stored().backup.topics).toMatchObject([{ name: 'current' }])
 })
 
 it('replaces a later backup that differs only in a lower bound of producer ids', async () => {
@@ -120,8 +138,8 @@ it('backs up changes without a controller, and announces the backup later', asyn
     broker.createTopic(name)
     await backUp()
   }
-  expect(stored()).toMatchObject({ isAnnounced: false, backup: { topics: [{}, {}] } })
+  expect(stored()).toMatchObject({ generation: -1n, backup: { topics: [{}, {}] } })
   submit.mockRestore()
   await backUp()
-  expect(stored().isAnnounced).toBe(true)
+  expect(stored().generation).toBe(ports.metadata.image.backupGeneration)
 })

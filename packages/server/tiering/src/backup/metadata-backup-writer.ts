@@ -1,5 +1,5 @@
+import { max } from '@naru/base'
 import { backUpMetadata, type MetadataBackup } from '@naru/metadata'
-import { isError } from '@naru/model'
 import { retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -68,15 +68,15 @@ export class MetadataBackupWriter {
     const { ownerEpoch, stored } = await this.#read()
     const isOurs = stored !== undefined && isInMetadataLog(this.#ports, stored)
     const isCurrent = isOurs && contentCodec.encode(stored.backup).equals(content)
-    if (isCurrent && (stored.isAnnounced || stored.index > index)) return
+    if (isCurrent && (stored.generation >= 0n || stored.index > index)) return
     if (isOurs && stored.index > index)
       throw fenced(`it has index ${stored.index}, expected <= ${index}`)
-    // The last changes before the loss of a quorum are backed up too.
-    const isAnnounced = await this.#announce(index)
-    if (isCurrent && !isAnnounced) return
+    // Writing without an announcement saves the last changes before the loss of a quorum.
+    const generation = await this.#announce()
+    if (isCurrent && generation < 0n) return
     const timestampMs = BigInt(Math.floor(clock.now()))
     const epochs = { ownerEpoch, authorEpoch: ownerEpoch }
-    const bytes = storedMetadataCodec.encode({ ...epochs, index, isAnnounced, timestampMs, backup })
+    const bytes = storedMetadataCodec.encode({ ...epochs, index, generation, timestampMs, backup })
     await bucket.store.replace(metadataKey, bytes, stored?.version)
   }
 
@@ -97,13 +97,17 @@ export class MetadataBackupWriter {
     return { ownerEpoch, stored }
   }
 
-  /** Resolves with whether the metadata's `backupIndex` has reached `backupIndex`. */
-  async #announce(backupIndex: bigint): Promise<boolean> {
-    const { metadata } = this.#ports
-    const storeId = metadata.image.remoteStoreId
-    if (storeId === undefined) return false
-    const command = { type: 'bindRemoteStore', storeId, backupIndex } as const
-    const result = await metadata.submit(command, announceTimeoutMs)
-    return !isError(result) && metadata.image.backupIndex >= backupIndex
+  /**
+   * Resolves with a new generation, or with -1 if no controller has recorded it. It is based on the
+   * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
+   */
+  async #announce(): Promise<bigint> {
+    const { metadata, clock } = this.#ports
+    const { remoteStoreId: storeId, backupGeneration: previous } = metadata.image
+    if (storeId === undefined) return -1n
+    const generation = max(previous + 1n, BigInt(Math.floor(clock.now())))
+    const command = { type: 'bindRemoteStore', storeId, backupGeneration: generation } as const
+    await metadata.submit(command, announceTimeoutMs)
+    return metadata.image.backupGeneration >= generation ? generation : -1n
   }
 }

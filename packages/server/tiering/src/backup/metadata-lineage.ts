@@ -12,12 +12,12 @@ export interface LineagePorts extends Pick<ClusterPorts, 'bucket' | 'topicDefaul
 
 /**
  * Whether the metadata log has the state in `stored`. A restored log soon reaches any index again,
- * but lacks the announcements that preceded the later backups.
+ * but lacks the generations that were announced for the later backups.
  */
 export function isInMetadataLog({ metadata }: LineagePorts, stored: StoredMetadata): boolean {
-  const { backupIndex } = metadata.image
-  const isTracked = stored.isAnnounced && backupIndex >= 0n
-  return stored.index <= (isTracked ? backupIndex : metadata.lastIndex)
+  const { backupGeneration } = metadata.image
+  const isTracked = stored.generation >= 0n && backupGeneration >= 0n
+  return isTracked ? stored.generation <= backupGeneration : stored.index <= metadata.lastIndex
 }
 
 /** Rejects with DIVERGED if changes are lost, and with FENCED if no controller can confirm that. */

@@ -1,7 +1,7 @@
 /** The object that holds the backup of the metadata. */
 import { DecodeError, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'
-import { boolean, int32, int64, struct, tagged } from '@naru/protocol'
+import { int32, int64, struct, tagged } from '@naru/protocol'
 import { type SealedCodec, sealedCodec } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 
@@ -13,8 +13,8 @@ export interface StoredMetadata {
   readonly authorEpoch: number
   /** The last entry of the writer's metadata log. Orders the writes of one cluster. */
   readonly index: bigint
-  /** Whether the metadata's `backupIndex` reached `index` before the write. */
-  readonly isAnnounced: boolean
+  /** What the writer announced in the metadata log before the write, or -1 if it could not. */
+  readonly generation: bigint
   readonly timestampMs: bigint
   readonly backup: MetadataBackup
 }
@@ -26,7 +26,7 @@ export const storedMetadataCodec = sealedCodec<StoredMetadata>(
     timestampMs: int64,
     backup: metadataBackup,
     authorEpoch: tagged(0, 0, int32, 0),
-    isAnnounced: tagged(1, 0, boolean, false),
+    generation: tagged(1, 0, int64, -1n),
   }),
 )
 

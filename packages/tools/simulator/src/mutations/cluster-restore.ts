@@ -56,7 +56,7 @@ export const clusterRestoreMutations: readonly Mutation[] = [
   {
     rule: 'B2: restored metadata does not replace its backup by reaching the same index',
     file: `${source}/backup/metadata-lineage.ts`,
-    from: 'stored.isAnnounced && backupIndex >= 0n',
+    from: 'stored.generation >= 0n && backupGeneration >= 0n',
     to: 'false',
     detectedBy: `${source}/backup/metadata-backup-writer.test.ts`,
   },
