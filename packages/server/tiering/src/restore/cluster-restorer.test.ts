@@ -329,6 +329,20 @@ it('reports the topics whose uploads were disabled', async () => {
   expect(topics?.filter((it) => it.isCopyDisabled)).toMatchObject([{ name: 'paused' }])
 })
 
+it('lets the restored cluster replace a backup that the old one has announced', async () => {
+  const { clock, old, backUp, newCluster } = await setUp(true)
+  old.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  old.createTopic('later')
+  await backUp()
+  const { broker, restore } = newCluster('second')
+  await restore()
+  broker.ownerEpoch = 1
+  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  const writer = new MetadataBackupWriter(broker.ports)
+  await clock.drive(writer.runOnce())
+  expect(writer.status.failure).toBeUndefined()
+})
+
 it('takes no partition that a fenced cluster has added into the next restore', async () => {
   const { clock, upload, newCluster, pricesPrefix } = await setUp(true)
   const { broker, restore } = newCluster('second')

@@ -144,7 +144,7 @@ export class ClusterRestorer {
       // If this cluster is lost before its first backup, the next one must still skip its ids.
       const { nextProducerId } = metadata.image
       const backup = { ...current.backup, nextProducerId, leaderEpoch: restore.leaderEpoch }
-      const taken = { ...current, ownerEpoch, index: 0n, backup }
+      const taken = { ...current, ownerEpoch, index: 0n, generation: -1n, backup }
       await store.replace(metadataKey, storedMetadataCodec.encode(taken), current.version)
       return taken
     })
