@@ -1,4 +1,5 @@
 /** Checks the objects under `backups/` that a restore needs. Never writes or deletes. */
+import { ObjectStoreError } from '@naru/base'
 import { isRestoring } from '@naru/metadata'
 import { manifestName, parseObjectName } from '@naru/remote-log'
 import { type LineagePorts, validateNothingLost } from '../backup/metadata-lineage.ts'
@@ -21,7 +22,8 @@ export async function verifyMetadataBackup(ports: LineagePorts): Promise<Verific
     return emptyVerification()
   } catch (error) {
     if (!(error instanceof RemoteLogError)) throw error
-    return error.code === 'FENCED' ? emptyVerification() : lost('corrupt', error.message)
+    if (error.code !== 'FENCED') return lost('corrupt', error.message)
+    throw new ObjectStoreError('UNAVAILABLE', `Cannot verify ${metadataKey} without a controller`)
   }
 }
 
