@@ -5,8 +5,8 @@
 import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'
 import { type TopicId, topicPartitionKey } from '@naru/model'
+import type { CommittedPrefix } from './commit-tracker.ts'
 import type { LocalReplica } from './local-replica.ts'
-import type { CommittedPrefix } from './replica-roles.ts'
 
 const fileName = 'naru-high-watermarks'
 /** The topic id and partition, the epoch and the end offset. */

@@ -3,7 +3,7 @@
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
-import { assert, crashOnAssertion, min } from '@naru/base'
+import { assert, crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   isError,
@@ -16,6 +16,7 @@ import {
 import { type PartitionLeader, Verifications } from '@naru/partition'
 import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
+import { CommitTracker, type CommittedPrefix } from './commit-tracker.ts'
 import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
 import {
@@ -27,13 +28,13 @@ import {
 import { deleteRecordsBefore } from './record-deletion.ts'
 import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
 import {
-  type CommittedPrefix,
   createFollower,
   createLeader,
   type PartitionAssignment,
   type ReplicaOwner,
   type RoleStart,
 } from './replica-roles.ts'
+import { updateThrottle } from './replica-throttle.ts'
 
 /** Dependencies shared by all replicas on this broker. */
 export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
@@ -57,15 +58,10 @@ export class LocalReplica {
   config: TopicConfig
   readonly deps: ReplicaDependencies
   readonly state = new PartitionState()
-  /** The latest prefix that was known to be committed. Undefined for a sole replica. */
-  committed: CommittedPrefix | undefined
-  /** Monotonic time at which `committed` last moved. */
-  lastCommitMs = Number.NEGATIVE_INFINITY
+  readonly #commits: CommitTracker
   #assignment: PartitionAssignment | undefined
   #leaderReplica: LeaderReplica | undefined
   #followerReplica: FollowerReplica | undefined
-  /** Carried over across role transitions. */
-  #highWatermark: bigint
   #verifications: Verifications | undefined
   #isLoaded = false
   /**
@@ -104,9 +100,8 @@ export class LocalReplica {
     this.directory = options.directory
     this.config = options.config
     this.deps = options.deps
-    this.#highWatermark = options.log.logStartOffset
-    this.committed =
-      options.committed ?? options.deps.savedPrefix?.(options.topicId, options.partition)
+    const saved = options.committed ?? options.deps.savedPrefix?.(this.topicId, this.partition)
+    this.#commits = new CommitTracker(this, saved)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
     // A deletion may outlast the role that began it.
@@ -126,6 +121,16 @@ export class LocalReplica {
 
   get followerReplica(): FollowerReplica | undefined {
     return this.#followerReplica
+  }
+
+  /** The latest prefix that was known to be committed. Undefined for a sole replica. */
+  get committed(): CommittedPrefix | undefined {
+    return this.#commits.prefix
+  }
+
+  /** Monotonic time at which `committed` last moved. */
+  get lastCommitMs(): number {
+    return this.#commits.lastCommitMs
   }
 
   /** Whether records below the start of the local log may be in the remote log. */
@@ -253,7 +258,7 @@ export class LocalReplica {
     const followed = this.#followerReplica?.core
     if (followed?.leader !== leader || followed.leaderEpoch !== leaderEpoch) this.#stopFollowing()
     this.#transition()
-    this.#throttle()
+    updateThrottle(this, this.#assignment)
     if (!this.isLeading) this.#wakeWatchers()
   }
 
@@ -336,7 +341,7 @@ export class LocalReplica {
       if (this.#leaderReplica === undefined) this.#transition()
       else this.#remote.open(assignment)
     }
-    this.#throttle()
+    updateThrottle(this, this.#assignment)
     // The new flush mode changes what counts as confirmed.
     ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
     this.#leaderReplica?.setFlushOnAck(this.config.isFlushGuaranteed)
@@ -360,7 +365,7 @@ export class LocalReplica {
     try {
       await this.directory.load(this.log, this.state)
       this.#isLoaded = true
-      this.#restoreHighWatermark()
+      this.#commits.restore()
       this.#transition()
     } catch (error) {
       crashOnAssertion(error)
@@ -370,18 +375,10 @@ export class LocalReplica {
     }
   }
 
-  /** The log may have lost its tail, or been truncated and refilled, since the prefix was saved. */
-  #restoreHighWatermark(): void {
-    if (this.committed === undefined) return
-    const endOffset = min(this.committed.endOffset, this.log.logEndOffset)
-    if (this.epochOf(endOffset - 1n) === this.committed.epoch) this.#highWatermark = endOffset
-    else this.committed = undefined
-  }
-
   #stopLeading(error: KafkaError): void {
     const leaderReplica = this.#leaderReplica
     if (leaderReplica === undefined) return
-    this.#highWatermark = leaderReplica.core.highWatermark
+    this.#commits.highWatermark = leaderReplica.core.highWatermark
     this.#leaderReplica = undefined
     this.#verifications = undefined
     leaderReplica.end(error)
@@ -420,12 +417,12 @@ export class LocalReplica {
         void previous.pendingChange.then(() => this.#transition())
         return
       }
-      this.#highWatermark = previous.core.highWatermark
+      this.#commits.highWatermark = previous.core.highWatermark
       this.#followerReplica = undefined
     }
     if (this.#leaderReplica === undefined && this.#beginDemotion(assignment)) return
     const onMoved = () => this.#onMoved()
-    const start = { assignment, highWatermark: this.#highWatermark, onMoved }
+    const start = { assignment, highWatermark: this.#commits.highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
     else if (assignment.leader >= 0) this.#makeFollower(start)
   }
@@ -435,8 +432,8 @@ export class LocalReplica {
     const endOffset = demotedEndOffset(this.state, assignment)
     if (endOffset === undefined) return false
     // A compacted replica restarts empty, so the new epoch must establish what is committed.
-    this.#highWatermark = 0n
-    this.committed = undefined
+    this.#commits.highWatermark = 0n
+    this.#commits.discardPrefix()
     const { logStartOffset, logEndOffset } = this.log
     // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
@@ -461,7 +458,7 @@ export class LocalReplica {
     const recovery = this.#remote.recovery(start.assignment)
     if (recovery === 'pending') return
     if (typeof recovery === 'bigint') {
-      this.committed = undefined
+      this.#commits.discardPrefix()
       this.#transitionAfter(restartLog(this, recovery))
       return
     }
@@ -476,29 +473,8 @@ export class LocalReplica {
       () => `Cannot follow ${this.log.name} while leading it`,
     )
     this.#followerReplica = createFollower(this, start)
-    this.#throttle()
+    updateThrottle(this, this.#assignment)
     this.deps.follow(this.#followerReplica)
-  }
-
-  /**
-   * Throttles the replicas that a reassignment adds, and those listed in the topic config (KIP-73).
-   * In-sync followers are exempt.
-   */
-  #throttle(): void {
-    const { partition, config } = this
-    const { nodeId } = this.deps
-    if (this.#leaderReplica !== undefined) {
-      this.#leaderReplica.isThrottled = config.throttledLeaders.has(partition, nodeId)
-    }
-    const isInSync = this.#assignment?.isr.includes(nodeId) ?? false
-    this.#followerReplica?.setQuota(isInSync ? undefined : this.#catchUpQuota())
-  }
-
-  #catchUpQuota(): FollowerReplica['quota'] {
-    const { nodeId } = this.deps
-    const isAdding = this.#assignment?.addingReplicas?.includes(nodeId) ?? false
-    if (isAdding && this.deps.isReassignmentThrottled()) return 'reassignment'
-    return this.config.throttledFollowers.has(this.partition, nodeId) ? 'follower' : undefined
   }
 
   #onMoved(): void {
@@ -508,10 +484,7 @@ export class LocalReplica {
       // The log's start offset runs ahead of the leader's until a deletion is durable.
       const { logStartOffset } = this.leader ?? this.log
       this.state.producers.unstable.advance(logStartOffset, highWatermark)
-      const epoch = this.leader?.isReplicated === false ? -1 : this.epochOf(highWatermark - 1n)
-      if (epoch >= 0 && highWatermark !== this.committed?.endOffset)
-        this.lastCommitMs = this.deps.clock.monotonic()
-      this.committed = epoch < 0 ? undefined : { epoch, endOffset: highWatermark }
+      this.#commits.advance(highWatermark)
     }
     this.#wakeWatchers()
   }

@@ -16,6 +16,7 @@ import {
   type StartState,
 } from '@naru/replication'
 import type { BatchDependencies } from './batch-dependencies.ts'
+import type { CommittedPrefix } from './commit-tracker.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
 import type { Rejections } from './rejections.ts'
@@ -53,12 +54,6 @@ export interface RoleDependencies {
 export interface TrafficObserver {
   onAppend(topic: string, bytes: number, records: number): void
   onFetch(topic: string, bytes: number): void
-}
-
-/** The records below `endOffset`. The leader epoch of the last one identifies them (KIP-101). */
-export interface CommittedPrefix {
-  readonly epoch: number
-  readonly endOffset: bigint
 }
 
 /** The broker, as a replica of type `R` sees it. */

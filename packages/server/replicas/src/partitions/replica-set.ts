@@ -24,6 +24,7 @@ import {
   type TopicId,
   topicPartitionKey,
 } from '@naru/model'
+import type { CommittedPrefix } from './commit-tracker.ts'
 import type { Deletion } from './deletion-confirmations.ts'
 import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
 import { LogChanges, type LogLocation } from './log-changes.ts'
@@ -37,7 +38,7 @@ import {
   removeMisplacedLogs,
   type UncommittedMove,
 } from './replica-logs.ts'
-import type { CommittedPrefix, PartitionAssignment } from './replica-roles.ts'
+import type { PartitionAssignment } from './replica-roles.ts'
 
 type Truncations = ReturnType<typeof parseMirrorTruncations>
 
