@@ -1,25 +1,16 @@
 /**
- * Leader state for one leader epoch: the high watermark and ISR changes. Each epoch gets a new
- * instance with no follower state (rule D14).
+ * Leader state for one leader epoch: the high watermark, and when to propose the ISR that
+ * `IsrPolicy` chooses. Each epoch gets a new instance with no follower state (rule D14).
  * Invariant: logStartOffset <= highWatermark <= logEndOffset.
  */
 import { assert, max } from '@naru/base'
-import {
-  type Impairment,
-  impairments,
-  type KafkaError,
-  kafkaErrors,
-  type NodeId,
-  type Result,
-} from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
+import { IsrPolicy } from './isr-policy.ts'
 import { type IsrProposal, IsrState } from './isr-state.ts'
 import { divergence, epochError, type LeaderEpochs } from './leader-epochs.ts'
 import type { SubscriptionRequest, SubscriptionResult } from './subscription.ts'
-
-/** The controller needs less than this to demote a leader that cannot reach its followers. */
-const minLastFollowerLagMs = 10_000
 
 export interface LeaderOffsets {
   readonly logStartOffset: bigint
@@ -44,8 +35,8 @@ export class PartitionLeader {
   readonly #nodeId: NodeId
   readonly #brokers: BrokersView
   readonly #maxLagMs: number
-  readonly #startedMs: number
   readonly #isr: IsrState
+  readonly #policy: IsrPolicy
   readonly #followers = new Map<NodeId, FollowerProgress>()
   /**
    * Nearly caught-up followers outside the ISR. The high watermark waits for them; otherwise they
@@ -69,16 +60,16 @@ export class PartitionLeader {
     this.#nodeId = options.nodeId
     this.#brokers = options.brokers
     this.#maxLagMs = options.maxLagMs
-    this.#startedMs = options.nowMs
     this.#registration = registration
     this.#isr = new IsrState(registration)
+    this.#policy = new IsrPolicy(this, this.#disconnected, options)
     this.#logStartOffset = offsets.logStartOffset
     this.#highWatermark = offsets.highWatermark
     this.#logEndOffset = offsets.logEndOffset
     this.epochStartOffset = offsets.logEndOffset
     this.#localOffsets = { logEndOffset: offsets.highWatermark, flushedOffset: 0n }
     this.#assertOrder()
-    this.#checkImpairedMembers()
+    if (this.#policy.hasImpairedMember()) this.#isProposalDue = true
   }
 
   get logStartOffset(): bigint {
@@ -92,6 +83,11 @@ export class PartitionLeader {
 
   get logEndOffset(): bigint {
     return this.#logEndOffset
+  }
+
+  /** What a follower must reach to count as caught up. */
+  get end(): LeaderEnd {
+    return { offset: this.#logEndOffset, isFlushed: this.#requiresFlush }
   }
 
   /** While false, a previous leader may have exposed a greater high watermark (rule D13). */
@@ -182,8 +178,8 @@ export class PartitionLeader {
       brokerEpoch,
       logStartOffset: request.logStartOffset,
       offsets: { logEndOffset: flushedOffset, flushedOffset },
-      caughtUpMs: this.#caughtUpMsOf(nodeId),
-      leaderEnd: this.#end,
+      caughtUpMs: this.#policy.caughtUpMsOf(nodeId),
+      leaderEnd: this.end,
       nowMs,
     })
     this.#joining.delete(this.#followers.get(nodeId) as FollowerProgress)
@@ -200,7 +196,7 @@ export class PartitionLeader {
     nowMs: number,
   ): boolean {
     if (this.#followers.get(progress.nodeId) !== progress) return false
-    progress.update(offsets, this.#end, nowMs)
+    progress.update(offsets, this.end, nowMs)
     return this.#onFollowerProgress(progress, nowMs)
   }
 
@@ -222,10 +218,10 @@ export class PartitionLeader {
 
   /** Checks for lagging ISR members. Returns true if the high watermark advanced. */
   tick(nowMs: number): boolean {
-    if (this.#isr.members.some((id) => this.#isLagging(id, nowMs))) this.#isProposalDue = true
+    if (this.#policy.hasLaggingMember(nowMs)) this.#isProposalDue = true
     if (this.#isr.hasUncommittedMembers) this.#isProposalDue = true
     for (const progress of this.#joining) {
-      if (this.#hasLagged(progress, nowMs)) this.#joining.delete(progress)
+      if (this.#policy.hasLagged(progress, nowMs)) this.#joining.delete(progress)
     }
     return this.#maybeAdvanceHighWatermark()
   }
@@ -275,20 +271,11 @@ export class PartitionLeader {
     this.#flushTarget = undefined
   }
 
-  /** The ISR change to propose, if any (rules D11, D12). */
+  /** The ISR change to propose, if any. */
   takeProposal(nowMs: number): IsrProposal | undefined {
     if (!this.isProposalDue) return undefined
     this.#isProposalDue = false
-    const { members } = this.#isr
-    const retained = this.#caughtUpMembers(nowMs)
-    // A lagging follower is not added; it would be removed again immediately and the ISR would
-    // flap.
-    const joining = [...this.#followers.values()]
-      .filter((progress) => !members.includes(progress.nodeId) && this.#mayJoin(progress))
-      .map(({ nodeId }) => nodeId)
-      .filter((id) => !this.#isLagging(id, nowMs))
-    const proposed = this.#withoutImpaired([...retained, ...joining])
-    return this.#isr.propose(proposed, this.#hasFlushed, this.#mustEndRecovery)
+    return this.#isr.propose(this.#policy.targetIsr(nowMs), this.#hasFlushed, this.#mustEndRecovery)
   }
 
   /** Called after a rejection or timeout. The next proposal repeats or fences this one. */
@@ -362,32 +349,19 @@ export class PartitionLeader {
     return true
   }
 
-  /** Rule D21. A disconnected member is spared until it delays a write. */
-  #checkImpairedMembers(): void {
-    const isImpaired = (id: NodeId) =>
-      this.#impairmentOf(id) !== impairments.none && !this.#disconnected.has(id)
-    if (this.#isr.members.some(isImpaired)) this.#isProposalDue = true
-  }
-
   #reevaluateFollowers(nowMs: number): void {
-    this.#checkImpairedMembers()
+    if (this.#policy.hasImpairedMember()) this.#isProposalDue = true
     for (const progress of this.#followers.values()) {
       if (!this.#isr.members.includes(progress.nodeId)) this.#maybeExpandIsr(progress, nowMs)
     }
   }
 
   #maybeExpandIsr(progress: FollowerProgress, nowMs: number): void {
-    const isCatchingUp = this.#isEligible(progress) && !this.#hasLagged(progress, nowMs)
+    const isCatchingUp =
+      this.#policy.isEligible(progress) && !this.#policy.hasLagged(progress, nowMs)
     if (isCatchingUp) this.#joining.add(progress)
     else this.#joining.delete(progress)
-    if (this.#mayJoin(progress)) this.#isProposalDue = true
-  }
-
-  /** Rule D11. */
-  #mayJoin(progress: FollowerProgress): boolean {
-    const offset = progress.offset(this.#requiresFlush)
-    const isCaughtUp = offset >= this.#highWatermark && offset >= this.epochStartOffset
-    return isCaughtUp && this.#isEligible(progress)
+    if (this.#policy.mayJoin(progress)) this.#isProposalDue = true
   }
 
   /** The latest broker epoch, from the metadata or from a subscription that arrived ahead of it. */
@@ -395,94 +369,6 @@ export class PartitionLeader {
     const registered = this.#brokers.epochOf(nodeId) ?? 0n
     const subscribed = this.#followers.get(nodeId)?.brokerEpoch ?? 0n
     return max(subscribed, registered)
-  }
-
-  #isEligible({ nodeId, brokerEpoch, hasEnded }: FollowerProgress): boolean {
-    if (hasEnded || !this.#isWorthAdding(nodeId)) return false
-    return this.#brokers.isActive(nodeId) && this.#brokers.epochOf(nodeId) === brokerEpoch
-  }
-
-  /** Rule D21: an impaired follower joins only if the ISR has too few members that are fitter. */
-  #isWorthAdding(nodeId: NodeId): boolean {
-    const impairment = this.#impairmentOf(nodeId)
-    if (impairment === impairments.none) return true
-    const fitter = this.#fitterThan(impairment, this.#isr.members)
-    return fitter.length < this.#registration.minIsr
-  }
-
-  /** Rule D21: removes the most impaired followers for as long as enough members remain. */
-  #withoutImpaired(members: readonly NodeId[]): readonly NodeId[] {
-    const minSize = Math.max(this.#registration.minIsr, this.#mayBeAtFault ? 2 : 1)
-    for (const impairment of [impairments.degraded, impairments.readOnly, impairments.stalled]) {
-      if (this.#fitterThan(impairment, members).length >= minSize)
-        return members.filter((id) => id === this.#nodeId || this.#impairmentOf(id) < impairment)
-    }
-    return members
-  }
-
-  /**
-   * A member that is leaving is no fitter than a degraded one, because a controlled shutdown or a
-   * reassignment waits until enough other replicas are in the ISR.
-   */
-  #fitterThan(impairment: Impairment, members: readonly NodeId[]): NodeId[] {
-    const { removingReplicas = [] } = this.#registration
-    const isLeaving = (id: NodeId) => !this.#brokers.isActive(id) || removingReplicas.includes(id)
-    const fitter = members.filter((id) => this.#impairmentOf(id) < impairment)
-    return impairment === impairments.degraded ? fitter.filter((id) => !isLeaving(id)) : fitter
-  }
-
-  /** Rules D12 and D22. */
-  #caughtUpMembers(nowMs: number): readonly NodeId[] {
-    const { members } = this.#isr
-    const caughtUp = members.filter((id) => !this.#isLagging(id, nowMs))
-    if (caughtUp.length > 1 || !this.#mayBeAtFault) return caughtUp
-    const isRecent = (id: NodeId) => nowMs - this.#caughtUpMsOf(id) <= minLastFollowerLagMs
-    return members.filter((id) => id === this.#nodeId || isRecent(id))
-  }
-
-  /**
-   * Rule D22: a leader that loses two healthy followers is more likely to be at fault than they
-   * are. If it removed both from the ISR, no replica could replace it.
-   */
-  get #mayBeAtFault(): boolean {
-    const isHealthyFollower = (id: NodeId) =>
-      id !== this.#nodeId && this.#brokers.isActive(id) && this.#demotionOf(id) === impairments.none
-    return this.#registration.replicas.filter(isHealthyFollower).length >= 2
-  }
-
-  #impairmentOf(nodeId: NodeId): Impairment {
-    const isLost = this.#disconnected.has(nodeId) || !this.#brokers.isReachable(nodeId)
-    return isLost ? impairments.stalled : this.#demotionOf(nodeId)
-  }
-
-  #demotionOf(nodeId: NodeId): Impairment {
-    const { replicas, directories } = this.#registration
-    return this.#brokers.impairmentOf(nodeId, directories?.[replicas.indexOf(nodeId)])
-  }
-
-  /**
-   * ISR members count as caught up at the start of the epoch; other replicas as never caught up.
-   */
-  #caughtUpMsOf(nodeId: NodeId): number {
-    const caughtUpMs = this.#followers.get(nodeId)?.caughtUpMs
-    if (caughtUpMs !== undefined) return caughtUpMs
-    return this.#isr.members.includes(nodeId) ? this.#startedMs : Number.NEGATIVE_INFINITY
-  }
-
-  #isLagging(nodeId: NodeId, nowMs: number): boolean {
-    if (nodeId === this.#nodeId) return false
-    const progress = this.#followers.get(nodeId)
-    if (progress === undefined) return nowMs - this.#startedMs > this.#maxLagMs
-    return this.#hasLagged(progress, nowMs)
-  }
-
-  #hasLagged(progress: FollowerProgress, nowMs: number): boolean {
-    progress.observe(this.#end, nowMs)
-    return progress.isLagging(this.#end, nowMs, this.#maxLagMs)
-  }
-
-  get #end(): LeaderEnd {
-    return { offset: this.#logEndOffset, isFlushed: this.#requiresFlush }
   }
 
   /**

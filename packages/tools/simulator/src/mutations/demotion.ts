@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts'
 const policy = 'core/metadata/src/brokers/demotion-policy'
 const diagnosis = 'core/metadata/src/brokers/diagnosis'
 const liveness = 'core/metadata/src/brokers/broker-liveness'
-const leader = 'core/partition/src/partition-leader'
+const isrPolicy = 'core/partition/src/isr-policy'
 const impairedFollowers = 'core/partition/src/impaired-followers'
 const diskProbe = 'server/log/src/resources/disk-probe'
 const linkProbes = 'server/replication/src/link-probes'
@@ -138,16 +138,16 @@ const effectRules: readonly Mutation[] = [
     to: '[fromIsr]',
     test: 'core/metadata/src/brokers/demotions',
   }),
-  rule('D21: a demoted follower leaves the ISR', leader, {
+  rule('D21: a demoted follower leaves the ISR', isrPolicy, {
     from: 'this.#withoutImpaired([...retained, ...joining])',
     to: '[...retained, ...joining]',
   }),
-  rule('D21: a demoted follower rejoins an ISR that needs it', leader, {
-    from: 'return fitter.length < this.#registration.minIsr',
+  rule('D21: a demoted follower rejoins an ISR that needs it', isrPolicy, {
+    from: 'return fitter.length < this.#leader.registration.minIsr',
     to: 'return false',
     test: impairedFollowers,
   }),
-  rule('D22: a leader that loses two healthy followers keeps one in the ISR', leader, {
+  rule('D22: a leader that loses two healthy followers keeps one in the ISR', isrPolicy, {
     from: '.filter(isHealthyFollower).length >= 2',
     to: '.filter(isHealthyFollower).length < 0',
     test: impairedFollowers,

@@ -39,15 +39,11 @@ const cores: readonly Mutation[] = [
       detectedBy: 'packages/core/partition',
     },
   ),
-  rule(
-    'D9: the leader does not wait for a follower whose stream closed',
-    partition('partition-leader'),
-    {
-      from: '    if (hasEnded || ',
-      to: '    if ((hasEnded && brokerEpoch < 0n) || ',
-      detectedBy: 'packages/core/partition',
-    },
-  ),
+  rule('D9: the leader does not wait for a follower whose stream closed', partition('isr-policy'), {
+    from: '    if (hasEnded || ',
+    to: '    if ((hasEnded && brokerEpoch < 0n) || ',
+    detectedBy: 'packages/core/partition',
+  }),
   rule('D3: a follower is checked for divergence', partition('partition-leader'), {
     from: '    if (end !== undefined) return',
     to: '    if (end?.epoch === -2) return',
@@ -160,61 +156,53 @@ const cores: readonly Mutation[] = [
     'D9: the high watermark does not wait for a lagging non-ISR follower',
     partition('partition-leader'),
     {
-      from: '    const isCatchingUp = this.#isEligible(progress) && !this.#hasLagged(progress, nowMs)\n',
-      to: '    const isCatchingUp = this.#isEligible(progress) && nowMs >= 0\n',
+      from: ' && !this.#policy.hasLagged(progress, nowMs)\n',
+      to: ' && nowMs >= 0\n',
       detectedBy: 'packages/core/partition',
     },
   ),
-  rule('D11: joining the ISR requires reaching the high watermark', partition('partition-leader'), {
-    from: 'const isCaughtUp = offset >= this.#highWatermark && offset >=',
+  rule('D11: joining the ISR requires reaching the high watermark', partition('isr-policy'), {
+    from: 'const isCaughtUp = offset >= highWatermark && offset >=',
     to: 'const isCaughtUp = offset >=',
   }),
-  rule(
-    'D11: joining the ISR requires reaching the epoch start offset',
-    partition('partition-leader'),
-    {
-      from: ' && offset >= this.epochStartOffset\n',
-      to: '\n',
-    },
-  ),
-  rule('D11: joining the ISR requires an active broker (KIP-841)', partition('partition-leader'), {
+  rule('D11: joining the ISR requires reaching the epoch start offset', partition('isr-policy'), {
+    from: ' && offset >= epochStartOffset\n',
+    to: '\n',
+  }),
+  rule('D11: joining the ISR requires an active broker (KIP-841)', partition('isr-policy'), {
     from: '    return this.#brokers.isActive(nodeId) && this.#brokers',
     to: '    return this.#brokers',
     detectedBy: 'packages/core/partition',
   }),
   rule(
     'D11: joining the ISR requires the registered broker epoch (KIP-903)',
-    partition('partition-leader'),
+    partition('isr-policy'),
     {
       from: ' && this.#brokers.epochOf(nodeId) === brokerEpoch\n',
       to: ' && brokerEpoch >= 0n\n',
       detectedBy: 'packages/core/partition',
     },
   ),
-  rule('D12: a lagging follower is removed from the ISR', partition('partition-leader'), {
+  rule('D12: a lagging follower is removed from the ISR', partition('isr-policy'), {
     from: '    const caughtUp = members.filter((id) => !this.#isLagging(id, nowMs))\n',
     to: '    const caughtUp = members.filter((id) => !this.#isLagging(id, -nowMs))\n',
     detectedBy: 'packages/core/partition',
   }),
-  rule(
-    'D12: lag time is measured from the start of the leader epoch',
-    partition('partition-leader'),
-    {
-      from: '    if (progress === undefined) return nowMs - this.#startedMs > this.#maxLagMs\n',
-      to: '    if (progress === undefined) return nowMs > this.#maxLagMs\n',
-      detectedBy: 'packages/core/partition',
-    },
-  ),
-  rule('D12: idle time does not count as follower lag', partition('partition-leader'), {
-    from: '    progress.observe(this.#end, nowMs)\n',
+  rule('D12: lag time is measured from the start of the leader epoch', partition('isr-policy'), {
+    from: '    if (progress === undefined) return nowMs - this.#startedMs > this.#leader.maxLagMs\n',
+    to: '    if (progress === undefined) return nowMs > this.#leader.maxLagMs\n',
+    detectedBy: 'packages/core/partition',
+  }),
+  rule('D12: idle time does not count as follower lag', partition('isr-policy'), {
+    from: '    progress.observe(end, nowMs)\n',
     to: '',
     detectedBy: 'packages/core/partition',
   }),
   rule(
     'D12: a disconnected follower is removed early only if minIsr holds',
-    partition('partition-leader'),
+    partition('isr-policy'),
     {
-      from: 'Math.max(this.#registration.minIsr, this.#mayBeAtFault',
+      from: 'Math.max(this.#leader.registration.minIsr, this.#mayBeAtFault',
       to: 'Math.max(1, this.#mayBeAtFault',
       detectedBy: 'packages/core/partition',
     },

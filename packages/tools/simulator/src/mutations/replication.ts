@@ -109,8 +109,8 @@ const leaderRules: readonly Mutation[] = [
   },
   {
     rule: 'D11: joining the ISR requires all committed records',
-    file: partition('partition-leader'),
-    from: '    const isCaughtUp = offset >= this.#highWatermark && offset >= this.epochStartOffset\n',
+    file: partition('isr-policy'),
+    from: '    const isCaughtUp = offset >= highWatermark && offset >= epochStartOffset\n',
     to: '    const isCaughtUp = offset >= 0n\n',
   },
   {
