@@ -115,6 +115,17 @@ it('gives a disk 3 s to accept records again after all were full', () => {
   expect(controller.run(1_000)).toEqual(['3 disk-full'])
 })
 
+it('does not count a pause of the controller toward the persistence of a diagnosis', () => {
+  const controller = new Controller()
+  controller.run(1_000)
+  controller.disks.set(1, { isFull: true })
+  controller.run(heartbeatMs)
+  // The other disks fill during the pause, but the first report after it is that of broker 1.
+  controller.nowMs += 1_500
+  controller.disks.set(2, { isFull: true }).set(3, { isFull: true })
+  expect(controller.run(1_000)).toEqual([])
+})
+
 describe('slow disks', () => {
   it('are compared with most peers, not with the fastest', () => {
     const controller = new Controller()
@@ -145,14 +156,6 @@ describe('slow disks', () => {
     for (const nodeId of [2, 3]) controller.disks.set(nodeId, { latencyMs: 5_000 })
     controller.disks.set(1, { latencyMs: 5_000, stalledMs: 4_900 })
     expect(controller.run(60_000)).toEqual([])
-  })
-
-  it('are not held against a broker for a pause of the controller', () => {
-    const controller = new Controller()
-    controller.disks.set(1, { latencyMs: 900 })
-    controller.run(1_000)
-    controller.nowMs += 60_000
-    expect(controller.run(1_000)).toEqual([])
   })
 })
 

@@ -13,11 +13,13 @@ import type { HealthReport } from './health-report.ts'
 
 export type DemotionCommand = Extract<Command, { readonly type: 'setDemotion' }>
 
+type TimesByReason = Readonly<Partial<Record<DemotionReason, number>>>
+
 /**
  * How long a diagnosis must persist. Brokers measure at different times, so a fault that they all
  * share looks like the fault of some while it begins and ends.
  */
-const persistenceMs: Readonly<Partial<Record<DemotionReason, number>>> = {
+const persistenceMs: TimesByReason = {
   'disk-full': 1_500,
   'disk-hung': 750,
   'disk-slow': 5_000,
@@ -106,7 +108,9 @@ export class DemotionPolicy {
     const commands: DemotionCommand[] = []
     for (const [nodeId, history] of this.#histories) {
       history.discrepancies = this.#discrepancies(nodeId, history, diagnoses.get(nodeId))
-      const due = history.discrepancies.find((discrepancy) => this.#isDue(discrepancy, history))
+      const due = history.discrepancies.find(
+        (discrepancy) => this.#dueMs(discrepancy, history) <= this.#observedMs,
+      )
       if (due !== undefined && !history.isPending)
         commands.push(this.#resolve(nodeId, history, due))
     }
@@ -141,14 +145,21 @@ export class DemotionPolicy {
     ]
   }
 
-  #isDue({ demotion, isDemoted, sinceMs }: Discrepancy, history: BrokerHistory): boolean {
-    const { probationMs, returnedMs } = history
-    const hasJustReturned = this.#observedMs - returnedMs < reprobeMs
-    if (!isDemoted && demotion.reason === 'network' && hasJustReturned) return false
-    const mayRecover = this.#observedMs - this.#allFullMs < recoverySkewMs
-    if (!isDemoted && demotion.reason === 'disk-full' && mayRecover) return false
-    const waitMs = isDemoted ? probationMs : (persistenceMs[demotion.reason] ?? 0)
-    return this.#observedMs - sinceMs >= waitMs
+  /** When a discrepancy that lasts is to be resolved. */
+  #dueMs(
+    { demotion: { reason }, isDemoted, sinceMs }: Discrepancy,
+    history: BrokerHistory,
+  ): number {
+    if (isDemoted) return sinceMs + history.probationMs
+    return Math.max(sinceMs + (persistenceMs[reason] ?? 0), this.#graceEndsMs(history)[reason] ?? 0)
+  }
+
+  /**
+   * A symptom outlasts its cause until it is measured again. After a cause that demotes no broker,
+   * the symptom therefore has a grace period, in which it does not demote one either.
+   */
+  #graceEndsMs({ returnedMs }: BrokerHistory): TimesByReason {
+    return { 'disk-full': this.#allFullMs + recoverySkewMs, network: returnedMs + reprobeMs }
   }
 
   #resolve(nodeId: NodeId, history: BrokerHistory, due: Discrepancy): DemotionCommand {

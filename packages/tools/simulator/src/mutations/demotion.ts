@@ -94,12 +94,12 @@ const policyRules: readonly Mutation[] = [
     test: policy,
   }),
   rule('a demotion ends by itself', policy, {
-    from: 'isDemoted ? probationMs :',
-    to: 'isDemoted ? Infinity :',
+    from: 'sinceMs + history.probationMs',
+    to: 'Infinity',
   }),
   rule('a demotion outlasts its diagnosis', policy, {
-    from: 'isDemoted ? probationMs :',
-    to: 'isDemoted ? 0 :',
+    from: 'sinceMs + history.probationMs',
+    to: 'sinceMs',
     test: policy,
   }),
   rule('a relapse doubles the probation', policy, {
@@ -115,6 +115,11 @@ const policyRules: readonly Mutation[] = [
   rule('a broker without peers keeps its demotion', policy, {
     from: 'this.#reporting.length > 1',
     to: 'this.#reporting.length > 0',
+    test: policy,
+  }),
+  rule('a pause of the controller does not count as observation', policy, {
+    from: 'const maxStepMs = 1_000',
+    to: 'const maxStepMs = Infinity',
     test: policy,
   }),
   rule('a broker that returns is not blamed for the links that broke meanwhile', policy, {
