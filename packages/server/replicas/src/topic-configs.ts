@@ -42,23 +42,39 @@ export function defaultTopicConfig(
   return brokerDefaults.get(name) ?? topicConfigKey(name)?.default ?? ''
 }
 
+/** The dynamic configs of one resource. The image replaces them on every change. */
+type Settings = ReadonlyMap<string, string>
+
+const noSettings: Settings = new Map()
+
 /** Resolves effective topic configs: topic override, then broker config, then Kafka's default. */
 export class TopicConfigs {
   readonly #image: MetadataImage
   readonly #broker: BrokerTopicDefaults
+  /** The parsed configs by topic overrides, and the broker configs that they are based on. */
+  #cache = { own: noSettings, cluster: noSettings, configs: new WeakMap<Settings, TopicConfig>() }
 
   constructor(image: MetadataImage, broker: BrokerTopicDefaults) {
     this.#image = image
     this.#broker = broker
   }
 
+  /** All partitions of a topic share the result, and so do all topics without overrides. */
   of(topic: string): TopicConfig {
-    return parseTopicConfig((name) => this.setting(topic, name))
+    const own = this.#settingsOf(resourceTypes.broker, String(this.#broker.nodeId))
+    const cluster = this.#settingsOf(resourceTypes.broker, '')
+    if (own !== this.#cache.own || cluster !== this.#cache.cluster)
+      this.#cache = { own, cluster, configs: new WeakMap() }
+    const { configs } = this.#cache
+    const overrides = this.#settingsOf(resourceTypes.topic, topic)
+    const config = configs.get(overrides) ?? parseTopicConfig((name) => this.setting(topic, name))
+    configs.set(overrides, config)
+    return config
   }
 
   setting(topic: string, name: TopicConfigName): string {
     const { nodeId, topicDefaults } = this.#broker
-    const override = this.#image.configs.get(configKey(resourceTypes.topic, topic))?.get(name)
+    const override = this.#settingsOf(resourceTypes.topic, topic).get(name)
     const dynamic = override ?? dynamicTopicDefault(this.#image, nodeId, name)
     return dynamic ?? defaultTopicConfig(topicDefaults, name)
   }
@@ -80,6 +96,10 @@ export class TopicConfigs {
       const { value, source } = effective
       return { name, value, source, type, documentation: description, synonyms }
     })
+  }
+
+  #settingsOf(resourceType: number, name: string): Settings {
+    return this.#image.configs.get(configKey(resourceType, name)) ?? noSettings
   }
 
   /** Dynamic values from the metadata, in order of precedence. */
