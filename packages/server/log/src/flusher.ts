@@ -85,6 +85,8 @@ export class Flusher {
   readonly #onSync: FlusherOptions['onSync']
   readonly #onError: (error: unknown) => void
   readonly #states = new Map<Log, FlushState>()
+  /** The logs that have a `DirtyState`. Most logs of a large directory are clean. */
+  readonly #dirtyLogs = new TransientSet<Log>()
   readonly #flushing = new Map<Log, { done: Promise<void>; firstLsn: bigint | undefined }>()
   readonly #queue = new TransientSet<Log>()
   /** See {@link flushIncrementally}. */
@@ -119,6 +121,7 @@ export class Flusher {
     }
     const recoveryPoint = unflushed?.recoveryPoint ?? this.#nextRecoveryPoint(log)
     this.#states.set(log, { recoveryPoint, dirty, bytesSinceSnapshot: 0 })
+    if (dirty !== undefined) this.#dirtyLogs.add(log)
   }
 
   /** Runs `removal` exclusively of any flush, then unregisters the log. */
@@ -177,6 +180,7 @@ export class Flusher {
     for (const { log, run } of runs) {
       const state = this.#stateOf(log)
       const isInPlace = run.kind === 'in-place'
+      if (state.dirty === undefined) this.#dirtyLogs.add(log)
       state.dirty ??= { bytes: 0, firstLsn: lsn, segments: isInPlace ? [] : [run.segment] }
       const { dirty } = state
       dirty.firstLsn ??= lsn
@@ -206,7 +210,8 @@ export class Flusher {
   /** The first round that recovery would need to replay. */
   get firstNeededLsn(): bigint {
     let first = this.#completedLsn() + 1n
-    for (const { dirty } of this.#states.values()) {
+    for (const log of this.#dirtyLogs) {
+      const { dirty } = this.#stateOf(log)
       if (dirty?.firstLsn !== undefined && dirty.firstLsn < first) first = dirty.firstLsn
     }
     for (const { firstLsn } of this.#flushing.values()) {
@@ -249,7 +254,7 @@ export class Flusher {
 
   /** Flushes all dirty logs that use `mode`. */
   async flushByMode(mode: FlushMode): Promise<void> {
-    const dirty = this.#dirtyLogs().filter((log) => log.flushMode === mode)
+    const dirty = [...this.#dirtyLogs].filter((log) => log.flushMode === mode)
     await mapConcurrently(dirty, parallelFlushes, (log) => this.flush(log))
   }
 
@@ -272,13 +277,14 @@ export class Flusher {
 
   /** Makes all completed writes of all logs durable. */
   async flushAll(): Promise<void> {
-    await mapConcurrently(this.#dirtyLogs(), parallelFlushes, (log) => this.flush(log))
+    await mapConcurrently(this.#dirtyLogs, parallelFlushes, (log) => this.flush(log))
     for (const { done } of [...this.#flushing.values()]) await done
   }
 
   #unregister(log: Log): void {
     this.#flushing.delete(log)
     this.#states.delete(log)
+    this.#dirtyLogs.delete(log)
     this.#queue.delete(log)
     this.#drainQueue()
   }
@@ -333,24 +339,23 @@ export class Flusher {
     if (state === undefined) return undefined
     const { dirty } = state
     state.dirty = undefined
+    this.#dirtyLogs.delete(log)
     return dirty
   }
 
   /** The recovery point that a flush starting now would establish. Covers all completed rounds. */
   #nextRecoveryPoint(log: Log): RecoveryPoint {
-    return { ...log.writtenEnd, coveredLsn: this.#completedLsn() }
-  }
-
-  #dirtyLogs(): Log[] {
-    return [...this.#states].flatMap(([log, { dirty }]) => (dirty === undefined ? [] : log))
+    const { endOffset, segmentBaseOffset, position } = log.writtenEnd
+    return { endOffset, segmentBaseOffset, position, coveredLsn: this.#completedLsn() }
   }
 
   /** Returns the logs that pin journal rounds, oldest round first. */
   #logsPinningJournal(): { log: Log; firstLsn: bigint }[] {
-    return [...this.#states]
-      .flatMap(([log, { dirty }]) =>
-        dirty?.firstLsn === undefined ? [] : { log, firstLsn: dirty.firstLsn },
-      )
+    return [...this.#dirtyLogs]
+      .flatMap((log) => {
+        const firstLsn = this.#stateOf(log).dirty?.firstLsn
+        return firstLsn === undefined ? [] : { log, firstLsn }
+      })
       .sort((a, b) => (a.firstLsn < b.firstLsn ? -1 : 1))
   }
 }
