@@ -21,7 +21,7 @@ export async function scanHeaders(
   { from, to }: { from: number; to: number },
   visit: (header: BatchHeader, position: number) => boolean,
 ): Promise<HeaderScanResult> {
-  const window = Buffer.allocUnsafe(windowBytes)
+  const window = Buffer.allocUnsafe(Math.min(windowBytes, Math.max(0, to - from)))
   let windowFrom = 0
   let windowEnd = 0
   let position = from

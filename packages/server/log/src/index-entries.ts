@@ -1,3 +1,6 @@
+/** Shared, because even an empty buffer takes 200 bytes. */
+const noBytes: Buffer = Buffer.alloc(0)
+
 /** The fixed-size entries of an index file, in ascending order. */
 export class IndexEntries {
   readonly #entryBytes: number
@@ -5,9 +8,9 @@ export class IndexEntries {
   #count: number
 
   /** `bytes` is the file content. A partial last entry is ignored. */
-  constructor(entryBytes: number, bytes: Buffer) {
+  constructor(entryBytes: number, bytes = noBytes) {
     this.#entryBytes = entryBytes
-    this.#buffer = bytes
+    this.#buffer = bytes.length === 0 ? noBytes : bytes
     this.#count = Math.floor(bytes.length / entryBytes)
   }
 

@@ -17,12 +17,12 @@ export function resetIndexes(segment: Segment): void {
 export async function resumeIndexes(log: Log, segment: Segment, from: bigint): Promise<void> {
   const { fileSystem } = log.storage
   const read = async (suffix: '.index' | '.timeindex') =>
-    (from > segment.baseOffset
+    from > segment.baseOffset
       ? await readFileIfPresent(
           fileSystem,
           join(log.path, segmentFileName(segment.baseOffset, suffix)),
         )
-      : undefined) ?? Buffer.alloc(0)
+      : undefined
   let offset = new OffsetIndex(await read('.index'))
   const time = new TimeIndex(await read('.timeindex'))
   const relative = Number(from - segment.baseOffset)

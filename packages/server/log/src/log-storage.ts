@@ -291,9 +291,17 @@ export class LogStorage {
     return indexes
   }
 
-  /** The largest timestamp in a segment. Its indexes are read at most once for this. */
+  /**
+   * The largest timestamp in a segment. Retention asks for that of every segment, so the time index
+   * is read at most once for this, and does not stay in memory.
+   */
   async maxTimestampOf(log: LogView, segment: Segment): Promise<bigint> {
-    if (segment.maxTimestamp < 0n && !segment.wasLoaded) await this.indexesOf(log, segment)
+    const isKnown = segment.maxTimestamp >= 0n || segment.wasLoaded || segment.indexes !== undefined
+    if (isKnown) return segment.maxTimestamp
+    const path = join(log.path, segmentFileName(segment.baseOffset, '.timeindex'))
+    const time = await readFileIfPresent(this.fileSystem, path)
+    if (time === undefined) await this.indexesOf(log, segment)
+    else segment.loadMaxTimestamp(new TimeIndex(time))
     return segment.maxTimestamp
   }
 

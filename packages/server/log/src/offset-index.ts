@@ -7,7 +7,7 @@ import { IndexEntries } from './index-entries.ts'
 export class OffsetIndex {
   readonly #entries: IndexEntries
 
-  constructor(bytes: Buffer = Buffer.alloc(0)) {
+  constructor(bytes?: Buffer) {
     this.#entries = new IndexEntries(8, bytes)
   }
 

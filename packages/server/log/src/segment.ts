@@ -28,7 +28,7 @@ export class Segment {
    * it is the file's modification time.
    */
   firstAppendMs: number | undefined
-  /** Whether the stored indexes were ever loaded, so that `maxTimestamp` is known. */
+  /** Whether the stored time index was ever read, so that `maxTimestamp` is known. */
   wasLoaded = false
   #bytesSinceIndexEntry = 0
   /** End positions of recent reads, so that a sequential fetch needs no index lookup. */
@@ -75,11 +75,15 @@ export class Segment {
     this.sizeBytes += header.sizeBytes
   }
 
-  /** Installs stored indexes. The last time index entry holds the largest timestamp. */
+  /** Installs stored indexes. */
   load(indexes: { offset: OffsetIndex; time: TimeIndex }): void {
     this.indexes = indexes
+    this.loadMaxTimestamp(indexes.time)
+  }
+
+  /** The last entry of a stored time index holds the largest timestamp. */
+  loadMaxTimestamp({ last }: TimeIndex): void {
     this.wasLoaded = true
-    const { last } = indexes.time
     if (last === undefined || last.timestamp <= this.maxTimestamp) return
     this.maxTimestamp = last.timestamp
     this.maxTimestampOffset = this.baseOffset + BigInt(last.relativeOffset)

@@ -12,7 +12,9 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
   const { fileSystem } = log.storage
   const start = (log.segments[0] as Segment).baseOffset
   const names = await fileSystem.list(log.path)
-  const epochs = await readFileIfPresent(fileSystem, join(log.path, leaderEpochCheckpointName))
+  const epochs = names.includes(leaderEpochCheckpointName)
+    ? await readFileIfPresent(fileSystem, join(log.path, leaderEpochCheckpointName))
+    : undefined
   for (const offset of snapshotOffsets(log, names, log.logEndOffset)) {
     const producers = await fileSystem.readFile(snapshotPath(log, offset))
     const isValid = derived.restore({ producers, epochs, offset })

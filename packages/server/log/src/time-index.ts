@@ -14,7 +14,7 @@ export interface TimeIndexEntry {
 export class TimeIndex {
   readonly #entries: IndexEntries
 
-  constructor(bytes: Buffer = Buffer.alloc(0)) {
+  constructor(bytes?: Buffer) {
     this.#entries = new IndexEntries(12, bytes)
   }
 

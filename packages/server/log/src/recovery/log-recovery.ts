@@ -58,8 +58,8 @@ export class LogRecovery {
   /** The end position of replay in each segment, by base offset. */
   readonly #replayEnds = new Map<bigint, number>()
   #segments: { baseOffset: bigint; sizeBytes: number }[] = []
-  /** The size of each truncated segment, by base offset. */
-  readonly #truncatedSizes = new Map<bigint, number>()
+  /** Cached file sizes, by base offset. Opening a segment for a change drops its entry. */
+  readonly #sizes = new Map<bigint, number>()
   /** Cached directory listing. Undefined when stale. */
   #fileNames: readonly string[] | undefined
 
@@ -210,13 +210,13 @@ export class LogRecovery {
 
   result(): RecoveredLog {
     const { firstOffset } = this.#partition.identity
-    const { endOffset } = this.#end
+    const { endOffset, segmentBaseOffset, position } = this.#end
     const clampToEnd = (offset = firstOffset) => min(offset, endOffset)
     return {
       name: this.#partition.name,
       path: this.#partition.path,
       identity: this.#partition.identity,
-      end: this.#end,
+      end: { endOffset, segmentBaseOffset, position },
       unflushed: this.#unflushed,
       logStartOffset: clampToEnd(
         this.#checkpointed?.logStartOffset ?? this.#segments[0]?.baseOffset,
@@ -280,10 +280,8 @@ export class LogRecovery {
     const { segmentBaseOffset, position } = this.#end
     const name = segmentFileName(segmentBaseOffset, '.log')
     // Avoids reading the disk for thousands of idle logs.
-    const stat = this.#fileNames.includes(name)
-      ? await this.#fileSystem.stat(this.#pathOf(segmentBaseOffset))
-      : undefined
-    return (stat?.sizeBytes ?? 0) === position && this.#staleFiles(this.#fileNames).length === 0
+    const sizeBytes = this.#fileNames.includes(name) ? await this.#sizeOf(segmentBaseOffset) : 0
+    return (sizeBytes ?? 0) === position && this.#staleFiles(this.#fileNames).length === 0
   }
 
   /**
@@ -355,7 +353,7 @@ export class LogRecovery {
     } finally {
       lease.release()
     }
-    this.#truncatedSizes.set(baseOffset, position)
+    this.#sizes.set(baseOffset, position)
   }
 
   /** Removes `.deleted` files after a clean shutdown. */
@@ -419,7 +417,7 @@ export class LogRecovery {
     this.#segments = []
     for (const baseOffset of await this.#baseOffsets()) {
       if (baseOffset > this.#end.segmentBaseOffset) continue
-      const sizeBytes = this.#truncatedSizes.get(baseOffset) ?? (await this.#sizeOf(baseOffset))
+      const sizeBytes = await this.#sizeOf(baseOffset)
       if (sizeBytes !== undefined) this.#segments.push({ baseOffset, sizeBytes })
     }
   }
@@ -436,7 +434,11 @@ export class LogRecovery {
   }
 
   async #sizeOf(baseOffset: bigint): Promise<number | undefined> {
-    return (await this.#fileSystem.stat(this.#pathOf(baseOffset)))?.sizeBytes
+    const sizeBytes =
+      this.#sizes.get(baseOffset) ??
+      (await this.#fileSystem.stat(this.#pathOf(baseOffset)))?.sizeBytes
+    if (sizeBytes !== undefined) this.#sizes.set(baseOffset, sizeBytes)
+    return sizeBytes
   }
 
   /** The file stays in the cache after release, ready for appends. */
@@ -444,6 +446,7 @@ export class LogRecovery {
     const path = this.#pathOf(baseOffset)
     const isNew = this.#fileNames?.includes(segmentFileName(baseOffset, '.log')) === false
     if (isNew) this.#fileNames = undefined
+    this.#sizes.delete(baseOffset)
     return this.#openFiles.lease(path) ?? this.#openFiles.open(path, { create: true })
   }
 }

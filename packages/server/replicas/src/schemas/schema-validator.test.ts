@@ -139,7 +139,7 @@ it('waits for a hung registry once, and meanwhile serves other topics', async ()
   const startMs = clock.monotonic()
   const timed = async (result: Promise<ProduceResult>) => [
     (await result).error.name,
-    Math.floor((clock.monotonic() - startMs) / 1_000),
+    Math.round((clock.monotonic() - startMs) / 1_000),
   ]
   expect(
     await clock.drive(Promise.all([write([2]), write([2]), write([1], {}, other)].map(timed))),
