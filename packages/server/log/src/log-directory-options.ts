@@ -6,6 +6,7 @@ import type { OpenFiles } from './open-files.ts'
 import type { RecoveryProgress } from './recovery/recovery.ts'
 import type { DiskQueue } from './resources/disk-queue.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
+import type { SnapshotLimits } from './snapshotter.ts'
 
 export interface JournalSize {
   readonly fileCount: number
@@ -29,6 +30,7 @@ export interface LogDirectoryOptions {
   readonly disk?: DiskQueue | undefined
   readonly journal: JournalSize
   readonly maxDirtyBytes?: MaxDirtyBytes
+  readonly snapshotLimits?: SnapshotLimits
   /** Pending appends of at least this size are written in place instead of through the journal. */
   readonly minInPlaceBytes?: number
   /** Returns the configuration of a recovered log, given its directory name. */

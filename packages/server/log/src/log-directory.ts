@@ -33,6 +33,7 @@ import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
 import { DiskQueue } from './resources/disk-queue.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
+import { replayBytesOf } from './snapshotter.ts'
 import { WritePipeline } from './write-pipeline.ts'
 
 interface LogState {
@@ -62,6 +63,9 @@ export class LogDirectory implements AsyncDisposable {
   readonly #health: DirectoryHealth
   readonly #deletion: LogDeletion
   readonly #removals: DelayedRemovals
+  readonly #onPending = (log: Log): void => {
+    if (this.#health.offline === undefined) this.#pipeline.groupCommit.add(log)
+  }
   #isClosing = false
 
   private constructor(
@@ -70,7 +74,7 @@ export class LogDirectory implements AsyncDisposable {
     recovered: RecoveredDirectory,
   ) {
     this.path = options.path
-    this.start = recovered
+    this.start = { kind: recovered.kind }
     this.hasMissingLogs = recovered.hasMissingLogs
     this.reserve = options.reserve
     this.disk = options.disk ?? new DiskQueue(options.clock)
@@ -78,6 +82,7 @@ export class LogDirectory implements AsyncDisposable {
     this.#health = new DirectoryHealth(options.path, (error) => {
       this.#pipeline.groupCommit.stop()
       this.#pipeline.storage.stop()
+      this.#pipeline.snapshotter.stop()
       options.onOffline(error)
     })
     const onError = (error: unknown) => this.#health.markOffline(error)
@@ -109,12 +114,15 @@ export class LogDirectory implements AsyncDisposable {
         }),
       guard: (operation) => this.#health.guard(operation),
     })
+    // A parsed topic id keeps the text of its file in memory, so the logs of a topic share one.
+    const topicIds = new Map(recovered.logs.map(({ identity: { topicId } }) => [topicId, topicId]))
     for (const recoveredLog of recovered.logs) {
       const { name, identity, unflushed } = recoveredLog
       const logId = Buffer.from(identity.logId, 'hex')
       const config = options.configOf(name)
       const movedFrom = identity.movedFrom ? Buffer.from(identity.movedFrom, 'hex') : undefined
-      this.#add({ ...recoveredLog, logId, movedFrom, config }, identity.topicId, unflushed)
+      const topicId = topicIds.get(identity.topicId) as string
+      this.#add({ ...recoveredLog, logId, movedFrom, config }, topicId, unflushed)
     }
     this.recoveredFutures = recovered.futures.map(
       (future) => new FutureLog(future, options, this.#health),
@@ -328,10 +336,11 @@ export class LogDirectory implements AsyncDisposable {
     if (this.#isClosing) return
     this.#isClosing = true
     this.#pipeline.checkpointer.stop()
+    this.#pipeline.snapshotter.stop()
     this.#removals.cancel()
     if (this.#health.offline === undefined) {
       for (const log of this.#states.keys()) await this.#mutations.drain(log)
-      await this.#pipeline.drain({ storeDerived: this.reserve?.isFull !== true })
+      await this.#pipeline.drain()
     }
     this.#pipeline.groupCommit.stop()
     const { openFiles } = this.#options
@@ -380,6 +389,7 @@ export class LogDirectory implements AsyncDisposable {
   async #load(log: Log, derived: DerivedState, state: LogState): Promise<void> {
     try {
       await loadLog(log, derived)
+      this.#pipeline.snapshotter.record(replayBytesOf(log))
     } catch (error) {
       if (error instanceof FileSystemError && error.isResourceExhausted) {
         delete state.loading
@@ -396,7 +406,7 @@ export class LogDirectory implements AsyncDisposable {
 
   #add(options: Omit<LogOptions, 'storage'>, topicId: string, unflushed?: UnflushedRounds): Log {
     const { storage } = this.#pipeline
-    const log = new Log({ ...options, storage }, (pending) => this.#onPending(pending))
+    const log = new Log({ ...options, storage }, this.#onPending)
     this.#logs.set(log.name, log)
     this.#states.set(log, { topicId })
     this.#pipeline.flusher.add(log, unflushed)
@@ -415,9 +425,5 @@ export class LogDirectory implements AsyncDisposable {
         this.#health.markOffline(error),
       )
     }
-  }
-
-  #onPending(log: Log): void {
-    if (this.#health.offline === undefined) this.#pipeline.groupCommit.add(log)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Restores a log's derived state from the latest valid snapshot and replays the batch headers after
- * it. A clean shutdown leaves a snapshot at the log end offset.
+ * it. See snapshotter.ts for what bounds that replay.
  */
 import type { File } from '@naru/base'
 import { type BatchHeader, isControl, isCrcValid } from '@naru/records'

@@ -7,6 +7,7 @@ import type { Journal } from './journal/journal.ts'
 import type { Log } from './log.ts'
 import type { LogDirectoryOptions } from './log-directory-options.ts'
 import { LogStorage } from './log-storage.ts'
+import { defaultSnapshotLimits, Snapshotter } from './snapshotter.ts'
 import { Truncation } from './truncation.ts'
 
 /** The dependencies that the log directory provides. */
@@ -26,6 +27,7 @@ export class WritePipeline {
   readonly groupCommit: GroupCommit
   readonly flusher: Flusher
   readonly checkpointer: Checkpointer
+  readonly snapshotter: Snapshotter
   readonly truncation: Truncation
   readonly #logs: ReadonlyMap<string, Log>
 
@@ -45,6 +47,14 @@ export class WritePipeline {
     this.#logs = deps.logs
     this.journal = journal
     this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
+    this.snapshotter = new Snapshotter({
+      logs: deps.logs,
+      storage: this.storage,
+      clock,
+      limits: options.snapshotLimits ?? defaultSnapshotLimits,
+      isDiskFull: () => options.reserve?.isFull === true,
+      onError,
+    })
     this.groupCommit = new GroupCommit({
       clock,
       journal,
@@ -60,6 +70,7 @@ export class WritePipeline {
       onWritten: (runs, lsn) => {
         this.flusher.recordWritten(runs, lsn)
         this.checkpointer.recordWritten(runs)
+        for (const { run } of runs) this.snapshotter.record(run.lengthBytes)
       },
       onJournalWrite: timed('journal'),
       onFull: () => void this.checkpointer.reclaimJournalSpace(),
@@ -93,26 +104,17 @@ export class WritePipeline {
     })
   }
 
-  /**
-   * Writes and flushes everything, then writes the final checkpoint. Derived state only speeds up
-   * loading.
-   */
-  async drain({ storeDerived }: { storeDerived: boolean }): Promise<void> {
+  /** Writes and flushes everything, then writes the final checkpoint. */
+  async drain(): Promise<void> {
     for (const log of this.#logs.values()) await this.groupCommit.waitForIdle(log)
     await this.checkpointer.waitForIdle()
     // Nothing may be acknowledged after this point: recovery trusts the clean checkpoint.
     this.groupCommit.stop()
     await this.flusher.flushAll()
-    let isClean = !this.groupCommit.isInFlight
-    for (const log of this.#logs.values()) {
-      const derived = storeDerived ? log.derived : undefined
-      const isFullyWritten = log.confirmedOffset === log.logEndOffset && !log.isTruncating
-      isClean &&= isFullyWritten
-      if (derived !== undefined && isFullyWritten && log.derivedOffset !== log.logEndOffset) {
-        this.storage.persistDerived(log, log.activeSegment, derived.capture())
-      }
-      await this.storage.waitForIdle(log)
-    }
+    await this.snapshotter.writeFinal(this.#logs.values().filter(isFullyWritten))
+    for (const log of this.#logs.values()) await this.storage.waitForIdle(log)
+    // Checked last, because only a recovery removes a snapshot that includes an unwritten append.
+    const isClean = !this.groupCommit.isInFlight && this.#logs.values().every(isFullyWritten)
     await this.checkpointer.writeFinal({ isClean })
   }
 
@@ -121,13 +123,16 @@ export class WritePipeline {
     const logs = [...this.#logs.values()].map((log) => {
       const { endOffset, segmentBaseOffset, position, coveredLsn } =
         this.flusher.recoveryPointOf(log)
+      const { logStartOffset, cleanOffset, compactedOffset } = this.truncation.boundsOf(log)
       return {
         logId: log.logId,
         endOffset,
         segmentBaseOffset,
         position,
         coveredLsn,
-        ...this.truncation.boundsOf(log),
+        logStartOffset,
+        cleanOffset,
+        compactedOffset,
         flushMode: log.flushMode,
         isCorrupt: log.isCorrupt,
         isResetting: pendingResets.has(log),
@@ -135,4 +140,8 @@ export class WritePipeline {
     })
     return [...logs, ...pendingResets.values()]
   }
+}
+
+function isFullyWritten(log: Log): boolean {
+  return log.confirmedOffset === log.logEndOffset && !log.isTruncating
 }

@@ -1,11 +1,13 @@
 import type { SeededRandom } from '@naru/fakes'
 import type { MaxDirtyBytes } from '../flusher.ts'
 import type { JournalSize } from '../log-directory-options.ts'
+import type { SnapshotLimits } from '../snapshotter.ts'
 
 export interface Sizes {
   readonly journal: JournalSize
   readonly maxDirtyBytes: MaxDirtyBytes
   readonly minInPlaceBytes: number
+  readonly snapshotLimits: SnapshotLimits
 }
 
 /** Picks small sizes, so that journal files are reused often and flushes interleave with rounds. */
@@ -23,5 +25,6 @@ export function randomSizes(random: SeededRandom): Sizes {
     },
     maxDirtyBytes: { ack: dirty, async: dirty, never: 4 * dirty },
     minInPlaceBytes: random.pick([1, 1_000, 3_000, 1 << 20]),
+    snapshotLimits: { maxReplayBytes: dirty, minLogBytes: 500, intervalMs: 20, maxSnapshots: 3 },
   }
 }

@@ -102,8 +102,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a checkpoint records log start offsets',
     file: log('write-pipeline'),
-    from: '...this.truncation.boundsOf(log),',
-    to: '...this.truncation.boundsOf(log), logStartOffset: 0n,',
+    from: '        logStartOffset,',
+    to: '        logStartOffset: 0n,',
   },
   {
     rule: 'a journal file is reused only after a durable checkpoint releases it',

@@ -1,0 +1,96 @@
+// Counts the disk operations of a directory with many logs.
+import { describe, expect, it } from 'vitest'
+import { describeSegments } from './segment-metadata.ts'
+import { defaultSnapshotLimits, replayBytesOf, type SnapshotLimits } from './snapshotter.ts'
+import { LogEnvironment } from './testing/log-environment.ts'
+
+const large = 1 << 20
+const journal = { fileCount: 3, fileBytes: large, maxFileBytes: large, maxFileCount: 3 }
+
+/** Each log has `batchesOf(index)` batches of 170 bytes or less, and is flushed. */
+async function setup(
+  logCount: number,
+  batchesOf: (index: number) => number,
+  limits: Partial<SnapshotLimits> = {},
+): Promise<LogEnvironment> {
+  const snapshotLimits = { ...defaultSnapshotLimits, ...limits }
+  const env = new LogEnvironment(1, { journal, snapshotLimits })
+  await env.open()
+  for (let index = 0; index < logCount; index++) env.create(`a-${index}`, 'ack', 0)
+  await env.settle()
+  const records = [{ key: 'key', value: 'value'.repeat(18) }]
+  for (let index = 0; index < logCount; index++)
+    for (let batch = 0; batch < batchesOf(index); batch++) env.append(`a-${index}`, { records })
+  await env.waitForConfirmation()
+  await env.idle()
+  return env
+}
+
+function recordOperations(env: LogEnvironment, pattern: RegExp): string[] {
+  const operations: string[] = []
+  env.disk.onOperation = (operation, path) => {
+    if (pattern.test(`${operation} ${path}`)) operations.push(`${operation} ${path}`)
+  }
+  return operations
+}
+
+function replayBytes(env: LogEnvironment): number {
+  return env.directory.logs.values().reduce((sum, log) => sum + replayBytesOf(log), 0)
+}
+
+function logsWithSnapshot(env: LogEnvironment): string[] {
+  const paths = env.disk.paths().filter((path) => path.endsWith('.snapshot'))
+  return paths.map((path) => path.split('/')[2] as string).sort()
+}
+
+describe.each([5, 20])('with %i logs', (logCount) => {
+  it('crash recovery reads the identity, the listing and one size of each idle log', async () => {
+    const env = await setup(logCount, () => 3)
+    env.crash()
+    const operations = recordOperations(env, /\/data\/a-/)
+    env.beginStartup()
+    await env.settle()
+    expect(operations).toHaveLength(3 * logCount)
+  })
+
+  it('background snapshots bound the replay after a crash', async () => {
+    const limits = { maxReplayBytes: 3_000, minLogBytes: 1_000, intervalMs: 5_000, maxSnapshots: 8 }
+    const env = await setup(logCount, () => 15, limits)
+    expect(replayBytes(env)).toBeGreaterThan(logCount * 1_000)
+    await env.clock.drive(env.clock.sleep(20_000))
+    env.crash()
+    await env.open()
+    expect(replayBytes(env)).toBeLessThanOrEqual(limits.maxReplayBytes)
+    expect(await env.audit()).toEqual([])
+  })
+
+  it('a shutdown writes a limited number of snapshots, for the longest replays', async () => {
+    const env = await setup(logCount, (index) => (index === 3 || index === 4 ? 10 : 1), {
+      maxSnapshots: 2,
+    })
+    await env.close()
+    expect(logsWithSnapshot(env)).toEqual(['a-3', 'a-4'])
+    await env.open()
+    expect(await env.audit()).toEqual([])
+  })
+})
+
+it('background snapshots skip logs that have little to replay', async () => {
+  const limits = { maxReplayBytes: 0, minLogBytes: 1_000, intervalMs: 100 }
+  const env = await setup(5, (index) => (index === 2 ? 15 : 1), limits)
+  expect(logsWithSnapshot(env)).toEqual(['a-2'])
+})
+
+it('dating the closed segments reads each time index once, and retains no index', async () => {
+  const env = await setup(1, () => 200)
+  const expected = await env.clock.drive(describeSegments(env.log('a-0')))
+  await env.close()
+  await env.open()
+  const closed = env.log('a-0').segments.slice(0, -1)
+  const operations = recordOperations(env, /index$/)
+  for (let pass = 0; pass < 2; pass++)
+    expect(await env.clock.drive(describeSegments(env.log('a-0')))).toEqual(expected)
+  expect(closed.length).toBeGreaterThan(2)
+  expect(operations).toHaveLength(closed.length)
+  expect(closed.filter(({ indexes }) => indexes !== undefined)).toEqual([])
+})
