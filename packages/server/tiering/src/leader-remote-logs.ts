@@ -9,6 +9,10 @@ import { ReadCache } from './reads/read-cache.ts'
 
 const maxConcurrentUploads = 4
 const maxConcurrentRequests = 16
+/** Up to this many partitions are checked in every task interval. */
+const maxPunctualLogs = 1_000
+/** Well below the lag at which a partition is reported. */
+const maxJitterMs = 30_000
 
 export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
@@ -61,6 +65,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       ...start,
       replica,
       objects,
+      jitterMs: () => this.#jitterMs(),
     })
     if (this.#isDisposed) remoteLog.close()
     this.#running.set(remoteLog, replica.topicId)
@@ -79,6 +84,15 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   [Symbol.dispose](): void {
     this.#isDisposed = true
     for (const remoteLog of this.#running.keys()) remoteLog.close()
+  }
+
+  /**
+   * Each remote log polls on its own timer. A millisecond of jitter for each further partition
+   * bounds the polls per second, and spreads those of logs that were opened together.
+   */
+  #jitterMs(): number {
+    const rangeMs = Math.min(this.#running.size - maxPunctualLogs, maxJitterMs)
+    return rangeMs > 0 ? this.#options.random.uint32() % rangeMs : 0
   }
 
   #retire(remoteLog: LeaderRemoteLog, topicId: TopicId): void {

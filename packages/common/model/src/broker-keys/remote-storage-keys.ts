@@ -21,7 +21,8 @@ export const remoteStorageKeys = [
     ...long,
     default: '1000',
     min: 1,
-    documentation: 'How often the leader of a tiered partition checks for records to upload.',
+    documentation:
+      'How often the leader of a tiered partition checks for records to upload. A broker that leads more than 1,000 adds a random delay of up to 30 s.',
   },
   {
     name: 'naru.remote.storage.url',

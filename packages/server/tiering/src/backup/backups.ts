@@ -1,6 +1,6 @@
 /** A broker's backups, and its deletions. See docs/internals/CLUSTER-RESTORE.md. */
 import { Semaphore } from '@naru/async'
-import { pluralize, sleep } from '@naru/base'
+import { pluralize, sleep, TimeSlicer } from '@naru/base'
 import { isActive, isRestoring } from '@naru/metadata'
 import { type NodeId, transactionStateTopic } from '@naru/model'
 import type { LocalReplica, Partitions } from '@naru/replicas'
@@ -46,6 +46,7 @@ export class Backups {
   /** Works until the signal aborts. Rejects only with a bug. */
   async run(partitions: Pick<Partitions, 'all'>, peers?: StoragePeers): Promise<void> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
+    const slicer = new TimeSlicer(this.#ports.clock)
     const tasks = [
       this.#repeat(() => advanceRestore(this.#ports, partitions)),
       this.#repeat(async () => {
@@ -58,9 +59,12 @@ export class Backups {
         if (backup !== undefined && this.#isResponsible) await this.#deleter.runOnce(backup)
       }),
       this.#repeat(async () => {
-        if (!this.#isReady) return
-        for (const replica of partitions.all())
-          if (needsBackup(replica)) this.#backUp(replica).catch(fail)
+        for (const replica of partitions.all()) {
+          if (!needsBackup(replica)) continue
+          if (slicer.shouldYield()) await slicer.yield()
+          if (!this.#isReady || this.#ports.signal.aborted) return
+          this.#backUp(replica).catch(fail)
+        }
       }),
     ]
     if (peers !== undefined)

@@ -42,6 +42,8 @@ class TestPartition {
   /** While set, no manifest is registered. */
   isControllerDown = false
   mayExpire = true
+  /** Each round of a remote log looks up its registration. */
+  lookups = 0
   bucket: Bucket | undefined
   readonly skips: object[] = []
 
@@ -60,7 +62,10 @@ class TestPartition {
       idOf: () => 'id',
       mayExpire: () => this.mayExpire,
       manifests: {
-        has: ({ partition }) => this.#registered.has(partition),
+        has: ({ partition }) => {
+          this.lookups++
+          return this.#registered.has(partition)
+        },
         add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
         skipEpochs: async (_, epochs) => this.skips.push(epochs),
       },
@@ -118,6 +123,19 @@ it('keeps every local record during an outage, and uploads them afterwards', asy
   expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 20n })
   expect(replica.log.logStartOffset).toBe(18n)
   expect(failureOf(replica)).toBeUndefined()
+})
+
+it.each([2_000, 3_000])('bounds the rounds per second of %i partitions', async (count) => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  const start = { id: 'id', assignment: soleLeader, onClaimed() {}, onReadable() {} }
+  for (let partition = 1; partition < count; partition++)
+    replica.deps.remoteLogs?.open({ ...replica, partition, epochOf: () => -1 } as never, start)
+  while (test.store.keys().length < count) await test.run(replica, 500)
+  test.lookups = 0
+  await test.run(replica, 500)
+  expect(test.lookups).toBeGreaterThan(0)
+  expect(test.lookups).toBeLessThan(2_500)
 })
 
 it('reports a partition as lagging while an open transaction holds back its uploads', async () => {

@@ -43,6 +43,8 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
   readonly mayExpire: () => boolean
+  /** Added to each pause between two rounds. */
+  readonly jitterMs: () => number
   readonly onFatal: (error: unknown) => void
 }
 
@@ -156,7 +158,7 @@ export class LeaderRemoteLog implements RemoteLog {
 
   /** Works until `close`, and retries after failures. */
   async run(): Promise<void> {
-    const { clock, random, settings } = this.#options
+    const { clock, random, settings, jitterMs } = this.#options
     const backoff = { initialMs: settings.taskIntervalMs, maxMs: maxBackoffMs, random }
     let failures = 0
     while (!this.#isClosed) {
@@ -171,7 +173,7 @@ export class LeaderRemoteLog implements RemoteLog {
       if (failure?.code === 'FENCED' && !(await this.#skipEpochs())) return
       failures = failure === undefined ? 0 : failures + 1
       const delayMs = failures > 0 ? backoffMs(backoff, failures - 1) : settings.taskIntervalMs
-      if (!hasMore) await sleep(clock, delayMs, this.#closing.signal)
+      if (!hasMore) await sleep(clock, delayMs + jitterMs(), this.#closing.signal)
     }
   }
 
