@@ -6,7 +6,7 @@ import {
   type MemoryPool,
   type MessageNetwork,
   type MessageStream,
-  type Timer,
+  sleep,
   TimeSlicer,
 } from '@naru/base'
 import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
@@ -72,7 +72,6 @@ export function createReplication(
   const state: {
     brokerEpoch: bigint
     server?: ReplicationServer
-    lagTimer?: Timer
     lost?: LostReplicas
   } = {
     brokerEpoch: -1n,
@@ -110,12 +109,7 @@ export function createReplication(
     onDiverged: (follower) => diverged.add(follower),
     ...throttleDeps,
   }
-  const scheduleLagCheck = (partitions: Partitions) => {
-    state.lagTimer = clock.setTimer(maxLagMs / 2, () => {
-      for (const leaderReplica of partitions.replicated()) leaderReplica.tick()
-      scheduleLagCheck(partitions)
-    })
-  }
+  const stopping = new AbortController()
   return {
     deps,
     links,
@@ -127,7 +121,7 @@ export function createReplication(
       const server = new ReplicationServer({ clock, logger, self, replicas, throttle })
       state.server = server
       state.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
-      scheduleLagCheck(partitions)
+      void checkLag(options, partitions, stopping.signal)
     },
     accept: (stream) => (state.server === undefined ? stream.reset() : state.server.accept(stream)),
     onRegistered: async (brokerEpoch) => {
@@ -137,7 +131,7 @@ export function createReplication(
       streams.restart()
     },
     [Symbol.dispose]: () => {
-      state.lagTimer?.cancel()
+      stopping.abort()
       state.lost?.stop()
       diverged.stop()
       links[Symbol.dispose]()
@@ -145,6 +139,23 @@ export function createReplication(
       state.server?.stop()
       for (const throttle of Object.values(throttles)) throttle.stop()
     },
+  }
+}
+
+/** Has the leaders remove lagging followers from their ISRs, until `signal` aborts. */
+async function checkLag(
+  { clock, maxLagMs }: ReplicationOptions,
+  partitions: Partitions,
+  signal: AbortSignal,
+): Promise<void> {
+  const slicer = new TimeSlicer(clock)
+  while (!signal.aborted) {
+    await sleep(clock, maxLagMs / 2, signal)
+    for (const leaderReplica of partitions.replicated()) {
+      if (signal.aborted) return
+      leaderReplica.tick()
+      if (slicer.shouldYield()) await slicer.yield()
+    }
   }
 }
 

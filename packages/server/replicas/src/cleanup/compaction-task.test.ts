@@ -6,10 +6,11 @@ import { CompactionTask } from './compaction-task.ts'
 
 /** Counts the attempts to open an always-failing log over three cleaner runs. */
 async function countAttempts(code: LogDirectoryError['code']): Promise<number> {
+  const clock = new SimulatedClock()
   let attempts = 0
   const replica = {
     isOnline: true,
-    directory: { disk: new DiskQueue(new SimulatedClock()) },
+    directory: { disk: new DiskQueue(clock) },
     log: { name: 'orders-0', logStartOffset: 0n, logEndOffset: 9n },
     config: { compaction: {} },
     open: async () => {
@@ -19,7 +20,12 @@ async function countAttempts(code: LogDirectoryError['code']): Promise<number> {
   }
   const partitions = { all: () => [replica] }
   const cleanerConfig = () => ({ threads: 1 })
-  const task = new CompactionTask({ partitions, cleanerConfig, logger: silentLogger } as never)
+  const task = new CompactionTask({
+    partitions,
+    cleanerConfig,
+    clock,
+    logger: silentLogger,
+  } as never)
   for (let run = 0; run < 3; run++) await task.runOnce()
   return attempts
 }

@@ -2,7 +2,7 @@
  * Compacts logs of topics with `cleanup.policy=compact`, every `log.cleaner.backoff.ms`, the
  * dirtiest log first.
  */
-import { type Clock, type Logger, max, type Random, type Timer } from '@naru/base'
+import { type Clock, type Logger, max, type Random, type Timer, TimeSlicer } from '@naru/base'
 import {
   batchAt,
   type CompactionLimits,
@@ -46,6 +46,7 @@ interface DirtyLog {
 
 export class CompactionTask {
   readonly #options: CompactionTaskOptions
+  readonly #slicer: TimeSlicer
   readonly #compactors = new Set<Compactor>()
   /** Logs that are corrupt or use an unknown codec. They are not retried. */
   readonly #uncleanable = new WeakSet<Log>()
@@ -55,6 +56,7 @@ export class CompactionTask {
 
   constructor(options: CompactionTaskOptions) {
     this.#options = options
+    this.#slicer = new TimeSlicer(options.clock)
   }
 
   start(): void {
@@ -86,7 +88,9 @@ export class CompactionTask {
     const due: DirtyLog[] = []
     for (const replica of this.#options.partitions.all()) {
       const { disk } = replica.directory
-      if (disk.isStalled) continue
+      if (replica.config.compaction === undefined || disk.isStalled) continue
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      if (this.#isStopped) return
       const scan = this.#unlessFailed(replica, () => this.#dirtyLog(replica))
       const dirty = await disk.unlessStalled(scan)
       if (dirty?.range.isDue === true) due.push(dirty)

@@ -1,5 +1,6 @@
 /** Deletes expired segments, every `log.retention.check.interval.ms`. */
-import { type Clock, crashOnAssertion, type Logger, min, type Timer } from '@naru/base'
+import { mapConcurrently } from '@naru/async'
+import { type Clock, crashOnAssertion, type Logger, min, type Timer, TimeSlicer } from '@naru/base'
 import {
   describeSegments,
   expiredSegments,
@@ -10,6 +11,7 @@ import {
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { advanceStartOffset } from '../partitions/record-deletion.ts'
+import { parallelLogs } from '../partitions/replica-logs.ts'
 
 interface RetentionTaskOptions {
   readonly partitions: Partitions
@@ -25,14 +27,17 @@ const minIntervalMs = 3_000
 
 export class RetentionTask {
   readonly #options: RetentionTaskOptions
+  readonly #slicer: TimeSlicer
   #timer: Timer | undefined
   #running: Promise<void> | undefined
   /** The checks in progress. That of a stalled directory outlasts its run. */
   readonly #checks = new Map<LogDirectory, Promise<void>>()
   #lastRunMs = Number.NEGATIVE_INFINITY
+  #isStopped = false
 
   constructor(options: RetentionTaskOptions) {
     this.#options = options
+    this.#slicer = new TimeSlicer(options.clock)
   }
 
   start(): void {
@@ -57,6 +62,7 @@ export class RetentionTask {
   }
 
   async stop(): Promise<void> {
+    this.#isStopped = true
     this.#timer?.cancel()
     this.#timer = undefined
     await this.#running
@@ -74,16 +80,18 @@ export class RetentionTask {
     }
   }
 
+  /** A deletion waits for a checkpoint, which lists every log. Concurrent deletions share one. */
   async #check(replicas: readonly LocalReplica[]): Promise<void> {
-    for (const replica of replicas) {
-      if (replica.isRemoved) continue
+    await mapConcurrently(replicas, parallelLogs, async (replica) => {
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      if (replica.isRemoved || this.#isStopped) return
       try {
         await this.#apply(replica)
       } catch (error) {
         if (!(error instanceof LogDirectoryError)) throw error
         this.#options.logger.warn('retention-failed', { log: replica.log.name, err: error })
       }
-    }
+    })
   }
 
   async #apply(replica: LocalReplica): Promise<void> {
@@ -101,11 +109,14 @@ export class RetentionTask {
     const nowMs = this.#options.clock.now()
     // An uploaded record with a future timestamp must not stay on the disk (KAFKA-20609).
     const maxTimestampMs = isTiered ? nowMs : undefined
-    const active = (await describeSegments(log, maxTimestampMs)).at(-1)
+    let segments = await describeSegments(log, maxTimestampMs)
+    const active = segments.at(-1)
     if (active === undefined) return
     const isIdle = log.confirmedOffset === log.logEndOffset
-    if (isIdle && isActiveSegmentExpired(active, policy, nowMs)) log.roll()
-    const segments = await describeSegments(log, maxTimestampMs)
+    if (isIdle && isActiveSegmentExpired(active, policy, nowMs)) {
+      log.roll()
+      segments = await describeSegments(log, maxTimestampMs)
+    }
     if (replica.isTiered !== isTiered || replica.leader !== leader) return
     // Rule T4.
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined

@@ -2,7 +2,14 @@
  * Saves the high watermarks of the replicated partitions, so that a follower still refuses to
  * truncate committed records after a restart (rule D5). The file may be outdated or missing.
  */
-import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
+import {
+  type Clock,
+  type FileSystem,
+  FileSystemError,
+  type Logger,
+  type Timer,
+  TimeSlicer,
+} from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'
 import { type TopicId, topicPartitionKey } from '@naru/model'
 import type { CommittedPrefix } from './commit-tracker.ts'
@@ -91,10 +98,12 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
   }
 
   async #save(replicas: Iterable<LocalReplica>): Promise<void> {
-    const { fileSystem, logger } = this.#options
+    const { fileSystem, clock, logger } = this.#options
+    const slicer = new TimeSlicer(clock)
     let content = ''
     for (const { topicId, partition, committed } of replicas) {
       if (committed === undefined) continue
+      if (slicer.shouldYield()) await slicer.yield()
       content += `${topicPartitionKey(topicId, partition)} ${committed.epoch} ${committed.endOffset}\n`
     }
     if (content === this.#content) return

@@ -1,5 +1,5 @@
 import { mapConcurrently } from '@naru/async'
-import type { Logger } from '@naru/base'
+import { type Logger, TimeSlicer } from '@naru/base'
 import {
   type FutureLog,
   type Log,
@@ -82,6 +82,8 @@ export class ReplicaSet {
   readonly #topicIds = new Map<string, TopicId>()
   readonly #loader: ReplicaLoader
   readonly #logChanges: LogChanges
+  /** Most visits of a replica need no I/O, and so would not yield to the event loop. */
+  readonly #slicer: TimeSlicer
   /** Whether the replicas that were missing at startup have been reported to the controller. */
   #isReported = false
   /** Whether the image is known to have every directory assignment of earlier processes. */
@@ -95,6 +97,7 @@ export class ReplicaSet {
     this.#options = options
     this.#logChanges = new LogChanges(onOverdueEnd)
     this.#loader = new ReplicaLoader(options.deps.clock, options.logger)
+    this.#slicer = new TimeSlicer(options.deps.clock)
   }
 
   topicNames(): string[] {
@@ -272,6 +275,7 @@ export class ReplicaSet {
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
     const truncations = this.#truncationsOf(topic)
     await mapConcurrently(assigned, parallelLogs, async (partition) => {
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
       const { partition: number } = partition
       if (this.#isSettled && this.#isInWrongDirectory(replicas[number], partition))
         await this.#removeReplica(replicas, number)
@@ -302,6 +306,7 @@ export class ReplicaSet {
       return this.#replicasOf(name).map((replica) => ({ replica, config }))
     })
     await mapConcurrently(changes, parallelLogs, async ({ replica, config }) => {
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
       replica.config = config
       replica.log.config = config
       const { directory, log, isOnline } = replica
@@ -334,11 +339,10 @@ export class ReplicaSet {
   /** Confirms topic deletions, so that the controller can remove them from the metadata. */
   confirmDeletions(topicIds: Iterable<TopicId>): void {
     const { image, nodeId, onDeleted } = this.#options
-    const hosted = new Set(this.#topicIds.values())
     const deleted = [...topicIds].filter((topicId) => {
       const topic = image.deletedTopics.get(topicId)
       if (topic?.pendingBrokers.includes(nodeId) !== true) return false
-      return !hosted.has(topicId) && !this.#logChanges.hasOverdue(topic.name)
+      return this.#topicIds.get(topic.name) !== topicId && !this.#logChanges.hasOverdue(topic.name)
     })
     if (deleted.length > 0) onDeleted(deleted.map((topicId) => ({ topicId, partition: -1 })))
   }
