@@ -12,3 +12,5 @@ export interface GroupContext {
   readonly topics: GroupTopics
   readonly outbox: Outbox
 }
+
+export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>

@@ -22,19 +22,28 @@ import {
   syncGroup,
 } from './classic/index.ts'
 import * as consumer from './consumer/index.ts'
-import type { GroupContext } from './context.ts'
+import type { ClockReading, GroupContext } from './context.ts'
 import {
   expire,
   type Group,
   heartbeat,
-  isOffsetExpired,
+  isEmpty,
   leaveGroup,
   nextDeadline,
+  offsetExpiry,
   restartTimeouts,
   subscribedTopics,
+  validateJoin,
   validateOffsetCommit,
 } from './group.ts'
-import { type GroupSummary, type GroupView, toGroupSummary, toGroupView } from './group-view.ts'
+import { GroupDeadlines } from './group-deadlines.ts'
+import {
+  type GroupProgress,
+  type GroupSummary,
+  type GroupView,
+  toGroupSummary,
+  toGroupView,
+} from './group-view.ts'
 import { Groups } from './groups.ts'
 import {
   commitGrowth,
@@ -60,50 +69,55 @@ import {
 } from './offsets/index.ts'
 import { type GroupOutput, Outbox, type Responder } from './outbox.ts'
 import type { GroupRecord } from './records.ts'
+import type { GroupSettings } from './settings.ts'
 import * as share from './share/index.ts'
-
-type GroupSettings = GroupContext['settings']
-
-/** `nowMs` is monotonic time; `timestampMs` is wall-clock time since the Unix epoch. */
-export type ClockReading = Pick<GroupContext, 'nowMs' | 'timestampMs'>
 
 /** One error per request item; undefined means success. */
 export type Outcomes = readonly (KafkaError | undefined)[]
 
-export interface GroupProgress {
-  readonly groupId: string
-  readonly memberCount: number
-  readonly offsets: GroupOffsets
+interface Ports {
+  readonly quota?: StateQuota
+  readonly isTopicDeleted?: (topicId: TopicId) => boolean
 }
 
 export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #topics: consumer.GroupTopics
+  readonly #isTopicDeleted: (topicId: TopicId) => boolean
   readonly #owners: GroupOwners
   readonly #groups = new Groups()
   readonly #shareGroups = new share.ShareGroups(this.#groups)
   readonly #outbox = new Outbox()
   readonly #offsets = new CommittedOffsets(this.#outbox)
-  #nextDeadlineMs = Number.POSITIVE_INFINITY
-  #nextRetentionCheckMs = Number.POSITIVE_INFINITY
+  readonly #deadlines = new GroupDeadlines()
 
-  constructor(settings: GroupSettings, topics: consumer.GroupTopics, quota?: StateQuota) {
-    this.#owners = new GroupOwners(quota, (groupId) => this.#groups.get(groupId) !== undefined)
+  constructor(
+    settings: GroupSettings,
+    topics: consumer.GroupTopics,
+    { quota, isTopicDeleted = () => false }: Ports = {},
+  ) {
+    this.#owners = new GroupOwners(quota, (groupId) => {
+      const group = this.#groups.get(groupId)
+      return group && groupBytes(group, this.#offsets)
+    })
+    this.#isTopicDeleted = isTopicDeleted
     this.#settings = settings
     this.#topics = topics
   }
 
   /** A lower bound on the time at which `expire` must next be called. */
   get nextDeadlineMs(): number {
-    return Math.min(this.#nextDeadlineMs, this.#nextRetentionCheckMs)
+    return this.#deadlines.nextMs
   }
 
-  /** Estimates the memory of each group with its offsets, in linear time. */
+  /** Estimated memory of the groups and their offsets. */
+  get sizeBytes(): number {
+    return this.#owners.sizeBytes
+  }
+
+  /** The part of `sizeBytes` that counts for each principal. */
   measure(): Holding[] {
-    this.#owners.prune()
-    return this.#groups
-      .all()
-      .map((group) => this.#owners.measure(group.groupId, groupBytes(group, this.#offsets)))
+    return this.#owners.holdings()
   }
 
   /** For monitoring only: includes changes whose records are not committed yet. */
@@ -115,7 +129,9 @@ export class GroupCoordinator {
 
   /** Returns and clears the pending records and responses. */
   drain(): GroupOutput {
-    return this.#outbox.drain()
+    const output = this.#outbox.drain()
+    for (const { groupId } of output.records) this.#owners.onChanged(groupId)
+    return output
   }
 
   joinGroup(
@@ -123,35 +139,26 @@ export class GroupCoordinator {
     respond: Responder<JoinedGroup>,
     time: ClockReading,
   ): void {
-    const { groupId, memberId, sessionTimeoutMs } = request
-    const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#settings
+    const { groupId } = request
     const context = this.#context(time)
-    if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
-      this.#outbox.respond(respond, kafkaErrors.INVALID_SESSION_TIMEOUT)
+    const existing = this.#groups.get(groupId)
+    const error =
+      validateJoin(existing, request, context) ??
+      (isJoinTooLarge(existing, request) ? kafkaErrors.GROUP_MAX_SIZE_REACHED : undefined)
+    if (error !== undefined) {
+      this.#outbox.respond(respond, error)
       return
     }
-    if (this.#groups.get(groupId) === undefined && memberId !== '') {
-      this.#outbox.respond(respond, kafkaErrors.UNKNOWN_MEMBER_ID)
-      return
-    }
-    if (this.#groups.get(groupId)?.kind === 'share') {
-      this.#outbox.respond(respond, kafkaErrors.INCONSISTENT_GROUP_PROTOCOL)
-      return
-    }
-    if (isJoinTooLarge(this.#groups.get(groupId), request)) {
-      this.#outbox.respond(respond, kafkaErrors.GROUP_MAX_SIZE_REACHED)
-      return
-    }
-    const growth = joinGrowth(this.#groups.get(groupId), request)
+    const growth = joinGrowth(existing, request)
     if (!this.#admit(request, growth, respond, time)) return
     const group = this.#groups.resolveForJoin(groupId, context)
     if (group.kind === 'classic') {
       joinGroup(group, request, respond, context)
       if (group.members.size + group.pendingMembers.size > 0) this.#groups.add(group)
-      this.#trackGroupDeadline(group)
+      this.#deadlines.track(group)
     } else {
       this.#outbox.respond(respond, consumer.joinAsClassic(group, request, context))
-      this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
+      this.#deadlines.track(this.#groups.maybeDowngrade(group, context))
     }
   }
 
@@ -169,7 +176,7 @@ export class GroupCoordinator {
     } else if (group.kind === 'classic') {
       if (!this.#admit(request, syncGrowth(group, request), respond, time)) return
       syncGroup(group, request, respond, context)
-      this.#trackGroupDeadline(group)
+      this.#deadlines.track(group)
     } else {
       this.#outbox.respond(respond, consumer.syncAsClassic(group, request, context))
     }
@@ -199,7 +206,7 @@ export class GroupCoordinator {
     const outcomes = members.map((member) =>
       group === undefined ? kafkaErrors.UNKNOWN_MEMBER_ID : leaveGroup(group, member, context),
     )
-    if (group !== undefined) this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
+    if (group !== undefined) this.#onMembersLeft(group, context)
     this.#outbox.respond(respond, outcomes)
   }
 
@@ -270,8 +277,8 @@ export class GroupCoordinator {
     }
     this.#outbox.respond(respond, consumer.heartbeat(group, request, context))
     const member = group.members.get(request.memberId)
-    if (member === undefined) this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
-    else this.#trackDeadline(consumer.memberDeadline(member))
+    if (member === undefined) this.#onMembersLeft(group, context)
+    else this.#deadlines.track(group, consumer.memberDeadline(member))
   }
 
   /** Commits the offsets of a request, rejecting individually those with oversized metadata. */
@@ -321,7 +328,8 @@ export class GroupCoordinator {
   }
 
   completeTransaction(producerId: bigint, isCommit: boolean): void {
-    this.#offsets.completeTransaction(producerId, isCommit)
+    for (const groupId of this.#offsets.completeTransaction(producerId, isCommit))
+      this.#owners.onChanged(groupId)
   }
 
   deleteOffsets(
@@ -342,10 +350,7 @@ export class GroupCoordinator {
     }
     const outcomes = partitions.map(({ topic, partition }) => {
       if (subscribed.has(topic)) return kafkaErrors.GROUP_SUBSCRIBED_TO_TOPIC
-      this.#offsets.deleteIf(
-        groupId,
-        (offset) => offset.topic === topic && offset.partition === partition,
-      )
+      this.#offsets.delete({ groupId, topic, partition })
       return undefined
     })
     this.#outbox.respond(respond, outcomes)
@@ -395,61 +400,77 @@ export class GroupCoordinator {
     this.#outbox.respond(respond, view)
   }
 
+  /** Lists the groups in memory. */
   listGroups(respond: Responder<readonly GroupSummary[]>): void {
     this.#outbox.respond(respond, this.#groups.all().map(toGroupSummary))
   }
 
-  /** Deletes the offsets of deleted topics. */
-  onTopicsDeleted(isDeleted: (topicId: TopicId) => boolean): void {
-    for (const groupId of this.#offsets.groupIds()) {
-      this.#offsets.deleteIf(groupId, ({ value }) => isDeleted(value.topicId))
-    }
+  /** Deletes the group's offsets of deleted topics. */
+  deleteOrphanedOffsets(groupId: string): void {
+    this.#offsets.deleteIf(groupId, ({ value }) => this.#isTopicDeleted(value.topicId))
   }
 
   replay(record: GroupRecord, producerId?: bigint): void {
     if (record.type === 'offset') this.#offsets.replay(record, producerId)
     this.#groups.replay(record)
+    this.#owners.onChanged(record.groupId)
   }
 
-  /** Called after replay. Starts the member timeouts. */
-  onLoaded(time: ClockReading): void {
-    const context = this.#context(time)
-    for (const group of this.#groups.all()) {
-      restartTimeouts(group, context)
-      this.#trackGroupDeadline(group)
-    }
-    this.#nextRetentionCheckMs = time.nowMs + this.#settings.retentionCheckMs
+  /** Called after the replay of a group. Starts the member timeouts. */
+  onLoaded(groupId: string, lastWriteMs: number, time: ClockReading): void {
+    this.deleteOrphanedOffsets(groupId)
+    const group = this.#groups.get(groupId)
+    if (group === undefined) return
+    restartTimeouts(group, this.#context(time))
+    // No record says when a consumer group became empty, but it wrote one then.
+    if (group.kind !== 'classic') group.stateTimestampMs = lastWriteMs
+    this.#deadlines.track(group)
   }
 
-  /** Removes expired members and offsets. */
+  isIdle(groupId: string): boolean {
+    if (this.#offsets.pending.hasGroup(groupId) || this.#shareGroups.isChanging(groupId))
+      return false
+    const group = this.#groups.get(groupId)
+    return group === undefined || isEmpty(group)
+  }
+
+  evict(groupId: string): void {
+    this.#groups.evict(groupId)
+    this.#offsets.evict(groupId)
+    this.#owners.delete(groupId)
+  }
+
+  /** Removes expired members. */
   expire(time: ClockReading): void {
     const context = this.#context(time)
-    this.#nextDeadlineMs = Number.POSITIVE_INFINITY
-    for (const group of this.#groups.all()) {
-      if (nextDeadline(group) > time.nowMs) {
-        this.#trackGroupDeadline(group)
-        continue
+    for (const groupId of this.#deadlines.takeDue(time.nowMs)) {
+      const group = this.#groups.get(groupId)
+      if (group === undefined) continue
+      if (nextDeadline(group) > time.nowMs) this.#deadlines.track(group)
+      else {
+        expire(group, context)
+        this.#onMembersLeft(group, context)
       }
-      expire(group, context)
-      this.#trackGroupDeadline(this.#groups.maybeDowngrade(group, context))
     }
-    if (this.#nextRetentionCheckMs > time.nowMs) return
-    this.#nextRetentionCheckMs = time.nowMs + this.#settings.retentionCheckMs
-    for (const group of this.#groups.all()) this.#expireOffsets(group, context)
   }
 
-  #expireOffsets(group: Group, context: GroupContext): void {
+  /** Deletes the expired offsets of a group, and the group once it is unused and has none. */
+  applyRetention(groupId: string, time: ClockReading): void {
     // As in Kafka, a share group keeps its position until it is deleted.
-    if (group.kind === 'share') return
-    const { groupId } = group
+    const group = this.#groups.getUnlessShare(groupId)
+    if (group === undefined) return
     const { pending } = this.#offsets
+    const isExpired = offsetExpiry(group, this.#context(time))
     this.#offsets.deleteIf(
       groupId,
-      (offset) => !pending.has({ ...offset, groupId }) && isOffsetExpired(group, offset, context),
+      (offset) => isExpired(offset) && !pending.has({ ...offset, groupId }),
     )
-    const hasPending = group.kind === 'classic' && group.pendingMembers.size > 0
-    const isUsed = group.state !== 'Empty' || hasPending || pending.ofGroup(groupId).length > 0
-    if (!isUsed && this.#offsets.get(groupId).size === 0) this.#deleteGroup(group)
+    if (this.isIdle(groupId) && this.#offsets.get(groupId).size === 0) this.#deleteGroup(group)
+  }
+
+  #onMembersLeft(group: Group, context: GroupContext): void {
+    this.#owners.onChanged(group.groupId)
+    this.#deadlines.track(this.#groups.maybeDowngrade(group, context))
   }
 
   #deleteGroup(group: Group): void {
@@ -472,13 +493,5 @@ export class GroupCoordinator {
 
   #context(time: ClockReading): GroupContext {
     return { ...time, settings: this.#settings, topics: this.#topics, outbox: this.#outbox }
-  }
-
-  #trackGroupDeadline(group: Group): void {
-    this.#trackDeadline(nextDeadline(group))
-  }
-
-  #trackDeadline(deadlineMs: number): void {
-    this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs)
   }
 }

@@ -1,5 +1,6 @@
 import { type ClassicGroup, emptyBuffer, memberMetadata } from './classic/index.ts'
 import type { Group } from './group.ts'
+import type { GroupOffsets } from './offsets/index.ts'
 
 export interface GroupSummary {
   readonly groupId: string
@@ -8,6 +9,12 @@ export interface GroupSummary {
   /** Empty for a group that only commits offsets. */
   readonly protocolType: string
   readonly state: string
+}
+
+export interface GroupProgress {
+  readonly groupId: string
+  readonly memberCount: number
+  readonly offsets: GroupOffsets
 }
 
 export interface GroupView extends GroupSummary {

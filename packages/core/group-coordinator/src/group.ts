@@ -8,6 +8,27 @@ import type { CommittedOffset, GroupRecord } from './records.ts'
 
 export type Group = classic.ClassicGroup | consumer.ConsumerGroup
 
+/** Whether the group has no member, and expects none that has been given an id. */
+export function isEmpty(group: Group): boolean {
+  if (group.kind !== 'classic') return group.members.size === 0
+  return group.state === 'Empty' && group.pendingMembers.size === 0
+}
+
+/** Returns an error if a JoinGroup request can be rejected without a look at the members. */
+export function validateJoin(
+  group: Group | undefined,
+  request: classic.JoinRequest,
+  { settings }: GroupContext,
+): KafkaError | undefined {
+  const { memberId, sessionTimeoutMs } = request
+  const { minSessionTimeoutMs, maxSessionTimeoutMs } = settings
+  if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs)
+    return kafkaErrors.INVALID_SESSION_TIMEOUT
+  if (group === undefined && memberId !== '') return kafkaErrors.UNKNOWN_MEMBER_ID
+  if (group?.kind === 'share') return kafkaErrors.INCONSISTENT_GROUP_PROTOCOL
+  return undefined
+}
+
 /** Heartbeat of the classic protocol. */
 export function heartbeat(
   group: Group,
@@ -101,26 +122,35 @@ export function groupTombstones(group: Group): readonly GroupRecord[] {
   return [{ type: 'classicGroup', groupId: group.groupId, value: null }]
 }
 
-/**
- * Retention runs from the time the group became empty, or from the commit time if no member
- * subscribes to the topic (KIP-211).
- */
-export function isOffsetExpired(
+/** Returns a test of whether an offset of the group has expired. */
+export function offsetExpiry(
   group: Group,
-  { topic, value }: { topic: string; value: CommittedOffset },
   context: GroupContext,
-): boolean {
+): (offset: { topic: string; value: CommittedOffset }) => boolean {
   const { timestampMs, settings } = context
-  const { commitTimestamp, expireTimestamp } = value
-  if (isSubscribed(group, topic, context)) return false
-  if (expireTimestamp >= 0n) return BigInt(timestampMs) >= expireTimestamp
-  const isEmptied = group.state === 'Empty' && group.protocolType !== null
-  const unusedSinceMs = isEmptied ? group.stateTimestampMs : Number(commitTimestamp)
-  return timestampMs - unusedSinceMs >= settings.offsetsRetentionMs
+  const subscribed = retainedTopics(group, context)
+  return ({ topic, value }) =>
+    subscribed?.has(topic) === false &&
+    timestampMs - retentionStartMs(group, value, settings) >= settings.offsetsRetentionMs
 }
 
-function isSubscribed(group: Group, topic: string, context: GroupContext): boolean {
-  if (group.state === 'Empty') return false
-  if (group.kind === 'classic' && group.state !== 'Stable') return true
-  return subscribedTopics(group, context)?.has(topic) ?? true
+/**
+ * Retention runs from the time the group became empty, or from the commit time if no member
+ * subscribes to the topic (KIP-211). An explicit expiration time takes precedence.
+ */
+export function retentionStartMs(
+  group: Group,
+  { commitTimestamp, expireTimestamp }: CommittedOffset,
+  { offsetsRetentionMs }: GroupContext['settings'],
+): number {
+  if (expireTimestamp >= 0n) return Number(expireTimestamp) - offsetsRetentionMs
+  const isEmptied = group.members.size === 0 && group.protocolType !== null
+  return isEmptied ? group.stateTimestampMs : Number(commitTimestamp)
+}
+
+/** The topics whose offsets do not expire. Undefined for all topics. */
+function retainedTopics(group: Group, context: GroupContext): ReadonlySet<string> | undefined {
+  if (group.state === 'Empty') return new Set()
+  if (group.kind === 'classic' && group.state !== 'Stable') return undefined
+  return subscribedTopics(group, context)
 }

@@ -34,6 +34,11 @@ export class Groups {
     this.#groups.set(group.groupId, group)
   }
 
+  /** Forgets a group without deleting its records. */
+  evict(groupId: string): void {
+    this.#groups.delete(groupId)
+  }
+
   /** The group must be empty. */
   delete(group: Group, { outbox }: Pick<GroupContext, 'outbox'>): void {
     for (const record of groupTombstones(group)) outbox.write(record)

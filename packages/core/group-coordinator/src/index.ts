@@ -2,9 +2,11 @@ export type { JoinedGroup, SyncedGroup } from './classic/index.ts'
 export type { ConsumerGroupView, ConsumerHeartbeatResult, Partitions } from './consumer/index.ts'
 export { GroupTopics, partitionsOf } from './consumer/index.ts'
 export { compilePattern, validatePattern } from './consumer/topic-pattern.ts'
-export type { ClockReading, GroupProgress, Outcomes } from './group-coordinator.ts'
+export type { ClockReading } from './context.ts'
+export type { Outcomes } from './group-coordinator.ts'
 export { GroupCoordinator } from './group-coordinator.ts'
-export type { GroupSummary, GroupView } from './group-view.ts'
+export type { GroupProgress, GroupSummary, GroupView } from './group-view.ts'
+export { type IdleGroupSummary, summarizeGroup } from './idle-group.ts'
 export { type GroupCaller, StateQuota } from './limits/index.ts'
 export type {
   CommitRequest,

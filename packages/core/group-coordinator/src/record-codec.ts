@@ -12,6 +12,8 @@ export const groupRecordCodec = {
     const stored = decodeGroupRecord({ key, value })
     return stored === undefined ? undefined : fromStored(stored)
   },
+
+  idOf: ({ groupId }: GroupRecord) => groupId,
 }
 
 function toStored(record: GroupRecord): StoredGroupRecord {

@@ -1,3 +1,4 @@
+export { type StoredListing, type TransactionListing, toListing } from './listing.ts'
 export { type TransactionRecord, transactionRecordCodec } from './record-codec.ts'
 export {
   noProducer,

@@ -1,7 +1,8 @@
 /** Encodes the records of `__transaction_state` in Kafka's format, which its tools can read. */
-import { ByteReader, DecodeError } from '@naru/base'
+import { assert, ByteReader, DecodeError } from '@naru/base'
 import { type KeyAndValue, transactionLogKey, transactionLogValue } from '@naru/protocol'
-import { noPartitions, type Transaction, transactionStates } from './transaction.ts'
+import { toStoredListing } from './listing.ts'
+import { isOpen, noPartitions, type Transaction, transactionStates } from './transaction.ts'
 
 export interface TransactionRecord {
   readonly transactionalId: string
@@ -20,6 +21,16 @@ export const transactionRecordCodec = {
     if (new ByteReader(key).int16() !== 0) return undefined
     const { transactionalId } = transactionLogKey.decode(key)
     return { transactionalId, transaction: value && decodeValue(transactionalId, value) }
+  },
+
+  idOf: ({ transactionalId }: TransactionRecord) => transactionalId,
+
+  /** Describes an id by its only record. */
+  summarize([record]: readonly TransactionRecord[]) {
+    const transaction = record?.transaction ?? null
+    assert(transaction !== null, () => 'A transactional id must have a record to be summarized')
+    const idleSinceMs = isOpen(transaction) ? undefined : transaction.updateTimestampMs
+    return { idleSinceMs, summary: toStoredListing(transaction) }
   },
 }
 

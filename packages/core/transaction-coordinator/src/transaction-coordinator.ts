@@ -10,6 +10,7 @@ import type { TransactionRecord } from './record-codec.ts'
 import { StateOwners } from './state-owners.ts'
 import {
   completed,
+  isOpen,
   isPrepared,
   maxProducerEpoch,
   type ProducerIdAndEpoch,
@@ -48,8 +49,10 @@ export interface TransactionPorts {
   readonly allocateProducerId: AllocateProducerId
   /** Lower ids predate a quorum recovery, which may have lost the record of their last epochs. */
   firstProducerId(): bigint
-  /** The sum of `sizeBytes` over the coordinators of this broker. */
+  /** The sum of `heldBy` over the coordinators of this broker. */
   usedBytes(owner?: string): number
+  /** Called when a request of `principal` is refused for lack of memory. */
+  onLimitReached(principal: string): void
   /** Must lead to a call of `onMarkersWritten`, unless the coordinator is unloaded. */
   writeMarkers(prepared: Transaction): void
 }
@@ -93,7 +96,6 @@ export class TransactionCoordinator {
   readonly #waiting = new Map<string, Set<Operation>>()
   readonly #waitDeadlines = new Deadlines<Operation>()
   readonly #owners = new StateOwners()
-  #nextIdExpirationMs = Number.POSITIVE_INFINITY
   #records: TransactionRecord[] = []
   #responses: ((commitError?: KafkaError) => void)[] = []
 
@@ -102,18 +104,17 @@ export class TransactionCoordinator {
     this.#ports = ports
   }
 
+  get sizeBytes(): number {
+    return this.heldBy()
+  }
+
   /** Estimated memory of the state, or of the part that counts for `owner`. */
-  sizeBytes(owner?: string): number {
+  heldBy(owner?: string): number {
     return this.#owners.sizeBytes(owner)
   }
 
   get nextDeadlineMs(): number {
-    return Math.min(
-      this.#timeouts.nextMs,
-      this.#uncommitted.nextMs,
-      this.#waitDeadlines.nextMs,
-      this.#nextIdExpirationMs,
-    )
+    return Math.min(this.#timeouts.nextMs, this.#uncommitted.nextMs, this.#waitDeadlines.nextMs)
   }
 
   /** Fences earlier instances of the producer, and aborts their transaction. */
@@ -197,6 +198,7 @@ export class TransactionCoordinator {
     this.#respond(respond, transaction ?? kafkaErrors.TRANSACTIONAL_ID_NOT_FOUND)
   }
 
+  /** Lists the ids in memory. */
   list(respond: Responder<readonly Transaction[]>): void {
     this.#respond(respond, [...this.#transactions.values()])
   }
@@ -206,10 +208,29 @@ export class TransactionCoordinator {
   }
 
   /** Resumes the timeouts and markers of the previous coordinator. */
-  onLoaded(time: Time): void {
-    for (const transaction of this.#transactions.values()) this.#onStateEntered(transaction, time)
-    this.#expireIds(time)
-    for (const transaction of this.#transactions.values()) this.#maybeRetire(transaction, time)
+  onLoaded(transactionalId: string, _lastWriteMs: number, time: Time): void {
+    const transaction = this.#transactions.get(transactionalId)
+    if (transaction === undefined) return
+    this.#onStateEntered(transaction, time)
+    this.applyRetention(transactionalId, time)
+    if (this.#transactions.has(transactionalId)) this.#maybeRetire(transaction, time)
+  }
+
+  isIdle(transactionalId: string): boolean {
+    const transaction = this.#transactions.get(transactionalId)
+    return transaction === undefined || !isOpen(transaction)
+  }
+
+  evict(transactionalId: string): void {
+    this.#store({ transactionalId, transaction: null })
+  }
+
+  /** Deletes an id that has been idle for `transactional.id.expiration.ms`. */
+  applyRetention(transactionalId: string, { timestampMs }: Time): void {
+    const transaction = this.#transactions.get(transactionalId)
+    if (transaction === undefined || isOpen(transaction)) return
+    if (timestampMs - transaction.updateTimestampMs >= this.#settings.idExpirationMs)
+      this.#append({ transactionalId, transaction: null })
   }
 
   expire(time: Time): void {
@@ -228,7 +249,6 @@ export class TransactionCoordinator {
       this.#waiting.get(operation.transactionalId)?.delete(operation)
       this.#respond(operation.respond, kafkaErrors.CONCURRENT_TRANSACTIONS)
     }
-    if (nowMs >= this.#nextIdExpirationMs) this.#expireIds(time)
   }
 
   /** Returns and clears the records to append, and the callbacks to run once they are committed. */
@@ -289,7 +309,9 @@ export class TransactionCoordinator {
       maxStateBytes - this.#ports.usedBytes() + held,
       sharePercent,
     )
-    return held + growth <= share * (current === undefined ? newIdShare : 1)
+    const hasRoom = held + growth <= share * (current === undefined ? newIdShare : 1)
+    if (!hasRoom) this.#ports.onLimitReached(owner)
+    return hasRoom
   }
 
   #write(next: Transaction, time: Time, owner?: string): void {
@@ -332,17 +354,6 @@ export class TransactionCoordinator {
       if (commitError !== undefined) return
       if (this.#uncommitted.delete(prepared)) this.#ports.writeMarkers(prepared)
     })
-  }
-
-  #expireIds({ nowMs, timestampMs }: Time): void {
-    const { idExpirationMs, idExpirationCheckMs } = this.#settings
-    this.#nextIdExpirationMs = nowMs + idExpirationCheckMs
-    for (const [transactionalId, transaction] of this.#transactions) {
-      const isIdle = transaction.state !== 'Ongoing' && !isPrepared(transaction)
-      if (isIdle && timestampMs - transaction.updateTimestampMs >= idExpirationMs) {
-        this.#append({ transactionalId, transaction: null })
-      }
-    }
   }
 
   #respond<T>(respond: Responder<T>, result: Result<T>): void {

@@ -47,6 +47,11 @@ export function isPrepared({ state }: Transaction): boolean {
   return state === 'PrepareCommit' || state === 'PrepareAbort'
 }
 
+/** Whether the transaction has begun, and its markers are not all written. */
+export function isOpen(transaction: Transaction): boolean {
+  return transaction.state === 'Ongoing' || isPrepared(transaction)
+}
+
 /** The state once all markers are written. The identity for a transaction that is not prepared. */
 export function completed(transaction: Transaction): Transaction {
   if (!isPrepared(transaction)) return transaction

@@ -1,6 +1,7 @@
 import type { MetadataWatches } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
 import type {
+  CoordinatorHostOptions,
   GroupCoordinators,
   MarkerChannel,
   PartitionVerifier,
@@ -19,6 +20,9 @@ import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { LogDirAdmin } from './log-dir-admin.ts'
 import type { Replication } from './replication.ts'
 import type { NodeRole } from './roles/node-role.ts'
+
+/** What the three types of coordinators share. */
+export type CoordinatorHosting = Pick<CoordinatorHostOptions, 'storage' | 'cacheBytes'>
 
 export interface TransactionComponents {
   readonly producerIds: ProducerIds

@@ -1,9 +1,10 @@
 import { GroupConfigs } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
 import { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
-import { type GroupSettings, groupRecordCodec } from '@naru/group-coordinator'
+import type { GroupSettings } from '@naru/group-coordinator'
 import { offsetsTopic } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
+import type { CoordinatorHosting } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerOptions } from './context.ts'
 
@@ -14,7 +15,15 @@ export interface GroupComponents {
 
 export function createGroups(
   { config, clock, random, logger }: BrokerOptions,
-  { metadata, partitions }: { readonly metadata: MetadataRuntime; readonly partitions: Partitions },
+  {
+    metadata,
+    partitions,
+    hosting,
+  }: {
+    readonly metadata: MetadataRuntime
+    readonly partitions: Partitions
+    readonly hosting: CoordinatorHosting
+  },
 ): GroupComponents {
   const groupConfigs = new GroupConfigs({
     metadata,
@@ -39,7 +48,7 @@ export function createGroups(
     metadata,
     partitions,
     topic,
-    codec: groupRecordCodec,
+    ...hosting,
     settings: groupSettings(config, groupConfigs),
     commitTimeoutMs: config.get('offsets.commit.timeout.ms'),
     clock,

@@ -16,7 +16,7 @@ import {
   ShareCoordinators,
   SharePartitions,
 } from '@naru/shares'
-import type { ShareComponents } from './components.ts'
+import type { CoordinatorHosting, ShareComponents } from './components.ts'
 import type { BrokerContext } from './context.ts'
 
 interface Dependencies {
@@ -25,12 +25,13 @@ interface Dependencies {
   readonly topicConfigs: TopicConfigs
   readonly groups: GroupCoordinators
   readonly groupConfigs: GroupConfigs
+  readonly hosting: CoordinatorHosting
   readonly disposables: AsyncDisposableStack
 }
 
 export function createShares(
   options: BrokerContext,
-  { metadata, partitions, topicConfigs, groups, groupConfigs, disposables }: Dependencies,
+  { metadata, partitions, topicConfigs, groups, groupConfigs, hosting, disposables }: Dependencies,
 ): ShareComponents {
   const { config, clock, random, operations, memory } = options
   const logger = options.logger.child('shares')
@@ -43,6 +44,7 @@ export function createShares(
     metadata,
     partitions,
     topic,
+    ...hosting,
     memory: new SharedLimit({
       subject: 'bytes of share state (naru.share.state.max.bytes)',
       capacity: config.get('naru.share.state.max.bytes'),

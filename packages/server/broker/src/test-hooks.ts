@@ -1,4 +1,5 @@
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
+import type { StateStore } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
 import type { Partitions } from '@naru/replicas'
 import type { ClusterRestorer, TieringSettings } from '@naru/tiering'
@@ -11,6 +12,8 @@ export interface TestHooks {
   readonly lockDirectory: typeof lockDirectory
   readonly openMetadata: typeof MetadataRuntime.open
   readonly openLogDirectory: typeof LogDirectory.open
+  /** `cacheBytes` replaces the memory for idle state of each type of coordinator. */
+  readonly coordinators?: { readonly store: StateStore; readonly cacheBytes: number | undefined }
   /** Called before the first replica is loaded. */
   readonly onPartitions: (partitions: Partitions) => void
   /** The simulator has no gRPC listener through which to request a restore. */

@@ -11,8 +11,8 @@ import {
 } from '@naru/coordinators'
 import { transactionStateTopic } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
-import { type TransactionSettings, transactionRecordCodec } from '@naru/transaction-coordinator'
-import type { TransactionComponents } from './components.ts'
+import type { TransactionSettings } from '@naru/transaction-coordinator'
+import type { CoordinatorHosting, TransactionComponents } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
@@ -26,6 +26,7 @@ export function createTransactions(
     readonly partitions: Partitions
     readonly groups: GroupCoordinators
     readonly dynamicConfig: DynamicConfig
+    readonly hosting: CoordinatorHosting
   },
 ): TransactionComponents {
   const { config, clock, random, operations } = options
@@ -62,7 +63,7 @@ export function createTransactions(
     metadata,
     partitions,
     topic,
-    codec: transactionRecordCodec,
+    ...components.hosting,
     settings: transactionSettings(config),
     commitTimeoutMs,
     producerIds,

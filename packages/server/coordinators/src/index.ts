@@ -1,8 +1,17 @@
 export { BatchedOperation, type BrokerTransport } from './channels/batched-operation.ts'
 export { RetryBackoff } from './channels/retry-backoff.ts'
+export type { CheckpointStorage } from './checkpoints/checkpoint.ts'
+export { LevelStateStore } from './checkpoints/level-state-store.ts'
+export type { StateStore } from './checkpoints/state-store.ts'
 export { GroupCoordinators } from './groups/group-coordinators.ts'
-export { CoordinatorHost, type CoordinatorHostOptions } from './hosting/coordinator-host.ts'
+export {
+  CoordinatorHost,
+  type CoordinatorHostOptions,
+  type CoordinatorMemory,
+} from './hosting/coordinator-host.ts'
 export { CoordinatorTopic } from './hosting/coordinator-topic.ts'
+export { preload } from './hosting/idle-state.ts'
+export type { CoordinatorRuntime } from './runtime/coordinator-runtime.ts'
 export { MarkerChannel } from './transactions/marker-channel.ts'
 export { PartitionVerifier } from './transactions/partition-verifier.ts'
 export { ProducerIds } from './transactions/producer-ids.ts'

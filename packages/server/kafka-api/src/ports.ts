@@ -50,7 +50,7 @@ export interface Ports {
   readonly replicaSelector: ReplicaSelector
   readonly groups: Pick<
     GroupCoordinators,
-    'execute' | 'executeAll' | 'commit' | 'find' | 'newMemberId' | 'partitionOf' | 'runtimeOf'
+    'execute' | 'list' | 'commit' | 'find' | 'newMemberId' | 'partitionOf' | 'runtimeOf'
   >
   readonly shareState: ShareStateStore
   readonly sharePartitions: Pick<SharePartitions, 'fetch' | 'acknowledge'>

@@ -47,6 +47,8 @@ export class Log {
   compactedOffset: bigint
   /** While this is positive, no compaction begins. */
   compactionPauses = 0
+  /** While this is set, compaction stays below it. */
+  compactionLimit: bigint | undefined
   /** The offset of the latest snapshot of derived state. */
   derivedOffset = -1n
   /** Set by the owner. Called when `confirmedOffset` changes. */

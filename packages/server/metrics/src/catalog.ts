@@ -44,6 +44,14 @@ const requests = {
     'subject',
   ),
   naru_memory_pool_used_bytes: gauge('Memory held for requests and responses.'),
+  naru_coordinator_memory_used_bytes: gauge(
+    'Estimated memory of the `group`, `transaction` or `share` coordinators. Idle state takes at most a quarter of the limit; the rest of it is on disk.',
+    'coordinator',
+  ),
+  naru_coordinator_memory_limit_bytes: gauge(
+    'The memory at which these coordinators refuse to grow: `naru.<coordinator>.state.max.bytes`.',
+    'coordinator',
+  ),
   kafka_server_brokertopicmetrics_messagesin_total: counter('Records from producers.', 'topic'),
   kafka_server_brokertopicmetrics_bytesin_total: counter('Batch bytes from producers.', 'topic'),
   kafka_server_brokertopicmetrics_bytesout_total: counter('Batch bytes to consumers.', 'topic'),

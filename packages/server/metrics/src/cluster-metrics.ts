@@ -1,6 +1,6 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { GroupCoordinators } from '@naru/coordinators'
+import type { GroupCoordinators, TransactionCoordinators } from '@naru/coordinators'
 import type { Partitions } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ShareCoordinators, SharePartitions } from '@naru/shares'
@@ -16,6 +16,7 @@ export interface ClusterSources extends Omit<DiskOptions, 'clock'>, TieringSourc
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
   readonly groups: GroupCoordinators
+  readonly transactions: TransactionCoordinators
   readonly shareCoordinators: ShareCoordinators
   readonly sharePartitions: SharePartitions
   readonly operations: BrokerOperations
@@ -47,10 +48,19 @@ export class ClusterMetrics {
   async collect(samples: Samples): Promise<void> {
     const { metadata, partitions, sharePartitions } = this.#options
     const { image } = metadata
+    this.#collectCoordinators(samples)
     await this.#collectLag(samples)
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
     await collectTiering(samples, this.#options, image)
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
+  }
+
+  #collectCoordinators(samples: Samples): void {
+    const { groups: group, transactions: transaction, shareCoordinators: share } = this.#options
+    for (const [coordinator, { memory }] of Object.entries({ group, transaction, share })) {
+      samples.add('naru_coordinator_memory_used_bytes', { coordinator }, memory.usedBytes)
+      samples.add('naru_coordinator_memory_limit_bytes', { coordinator }, memory.maxBytes)
+    }
   }
 }

@@ -37,9 +37,7 @@ export class ConsumerGroup {
   lastAssignmentMs = Number.NEGATIVE_INFINITY
   /** The `GroupTopics` version at which the metadata hash was last checked. */
   topicsVersion = -1
-  /**
-   * Wall-clock time at which the group became empty. Not persisted; reset on coordinator failover.
-   */
+  /** Wall-clock time at which the group became empty. After loading, that of its last record. */
   stateTimestampMs = 0
   /** In join order. */
   readonly #members = new Map<string, ConsumerMember>()

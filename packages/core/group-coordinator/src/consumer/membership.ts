@@ -149,8 +149,7 @@ export function validateOffsetCommit(
 }
 
 /** Restarts all member timeouts after the coordinator has loaded. */
-export function resume(group: ConsumerGroup, { nowMs, timestampMs, settings }: GroupContext): void {
-  group.stateTimestampMs = timestampMs
+export function resume(group: ConsumerGroup, { nowMs, settings }: GroupContext): void {
   const { sessionTimeoutMs } = groupTimeouts(group, settings)
   for (const member of group.members.values()) {
     const { assignment, subscription } = member

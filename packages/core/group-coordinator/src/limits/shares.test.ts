@@ -108,7 +108,8 @@ const step = fc.record({
 })
 
 it('the shares add up to the size of the state, and are free again once it is gone', () => {
-  const bytesOf = (harness: CoordinatorHarness) => measure(harness).map(({ bytes }) => bytes)
+  const bytesOf = (harness: CoordinatorHarness) =>
+    measure(harness).reduce((sum, { bytes }) => sum + bytes, 0)
   const reference = flood(setUp(), alice)
   const property = fc.property(fc.array(step, { maxLength: 15, size: 'max' }), (steps) => {
     // The history is too short to fill a share, so it yields the same state without principals.

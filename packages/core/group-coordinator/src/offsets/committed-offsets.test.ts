@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { CoordinatorHarness, stableGroup } from '../testing/coordinator-harness.ts'
+import { CoordinatorHarness, stableGroup, topicIdOf } from '../testing/coordinator-harness.ts'
 
 const days = 24 * 60 * 60_000
 
@@ -97,7 +97,9 @@ describe('deletion', () => {
   it('removes the offsets of a deleted topic', () => {
     const harness = new CoordinatorHarness()
     harness.commit(1)
-    harness.execute((coordinator) => coordinator.onTopicsDeleted(() => true))
+    harness.deletedTopics.add(topicIdOf('orders'))
+    harness.execute((coordinator) => coordinator.deleteOrphanedOffsets('g'))
+    harness.deletedTopics.clear()
     expect(harness.committed()).toBeUndefined()
     harness.failOver()
     expect(harness.committed()).toBeUndefined()

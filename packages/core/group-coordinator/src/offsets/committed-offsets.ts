@@ -18,7 +18,7 @@ export class CommittedOffsets {
     this.#outbox = outbox
   }
 
-  get pending(): Pick<PendingOffsets, 'has' | 'ofGroup'> {
+  get pending(): Pick<PendingOffsets, 'has' | 'hasGroup' | 'ofGroup'> {
     return this.#pending
   }
 
@@ -26,8 +26,9 @@ export class CommittedOffsets {
     return this.#groups.get(groupId) ?? noOffsets
   }
 
-  groupIds(): string[] {
-    return [...new Set([...this.#groups.keys(), ...this.#pending.groupIds()])]
+  /** Forgets the offsets of a group without deleting their records. None may be pending. */
+  evict(groupId: string): void {
+    this.#groups.delete(groupId)
   }
 
   /** With a `producerId`, the offset is pending until `completeTransaction`. */
@@ -35,9 +36,18 @@ export class CommittedOffsets {
     this.#append({ type: 'offset', ...key, value }, producerId)
   }
 
-  completeTransaction(producerId: bigint, isCommit: boolean): void {
+  /** Returns the groups that had offsets in the transaction. */
+  completeTransaction(producerId: bigint, isCommit: boolean): Set<string> {
+    const groupIds = this.#pending.groupsOf(producerId)
     for (const offset of this.#pending.complete(producerId, isCommit))
       this.#set(offset, offset.value)
+    return groupIds
+  }
+
+  /** Deletes the committed and pending offsets of a partition. */
+  delete(key: OffsetKey): void {
+    const isCommitted = this.get(key.groupId).get(key.topic)?.has(key.partition)
+    if (isCommitted || this.#pending.has(key)) this.#append({ type: 'offset', ...key, value: null })
   }
 
   /** Deletes the group's committed and pending offsets that match `predicate`. */

@@ -21,8 +21,12 @@ export class PendingOffsets {
   readonly #byGroup = new Map<string, Map<string, PendingOffset[]>>()
   readonly #byProducer = new Map<bigint, Set<PendingOffset>>()
 
-  groupIds(): Iterable<string> {
-    return this.#byGroup.keys()
+  hasGroup(groupId: string): boolean {
+    return this.#byGroup.has(groupId)
+  }
+
+  groupsOf(producerId: bigint): Set<string> {
+    return new Set(Array.from(this.#byProducer.get(producerId) ?? [], ({ groupId }) => groupId))
   }
 
   ofGroup(groupId: string): PendingOffset[] {

@@ -28,6 +28,10 @@ export class ShareGroups {
     return this.#groups.get(groupId)?.kind === 'share' && !isDeleting
   }
 
+  isChanging(groupId: string): boolean {
+    return this.#changes.has(groupId)
+  }
+
   /** Whether the topic was created after the group subscribed to its name. */
   isNewTopic(groupId: string, name: string, topicId: TopicId): Result<boolean> {
     const group = this.get(groupId)

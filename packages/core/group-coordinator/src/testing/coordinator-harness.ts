@@ -5,6 +5,7 @@ import type { JoinRequest } from '../classic/join-group.ts'
 import type { SyncRequest } from '../classic/sync-group.ts'
 import { type ConsumerGroupView, type GroupTopic, GroupTopics } from '../consumer/index.ts'
 import { GroupCoordinator, type Outcomes } from '../group-coordinator.ts'
+import type { GroupSummary } from '../group-view.ts'
 import { type GroupCaller, StateQuota } from '../limits/index.ts'
 import type { MemberProtocol } from '../member-protocol.ts'
 import type { CommitRequest } from '../offsets/commit-offsets.ts'
@@ -24,10 +25,14 @@ export class CoordinatorHarness {
   readonly records: GroupRecord[] = []
   /** Cluster topics by name. */
   readonly topics = new Map<string, GroupTopic>()
+  readonly deletedTopics = new Set<TopicId>()
   readonly #groupTopics = new GroupTopics(() => this.topics)
   readonly #settings: GroupSettings
   #coordinator: GroupCoordinator
   #nowMs = 0
+  #nextRetentionCheckMs = 0
+  /** Wall-clock time of each group's last record. */
+  readonly #lastWrites = new Map<string, number>()
   #ids = 0
 
   constructor(
@@ -170,9 +175,12 @@ export class CoordinatorHarness {
   /** Advances the clock, firing each deadline in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms
-    while (this.#coordinator.nextDeadlineMs <= endMs) {
-      this.#nowMs = Math.max(this.#nowMs, this.#coordinator.nextDeadlineMs)
+    for (;;) {
+      const nextMs = Math.min(this.#coordinator.nextDeadlineMs, this.#nextRetentionCheckMs)
+      if (nextMs > endMs) break
+      this.#nowMs = Math.max(this.#nowMs, nextMs)
       this.#coordinator.expire(this.#time)
+      if (this.#nowMs >= this.#nextRetentionCheckMs) this.#applyRetention()
       this.#flush()
     }
     this.#nowMs = endMs
@@ -196,22 +204,37 @@ export class CoordinatorHarness {
     return { nowMs: this.#nowMs, timestampMs: epochMs + this.#nowMs }
   }
 
+  #applyRetention(): void {
+    this.#nextRetentionCheckMs = this.#nowMs + this.#settings.retentionCheckMs
+    const listed = this.execute<readonly GroupSummary[]>((core, respond) =>
+      core.listGroups(respond),
+    )
+    for (const { groupId } of listed.result as readonly GroupSummary[])
+      this.#coordinator.applyRetention(groupId, this.#time)
+  }
+
   #load(): GroupCoordinator {
     const measure = () => this.#coordinator.measure()
     const quota = new StateQuota(this.#settings, measure, () => {})
-    const coordinator = new GroupCoordinator(this.#settings, this.#groupTopics, quota)
+    const coordinator = new GroupCoordinator(this.#settings, this.#groupTopics, {
+      quota,
+      isTopicDeleted: (topicId) => this.deletedTopics.has(topicId),
+    })
     for (const record of this.records) {
       const { key, value } = groupRecordCodec.encode(record)
       const stored = groupRecordCodec.decode(key, value)
       if (stored !== undefined) coordinator.replay(stored)
     }
-    coordinator.onLoaded(this.#time)
+    for (const groupId of new Set(this.records.map(({ groupId }) => groupId)))
+      coordinator.onLoaded(groupId, this.#lastWrites.get(groupId) ?? epochMs, this.#time)
+    this.#nextRetentionCheckMs = this.#nowMs + this.#settings.retentionCheckMs
     return coordinator
   }
 
   #flush(): void {
     const { records, responses } = this.#coordinator.drain()
     this.records.push(...records)
+    for (const { groupId } of records) this.#lastWrites.set(groupId, this.#time.timestampMs)
     for (const respond of responses) respond()
   }
 }

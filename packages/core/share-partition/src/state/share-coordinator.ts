@@ -1,8 +1,13 @@
-import type { SharedLimit } from '@naru/base'
+import { max, type SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { LogLineage } from '../log-lineage.ts'
 import { encodeSnapshot, type SnapshotSummary, summarizeSnapshot } from './snapshot-codec.ts'
-import type { ShareState, ShareStateKey, ShareStateRecord } from './state-record.ts'
+import {
+  isArchiving,
+  type ShareState,
+  type ShareStateKey,
+  type ShareStateRecord,
+} from './state-record.ts'
 
 export interface StateLoad extends ShareStateKey {
   readonly leaderEpoch: number
@@ -67,6 +72,7 @@ export class ShareCoordinator {
   /** The offset of the next record. */
   #version: bigint
   #nextStateEpoch: bigint
+  #sizeBytes = 0
   #records: ShareStateRecord[] = []
   #responses: Response[] = []
 
@@ -76,6 +82,10 @@ export class ShareCoordinator {
     this.#version = logEndOffset
     this.#nextStateEpoch = logEndOffset
     this.#memory = memory
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes
   }
 
   /** Fences all earlier loads, and creates the state if there is none. */
@@ -137,13 +147,9 @@ export class ShareCoordinator {
   }
 
   /** The share-partitions whose records await dead letters. Includes uncommitted changes. */
-  *archiving(): Generator<ShareStateKey & { readonly principal: string }> {
-    for (const groupId of this.#groups.keys()) {
-      for (const [key, { snapshot, owner }] of this.#statesOf(groupId)) {
-        if (snapshot.length > 0 && summarizeSnapshot(snapshot).archivingCount > 0)
-          yield { ...key, principal: owner }
-      }
-    }
+  *archiving(groupId: string): Generator<ShareStateKey & { readonly principal: string }> {
+    for (const [key, state] of this.#statesOf(groupId))
+      if (isArchiving(state)) yield { ...key, principal: state.owner }
   }
 
   /** Moves the start offsets of all given share-partitions or of none, and fences their leaders. */
@@ -200,9 +206,17 @@ export class ShareCoordinator {
 
   /** Releases the memory. The instance must not be used afterwards. */
   close(): void {
-    for (const groupId of this.groupIds()) {
-      for (const [key] of this.#statesOf(groupId)) this.replay({ key, state: null })
-    }
+    for (const groupId of this.groupIds()) this.evict(groupId)
+  }
+
+  /** A group stays in memory until its dead letters are written, which a sweep has to resume. */
+  isIdle(groupId: string): boolean {
+    return this.archiving(groupId).next().done === true
+  }
+
+  evict(groupId: string): void {
+    for (const [key] of this.#statesOf(groupId)) this.replay({ key, state: null })
+    this.#forgetVersion(groupId)
   }
 
   drain(): { records: ShareStateRecord[]; responses: Response[] } {
@@ -217,14 +231,14 @@ export class ShareCoordinator {
     const topics = this.#groups.get(groupId) ?? new Map<TopicId, Map<number, ShareState>>()
     const partitions = topics.get(topicId) ?? new Map<number, ShareState>()
     const previous = partitions.get(partition)
-    if (previous !== undefined) this.#memory.charge(previous.owner, -sizeBytes(groupId, previous))
+    if (previous !== undefined) this.#charge(previous.owner, -sizeBytes(groupId, previous))
     if (state === null) {
       partitions.delete(partition)
       if (partitions.size === 0) topics.delete(topicId)
       if (topics.size === 0) this.#groups.delete(groupId)
       return
     }
-    this.#memory.charge(state.owner, sizeBytes(groupId, state))
+    this.#charge(state.owner, sizeBytes(groupId, state))
     partitions.set(partition, { ...state, snapshot: detach(state.snapshot) })
     if (previous === undefined) this.#groups.set(groupId, topics.set(topicId, partitions))
   }
@@ -271,9 +285,17 @@ export class ShareCoordinator {
     this.replay({ key, state })
     this.#records.push({ key, state })
     this.#changeVersions.set(key.groupId, ++this.#version)
-    if (this.#groups.has(key.groupId)) return
-    this.#changeVersions.delete(key.groupId)
-    this.#baseVersion = this.#version
+    if (!this.#groups.has(key.groupId)) this.#forgetVersion(key.groupId)
+  }
+
+  #forgetVersion(groupId: string): void {
+    this.#baseVersion = max(this.#baseVersion, this.#changeVersions.get(groupId) ?? 0n)
+    this.#changeVersions.delete(groupId)
+  }
+
+  #charge(owner: string, bytes: number): void {
+    this.#memory.charge(owner, bytes)
+    this.#sizeBytes += bytes
   }
 
   #respond<T>(respond: Responder<T>, result: Result<T>): void {

@@ -1,6 +1,7 @@
 /** The records of `__share_group_state`: one for each share-partition. The format is Naru's own. */
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import type { TopicId } from '@naru/model'
+import { summarizeSnapshot } from './snapshot-codec.ts'
 
 export interface ShareStateKey {
   readonly groupId: string
@@ -54,6 +55,20 @@ export const shareStateRecordCodec = {
     const key = { groupId, topicId, partition: reader.varint() }
     return { key, state: value && decodeState(value) }
   },
+
+  idOf: ({ key }: ShareStateRecord) => key.groupId,
+
+  /** Describes a group by the ids of its topics. */
+  summarize(records: readonly ShareStateRecord[], lastWriteMs: number) {
+    const isInUse = records.some(({ state }) => state !== null && isArchiving(state))
+    const summary: readonly TopicId[] = [...new Set(records.map(({ key }) => key.topicId))]
+    return { idleSinceMs: isInUse ? undefined : lastWriteMs, summary }
+  },
+}
+
+/** Whether records of the share-partition await their dead letters. */
+export function isArchiving({ snapshot }: ShareState): boolean {
+  return snapshot.length > 0 && summarizeSnapshot(snapshot).archivingCount > 0
 }
 
 function encodeState(state: ShareState): Buffer {

@@ -48,7 +48,7 @@ export class Harness {
   }
 
   sizeBytes(owner?: string): number {
-    return this.#core.sizeBytes(owner)
+    return this.#core.heldBy(owner)
   }
 
   init(
@@ -98,6 +98,7 @@ export class Harness {
   advance(ms: number): void {
     this.#nowMs += ms
     if (this.#nowMs >= this.#core.nextDeadlineMs) this.#core.expire(this.#time)
+    for (const id of this.#ids) this.#core.applyRetention(id, this.#time)
     this.#afterStep()
   }
 
@@ -128,11 +129,12 @@ export class Harness {
     const core: TransactionCoordinator = new TransactionCoordinator(settings, {
       allocateProducerId: () => this.#nextProducerId++,
       firstProducerId: () => this.#firstProducerId,
-      usedBytes: (owner) => core.sizeBytes(owner),
+      usedBytes: (owner) => core.heldBy(owner),
+      onLimitReached: () => {},
       writeMarkers: (prepared) => this.markers.push(prepared),
     })
     for (const record of this.log) core.replay(decode(record))
-    core.onLoaded(this.#time)
+    for (const id of this.#ids) core.onLoaded(id, 0, this.#time)
     return core
   }
 
@@ -151,6 +153,10 @@ export class Harness {
 
   #afterStep(): void {
     if (this.autoCommit) this.commit()
+  }
+
+  get #ids(): Set<string> {
+    return new Set(this.log.map((record) => decode(record).transactionalId))
   }
 
   get #time() {

@@ -37,7 +37,7 @@ export interface InspectedDirectory extends Contents {
 }
 
 /** What remains of a metadata log after `rm *`. */
-const metadataSubdirectories = ['snapshots', 'timeline']
+const metadataSubdirectories = ['snapshots', 'timeline', 'coordinators']
 
 const kafkaFiles = [
   '__cluster_metadata-0',

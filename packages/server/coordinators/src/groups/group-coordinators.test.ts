@@ -1,11 +1,12 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { defaultGroupSettings, GroupTopics, groupRecordCodec } from '@naru/group-coordinator'
+import { defaultGroupSettings, GroupTopics } from '@naru/group-coordinator'
 import { type MetadataRecord, replay } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { CoordinatorTopic } from '../hosting/coordinator-topic.ts'
+import { memoryStorage } from '../testing/memory-state-store.ts'
 import { GroupCoordinators } from './group-coordinators.ts'
 
 function createCoordinators(cluster: TestCluster, voterIds: readonly number[]): GroupCoordinators {
@@ -48,7 +49,7 @@ it('reloads a coordinator after an exception', async () => {
     topic: offsetsTopic,
     partition: 0,
     leader: {},
-    log: { logStartOffset: 0n, logEndOffset: 0n },
+    log: { logStartOffset: 0n, logEndOffset: 0n, sizeBytes: 0 },
     watch: () => () => {},
     whenAcknowledged: (_offset: bigint, _wait: object, done: () => void) => done(),
   }
@@ -56,7 +57,7 @@ it('reloads a coordinator after an exception', async () => {
     metadata: new TestCluster(1),
     partitions: { getTrustedLeader: () => replica },
     topic: { name: offsetsTopic, partitionFor: () => 0 },
-    codec: groupRecordCodec,
+    storage: memoryStorage(clock),
     settings: defaultGroupSettings,
     clock,
     logger: silentLogger,

@@ -9,26 +9,40 @@ import {
   type GroupProgress,
   type GroupRecord,
   type GroupSettings,
+  type GroupSummary,
   GroupTopics,
+  groupRecordCodec,
+  type IdleGroupSummary,
   StateQuota,
+  summarizeGroup,
 } from '@naru/group-coordinator'
 import type { MetadataRecord, TimelineEvent } from '@naru/metadata'
-import { isError, kafkaErrors, type NodeId, type Result, zeroTopicId } from '@naru/model'
+import {
+  isError,
+  kafkaErrors,
+  type NodeId,
+  type Result,
+  type TopicId,
+  zeroTopicId,
+} from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'
 import {
   type CoordinatorCommand,
   CoordinatorHost,
   type CoordinatorHostOptions,
+  type CoordinatorMemory,
 } from '../hosting/coordinator-host.ts'
+import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
 import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
 
-export interface GroupCoordinatorsOptions extends CoordinatorHostOptions<GroupRecord> {
+export interface GroupCoordinatorsOptions extends CoordinatorHostOptions {
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: GroupSettings
   readonly random: Random
 }
 
 type Command<T> = CoordinatorCommand<GroupCoordinator, T>
+type Runtime = CoordinatorRuntime<GroupCoordinator, GroupRecord, IdleGroupSummary>
 
 /** Leaves room for the random suffix of a member id within a protocol string. */
 const maxMemberIdPrefixLength = 1_000
@@ -36,7 +50,7 @@ const maxMemberIdPrefixLength = 1_000
 export class GroupCoordinators {
   readonly #options: GroupCoordinatorsOptions
   readonly #topics: GroupTopics
-  readonly #host: CoordinatorHost<GroupCoordinator, GroupRecord>
+  readonly #host: CoordinatorHost<GroupCoordinator, GroupRecord, IdleGroupSummary>
 
   constructor(options: GroupCoordinatorsOptions) {
     this.#options = options
@@ -47,11 +61,22 @@ export class GroupCoordinators {
       (usedBytes, principal) =>
         options.logger.warn('group-state-limit-reached', { usedBytes, principal }),
     )
+    const { settings, metadata } = options
+    const isTopicDeleted = (topicId: TopicId) =>
+      topicId !== zeroTopicId && !metadata.image.topicsById.has(topicId)
     this.#host = new CoordinatorHost(options, {
-      createCore: () => new GroupCoordinator(options.settings, this.#topics, quota),
-      // Topics may have been deleted while the partition had no leader.
-      onCreated: (runtime) => this.#deleteOrphanedOffsets(runtime),
+      codec: {
+        ...groupRecordCodec,
+        summarize: (records, lastWriteMs) => summarizeGroup(records, lastWriteMs, settings),
+      },
+      maxStateBytes: settings.maxStateBytes,
+      createCore: () => new GroupCoordinator(settings, this.#topics, { quota, isTopicDeleted }),
+      onCreated: (runtime) => this.#startBackgroundWork(runtime),
     })
+  }
+
+  get memory(): CoordinatorMemory {
+    return this.#host.memory
   }
 
   /** Generates a member id prefixed with the client id, as Kafka does. */
@@ -89,23 +114,46 @@ export class GroupCoordinators {
   }
 
   /** Undefined unless this broker coordinates the partition. */
-  runtimeOf(
-    partition: number,
-  ): Promise<CoordinatorRuntime<GroupCoordinator, GroupRecord> | undefined> {
+  runtimeOf(partition: number): Promise<Runtime | undefined> {
     return this.#host.getRuntime(partition)
   }
 
-  /** Runs `command` on the coordinators of all partitions that this broker leads. */
-  executeAll<T>(command: Command<T>): Promise<Result<T>[]> {
-    return this.#host.executeAll(command)
+  /** The groups that `matches` accepts, of all partitions that this broker leads. */
+  async list(matches: (group: GroupSummary) => boolean): Promise<Result<GroupSummary[]>> {
+    const lists: GroupSummary[][] = []
+    for (const { partition } of this.#options.topic.image?.partitions ?? []) {
+      const runtime = await this.#host.getRuntime(partition)
+      const listed = await runtime?.list<GroupSummary>(
+        (core, respond) => core.listGroups(respond),
+        ({ id, summary }) => ({ groupId: id, ...summary, state: 'Empty' }),
+        matches,
+      )
+      // Leadership has moved; the new coordinator lists these groups.
+      if (listed === undefined || isError(listed, kafkaErrors.NOT_COORDINATOR)) continue
+      if (isError(listed)) return listed
+      lists.push(listed)
+    }
+    return ([] as GroupSummary[]).concat(...lists)
   }
 
-  /** The groups of the loaded coordinators. Does not wait for replication. */
+  /**
+   * The groups that are in memory: first those with members, because metrics may report only some.
+   * Does not wait for replication.
+   */
   *progress(): Generator<GroupProgress> {
     const { partitions, topic } = this.#options
-    for (const [partition, { core, runtime }] of [...this.#host.shards]) {
-      const isLeader = !isError(partitions.getTrustedLeader(topic.name, partition))
-      if (isLeader && runtime.isActive) yield* core.progress()
+    const reported = new Set<string>()
+    for (const needsMembers of [true, false]) {
+      for (const [partition, { core, runtime }] of [...this.#host.shards]) {
+        const isLeader = !isError(partitions.getTrustedLeader(topic.name, partition))
+        if (!isLeader || !runtime.isActive) continue
+        for (const group of core.progress()) {
+          // A group may gain or lose its members while the caller is paused.
+          if (reported.has(group.groupId) || (needsMembers && group.memberCount === 0)) continue
+          if (needsMembers) reported.add(group.groupId)
+          yield group
+        }
+      }
     }
   }
 
@@ -119,10 +167,11 @@ export class GroupCoordinators {
     this.#host.onElection(replica)
   }
 
-  /** Deletes the committed offsets of deleted topics. */
+  /** Deletes the offsets of deleted topics. A group on disk loses them when it is loaded. */
   onEvents(events: readonly TimelineEvent[]): void {
     if (!events.some(({ type }) => type === 'topicDeleted')) return
-    for (const { runtime } of this.#host.shards.values()) this.#deleteOrphanedOffsets(runtime)
+    for (const { runtime } of this.#host.shards.values())
+      void runtime.forEachResident((core, groupId) => core.deleteOrphanedOffsets(groupId))
   }
 
   /** Tracks created, expanded and deleted topics, so that subscribed groups rebalance. */
@@ -142,11 +191,15 @@ export class GroupCoordinators {
     this.#host.stop()
   }
 
-  #deleteOrphanedOffsets(runtime: CoordinatorRuntime<GroupCoordinator, GroupRecord>): void {
-    const { topicsById } = this.#options.metadata.image
-    void runtime.execute<undefined>((coordinator, respond) => {
-      coordinator.onTopicsDeleted((id) => id !== zeroTopicId && !topicsById.has(id))
-      respond(undefined)
-    })
+  #startBackgroundWork(runtime: Runtime): void {
+    const { settings, clock } = this.#options
+    void preload(runtime, clock)
+    const retention: Retention<GroupCoordinator> = {
+      retentionMs: settings.offsetsRetentionMs,
+      checkIntervalMs: settings.retentionCheckMs,
+      firstCheckMs: settings.retentionCheckMs,
+      apply: (core, groupId, time) => core.applyRetention(groupId, time),
+    }
+    void enforceRetention(runtime, retention, clock)
   }
 }

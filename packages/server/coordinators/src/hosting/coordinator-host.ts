@@ -2,6 +2,8 @@
 import type { Clock, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
+import type { CheckpointStorage } from '../checkpoints/checkpoint.ts'
+import { Checkpointer } from '../checkpoints/checkpointer.ts'
 import type {
   ClockReading,
   CoordinatorCore,
@@ -9,13 +11,16 @@ import type {
   Responder,
 } from '../runtime/coordinator-core.ts'
 import { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
+import { StateCache } from '../runtime/state-cache.ts'
 import { coordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorTopic } from './coordinator-topic.ts'
 
-export interface CoordinatorHostOptions<R> {
-  readonly partitions: Pick<Partitions, 'getTrustedLeader'>
+export interface CoordinatorHostOptions {
+  readonly partitions: Pick<Partitions, 'get' | 'getTrustedLeader'>
   readonly topic: CoordinatorTopic
-  readonly codec: RecordCodec<R>
+  readonly storage: CheckpointStorage
+  /** Replaces the part of `maxStateBytes` that idle state may take. */
+  readonly cacheBytes?: number | undefined
   /** How long a response waits for its records to be replicated. */
   readonly commitTimeoutMs: number
   readonly clock: Clock
@@ -34,52 +39,67 @@ export interface ShardContext {
   readonly signal: AbortSignal
 }
 
-export interface CoordinatorShard<C extends CoordinatorCore<R>, R> {
+export interface CoordinatorShard<C extends CoordinatorCore<R>, R, S> {
   readonly core: C
-  readonly runtime: CoordinatorRuntime<C, R>
+  readonly runtime: CoordinatorRuntime<C, R, S>
   readonly leader: LocalReplica['leader']
   readonly lifetime: AbortController
 }
 
-interface ShardHooks<C extends CoordinatorCore<R>, R> {
+/** What distinguishes the types of coordinators. */
+interface CoordinatorType<C extends CoordinatorCore<R>, R, S> {
+  readonly codec: RecordCodec<R, S>
+  /** The memory at which the cores refuse to grow. */
+  readonly maxStateBytes: number
   createCore(context: ShardContext): C
   /** Called when a shard starts loading. */
-  onCreated?(runtime: CoordinatorRuntime<C, R>): void
+  onCreated?(runtime: CoordinatorRuntime<C, R, S>): void
 }
 
+/** The memory of a broker's coordinators of one type. */
+export interface CoordinatorMemory {
+  readonly usedBytes: number
+  readonly maxBytes: number
+}
+
+/** The part of the limit that idle state may take. One principal may hold more than that. */
+const cacheShare = 1 / 4
+/** The part of the cache that the log of one partition may fill until it is checkpointed. */
+const tailShare = 1 / 256
 /** Delay before a failed coordinator is reloaded. A failed load is likely to fail again. */
 const reloadDelayMs = { running: 100, loading: 5_000 }
 
-export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
-  readonly #options: CoordinatorHostOptions<R>
-  readonly #hooks: ShardHooks<C, R>
-  readonly #shards = new Map<number, CoordinatorShard<C, R>>()
+export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
+  readonly #options: CoordinatorHostOptions
+  readonly #type: CoordinatorType<C, R, S>
+  readonly #shards = new Map<number, CoordinatorShard<C, R, S>>()
+  readonly #cache: StateCache
+  readonly #checkpointer: Checkpointer<R, S>
   #isStopped = false
 
-  constructor(options: CoordinatorHostOptions<R>, hooks: ShardHooks<C, R>) {
+  constructor(options: CoordinatorHostOptions, type: CoordinatorType<C, R, S>) {
     this.#options = options
-    this.#hooks = hooks
+    this.#type = type
+    const capacityBytes = options.cacheBytes ?? type.maxStateBytes * cacheShare
+    const shards = () => Array.from(this.#shards.values(), ({ runtime }) => runtime)
+    this.#cache = new StateCache({ capacityBytes, shards, clock: options.clock })
+    const minTailBytes = capacityBytes * tailShare
+    this.#checkpointer = new Checkpointer({ ...options, codec: type.codec, minTailBytes })
   }
 
   /** By partition. */
-  get shards(): ReadonlyMap<number, CoordinatorShard<C, R>> {
+  get shards(): ReadonlyMap<number, CoordinatorShard<C, R, S>> {
     return this.#shards
+  }
+
+  get memory(): CoordinatorMemory {
+    return { usedBytes: this.#cache.sizeBytes, maxBytes: this.#type.maxStateBytes }
   }
 
   /** Runs `command` on the coordinator of `key`, or returns NOT_COORDINATOR. */
   async execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
     const runtime = await this.getRuntime(this.#options.topic.partitionFor(key))
-    return runtime?.execute(command) ?? kafkaErrors.NOT_COORDINATOR
-  }
-
-  /** Runs `command` on the coordinators of all partitions that this broker leads. */
-  async executeAll<T>(command: CoordinatorCommand<C, T>): Promise<Result<T>[]> {
-    const results: Result<T>[] = []
-    for (const { partition } of this.#options.topic.image?.partitions ?? []) {
-      const runtime = await this.getRuntime(partition)
-      if (runtime !== undefined) results.push(await runtime.execute(command))
-    }
-    return results
+    return runtime?.execute(key, command) ?? kafkaErrors.NOT_COORDINATOR
   }
 
   /** Whether the disk of the key's partition is full and its reserve is exhausted too. */
@@ -91,6 +111,7 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
 
   /** Loads the coordinators eagerly, so that their timeouts run. */
   async start(): Promise<void> {
+    this.#checkpointer.start()
     for (const { partition } of this.#options.topic.image?.partitions ?? []) {
       await this.getRuntime(partition)
     }
@@ -110,19 +131,20 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
     signal.addEventListener('abort', unwatch)
     const { leaderEpoch } = leader
     const { logEndOffset } = replica.log
-    const core = this.#hooks.createCore({ partition, leaderEpoch, logEndOffset, signal })
+    const core = this.#type.createCore({ partition, leaderEpoch, logEndOffset, signal })
     const runtime = this.#createRuntime(replica, core)
     this.#shards.set(partition, { core, runtime, leader, lifetime })
-    this.#hooks.onCreated?.(runtime)
+    this.#type.onCreated?.(runtime)
   }
 
   stop(): void {
     this.#isStopped = true
+    this.#checkpointer.stop()
     for (const partition of [...this.#shards.keys()]) this.#unload(partition)
   }
 
   /** Loads the coordinator on first use. Undefined if this broker is not the leader. */
-  async getRuntime(partition: number): Promise<CoordinatorRuntime<C, R> | undefined> {
+  async getRuntime(partition: number): Promise<CoordinatorRuntime<C, R, S> | undefined> {
     // Many responses require no replication, so a possibly deposed leader must not serve them.
     const replica = this.#options.partitions.getTrustedLeader(this.#options.topic.name, partition)
     if (isError(replica)) return undefined
@@ -134,12 +156,16 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
     return this.#shards.get(partition)?.runtime
   }
 
-  #createRuntime(replica: LocalReplica, core: C): CoordinatorRuntime<C, R> {
-    const { codec, clock, logger, commitTimeoutMs } = this.#options
+  #createRuntime(replica: LocalReplica, core: C): CoordinatorRuntime<C, R, S> {
+    const { storage, clock, logger, commitTimeoutMs } = this.#options
     const runtime = new CoordinatorRuntime({
       core,
-      codec,
+      codec: this.#type.codec,
       log: coordinatorLog(replica, commitTimeoutMs),
+      checkpoint: this.#checkpointer.checkpointOf(replica),
+      cache: this.#cache,
+      slicer: storage.slicer,
+      isOverLimit: () => this.#cache.sizeBytes > this.#type.maxStateBytes,
       clock,
       logger: logger.child(`${replica.topic}-${replica.partition}`),
       onFailed: (err, phase) => {
@@ -150,7 +176,7 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R> {
     return runtime
   }
 
-  #reload(replica: LocalReplica, failed: CoordinatorRuntime<C, R>): void {
+  #reload(replica: LocalReplica, failed: CoordinatorRuntime<C, R, S>): void {
     if (this.#shards.get(replica.partition)?.runtime !== failed) return
     this.#unload(replica.partition)
     this.onElection(replica)

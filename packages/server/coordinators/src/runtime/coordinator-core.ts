@@ -13,10 +13,15 @@ export type Responder<T> = (result: Result<T>) => void
 /**
  * The in-memory state machine of a coordinator. Commands take effect immediately and are visible to
  * later commands, but clients receive responses only after the records are committed.
+ *
+ * The state consists of independent parts, one for each id: a group id or a transactional id. A core
+ * holds only some of them, which include the id of every command that it runs.
  */
 export interface CoordinatorCore<R> {
   /** The earliest time at which `expire` must be called. */
   readonly nextDeadlineMs: number
+  /** Estimated memory of the state. */
+  readonly sizeBytes: number
   /**
    * Returns and clears the pending output: records to append, and responses to send once the
    * records are committed.
@@ -29,9 +34,13 @@ export interface CoordinatorCore<R> {
   replay(record: R, producerId?: bigint): void
   /** Applies a marker. Required only of cores that take part in transactions. */
   completeTransaction?(producerId: bigint, isCommit: boolean): void
-  /** Called after all records have been replayed. */
-  onLoaded(time: ClockReading): void
+  /** Called after the records of an id have been replayed. `lastWriteMs` is the latest's time. */
+  onLoaded(id: string, lastWriteMs: number, time: ClockReading): void
   expire(time: ClockReading): void
+  /** Whether the id has no timeout and no waiting request, so that its records describe it fully. */
+  isIdle(id: string): boolean
+  /** Forgets an idle id, without writing records. */
+  evict(id: string): void
 }
 
 /** Makes the records of a command part of a producer's transaction. */
@@ -40,11 +49,22 @@ export interface TransactionalWrite extends ProducerIdAndEpoch {
   validate(): KafkaError | undefined
 }
 
+/** What is known of an id without loading it. */
+export interface StateSummary<S> {
+  /** Wall-clock time at which retention began. Undefined if the id is in use; may be infinite. */
+  readonly idleSinceMs: number | undefined
+  /** Stored as JSON. */
+  readonly summary: S
+}
+
 /** The format of the records in the topic. */
-export interface RecordCodec<R> {
+export interface RecordCodec<R, S> {
   encode(record: R): { readonly key: Buffer; readonly value: Buffer | null }
   /** Returns undefined for an unknown record type or version. */
   decode(key: Buffer, value: Buffer | null): R | undefined
+  idOf(record: R): string
+  /** `records` has the last record of each key of one id, in log order and without tombstones. */
+  summarize(records: readonly R[], lastWriteMs: number): StateSummary<S>
 }
 
 /** The log of one partition, during one leader epoch of this broker. */

@@ -1,14 +1,14 @@
 // Tests when a coordinator persists records and sends responses, using a manually committed log.
-import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { assignOffset, encodeMarker, readBatchHeader, type TransactionMarker } from '@naru/records'
+import { readBatchHeader } from '@naru/records'
 import { describe, expect, it } from 'vitest'
-import type { CoordinatorLog } from './coordinator-core.ts'
-import { CoordinatorRuntime } from './coordinator-runtime.ts'
+import { MemoryPartition } from '../testing/memory-partition.ts'
+import type { CoordinatorRuntime } from './coordinator-runtime.ts'
 
 /** A state machine that sums numbers and writes each one as a record. */
 class SumStateMachine {
+  readonly sizeBytes = 0
   total = 0
   nextDeadlineMs = Number.POSITIVE_INFINITY
   loadedAtMs: number | undefined
@@ -33,7 +33,13 @@ class SumStateMachine {
     this.total += number
   }
 
-  onLoaded({ nowMs }: { nowMs: number }): void {
+  isIdle(): boolean {
+    return false
+  }
+
+  evict(): void {}
+
+  onLoaded(_id: string, _lastWriteMs: number, { nowMs }: { nowMs: number }): void {
     this.loadedAtMs = nowMs
   }
 
@@ -51,69 +57,31 @@ const codec = {
     value: Buffer.from(String(BigInt(number))),
   }),
   decode: (_: Buffer, value: Buffer | null) => Number(value),
+  idOf: () => 'sum',
+  summarize: () => ({ idleSinceMs: undefined, summary: null }),
 }
 
-class TestEnvironment implements CoordinatorLog {
+class TestEnvironment {
   readonly clock = new SimulatedClock()
-  readonly batches: Buffer[] = []
-  readonly logStartOffset = 0n
-  logEndOffset = 0n
-  isLeading = true
-  readMs = 0
-  readonly #commitWaiters: { endOffset: bigint; done: (error: KafkaError | undefined) => void }[] =
-    []
+  readonly log = new MemoryPartition(this.clock)
   onFailed = (error: unknown): void => {
     throw error
   }
   core = new SumStateMachine()
   coordination = this.becomeLeader()
 
-  becomeLeader(): CoordinatorRuntime<SumStateMachine, number> {
+  becomeLeader(): CoordinatorRuntime<SumStateMachine, number, null> {
     this.core = new SumStateMachine()
-    this.coordination = new CoordinatorRuntime({
-      core: this.core,
-      codec,
-      log: this,
-      clock: this.clock,
-      logger: silentLogger,
-      onFailed: (error) => this.onFailed(error),
-    })
+    const onFailed = (error: unknown) => this.onFailed(error)
+    this.coordination = this.log.lead({ core: this.core, codec, onFailed })
     return this.coordination
-  }
-
-  async read(offset: bigint): Promise<Buffer> {
-    if (this.readMs > 0) await this.clock.sleep(this.readMs)
-    const isLater = (batch: Buffer) => readBatchHeader(batch).lastOffset >= offset
-    return this.batches.find(isLater) ?? Buffer.alloc(0)
-  }
-
-  append(batch: Buffer): bigint | undefined {
-    if (!this.isLeading) return undefined
-    assignOffset(batch, 0, { baseOffset: this.logEndOffset, leaderEpoch: 1 })
-    this.batches.push(batch)
-    this.logEndOffset = readBatchHeader(batch).lastOffset + 1n
-    return this.logEndOffset
-  }
-
-  appendMarker(marker: TransactionMarker): Result<bigint> {
-    return this.append(encodeMarker(marker, 0n)) ?? kafkaErrors.NOT_LEADER_OR_FOLLOWER
-  }
-
-  whenCommitted(endOffset: bigint, done: (error: KafkaError | undefined) => void): void {
-    if (endOffset <= this.committed) done(undefined)
-    else this.#commitWaiters.push({ endOffset, done })
-  }
-
-  committed = 0n
-
-  commit(error?: KafkaError): void {
-    if (error === undefined) this.committed = this.logEndOffset
-    for (const { done } of this.#commitWaiters.splice(0)) done(error)
   }
 
   add(number: number): { result?: Result<number> } {
     const request: { result?: Result<number> } = {}
-    const response = this.coordination.execute<number>((core, respond) => core.add(number, respond))
+    const response = this.coordination.execute<number>('sum', (core, respond) =>
+      core.add(number, respond),
+    )
     void response.then((result) => {
       request.result = result
     })
@@ -123,6 +91,7 @@ class TestEnvironment implements CoordinatorLog {
   async run(ms = 10): Promise<void> {
     const endMs = this.clock.monotonic() + ms
     this.clock.setTimer(ms, () => {})
+    await this.clock.settle()
     while (this.clock.monotonic() < endMs) await this.clock.step()
     await this.clock.settle()
   }
@@ -137,7 +106,7 @@ describe('coordinator runtime', () => {
     const request = env.add(0)
     await env.run()
     expect([added.result, request.result]).toEqual([undefined, undefined])
-    env.commit()
+    env.log.commit()
     await env.run()
     expect([added.result, request.result]).toEqual([5, 5])
     const secondRead = env.add(0)
@@ -150,7 +119,7 @@ describe('coordinator runtime', () => {
     await env.run()
     for (const number of [1, 2, 3]) env.add(number)
     await env.run()
-    expect(env.batches.map((batch) => readBatchHeader(batch).recordCount)).toEqual([3])
+    expect(env.log.batches.map((batch) => readBatchHeader(batch).recordCount)).toEqual([3])
   })
 
   it('restores its state from the log', async () => {
@@ -161,11 +130,11 @@ describe('coordinator runtime', () => {
       await env.run()
     }
     env.coordination.close()
-    env.readMs = 20
+    env.log.readMs = 20
     env.becomeLeader()
     const early = env.add(4)
     await env.run(200)
-    env.commit()
+    env.log.commit()
     await env.run()
     expect(early.result).toBe(10)
     expect(env.core.loadedAtMs).toBeGreaterThan(60)
@@ -176,7 +145,7 @@ describe('coordinator runtime', () => {
     await env.run()
     env.add(1)
     await env.run()
-    env.readMs = 5_000
+    env.log.readMs = 5_000
     env.becomeLeader()
     const early = env.add(1)
     await env.run(600)
@@ -203,7 +172,7 @@ describe('coordinator runtime', () => {
   it('responds with NOT_COORDINATOR after losing leadership', async () => {
     const env = new TestEnvironment()
     await env.run()
-    env.isLeading = false
+    env.log.isLeading = false
     const rejected = env.add(1)
     await env.run()
     expect(rejected.result).toBe(kafkaErrors.NOT_COORDINATOR)
@@ -214,12 +183,12 @@ describe('coordinator runtime', () => {
     await env.run()
     const timedOut = env.add(1)
     await env.run()
-    env.commit(kafkaErrors.REQUEST_TIMED_OUT)
+    env.log.commit(kafkaErrors.REQUEST_TIMED_OUT)
     await env.run()
     expect(timedOut.result).toBe(kafkaErrors.COORDINATOR_NOT_AVAILABLE)
     const next = env.add(1)
     await env.run()
-    env.commit()
+    env.log.commit()
     await env.run()
     expect(next.result).toBe(2)
   })
@@ -230,9 +199,9 @@ describe('coordinator runtime', () => {
     env.core.nextDeadlineMs = 500
     const request = env.add(0)
     await env.run(400)
-    expect([request.result, env.batches.length]).toEqual([0, 0])
+    expect([request.result, env.log.batches.length]).toEqual([0, 0])
     await env.run(200)
-    expect([env.core.total, env.batches.length]).toEqual([1_000, 1])
+    expect([env.core.total, env.log.batches.length]).toEqual([1_000, 1])
   })
 })
 
@@ -255,10 +224,10 @@ describe('an exception', () => {
   ])('in %s fails that request, has others retry, and writes nothing', async (_, command) => {
     const { env, failures } = await setup()
     const other = env.add(1)
-    expect(await env.coordination.execute(command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
+    expect(await env.coordination.execute('sum', command)).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
     await env.run()
     expect(other.result).toBe(kafkaErrors.NOT_COORDINATOR)
-    expect(env.batches).toEqual([])
+    expect(env.log.batches).toEqual([])
     expect(failures).toEqual([expect.any(RangeError)])
   })
 
@@ -274,9 +243,11 @@ describe('an exception', () => {
 
 it('writes plain records, transactional records and markers in command order', async () => {
   const env = new TestEnvironment()
+  await env.run()
   const producer = { producerId: 7n, producerEpoch: 0 }
   const addInTransaction = (error?: KafkaError) =>
     env.coordination.executeTransactional<number>(
+      'sum',
       { ...producer, validate: () => error },
       (core, respond) => core.add(10, respond),
     )
@@ -287,9 +258,11 @@ it('writes plain records, transactional records and markers in command order', a
   env.add(3)
   const marker = { ...producer, isCommit: true, coordinatorEpoch: 0, transactionVersion: 1 }
   const completed = env.coordination.completeTransaction(marker)
-  expect(env.batches.map((batch) => readBatchHeader(batch).attributes)).toEqual([0, 16, 0, 0, 48])
+  expect(env.log.batches.map((batch) => readBatchHeader(batch).attributes)).toEqual([
+    0, 16, 0, 0, 48,
+  ])
   expect(await rejected).toBe(kafkaErrors.INVALID_TXN_STATE)
   expect(env.core.total).toBe(16)
-  env.commit(kafkaErrors.REQUEST_TIMED_OUT)
+  env.log.commit(kafkaErrors.REQUEST_TIMED_OUT)
   expect(await completed).toBe(kafkaErrors.COORDINATOR_NOT_AVAILABLE)
 })

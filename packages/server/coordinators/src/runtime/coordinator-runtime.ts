@@ -1,35 +1,26 @@
 /**
- * Runs the coordinator of one partition while this broker is its leader: loads the core from the
- * log, appends its records, and defers responses until those records are committed. Records from
- * one event-loop tick are batched together.
+ * Runs the coordinator of one partition while this broker is its leader: brings the state that a
+ * command needs into the core, appends its records, and defers responses until those records are
+ * committed. Records from one event-loop tick are batched together.
  */
-import type { Clock, Logger, Timer } from '@naru/base'
+import { type Clock, crashOnAssertion, type Logger, type Timer } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import {
-  type BatchHeader,
-  batchesOf,
-  decodeMarker,
-  isControl,
-  isTransactional,
-  type ProducerIdAndEpoch,
-  readBatchHeader,
-  recordsOf,
-  type TransactionMarker,
-} from '@naru/records'
+import type { ProducerIdAndEpoch, TransactionMarker } from '@naru/records'
+import type { IndexEntry, IndexRange } from '../checkpoints/checkpoint-format.ts'
 import type {
   ClockReading,
   CoordinatorCore,
-  CoordinatorLog,
-  RecordCodec,
   Responder,
   TransactionalWrite,
 } from './coordinator-core.ts'
 import { type EncodedRecord, encodeBatches } from './record-batches.ts'
+import { type Pages, ResidentState, type ResidentStateOptions } from './resident-state.ts'
+import type { StateCache } from './state-cache.ts'
 
-export interface CoordinatorRuntimeOptions<C, R> {
+export interface CoordinatorRuntimeOptions<C, R, S>
+  extends Omit<ResidentStateOptions<R, S>, 'core'> {
   readonly core: C
-  readonly codec: RecordCodec<R>
-  readonly log: CoordinatorLog
+  readonly cache: StateCache
   readonly clock: Clock
   readonly logger: Logger
   /**
@@ -45,15 +36,25 @@ type Command<C, T> = (core: C, respond: Responder<T>, time: ClockReading) => voi
  * How long requests are queued during loading. Most loads finish sooner than a client would retry.
  */
 const maxLoadWaitMs = 500
+/** The ids that are fetched between two checks of the cache. */
+const maxFetches = 256
 
-export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
-  readonly #options: CoordinatorRuntimeOptions<C, R>
+export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
+  /** Resolves when loading has ended, whether or not it succeeded. */
+  readonly whenLoaded: Promise<void>
+  readonly #options: CoordinatorRuntimeOptions<C, R, S>
+  readonly #resident: ResidentState<R, S>
+  readonly #lifetime = new AbortController()
   /** Responders of in-flight requests. */
   readonly #inFlight = new Set<Responder<never>>()
   /** Requests queued during loading. Undefined once loaded. */
   #loadQueue: (() => void)[] | undefined = []
   #canQueue = true
+  /** Requests that wait for their id to be read from the checkpoint. */
+  readonly #fetchQueue = new Map<string, (() => void)[]>()
   #records: EncodedRecord[] = []
+  /** The ids of `#records`. */
+  readonly #changedIds = new Set<string>()
   #responses: ((commitError?: KafkaError) => void)[] = []
   #isWriteScheduled = false
   /** End offset of the last batch that this coordinator loaded or appended. */
@@ -61,11 +62,12 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
   #timer: { readonly deadlineMs: number; readonly timer: Timer } | undefined
   #isClosed = false
 
-  constructor(options: CoordinatorRuntimeOptions<C, R>) {
+  constructor(options: CoordinatorRuntimeOptions<C, R, S>) {
     this.#options = options
+    this.#resident = new ResidentState(options, this.signal)
     this.#endOffset = options.log.logEndOffset
     const loadWaitTimer = options.clock.setTimer(maxLoadWaitMs, () => this.#rejectQueued())
-    this.#load()
+    this.whenLoaded = this.#load()
       .catch((error: unknown) => this.#fail(error, 'loading'))
       .finally(() => loadWaitTimer.cancel())
   }
@@ -75,26 +77,96 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
     return this.#loadQueue === undefined && !this.#isClosed
   }
 
-  /** Runs `command` and resolves with its response once all preceding records are committed. */
-  execute<T>(command: Command<C, T>): Promise<Result<T>> {
-    if (this.#isClosed) return Promise.resolve(kafkaErrors.NOT_COORDINATOR)
-    if (this.#loadQueue !== undefined && !this.#canQueue) {
-      return Promise.resolve(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-    }
-    return new Promise((resolve) => {
-      const respond = (result: Result<T>) => {
-        if (this.#inFlight.delete(respond)) resolve(result)
-      }
-      this.#inFlight.add(respond)
-      const run = () => this.#run(() => command(this.#options.core, respond, this.#time), respond)
-      if (this.#loadQueue === undefined) run()
-      else this.#loadQueue.push(run)
+  /** Aborts when the runtime is closed. */
+  get signal(): AbortSignal {
+    return this.#lifetime.signal
+  }
+
+  /** Estimated memory. */
+  get sizeBytes(): number {
+    return this.#resident.sizeBytes
+  }
+
+  /** Whether the cache has room for ids that no request has asked for. */
+  get hasRoom(): boolean {
+    return this.#options.cache.hasRoom(this)
+  }
+
+  /**
+   * Runs `command` once the state of `id` is in memory, and resolves with its response once all
+   * preceding records are committed.
+   */
+  execute<T>(id: string, command: Command<C, T>): Promise<Result<T>> {
+    return this.#submit(id, command)
+  }
+
+  /** Responds once the records so far are committed, for a command whose core does not respond. */
+  respondOnceCommitted(respond: Responder<undefined>): void {
+    this.#responses.push(respond)
+  }
+
+  /**
+   * Lists the ids that `matches` accepts. `listResident` describes those in memory, and `describe`
+   * each of the others.
+   */
+  async list<T>(
+    listResident: Command<C, readonly T[]>,
+    describe: (entry: IndexEntry<S>) => T,
+    matches: (item: T) => boolean,
+  ): Promise<Result<T[]>> {
+    const { slicer } = this.#options
+    let stored: Pages<S> = []
+    const resident = await this.#submit<readonly T[]>(undefined, (core, respond, time) => {
+      stored = this.#resident.list()
+      listResident(core, respond, time)
     })
+    if (isError(resident)) return resident
+    const listed: T[] = []
+    const add = async (items: readonly T[]) => {
+      for (const item of items) {
+        if (slicer.shouldYield()) await slicer.yield()
+        if (matches(item)) listed.push(item)
+      }
+    }
+    for await (const entries of this.#unlessFailed(stored)) await add(entries.map(describe))
+    await add(resident)
+    return this.#isClosed ? kafkaErrors.NOT_COORDINATOR : listed
+  }
+
+  /** Yields the summaries of ids that are not in memory, in pages, until the runtime is closed. */
+  scan(range: IndexRange): AsyncIterable<IndexEntry<S>[]> {
+    return this.#unlessFailed(this.isActive ? this.#resident.scan(range) : [])
+  }
+
+  /** Runs `step` for each id in memory, in time slices. */
+  async forEachResident(step: (core: C, id: string, time: ClockReading) => void): Promise<void> {
+    const { core, slicer } = this.#options
+    await this.whenLoaded
+    for (const id of this.#resident.ids()) {
+      if (slicer.shouldYield()) await slicer.yield()
+      if (this.#resident.has(id)) this.#run(() => step(core, id, this.#time))
+    }
+  }
+
+  /** Evicts idle ids until at most `targetBytes` remain, with a checkpoint if that takes one. */
+  async shrink(targetBytes: number): Promise<void> {
+    const evict = () => {
+      this.#write()
+      return this.isActive && this.#resident.evict(targetBytes)
+    }
+    if (!this.isActive || !evict()) return
+    // The Checkpointer reports a failed store.
+    await this.#options.checkpoint.update({ force: true }).catch(crashOnAssertion)
+    evict()
   }
 
   /** Like `execute`, but writes the records of `command` in transactional batches of their own. */
-  executeTransactional<T>(write: TransactionalWrite, command: Command<C, T>): Promise<Result<T>> {
-    return this.execute((core, respond, time) => {
+  executeTransactional<T>(
+    id: string,
+    write: TransactionalWrite,
+    command: Command<C, T>,
+  ): Promise<Result<T>> {
+    return this.#submit(id, (core, respond, time) => {
       this.#write()
       const error = write.validate()
       if (error !== undefined) return respond(error)
@@ -106,13 +178,14 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
 
   /** Appends a marker after all earlier records, and resolves once it is committed. */
   completeTransaction(marker: TransactionMarker): Promise<Result<undefined>> {
-    return this.execute((core, respond) => {
+    // The checkpoint stays below an open transaction, so the ids that it has written are in memory.
+    return this.#submit(undefined, (core, respond) => {
       this.#write()
       const endOffset = this.#options.log.appendMarker(marker)
       if (isError(endOffset)) return respond(endOffset)
       this.#endOffset = endOffset
       core.completeTransaction?.(marker.producerId, marker.isCommit)
-      this.#responses.push(respond)
+      this.respondOnceCommitted(respond)
     })
   }
 
@@ -121,50 +194,81 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#timer?.timer.cancel()
+    this.#lifetime.abort()
     for (const respond of [...this.#inFlight]) respond(kafkaErrors.NOT_COORDINATOR)
   }
 
   async #load(): Promise<void> {
-    const { core, log, clock, logger } = this.#options
+    const { core, clock, slicer, logger } = this.#options
     const startMs = clock.monotonic()
-    const endOffset = this.#endOffset
-    let count = 0
-    let offset = log.logStartOffset
-    while (offset < endOffset) {
-      const bytes = await log.read(offset)
+    const { count, lastWrites } = await this.#resident.load()
+    for (const [id, lastWriteMs] of lastWrites) {
+      if (slicer.shouldYield()) await slicer.yield()
       if (this.#isClosed) return
-      // Compaction may have removed the tail of the log.
-      if (bytes.length === 0) break
-      for (const batch of batchesOf(bytes)) {
-        const header = readBatchHeader(batch)
-        this.#replay(batch, header)
-        count += header.recordCount
-        offset = header.lastOffset + 1n
-      }
+      core.onLoaded(id, lastWriteMs, this.#time)
     }
+    if (this.#isClosed) return
     const queued = this.#loadQueue ?? []
     this.#loadQueue = undefined
-    core.onLoaded(this.#time)
     this.#drainOutput()
     for (const run of queued) run()
     logger.info('coordinator-loaded', {
+      ids: lastWrites.size,
       records: count,
       ms: Math.round(clock.monotonic() - startMs),
     })
   }
 
-  #replay(batch: Buffer, header: BatchHeader): void {
-    const { core, codec } = this.#options
-    if (isControl(header.attributes)) {
-      const marker = decodeMarker(batch, header)
-      if (marker !== undefined) core.completeTransaction?.(header.producerId, marker.isCommit)
+  #submit<T>(id: string | undefined, command: Command<C, T>): Promise<Result<T>> {
+    if (this.#isClosed) return Promise.resolve(kafkaErrors.NOT_COORDINATOR)
+    if (this.#loadQueue !== undefined && !this.#canQueue) {
+      return Promise.resolve(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
+    }
+    return new Promise((resolve) => {
+      const respond = (result: Result<T>) => {
+        if (this.#inFlight.delete(respond)) resolve(result)
+      }
+      this.#inFlight.add(respond)
+      const run = () => this.#run(() => command(this.#options.core, respond, this.#time), respond)
+      const start = id === undefined ? run : () => this.#whenResident(id, run)
+      if (this.#loadQueue === undefined) start()
+      else this.#loadQueue.push(start)
+    })
+  }
+
+  /** The commands of an id keep their order, because they all run as soon as it has been fetched. */
+  #whenResident(id: string, run: () => void): void {
+    if (this.#resident.use(id)) {
+      run()
       return
     }
-    const producerId = isTransactional(header.attributes) ? header.producerId : undefined
-    for (const { key, value } of recordsOf(batch, header)) {
-      const record = key === null ? undefined : codec.decode(key, value)
-      if (record !== undefined) core.replay(record, producerId)
-    }
+    const isFetching = this.#fetchQueue.size > 0
+    const waiting = this.#fetchQueue.get(id)
+    if (waiting === undefined) this.#fetchQueue.set(id, [run])
+    else waiting.push(run)
+    if (!isFetching) this.#fetchQueued().catch((error: unknown) => this.#fail(error, 'running'))
+  }
+
+  async #fetchQueued(): Promise<void> {
+    const { core, cache } = this.#options
+    do {
+      await cache.throttle()
+      for await (const state of this.#resident.fetch([
+        ...this.#fetchQueue.keys().take(maxFetches),
+      ])) {
+        if (this.#isClosed) return
+        this.#run(() => {
+          this.#resident.restore(state)
+          core.onLoaded(state.id, state.lastWriteMs, this.#time)
+        })
+        const waiting = this.#fetchQueue.get(state.id) ?? []
+        this.#fetchQueue.delete(state.id)
+        const isLast = this.#fetchQueue.size === 0
+        for (const run of waiting) run()
+        // The next request starts another loop.
+        if (isLast) return
+      }
+    } while (!this.#isClosed)
   }
 
   #rejectQueued(): void {
@@ -186,6 +290,18 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
     }
   }
 
+  /** Ends early, and closes the runtime, if the checkpoint fails. */
+  async *#unlessFailed(pages: Pages<S>): AsyncGenerator<IndexEntry<S>[]> {
+    try {
+      for await (const page of pages) {
+        if (this.#isClosed) return
+        yield page
+      }
+    } catch (error) {
+      this.#fail(error, 'running')
+    }
+  }
+
   #fail(error: unknown, phase: 'loading' | 'running'): void {
     if (this.#isClosed) return
     this.close()
@@ -195,9 +311,13 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
   /** Drains and encodes the core's output, to be written at the end of this event-loop tick. */
   #drainOutput(): void {
     if (this.#isClosed) return
-    const { core, codec, clock } = this.#options
+    const { core, codec, cache, clock } = this.#options
     const { records, responses } = core.drain()
-    for (const record of records) this.#records.push(codec.encode(record))
+    for (const record of records) {
+      this.#records.push(codec.encode(record))
+      this.#changedIds.add(codec.idOf(record))
+    }
+    cache.onUsed()
     for (const respond of responses) this.#responses.push(respond)
     this.#scheduleExpiration(core.nextDeadlineMs)
     if (this.#records.length === 0) this.#write()
@@ -227,6 +347,8 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R> {
       }
       this.#endOffset = endOffset
     }
+    for (const id of this.#changedIds) this.#resident.onWritten(id, this.#endOffset)
+    this.#changedIds.clear()
     log.whenCommitted(this.#endOffset, (error) => {
       const commitError = error === undefined ? undefined : kafkaErrors.COORDINATOR_NOT_AVAILABLE
       for (const respond of responses) respond(commitError)

@@ -1,4 +1,4 @@
-import { AssertionError, silentLogger } from '@naru/base'
+import { AssertionError } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import {
@@ -8,7 +8,7 @@ import {
   transactionRecordCodec,
 } from '@naru/transaction-coordinator'
 import { expect, it, vi } from 'vitest'
-import { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
+import { MemoryPartition } from '../testing/memory-partition.ts'
 
 const settings = {
   maxTimeoutMs: 60_000,
@@ -21,31 +21,24 @@ const settings = {
 
 it('a failed assertion unloads the transaction coordinator before its pending commit is written', async () => {
   const clock = new SimulatedClock()
-  const [append, writeMarkers, onFailed] = [vi.fn(() => 1n), vi.fn(), vi.fn()]
-  const runtime = new CoordinatorRuntime({
+  const log = new MemoryPartition(clock)
+  log.autoCommit = true
+  const [append, writeMarkers, onFailed] = [vi.spyOn(log, 'append'), vi.fn(), vi.fn()]
+  const runtime = log.lead({
     core: new TransactionCoordinator(settings, {
       allocateProducerId: () => 7n,
       firstProducerId: () => 0n,
       usedBytes: () => 0,
+      onLimitReached: () => {},
       writeMarkers,
     }),
     codec: transactionRecordCodec,
-    log: {
-      logStartOffset: 0n,
-      logEndOffset: 0n,
-      read: async () => Buffer.alloc(0),
-      append,
-      appendMarker: () => 1n,
-      whenCommitted: (_, done) => done(undefined),
-    },
-    clock,
-    logger: silentLogger,
     onFailed,
   })
   const producer = { transactionalId: 't', producerId: 7n, producerEpoch: 0, transactionVersion: 2 }
   const partitions = [{ topic: 'orders', partition: 0 }]
   const ongoing = await clock.drive(
-    runtime.execute<Transaction>((core, respond, time) => {
+    runtime.execute<Transaction>('t', (core, respond, time) => {
       core.initProducer({ ...producer, timeoutMs: 1_000 }, () => {}, time)
       core.addPartitions({ ...producer, partitions }, () => {}, time)
       core.describe('t', respond)
@@ -53,10 +46,10 @@ it('a failed assertion unloads the transaction coordinator before its pending co
   )
   append.mockClear()
 
-  const commit = runtime.execute<ProducerIdAndEpoch>((core, respond, time) =>
+  const commit = runtime.execute<ProducerIdAndEpoch>('t', (core, respond, time) =>
     core.endTransaction({ ...producer, isCommit: true }, respond, time),
   )
-  const broken = runtime.execute((core, _, time) =>
+  const broken = runtime.execute('t', (core, _, time) =>
     core.onMarkersWritten(ongoing as Transaction, time),
   )
   expect(await broken).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)

@@ -6,9 +6,10 @@ it('lists transactions only once it runs every coordinator that its metadata ass
   const listOn = (nodeId: number) =>
     new TransactionCoordinators({
       nodeId,
+      settings: {},
       topic: { image: { partitions: [{ partition: 0, leader: 1 }] } },
       partitions: { getTrustedLeader: () => kafkaErrors.NOT_LEADER_OR_FOLLOWER },
-    } as never).list()
+    } as never).list(() => true)
   expect(await listOn(1)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   expect(await listOn(2)).toEqual([])
 })
@@ -18,6 +19,7 @@ it('admits only EndTxn on an exhausted disk', async () => {
   const reserve = { isExhausted: true }
   const coordinators = new TransactionCoordinators({
     metadata: { image: { features: new Map([['naru.version', 3]]), topics } },
+    settings: {},
     topic: { partitionFor: () => 0 },
     partitions: { getTrustedLeader: () => ({ leader: {}, directory: { reserve } }) },
   } as never)

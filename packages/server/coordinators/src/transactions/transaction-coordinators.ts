@@ -18,22 +18,28 @@ import {
   type EndTransactionRequest,
   type InitProducerRequest,
   type ProducerIdAndEpoch,
+  type StoredListing,
   type Transaction,
   TransactionCoordinator,
+  type TransactionListing,
   type TransactionRecord,
   type TransactionSettings,
+  toListing,
+  transactionRecordCodec,
 } from '@naru/transaction-coordinator'
 import {
   type CoordinatorCommand,
   CoordinatorHost,
   type CoordinatorHostOptions,
+  type CoordinatorMemory,
   type ShardContext,
 } from '../hosting/coordinator-host.ts'
+import { enforceRetention, type Retention } from '../hosting/idle-state.ts'
 import type { MarkerChannel } from './marker-channel.ts'
 import type { PartitionErrors } from './partitions-operation.ts'
 import type { ProducerIds } from './producer-ids.ts'
 
-export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions<TransactionRecord> {
+export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions {
   readonly nodeId: NodeId
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: TransactionSettings
@@ -43,28 +49,48 @@ export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions<T
 
 type Command<T> = CoordinatorCommand<TransactionCoordinator, T>
 
+const warningIntervalMs = 10_000
 const noProducerIdReserved = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.withMessage(
   'Waiting for the controller to allocate producer ids',
 )
 
 export class TransactionCoordinators {
   readonly #options: TransactionCoordinatorsOptions
-  readonly #host: CoordinatorHost<TransactionCoordinator, TransactionRecord>
+  readonly #host: CoordinatorHost<TransactionCoordinator, TransactionRecord, StoredListing>
 
   constructor(options: TransactionCoordinatorsOptions) {
     this.#options = options
+    const { settings, clock, logger } = options
+    const retention: Retention<TransactionCoordinator> = {
+      retentionMs: settings.idExpirationMs,
+      checkIntervalMs: settings.idExpirationCheckMs,
+      firstCheckMs: 0,
+      apply: (core, transactionalId, time) => core.applyRetention(transactionalId, time),
+    }
+    let lastWarningMs = Number.NEGATIVE_INFINITY
     this.#host = new CoordinatorHost(options, {
+      codec: transactionRecordCodec,
+      maxStateBytes: settings.maxStateBytes,
       createCore: (shard) =>
-        new TransactionCoordinator(options.settings, {
+        new TransactionCoordinator(settings, {
           allocateProducerId: () => options.producerIds.take() ?? noProducerIdReserved,
           firstProducerId: () => options.metadata.image.recovery?.firstProducerId ?? 0n,
           usedBytes: (owner) =>
-            this.#host.shards
-              .values()
-              .reduce((bytes, { core }) => bytes + core.sizeBytes(owner), 0),
+            this.#host.shards.values().reduce((bytes, { core }) => bytes + core.heldBy(owner), 0),
+          onLimitReached: (principal) => {
+            if (clock.monotonic() < lastWarningMs + warningIntervalMs) return
+            lastWarningMs = clock.monotonic()
+            const { usedBytes } = this.memory
+            logger.warn('transaction-state-limit-reached', { usedBytes, principal })
+          },
           writeMarkers: (prepared) => void this.#complete(prepared, shard),
         }),
+      onCreated: (runtime) => void enforceRetention(runtime, retention, clock),
     })
+  }
+
+  get memory(): CoordinatorMemory {
+    return this.#host.memory
   }
 
   /** The broker that coordinates a transactional id. */
@@ -120,19 +146,23 @@ export class TransactionCoordinators {
   }
 
   /** Never omits a partition that this broker leads: its transactions would appear to hang. */
-  async list(): Promise<Result<Transaction[]>> {
+  async list(
+    matches: (listing: TransactionListing) => boolean,
+  ): Promise<Result<TransactionListing[]>> {
     const { topic, nodeId } = this.#options
-    const lists: (readonly Transaction[])[] = []
+    const lists: TransactionListing[][] = []
     for (const { partition, leader } of topic.image?.partitions ?? []) {
       if (leader !== nodeId) continue
       const runtime = await this.#host.getRuntime(partition)
-      const result = await runtime?.execute<readonly Transaction[]>((core, respond) =>
-        core.list(respond),
+      const result = await runtime?.list<TransactionListing>(
+        (core, respond) => core.list(respond),
+        ({ id, summary }) => toListing(id, summary),
+        matches,
       )
       if (result === undefined || isError(result)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
       lists.push(result)
     }
-    return lists.flat()
+    return ([] as TransactionListing[]).concat(...lists)
   }
 
   /** Loads the coordinators eagerly at startup, so that unfinished transactions complete. */
@@ -190,7 +220,8 @@ export class TransactionCoordinators {
     await this.#options.markers.write(marker, partitions, shard.signal)
     if (shard.signal.aborted) return
     // Bypasses the lease check of `execute`, after which nothing would complete the transaction.
-    await this.#host.shards.get(shard.partition)?.runtime.execute((core, respond, time) => {
+    const runtime = this.#host.shards.get(shard.partition)?.runtime
+    await runtime?.execute(prepared.transactionalId, (core, respond, time) => {
       core.onMarkersWritten(prepared, time)
       respond(undefined)
     })

@@ -24,6 +24,7 @@ export async function commitTransactionalOffsets(
   if (replica.directory.reserve?.isExhausted) return kafkaErrors.COORDINATOR_NOT_AVAILABLE
   const result = await withVerification<Outcomes>(replica, request, context, (validate) =>
     runtime.executeTransactional<Outcomes>(
+      groupId,
       { producerId, producerEpoch, validate },
       (core, respond, time) => core.commitOffsets(request, respond, time),
     ),

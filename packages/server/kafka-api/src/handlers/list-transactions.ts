@@ -3,7 +3,7 @@ import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { onTransactionalId } from '@naru/pipeline'
 import { apis, type RequestOf } from '@naru/protocol'
-import { type Transaction, transactionStates } from '@naru/transaction-coordinator'
+import { type TransactionListing, transactionStates } from '@naru/transaction-coordinator'
 import type { Ports } from '../ports.ts'
 
 /** Includes Kafka's transient states, which match nothing. */
@@ -21,18 +21,20 @@ export function listTransactions({
   return defineHandler(apis.listTransactions, async (request, context) => {
     const matches = filterOf(request, clock.now())
     if (isError(matches)) return errorResponse(matches)
-    const all = await transactions.list()
-    if (isError(all)) return errorResponse(all)
-    const listed = await executor.query(all, (transaction) => {
-      const { transactionalId, producerId, state: transactionState } = transaction
-      if (access?.allows(context, onTransactionalId('DESCRIBE', transactionalId)) === false)
-        return undefined
-      return matches(transaction) ? { transactionalId, producerId, transactionState } : undefined
-    })
+    const mayDescribe = (id: string) =>
+      access?.allows(context, onTransactionalId('DESCRIBE', id)) ?? true
+    const listed = await transactions.list(
+      (listing) => mayDescribe(listing.transactionalId) && matches(listing),
+    )
+    if (isError(listed)) return errorResponse(listed)
     return {
       errorCode: kafkaErrors.NONE.code,
       unknownStateFilters: request.stateFilters.filter((state) => !knownStates.has(state)),
-      transactionStates: listed.filter((entry) => entry !== undefined),
+      transactionStates: await executor.query(listed, ({ transactionalId, producerId, state }) => ({
+        transactionalId,
+        producerId,
+        transactionState: state,
+      })),
     }
   })
 }
@@ -40,7 +42,7 @@ export function listTransactions({
 function filterOf(
   request: RequestOf<typeof apis.listTransactions>,
   nowMs: number,
-): Result<(transaction: Transaction) => boolean> {
+): Result<(listing: TransactionListing) => boolean> {
   const { durationFilter, transactionalIdPattern: source } = request
   if (source && validatePattern(source, maxPatternSize) !== undefined) {
     return kafkaErrors.INVALID_REGULAR_EXPRESSION

@@ -102,7 +102,9 @@ function fetchedTopic(
   const denial = access?.check(context, onTopic('DESCRIBE', name))
   if (denial !== undefined) return errorTopic(topic, denial)
   const committed = offsets.get(name)
-  const partitions = partitionIndexes.map((index) => fetchedPartition(index, committed?.get(index)))
+  const partitions = partitionIndexes.map((index) =>
+    fetchedPartition(index, unlessOrphaned(committed?.get(index), metadata.image)),
+  )
   return { name, topicId, partitions }
 }
 
@@ -110,8 +112,16 @@ function allTopics(offsets: GroupOffsets, image: MetadataImage): FetchedTopic[] 
   return [...offsets].map(([name, partitions]) => ({
     name,
     topicId: image.topics.get(name)?.topicId ?? zeroTopicId,
-    partitions: [...partitions].map(([index, committed]) => fetchedPartition(index, committed)),
+    partitions: [...partitions].map(([index, committed]) =>
+      fetchedPartition(index, unlessOrphaned(committed, image)),
+    ),
   }))
+}
+
+/** The offsets of a deleted topic are removed gradually, and must not apply to its successor. */
+function unlessOrphaned(committed: CommittedOffset | undefined, { topicsById }: MetadataImage) {
+  const topicId = committed?.topicId ?? zeroTopicId
+  return topicId === zeroTopicId || topicsById.has(topicId) ? committed : undefined
 }
 
 function errorTopic({ name, topicId, partitionIndexes }: RequestedTopic, { code }: KafkaError) {

@@ -19,7 +19,6 @@ export class LocalGroups implements Groups {
   constructor(cluster: TestCluster) {
     const settings = { ...defaultGroupSettings, initialRebalanceDelayMs: 0 }
     this.#coordinator = new GroupCoordinator(settings, new GroupTopics(() => cluster.image.topics))
-    this.#coordinator.onLoaded({ nowMs: 0, timestampMs: 0 })
   }
 
   readonly partitionOf = () => 0
@@ -40,7 +39,7 @@ export class LocalGroups implements Groups {
     })
   }
 
-  executeAll(): Promise<never> {
+  list(): Promise<never> {
     return Promise.reject(new Error('Unexpected call to list groups'))
   }
 }

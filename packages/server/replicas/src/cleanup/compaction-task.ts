@@ -2,7 +2,7 @@
  * Compacts logs of topics with `cleanup.policy=compact`, every `log.cleaner.backoff.ms`, the
  * dirtiest log first.
  */
-import { type Clock, type Logger, max, type Random, type Timer, TimeSlicer } from '@naru/base'
+import { type Clock, type Logger, max, min, type Random, type Timer, TimeSlicer } from '@naru/base'
 import {
   batchAt,
   type CompactionLimits,
@@ -153,7 +153,7 @@ export class CompactionTask {
     const segments = await describeSegments(log)
     const range = dirtyRange(segments, config, {
       cleanOffset: log.cleanOffset,
-      committedOffset: role.lastStableOffset,
+      committedOffset: min(role.lastStableOffset, log.compactionLimit ?? role.lastStableOffset),
       oldestDirtyMs: await oldestDirtyMs(log, segments, config),
       nowMs,
     })

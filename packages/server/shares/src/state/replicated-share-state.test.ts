@@ -1,5 +1,6 @@
 // Three brokers with real coordinators and channels, on a fake log and a faulty network.
 import { SharedLimit, silentLogger } from '@naru/base'
+import { memoryStorage } from '@naru/coordinators/testing'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
 import { TestCluster } from '@naru/metadata/testing'
 import { isError, kafkaErrors, type Result, shareGroupStateTopic } from '@naru/model'
@@ -130,6 +131,7 @@ class Cluster {
       partitions: { getTrustedLeader } as never,
       topic: { name: shareGroupStateTopic, partitionFor: () => 0 } as never,
       memory,
+      storage: memoryStorage(clock),
       commitTimeoutMs: 5_000,
       isShareGroup: () => this.isShareGroup(),
       isNewTopic: async () => {

@@ -4,7 +4,13 @@
  */
 import type { SharedLimit, Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import { CoordinatorHost, type CoordinatorHostOptions } from '@naru/coordinators'
+import {
+  CoordinatorHost,
+  type CoordinatorHostOptions,
+  type CoordinatorMemory,
+  type CoordinatorRuntime,
+  preload,
+} from '@naru/coordinators'
 import type { TimelineEvent } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result, type TopicId } from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'
@@ -20,8 +26,7 @@ import {
 } from '@naru/share-partition'
 import type { LocatedOffset, SharePartitionId } from '../ports.ts'
 
-export interface ShareCoordinatorsOptions
-  extends Omit<CoordinatorHostOptions<ShareStateRecord>, 'codec'> {
+export interface ShareCoordinatorsOptions extends CoordinatorHostOptions {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'isCurrent'>
   /** `naru.share.state.max.bytes` */
   readonly memory: SharedLimit
@@ -53,11 +58,16 @@ interface GroupCheck {
   isStale: boolean
 }
 
+type Runtime = CoordinatorRuntime<ShareCoordinator, ShareStateRecord, readonly TopicId[]>
+
+const maxConcurrentDeletions = 100
 const sweepIntervalMs = 60_000
+/** Orphaned state is left by a write, so a group on disk is checked only for a while after one. */
+const orphanCheckMs = 10 * sweepIntervalMs
 
 export class ShareCoordinators {
   readonly #options: ShareCoordinatorsOptions
-  readonly #host: CoordinatorHost<ShareCoordinator, ShareStateRecord>
+  readonly #host: CoordinatorHost<ShareCoordinator, ShareStateRecord, readonly TopicId[]>
   /** The checks of loads that would create state. */
   readonly #creations = new Set<GroupCheck>()
   /** The checks of sweeps that would delete state. */
@@ -66,17 +76,23 @@ export class ShareCoordinators {
 
   constructor(options: ShareCoordinatorsOptions) {
     this.#options = options
-    this.#host = new CoordinatorHost(
-      { ...options, codec: shareStateRecordCodec },
-      {
-        createCore: ({ logEndOffset, signal }) => {
-          const core = new ShareCoordinator(logEndOffset, options.memory)
-          signal.addEventListener('abort', () => core.close())
-          return core
-        },
-        onCreated: () => this.#scheduleSweep(),
+    this.#host = new CoordinatorHost(options, {
+      codec: shareStateRecordCodec,
+      maxStateBytes: options.memory.capacity,
+      createCore: ({ logEndOffset, signal }) => {
+        const core = new ShareCoordinator(logEndOffset, options.memory)
+        signal.addEventListener('abort', () => core.close())
+        return core
       },
-    )
+      onCreated: (runtime) => {
+        void preload(runtime, options.clock)
+        this.#scheduleSweep()
+      },
+    })
+  }
+
+  get memory(): CoordinatorMemory {
+    return this.#host.memory
   }
 
   async load(request: StateLoad): Promise<Result<LoadResult>> {
@@ -112,7 +128,7 @@ export class ShareCoordinators {
     return isError(progress) ? progress : progress.filter(({ topicId }) => topicsById.has(topicId))
   }
 
-  /** All groups, for metrics. Includes uncommitted changes and deleted topics. */
+  /** The groups in memory, for metrics. Includes uncommitted changes and deleted topics. */
   *progress(): Generator<{ groupId: string; partitions: StoredProgress[] }> {
     const { partitions, topic } = this.#options
     for (const [partition, { core, runtime }] of [...this.#host.shards]) {
@@ -196,22 +212,33 @@ export class ShareCoordinators {
 
   async #sweep(): Promise<void> {
     await this.#removeDeletedTopics()
-    for (const groupId of this.#cores().flatMap((core) => core.groupIds()))
-      await this.#removeIfOrphaned(groupId)
-    const archiving = this.#cores().flatMap((core) => [...core.archiving()])
-    await Promise.all(archiving.map((request) => this.#options.resumeDeadLetters(request)))
+    for (const runtime of this.#runtimes()) await this.#sweepShard(runtime)
     this.#sweepTimer = undefined
     if (this.#host.shards.size > 0) this.#scheduleSweep()
   }
 
-  async #removeIfOrphaned(groupId: string): Promise<void> {
-    const { topic, isShareGroup } = this.#options
-    // A later shard may have state that another broker has written since the check.
-    const runtime = this.#host.shards.get(topic.partitionFor(groupId))?.runtime
+  async #sweepShard(runtime: Runtime): Promise<void> {
+    const { clock, resumeDeadLetters } = this.#options
+    const groupIds: string[] = []
+    await runtime.forEachResident((core, groupId) => {
+      if (core.topicIdsOf(groupId).length > 0) groupIds.push(groupId)
+    })
+    for await (const entries of runtime.scan({ fromMs: clock.now() - orphanCheckMs }))
+      groupIds.push(...entries.map(({ id }) => id))
+    for (const groupId of groupIds) await this.#removeIfOrphaned(runtime, groupId)
+    const resumed: Promise<unknown>[] = []
+    await runtime.forEachResident((core, groupId) => {
+      for (const request of core.archiving(groupId)) resumed.push(resumeDeadLetters(request))
+    })
+    await Promise.all(resumed)
+  }
+
+  /** Uses `runtime`, because a later one may have state that was written since the check. */
+  async #removeIfOrphaned(runtime: Runtime, groupId: string): Promise<void> {
     const check = { groupId, isStale: false }
     using _pending = track(this.#removals, check)
-    if (runtime === undefined || (await isShareGroup(groupId)) !== false) return
-    await runtime.execute<undefined>((core, respond) =>
+    if (!runtime.isActive || (await this.#options.isShareGroup(groupId)) !== false) return
+    await runtime.execute<undefined>(groupId, (core, respond) =>
       check.isStale ? respond(undefined) : core.delete({ groupId }, undefined, respond),
     )
   }
@@ -219,22 +246,28 @@ export class ShareCoordinators {
   async #removeDeletedTopics(): Promise<void> {
     const { metadata } = this.#options
     const isMissing = (topicId: TopicId) => !metadata.image.topicsById.has(topicId)
-    const suspects = this.#cores().flatMap((core) =>
-      core.groupIds().flatMap((groupId) => {
-        const topicIds = core.topicIdsOf(groupId).filter(isMissing)
-        return topicIds.length === 0 ? [] : { groupId, topicIds }
-      }),
-    )
+    const suspects: { groupId: string; topicIds: readonly TopicId[] }[] = []
+    const check = (groupId: string, topicIds: readonly TopicId[]) => {
+      if (topicIds.some(isMissing)) suspects.push({ groupId, topicIds })
+    }
+    for (const runtime of this.#runtimes()) {
+      await runtime.forEachResident((core, groupId) => check(groupId, core.topicIdsOf(groupId)))
+      for await (const entries of runtime.scan({}))
+        for (const { id, summary } of entries) check(id, summary)
+    }
     // A topic may be missing only because the local image lags.
     if (suspects.length === 0 || !(await metadata.isCurrent())) return
-    await Promise.all(
-      suspects.map(({ groupId, topicIds }) => this.delete({ groupId }, topicIds.filter(isMissing))),
-    )
+    for (let from = 0; from < suspects.length; from += maxConcurrentDeletions) {
+      const deletions = suspects
+        .slice(from, from + maxConcurrentDeletions)
+        .map(({ groupId, topicIds }) => this.delete({ groupId }, topicIds.filter(isMissing)))
+      await Promise.all(deletions)
+    }
   }
 
-  #cores(): ShareCoordinator[] {
-    return [...this.#host.shards.values()].flatMap(({ core, runtime }) =>
-      runtime.isActive ? core : [],
+  #runtimes(): Runtime[] {
+    return [...this.#host.shards.values()].flatMap(({ runtime }) =>
+      runtime.isActive ? runtime : [],
     )
   }
 

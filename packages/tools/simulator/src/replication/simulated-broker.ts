@@ -2,6 +2,7 @@
 import type { MessageNetwork } from '@naru/base'
 import { type Broker, type ClusterRestorer, createBroker, noSecurity } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
+import { MemoryStateStore } from '@naru/coordinators/testing'
 import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
 import { isError } from '@naru/model'
@@ -105,6 +106,7 @@ export class SimulatedBroker implements NodeProgram {
         lockDirectory: async () => new AsyncDisposableStack(),
         openMetadata: (options) => this.#openMetadata(options),
         openLogDirectory: (options) => this.#openLogDirectory(options),
+        coordinators: { store: new MemoryStateStore(), cacheBytes: undefined },
         tieringSettings: cluster.dataOptions.tiering ?? {},
         onRestorer: (created) => {
           restorer = created

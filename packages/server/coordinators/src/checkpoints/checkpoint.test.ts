@@ -1,0 +1,277 @@
+// A group coordinator with a tiny cache, checked against a plain replay of its log.
+import { silentLogger } from '@naru/base'
+import { SeededRandom, SimulatedClock } from '@naru/fakes'
+import {
+  defaultGroupSettings,
+  GroupCoordinator,
+  type GroupOffsets,
+  type GroupRecord,
+  type GroupSummary,
+  GroupTopics,
+  groupRecordCodec,
+  type IdleGroupSummary,
+  summarizeGroup,
+} from '@naru/group-coordinator'
+import { isError, type Result, zeroTopicId } from '@naru/model'
+import { describe, expect, it } from 'vitest'
+import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
+import type { RecordCodec } from '../runtime/coordinator-core.ts'
+import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
+import { MemoryPartition } from '../testing/memory-partition.ts'
+import { MemoryStateStore, memoryStorage } from '../testing/memory-state-store.ts'
+import { Checkpoint } from './checkpoint.ts'
+
+const settings = { ...defaultGroupSettings, offsetsRetentionMs: 3_600_000 }
+
+class Broker {
+  readonly clock = new SimulatedClock()
+  readonly log = new MemoryPartition(this.clock)
+  readonly random: SeededRandom
+  readonly store = new MemoryStateStore(new Map(), () => this.#accessStore())
+  readonly storage = memoryStorage(this.clock, this.store)
+  readonly failures: unknown[] = []
+  readonly codec: RecordCodec<GroupRecord, IdleGroupSummary> = {
+    ...groupRecordCodec,
+    decode: (key, value) => {
+      this.recordsDecoded++
+      return groupRecordCodec.decode(key, value)
+    },
+    summarize: (records, lastWriteMs) => summarizeGroup(records, lastWriteMs, settings),
+  }
+  recordsDecoded = 0
+  storeFailureChance = 0
+  capacityBytes = 8_000
+  checkpoint = this.#openCheckpoint()
+  runtime!: CoordinatorRuntime<GroupCoordinator, GroupRecord, IdleGroupSummary>
+
+  constructor(seed = 1) {
+    this.random = new SeededRandom(seed)
+    this.log.autoCommit = true
+    this.elect()
+  }
+
+  elect(): void {
+    this.runtime?.close()
+    const core = new GroupCoordinator(settings, new GroupTopics(() => new Map()))
+    const { codec, storage, checkpoint, capacityBytes } = this
+    const onFailed = (error: unknown) => void this.failures.push(error)
+    this.runtime = this.log.lead({ core, codec, storage, checkpoint, capacityBytes, onFailed })
+  }
+
+  /** Waits for the writes of the previous process, which a real one would not finish later. */
+  async restart(whileDown = () => {}): Promise<void> {
+    this.runtime.close()
+    await this.clock.drive(this.clock.sleep(1_000))
+    this.log.compactionLimit = undefined
+    whileDown()
+    this.checkpoint = this.#openCheckpoint()
+    this.elect()
+    await this.clock.drive(this.runtime.whenLoaded)
+  }
+
+  commit(groupId: string, partition: number, offset: number, producerId?: bigint) {
+    const common = { topic: 't', topicId: zeroTopicId, leaderEpoch: -1, metadata: '' }
+    const request = {
+      ...{ groupId, memberId: '', groupInstanceId: null, generationId: -1, retentionMs: -1n },
+      offsets: [{ ...common, partition, offset: BigInt(offset) }],
+    }
+    if (producerId === undefined)
+      return this.runtime.execute(groupId, (core, ...rest) => core.commitOffsets(request, ...rest))
+    const write = { producerId, producerEpoch: 0, validate: () => undefined }
+    return this.runtime.executeTransactional(groupId, write, (core, ...rest) =>
+      core.commitOffsets({ ...request, producerId }, ...rest),
+    )
+  }
+
+  async fetch(groupId: string): Promise<Result<Map<number, bigint>>> {
+    const offsets = await this.runtime.execute<GroupOffsets>(groupId, (core, respond) =>
+      core.fetchOffsets(groupId, respond),
+    )
+    if (isError(offsets)) return offsets
+    return new Map(Array.from(offsets.get('t') ?? [], ([index, { offset }]) => [index, offset]))
+  }
+
+  async list(): Promise<Result<string[]>> {
+    const groups = await this.runtime.list<Pick<GroupSummary, 'groupId'>>(
+      (core, respond) => core.listGroups(respond),
+      ({ id }) => ({ groupId: id }),
+      () => true,
+    )
+    return isError(groups) ? groups : groups.map(({ groupId }) => groupId).sort()
+  }
+
+  /** Commits one offset each for new groups, and lets them leave memory. */
+  async abandonGroups(count: number, prefix = 'g'): Promise<void> {
+    for (let i = 0; i < count; i++) await this.clock.drive(this.commit(`${prefix}${i}`, 0, i))
+    await this.clock.drive(this.checkpoint.update({ force: true }))
+    await this.clock.drive(this.clock.sleep(1_000))
+  }
+
+  /** The offsets of each group, by a replay of the whole log. */
+  expected(): Map<string, Map<number, bigint>> {
+    const groups = new Map<string, Map<number, bigint>>()
+    for (const { key, value } of this.log.decidedRecords()) {
+      const record = groupRecordCodec.decode(key as Buffer, value)
+      if (record?.type !== 'offset') continue
+      const offsets = groups.get(record.groupId) ?? new Map<number, bigint>()
+      if (record.value === null) offsets.delete(record.partition)
+      else offsets.set(record.partition, record.value.offset)
+      groups.set(record.groupId, offsets)
+    }
+    return groups
+  }
+
+  async #accessStore(): Promise<void> {
+    await this.clock.sleep(this.random.below(4))
+    if (!this.random.chance(this.storeFailureChance)) return
+    if (this.random.chance(0.5)) this.store.entries.clear()
+    throw new Error('The store has failed')
+  }
+
+  #openCheckpoint() {
+    const { log, codec, storage } = this
+    return new Checkpoint({ log, codec, storage, minTailBytes: 500, logger: silentLogger })
+  }
+}
+
+it.each(Array.from({ length: 30 }, (_, seed) => seed))(
+  'offsets equal a replay of the log, despite evictions and faults (seed %i)',
+  async (seed) => {
+    const broker = new Broker(seed)
+    const { clock, random, log, store } = broker
+    const groupId = () => `g${random.below(12)}`
+    const producerId = () => BigInt(random.below(2))
+    const marker = { producerEpoch: 0, coordinatorEpoch: 0, transactionVersion: 1 }
+    broker.storeFailureChance = seed % 3 === 0 ? 0.01 : 0
+    const requests: (() => Promise<unknown>)[] = [
+      () => broker.commit(groupId(), random.below(3), random.below(1_000)),
+      () => broker.commit(groupId(), random.below(3), random.below(1_000)),
+      () => broker.commit(groupId(), random.below(3), random.below(1_000), producerId()),
+      () => {
+        const isCommit = random.chance(0.5)
+        return broker.runtime.completeTransaction({ ...marker, producerId: producerId(), isCommit })
+      },
+      (id = groupId()) => broker.runtime.execute(id, (core, reply) => core.deleteGroup(id, reply)),
+      () => broker.checkpoint.update().catch(() => {}),
+      () => clock.sleep(random.below(400)),
+    ]
+    const corrupt = () => {
+      for (const value of store.entries.values()) if (random.chance(0.1)) value.reverse()
+    }
+    const faults = [
+      () => log.compact(),
+      () => broker.elect(),
+      () => broker.restart(),
+      () => broker.restart(() => log.truncate(1 + random.below(8))),
+      // An older version compacts without regard for the checkpoint.
+      () => broker.restart(() => log.compact({ ignoresLimit: true })),
+      () => broker.restart(corrupt),
+    ]
+    let checks = 0
+    for (let step = 0; step < 60; step++) {
+      await clock.drive(Promise.all(Array.from({ length: 4 }, () => random.pick(requests)())))
+      if (random.chance(0.3)) await random.pick(faults)()
+      if (broker.runtime.signal.aborted) broker.elect()
+      const id = groupId()
+      const offsets = await clock.drive(broker.fetch(id))
+      const listed = await clock.drive(broker.list())
+      if (isError(offsets) || isError(listed)) continue
+      const expected = broker.expected()
+      const withOffsets = [...expected].flatMap(([id, { size }]) => (size > 0 ? id : []))
+      expect(offsets).toEqual(expected.get(id) ?? new Map())
+      expect(listed).toEqual(expect.arrayContaining(withOffsets))
+      expect(new Set(listed).size).toBe(listed.length)
+      checks++
+    }
+    expect(checks).toBeGreaterThan(30)
+    for (const failure of broker.failures)
+      expect(String(failure)).toMatch(/store has failed|corrupt|must be at offset|has changed/)
+  },
+)
+
+describe('idle groups', () => {
+  it('leave memory, and come back on demand', async () => {
+    const broker = new Broker()
+    await broker.abandonGroups(100)
+    expect(broker.runtime.sizeBytes).toBeLessThanOrEqual(broker.capacityBytes)
+    expect(await broker.clock.drive(broker.fetch('g7'))).toEqual(new Map([[0, 7n]]))
+    expect(await broker.clock.drive(broker.list())).toHaveLength(100)
+  })
+
+  it('wait for the checkpoint in a burst, instead of filling memory', async () => {
+    const broker = new Broker()
+    broker.capacityBytes = 1_000_000
+    await broker.restart()
+    await broker.abandonGroups(500)
+    let peakBytes = 0
+    const commits = Array.from({ length: 2_000 }, async (_, index) => {
+      await broker.commit(`burst${index}`, 0, 0)
+      peakBytes = Math.max(peakBytes, broker.runtime.sizeBytes)
+    })
+    await broker.clock.drive(Promise.all(commits))
+    expect(peakBytes).toBeLessThan(2 * broker.capacityBytes)
+  })
+
+  it('cost a new leader nothing, however many there are', async () => {
+    const costOfElection = async (groups: number) => {
+      const broker = new Broker()
+      await broker.abandonGroups(groups)
+      broker.recordsDecoded = 0
+      broker.log.batchesRead = 0
+      await broker.restart()
+      return broker.recordsDecoded + broker.log.batchesRead
+    }
+    expect([await costOfElection(20), await costOfElection(200)]).toEqual([0, 0])
+  })
+
+  it('expire on disk, without a read of those that are not due', async () => {
+    const broker = new Broker()
+    const { clock } = broker
+    await broker.abandonGroups(10, 'old')
+    await clock.drive(clock.sleep(settings.offsetsRetentionMs / 2))
+    await broker.abandonGroups(100, 'new')
+    await broker.restart()
+    broker.recordsDecoded = 0
+    const retention: Retention<GroupCoordinator> = {
+      retentionMs: settings.offsetsRetentionMs,
+      checkIntervalMs: 60_000,
+      firstCheckMs: 0,
+      apply: (core, groupId, time) => core.applyRetention(groupId, time),
+    }
+    void enforceRetention(broker.runtime, retention, clock)
+    await clock.drive(clock.sleep(settings.offsetsRetentionMs / 2 - 120_000))
+    expect(await clock.drive(broker.list())).toHaveLength(110)
+    await clock.drive(clock.sleep(240_000))
+    expect(await clock.drive(broker.list())).toEqual(Array(100).fill(expect.stringMatching(/^new/)))
+    expect(broker.recordsDecoded).toBeLessThan(100)
+  })
+
+  it('are preloaded from the most recent on, while there is room', async () => {
+    const broker = new Broker()
+    await broker.abandonGroups(100)
+    await broker.restart()
+    await broker.clock.drive(preload(broker.runtime, broker.clock))
+    const resident: string[] = []
+    await broker.runtime.forEachResident((_, id) => resident.push(id))
+    expect(resident).toContain('g99')
+    expect(resident).not.toContain('g50')
+  })
+})
+
+it('fails a request instead of reporting no offsets when the store has lost its content', async () => {
+  const broker = new Broker()
+  await broker.abandonGroups(20)
+  broker.store.entries.clear()
+  expect(isError(await broker.clock.drive(broker.fetch('g0')))).toBe(true)
+  broker.elect()
+  await broker.clock.drive(broker.runtime.whenLoaded)
+  expect(await broker.clock.drive(broker.fetch('g0'))).toEqual(new Map([[0, 0n]]))
+})
+
+it('loads the whole log while the store is unusable', async () => {
+  const broker = new Broker()
+  await broker.abandonGroups(20)
+  broker.storeFailureChance = 1
+  await broker.restart()
+  expect(await broker.clock.drive(broker.fetch('g3'))).toEqual(new Map([[0, 3n]]))
+})

@@ -1,0 +1,292 @@
+/**
+ * The state of one coordinator partition at an offset of its log, kept on disk by every replica. It
+ * holds the idle state that is not in memory, and spares a new leader the log below that offset.
+ * The log remains the source of truth: a checkpoint that does not match it is rebuilt. See
+ * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ */
+import { SerialQueue } from '@naru/async'
+import { type Logger, max, type TimeSlicer } from '@naru/base'
+import type { RecordCodec } from '../runtime/coordinator-core.ts'
+import {
+  CheckpointFormat,
+  type CheckpointPosition,
+  ChecksumError,
+  decodePosition,
+  decodeState,
+  type IndexEntry,
+  type IndexRange,
+  type StoredState,
+} from './checkpoint-format.ts'
+import type { CheckpointedLog } from './checkpointed-log.ts'
+import { changesById, type MergeContext, mergeState } from './state-changes.ts'
+import type { StateStore, StoreChange } from './state-store.ts'
+
+/** What the checkpoints of a broker share. */
+export interface CheckpointStorage {
+  readonly store: StateStore
+  /** Runs one write at a time, which bounds the memory of all checkpoints together. */
+  readonly writes: SerialQueue
+  readonly slicer: TimeSlicer
+  /** False while the store's disk is full. The remaining space is for the logs. */
+  hasSpace(): boolean
+}
+
+export interface CheckpointOptions<R, S> {
+  readonly log: CheckpointedLog
+  readonly codec: RecordCodec<R, S>
+  readonly storage: CheckpointStorage
+  /** The growth of the log that is worth a write. */
+  readonly minTailBytes: number
+  readonly logger: Logger
+}
+
+/** The log that one write covers, unless the write is expensive. */
+const minStepBytes = 1 << 20
+const idsPerRead = 500
+
+export class Checkpoint<R, S> {
+  readonly #options: CheckpointOptions<R, S>
+  readonly #format: CheckpointFormat
+  readonly #context: MergeContext<R, S>
+  /** Serializes updates and loads. */
+  readonly #access = new SerialQueue()
+  /** Null if there is no checkpoint, and undefined until the store has been read. */
+  #position: CheckpointPosition | null | undefined
+  #isCorrupt = false
+  /** The end of the log and its size when an update last became due. */
+  #due = { offset: 0n, sizeBytes: 0 }
+  /** The bytes that the last write repeated. */
+  #retainedBytes = 0
+
+  constructor(options: CheckpointOptions<R, S>) {
+    this.#options = options
+    this.#format = new CheckpointFormat(options.log.name)
+    this.#context = { format: this.#format, codec: options.codec, slicer: options.storage.slicer }
+  }
+
+  /** The committed records below this offset are stored. Zero if there is no checkpoint. */
+  get offset(): bigint {
+    return this.#position?.offset ?? 0n
+  }
+
+  /** Whether `update` has work to do, and need not wait for another access. */
+  needsUpdate(): boolean {
+    return this.#access.size === 0 && (!this.#isVerified || this.#isDue())
+  }
+
+  /**
+   * Advances to the last stable offset, if the log has grown enough or `force` is set. Rejects if
+   * the store fails.
+   */
+  update({ force = false } = {}): Promise<void> {
+    return this.#access.run(() => this.#update(force))
+  }
+
+  /**
+   * Updates the checkpoint, and keeps it at its offset while `load` runs. If the store has failed,
+   * `load` gets the offset zero and the error.
+   */
+  freeze(load: (offset: bigint, storeError?: unknown) => Promise<void>): Promise<void> {
+    return this.#access.run(async () => {
+      let storeError: unknown
+      try {
+        await this.#update(false)
+      } catch (error) {
+        storeError = error
+        await this.#verify().catch(() => {})
+      }
+      await (this.#isVerified ? load(this.offset) : load(0n, storeError))
+    })
+  }
+
+  /**
+   * Reads the states of `ids`. Rejects unless the checkpoint has reached `minOffset`: one that is
+   * being rebuilt would report an id as unknown, or with old offsets.
+   */
+  async read(ids: readonly string[], minOffset: bigint): Promise<(StoredState | undefined)[]> {
+    const keys = [this.#format.positionKey, ...ids.map((id) => this.#format.stateKey(id))]
+    const [position, ...values] = await this.#options.storage.store.getMany(keys)
+    return this.#decoding(() => {
+      this.#checkOffset(position, minOffset)
+      return values.map((value) => value && decodeState(value))
+    })
+  }
+
+  /** Yields the summaries of all ids, in pages. Rejects like `read`. */
+  async *list(minOffset: bigint): AsyncGenerator<IndexEntry<S>[]> {
+    const { positionKey } = this.#format
+    const range = { ...this.#format.indexRange({}), gte: positionKey }
+    let isChecked = false
+    for await (const page of this.#options.storage.store.scan(range)) {
+      yield this.#decoding(() => {
+        const [key, value] = page[0] ?? []
+        if (!isChecked) this.#checkOffset(key === positionKey ? value : undefined, minOffset)
+        const entries = isChecked ? page : page.slice(1)
+        isChecked = true
+        return entries.map((entry) => this.#format.decodeIndexEntry<S>(entry))
+      })
+    }
+    if (!isChecked) this.#checkOffset(undefined, minOffset)
+  }
+
+  /** Like `list`, for part of the index. Misses ids if the checkpoint is being rebuilt. */
+  async *scan(range: IndexRange): AsyncGenerator<IndexEntry<S>[]> {
+    for await (const page of this.#options.storage.store.scan(this.#format.indexRange(range)))
+      yield this.#decoding(() => page.map((entry) => this.#format.decodeIndexEntry<S>(entry)))
+  }
+
+  /** Whether the position is known, and the log still leads to the stored state. */
+  get #isVerified(): boolean {
+    const position = this.#position
+    if (position === undefined || this.#isCorrupt) return false
+    return position === null || matchesLog(position, this.#options.log)
+  }
+
+  /**
+   * A write repeats the unchanged records of the ids that changed. Waiting for as many new bytes
+   * keeps its cost in proportion to the traffic, and the tail in proportion to the state in use.
+   */
+  #isDue(): boolean {
+    const { log, minTailBytes } = this.#options
+    const { sizeBytes, logEndOffset } = log
+    const growth = sizeBytes - this.#due.sizeBytes
+    // Compaction and truncation shrink the log.
+    if (growth < 0 || growth > Math.max(minTailBytes, this.#retainedBytes))
+      this.#due = { offset: logEndOffset, sizeBytes }
+    const { offset } = this
+    return offset < this.#due.offset || (offset > 0n && offset < log.compactableOffset)
+  }
+
+  async #update(force: boolean): Promise<void> {
+    const { log, storage } = this.#options
+    try {
+      await this.#verify()
+      if (!this.#isVerified || !(force || this.#isDue()) || !(await log.open())) return
+      const { lastStableOffset } = log
+      while (this.offset < lastStableOffset) {
+        if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) return
+      }
+    } catch (error) {
+      // The store may have lost its content, and must not keep the log from being compacted.
+      this.#setPosition(undefined)
+      throw error
+    }
+  }
+
+  async #verify(): Promise<void> {
+    if (!this.#isVerified) await this.#options.storage.writes.run(() => this.#readPosition())
+  }
+
+  /** Deletes a checkpoint that does not match the log. */
+  async #readPosition(): Promise<void> {
+    const { log, storage, logger } = this.#options
+    const [value] = await storage.store.getMany([this.#format.positionKey])
+    if (value !== undefined) {
+      if (!(await log.open())) return
+      const position = this.#isCorrupt ? undefined : decodeIntactPosition(value)
+      if (position !== undefined && matchesLog(position, log)) return this.#setPosition(position)
+      logger.info('coordinator-checkpoint-discarded', { log: log.name, offset: position?.offset })
+    }
+    this.#setPosition(undefined)
+    await deleteCheckpoint(storage.store, log.name)
+    this.#isCorrupt = false
+    this.#due = { offset: 0n, sizeBytes: 0 }
+    this.#retainedBytes = 0
+    this.#setPosition(null)
+  }
+
+  /** Applies the next part of the log in one write. Resolves with false if there is none. */
+  async #advance(): Promise<boolean> {
+    const { log, storage } = this.#options
+    if (!this.#isVerified) return false
+    const { offset } = this
+    const previous = this.#position
+    const { logId, truncationCount, compactedOffset } = log
+    const maxBytes = Math.max(minStepBytes, this.#retainedBytes)
+    const read = await log.readCommitted(max(offset, log.logStartOffset), maxBytes)
+    if (read === undefined || log.truncationCount !== truncationCount) return false
+    const highWatermark = max(read.endOffset, log.highWatermark)
+    const leaderEpoch = log.epochOf(highWatermark - 1n)
+    const position = { logId, offset: read.endOffset, highWatermark, leaderEpoch, compactedOffset }
+    const writes = await this.#merge(read.batches, offset)
+    writes.push(this.#format.putPosition(position))
+    // If the store has lost its content meanwhile, the position would vouch for missing state.
+    const expected = previous ? this.#format.putPosition(previous) : this.#format.deletePosition()
+    await storage.store.write(writes, expected)
+    this.#setPosition(position)
+    return true
+  }
+
+  async #merge(batches: readonly Buffer[], offset: bigint): Promise<StoreChange[]> {
+    const changed = [...(await changesById(batches, this.#context))]
+    const writes: StoreChange[] = []
+    let retainedBytes = 0
+    for (let from = 0; from < changed.length; from += idsPerRead) {
+      const page = changed.slice(from, from + idsPerRead)
+      const ids = page.map(([id]) => id)
+      const states = await this.read(ids, offset)
+      for (const [index, [id, changes]] of page.entries()) {
+        const merged = await mergeState({ id, stored: states[index], changes }, this.#context)
+        writes.push(...merged.writes)
+        retainedBytes += merged.retainedBytes
+      }
+    }
+    this.#retainedBytes = retainedBytes
+    return writes
+  }
+
+  /** Compaction must not remove a tombstone that the checkpoint has yet to apply. */
+  #setPosition(position: CheckpointPosition | null | undefined): void {
+    this.#position = position
+    this.#options.log.limitCompaction(position?.offset)
+  }
+
+  #checkOffset(position: Buffer | undefined, minOffset: bigint): void {
+    const offset = (position && decodePosition(position)?.offset) ?? 0n
+    if (offset >= minOffset) return
+    this.#setPosition(undefined)
+    const { name } = this.#options.log
+    throw new Error(`Checkpoint of ${name} must be at offset >= ${minOffset}, got ${offset}`)
+  }
+
+  #decoding<T>(decode: () => T): T {
+    try {
+      return decode()
+    } catch (error) {
+      if (error instanceof ChecksumError) this.#isCorrupt = true
+      throw error
+    }
+  }
+}
+
+/** Deletes the position first, so that an interrupted deletion leaves no partial checkpoint. */
+export async function deleteCheckpoint(store: StateStore, logName: string): Promise<void> {
+  const format = new CheckpointFormat(logName)
+  for await (const page of store.scan(format.range))
+    await store.write([format.deletePosition(), ...page.map(([key]) => [key, undefined] as const)])
+}
+
+/**
+ * Whether replaying the log from the position on gives the same state as replaying all of it. An
+ * offset and its leader epoch identify the records before it (KIP-101), so a truncation shows even
+ * after the log has grown again. Compaction beyond the position may have removed tombstones.
+ */
+function matchesLog(position: CheckpointPosition, log: CheckpointedLog): boolean {
+  const { logId, offset, highWatermark, leaderEpoch, compactedOffset } = position
+  return (
+    logId === log.logId &&
+    offset > log.logStartOffset &&
+    highWatermark <= log.logEndOffset &&
+    leaderEpoch === log.epochOf(highWatermark - 1n) &&
+    log.compactedOffset <= max(offset, compactedOffset)
+  )
+}
+
+function decodeIntactPosition(value: Buffer): CheckpointPosition | undefined {
+  try {
+    return decodePosition(value)
+  } catch (error) {
+    if (error instanceof ChecksumError) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,1 @@
+export { MemoryStateStore, memoryStorage } from './memory-state-store.ts'
