@@ -1,6 +1,6 @@
 /** The options that several benchmarks share. */
 
-import type { View } from '@naru/cli-kit'
+import { usageError, type View } from '@naru/cli-kit'
 import {
   clientCommand,
   duration,
@@ -93,6 +93,16 @@ export function inFlightOption() {
     '--in-flight <n>',
     'maximum in-flight requests per broker (default: 5, or 10000 with --rate)',
   ).argParser(integer('--in-flight', 1, 100_000))
+}
+
+/** Returns a parser of a comma-separated list of `names`. */
+export function nameList<Name extends string>(option: string, names: readonly Name[]) {
+  return (text: string): readonly Name[] =>
+    text.split(',').map((entry) => {
+      const name = names.find((candidate) => candidate === entry)
+      if (name !== undefined) return name
+      throw usageError(`${option} must be a list of ${names.join(', ')}, got "${entry}"`)
+    })
 }
 
 /** The value is in milliseconds. */

@@ -16,6 +16,8 @@ export interface Kill {
   readonly isController: boolean
   /** The time without writes before the kill. Default: 0. */
   readonly idleMs?: number
+  /** Called as soon as the signal has been sent. */
+  readonly onKill?: () => void
 }
 
 /** Creating or recovering 10,000 partitions takes minutes on a slow disk. */
@@ -32,14 +34,15 @@ export function topicNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `topic-${index}`)
 }
 
-/** Every partition has a replica on each of three brokers, so a kill stalls all of them. */
+/** By default, each of three brokers has a replica of every partition, so a kill stalls all. */
 export async function createTopics(
   { admin }: Client,
   topics: readonly string[],
   partitions: number,
+  replicas = 3,
 ): Promise<void> {
   await mapConcurrently(topics, concurrentCreations, (topic) =>
-    admin.createTopic(topic, { partitions, replicas: 3 }),
+    admin.createTopic(topic, { partitions, replicas }),
   )
 }
 
@@ -69,7 +72,7 @@ export async function recover(client: Client, control: LocalCluster): Promise<vo
 }
 
 /** Waits for full ISRs, and moves the leaders back to where they were before any kill. */
-async function restoreLeaders({ admin }: Client): Promise<void> {
+export async function restoreLeaders({ admin }: Client): Promise<void> {
   const deadlineMs = performance.now() + recoveryTimeoutMs
   while (performance.now() < deadlineMs) {
     const partitions = (await admin.listTopics()).flatMap((topic) => topic.partitions)
@@ -89,7 +92,7 @@ async function restoreLeaders({ admin }: Client): Promise<void> {
 export async function killBroker(
   client: Client,
   control: LocalCluster,
-  { sample, isController, idleMs = 0 }: Kill,
+  { sample, isController, idleMs = 0, onKill }: Kill,
 ): Promise<number[]> {
   const { leader } = await client.admin.cluster.quorum()
   const victim = isController ? leader : (leader % control.nodeIds.length) + 1
@@ -103,6 +106,10 @@ export async function killBroker(
     )
   for (let count = 0; count < warmUpWrites; count++) await writeAll()
   await sleep(idleMs)
-  const [killedAtMs, acknowledgedAtMs] = await Promise.all([control.kill(victim), writeAll()])
+  const [killedAtMs, acknowledgedAtMs] = await Promise.all([
+    control.kill(victim),
+    writeAll(),
+    onKill?.(),
+  ])
   return acknowledgedAtMs.map((atMs) => atMs - killedAtMs)
 }

@@ -13,12 +13,15 @@ import { type Parser, StreamParser } from './stream-parser.ts'
 /** Encoded once and sent repeatedly. */
 export type PreparedRequest = readonly Buffer[]
 
-/** All reads share one buffer because responses are not retained. */
-const readBytes = 256 << 10
+/** All connections share one buffer because responses are not retained. */
+const readBuffer = Buffer.allocUnsafeSlow(256 << 10)
 
-/** Encodes with the lowest API version, which every broker since Kafka 0.11 supports. */
-export function prepare<Q, R>(api: Api<Q, R>, request: Q): PreparedRequest {
-  const { minVersion: apiVersion } = api
+/** Defaults to the lowest API version, which every broker since Kafka 0.11 supports. */
+export function prepare<Q, R>(
+  api: Api<Q, R>,
+  request: Q,
+  apiVersion = api.minVersion,
+): PreparedRequest {
   const writer = new ByteWriter(64)
   writer.int32(0)
   writeRequestHeader(writer, api, { apiVersion, correlationId: 0, clientId: 'naru-bench' })
@@ -37,7 +40,7 @@ export class PreparedConnection {
     this.#name = formatAddress(address)
     const { host, port } = address
     const onread = {
-      buffer: Buffer.allocUnsafeSlow(readBytes),
+      buffer: readBuffer,
       callback: (size: number, chunk: Uint8Array) => {
         this.#onChunk((chunk as Buffer).subarray(0, size))
         return true

@@ -12,6 +12,7 @@ export function program(): Program {
     partitions: () => import('./commands/partitions.ts'),
     failover: () => import('./commands/failover.ts'),
     'partition-failover': () => import('./commands/partition-failover.ts'),
+    aged: () => import('./commands/aged.ts'),
     clients: () => import('./commands/clients.ts'),
     transactions: () => import('./commands/transactions.ts'),
     'transaction-failover': () => import('./commands/transaction-failover.ts'),

@@ -1,6 +1,6 @@
 import { interruptSignal, printRows, usageError } from '@naru/cli-kit'
 import { duration, examples, integer, keyValue, Option, resultCommand } from '@naru/cli-kit/program'
-import { durationOption } from '../bench-commands.ts'
+import { durationOption, nameList } from '../bench-commands.ts'
 import { Comparison } from '../compare/comparison.ts'
 import { type Baseline, startContenders } from '../compare/contenders.ts'
 import { failoverRow, failoverWorkload, partitionsPerTopic } from '../compare/failover.ts'
@@ -17,7 +17,11 @@ export const command = resultCommand('compare', comparisonView, ['table', 'json'
   .description('compare the working tree with a commit or a running cluster, in alternating runs')
   .argument('[commit]', 'baseline commit, which is installed in ~/.cache/naru/commits')
   .option('--against <address>', 'running baseline cluster, instead of a commit')
-  .option('--rows <names>', `workloads to run (default: ${rowNames.join(',')})`, parseRows)
+  .option(
+    '--rows <names>',
+    `workloads to run (default: ${rowNames.join(',')})`,
+    nameList('--rows', rowNames),
+  )
   .option('--rounds <n>', 'measurements per row and configuration', integer('--rounds', 1, 1000), 5)
   .addOption(durationOption('--duration <time>', 'duration of each measurement', '5s'))
   .option(
@@ -90,11 +94,4 @@ function baselineOf(revision: string | undefined, bootstrap: string | undefined)
   if (revision !== undefined && bootstrap === undefined) return { revision }
   if (revision === undefined && bootstrap !== undefined) return { bootstrap }
   throw usageError('Specify either a commit or --against')
-}
-
-function parseRows(text: string): readonly string[] {
-  const names = text.split(',')
-  const unknown = names.find((name) => !rowNames.includes(name))
-  if (unknown === undefined) return names
-  throw usageError(`--rows must be a list of ${rowNames.join(', ')}, got "${unknown}"`)
 }
