@@ -6,13 +6,16 @@ import type { File } from '@naru/base'
 import { type BatchHeader, isControl, isCrcValid } from '@naru/records'
 import type { DerivedState } from './derived-state.ts'
 import { isCorruption, LogDirectoryError } from './errors.ts'
-import { scanHeaders } from './header-scan.ts'
+import { type HeaderVisitor, scanHeaders } from './header-scan.ts'
 import { resetIndexes, resumeIndexes } from './index-loader.ts'
 import type { Log } from './log.ts'
 import { readableRange, segmentOf } from './log-view.ts'
 import type { Segment } from './segment.ts'
 import { restoreLatestSnapshot } from './snapshot-loader.ts'
-import { maxUnconfirmedBatchBytes, scanIntactBatches } from './verified-scan.ts'
+import { maxUnconfirmedBatchBytes, type ScanRange, scanIntactBatches } from './verified-scan.ts'
+
+/** Producers whose last header a replay remembers. A forgotten one only costs a CRC check. */
+const maxLastHeaders = 4096
 
 /**
  * Loads the log for appends and reads. A log with corrupt headers is reported through `onCorrupt`
@@ -29,17 +32,17 @@ export async function loadLog(log: Log, derived: DerivedState): Promise<void> {
   }
 }
 
-type Scan = typeof scanIntactBatches
+type Scan = (file: File, range: ScanRange, visit: HeaderVisitor) => Promise<void>
 
 /** Throws LOG_CORRUPT unless the headers fill the range with consecutive offsets. */
 function headerScan(log: Log): Scan {
   return async (file, range, visit) => {
     let expected = range.from === 0 ? range.baseOffset : undefined
-    const result = await scanHeaders(file, range, (header, position) => {
+    const result = await scanHeaders(file, range, (header, position, buffered) => {
       const { baseOffset, lastOffset } = header
       if (baseOffset !== (expected ?? baseOffset) || lastOffset >= range.endOffset) return false
       expected = lastOffset + 1n
-      return visit(header, position)
+      return visit(header, position, buffered)
     })
     if (result.position === range.to) return
     const { path } = segmentOf(log, range.baseOffset)
@@ -85,11 +88,12 @@ async function replaySegment(
     if (segment === log.activeSegment) await restoreAge(log, segment, lease.file)
     await resumeIndexes(log, segment, from)
     const lastHeaders = new Map<bigint, BatchHeader>()
-    await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position) => {
+    await scan(lease.file, { ...range, from: segment.sizeBytes }, (header, position, buffered) => {
       const batch = needsCrcCheck(header, lastHeaders.get(header.producerId))
-        ? readBatch(lease.file, header, position)
+        ? (buffered?.(header.sizeBytes) ?? readBatch(lease.file, header, position))
         : undefined
       if (batch !== undefined && !isCrcValid(batch, 0, batch.length)) return false
+      if (lastHeaders.size === maxLastHeaders) lastHeaders.clear()
       lastHeaders.set(header.producerId, header)
       segment.sizeBytes = position
       segment.append(header, log.config.indexIntervalBytes)
