@@ -246,6 +246,17 @@ tests:
           - { labels: '{alertname="NaruCertificateExpiring",subject="short-due"}', value: 1 }
           - { labels: '{alertname="NaruCertificateExpired",subject="over"}', value: 1 }
 
+  - name: producer state near its limit
+    interval: 1m
+    input_series:
+      - { series: 'naru_producer_state_utilization_ratio{instance="1"}', values: 0.7+0x10 }
+      - { series: 'naru_producer_state_utilization_ratio{instance="2"}', values: 0.5+0x10 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruProducerStateHigh"}', value: 1 }
+
   - name: failed tasks and queries
     interval: 1m
     input_series:

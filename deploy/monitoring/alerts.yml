@@ -167,6 +167,14 @@ groups:
         annotations:
           summary: 'Produce requests fail with {{ $labels.error }}'
 
+      - alert: NaruProducerStateHigh
+        # From 75%, the topic with the most producers may be refused new ones.
+        expr: naru_producer_state_utilization_ratio > 0.6
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of naru.producer.state.max.entries'
+
       - alert: NaruMetricsDropped
         expr: max by (job, instance) (naru_metrics_dropped_series) > 0
         for: 15m

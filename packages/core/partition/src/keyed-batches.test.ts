@@ -3,8 +3,8 @@ import { isError } from '@naru/model'
 import { encodeBatch, identityOfKey, isKeyed, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
 import { keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
-import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
+import { runSteps, snapshotOf, stateOf } from './testing/producers.ts'
 
 function batch(key: string, { timestamp = 1n, count = 1, baseOffset = 0n } = {}) {
   const record = { key: null, value: null, headers: [], timestamp }
@@ -37,14 +37,14 @@ it('a keyed batch is deduplicated despite intervening batches', () => {
 
 it('keys are retained for two minutes of broker time, regardless of record timestamps', () => {
   const state = new ProducerState()
-  state.expire(1_000_000n, 1n)
+  runSteps(state.expire(1_000_000n, 1n))
   state.append(batch('old', { timestamp: 1n }))
   state.append(batch('late', { timestamp: 1n << 50n }))
-  state.expire(1_000_000n + keyRetentionMs, 1n)
+  runSteps(state.expire(1_000_000n + keyRetentionMs, 1n))
   expect([kindOf(state, 'old'), kindOf(state, 'late')]).toEqual(['duplicate', 'duplicate'])
-  state.expire(1_000_000n + 2n * keyRetentionMs - 1n, 1n)
+  runSteps(state.expire(1_000_000n + 2n * keyRetentionMs - 1n, 1n))
   expect(kindOf(state, 'old')).toBe('duplicate')
-  state.expire(1_000_000n + 2n * keyRetentionMs, 1n)
+  runSteps(state.expire(1_000_000n + 2n * keyRetentionMs, 1n))
   expect([kindOf(state, 'old'), kindOf(state, 'late')]).toEqual(['append', 'append'])
 })
 
@@ -64,8 +64,7 @@ it('the number of retained keys is bounded, and the oldest are evicted', () => {
 it('keys are restored from a snapshot', () => {
   const state = new ProducerState()
   for (const key of ['a', 'b']) state.append(batch(key, { count: 3 }))
-  const restored = new ProducerState()
-  restored.restore(decodeProducerSnapshot(encodeProducerSnapshot(state.entries())).entries)
+  const restored = stateOf(snapshotOf(state))
   for (const key of ['a', 'b'])
     expect(restored.check(batch(key, { count: 3 }))).toMatchObject({ kind: 'duplicate' })
   expect(kindOf(restored, 'c')).toBe('append')

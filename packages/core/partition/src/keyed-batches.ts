@@ -3,7 +3,7 @@
  * the only one of a synthetic producer whose ID is derived from the key. Retention is bounded by
  * time and count.
  */
-import type { ProducerEntry } from './producer-entry.ts'
+import { ProducerTable } from './producer-table.ts'
 
 /**
  * How long a key is retained, measured on the broker's clock because record timestamps are
@@ -15,31 +15,26 @@ export const keysPerGeneration = 50_000
 
 /** A two-generation cache: rotation evicts the entire older generation. */
 export class KeyedBatches {
-  #older = new Map<bigint, ProducerEntry>()
-  #newer = new Map<bigint, ProducerEntry>()
+  #older = new ProducerTable()
+  #newer = new ProducerTable()
   #rotatedMs = 0n
 
   get size(): number {
     return this.#older.size + this.#newer.size
   }
 
-  get(producerId: bigint): ProducerEntry | undefined {
-    return this.#newer.get(producerId) ?? this.#older.get(producerId)
+  get tables(): readonly ProducerTable[] {
+    return [this.#older, this.#newer]
   }
 
-  *entries(): Generator<ProducerEntry> {
-    yield* this.#older.values()
-    yield* this.#newer.values()
+  /** The table that has the key, or else the one to which it would be added. */
+  tableOf(producerId: bigint): ProducerTable {
+    return this.#older.get(producerId) === undefined ? this.#newer : this.#older
   }
 
-  add(entry: ProducerEntry): void {
+  /** Must precede the addition of a key. */
+  makeRoom(): void {
     if (this.#newer.size >= keysPerGeneration) this.#rotate()
-    this.#newer.set(entry.producerId, entry)
-  }
-
-  delete(producerId: bigint): void {
-    this.#older.delete(producerId)
-    this.#newer.delete(producerId)
   }
 
   /** Drops the older generation when it is due. */
@@ -49,13 +44,8 @@ export class KeyedBatches {
     this.#rotate()
   }
 
-  clear(): void {
-    this.#older.clear()
-    this.#newer.clear()
-  }
-
   #rotate(): void {
     this.#older = this.#newer
-    this.#newer = new Map()
+    this.#newer = new ProducerTable()
   }
 }

@@ -1,3 +1,6 @@
+/** Batches retained per producer: the maximum that a client may have in flight. */
+export const retainedBatches = 5
+
 export interface AppendedBatch {
   readonly baseSequence: number
   readonly lastSequence: number
@@ -8,13 +11,13 @@ export interface AppendedBatch {
 
 export interface ProducerEntry {
   readonly producerId: bigint
-  epoch: number
+  readonly epoch: number
   /** Oldest first. Empty after a new epoch until its first batch. */
-  batches: AppendedBatch[]
+  readonly batches: readonly AppendedBatch[]
   /** Maximum record timestamp of the latest batch. */
-  lastTimestamp: bigint
+  readonly lastTimestamp: bigint
   /** The coordinator epoch of the latest marker, or -1. */
-  coordinatorEpoch: number
+  readonly coordinatorEpoch: number
   /** Undefined unless the producer has an open transaction in this partition. */
-  transactionFirstOffset: bigint | undefined
+  readonly transactionFirstOffset: bigint | undefined
 }

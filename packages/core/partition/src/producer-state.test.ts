@@ -1,10 +1,12 @@
 import { isError } from '@naru/model'
-import { encodeBatch, readBatchHeader } from '@naru/records'
+import { type BatchHeader, encodeBatch, readBatchHeader } from '@naru/records'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
-import { ProducerState, trimProducerStates } from './producer-state.ts'
+import type { ProducerEntry } from './producer-entry.ts'
+import { ProducerState } from './producer-state.ts'
+import { plainEntry, runSteps, snapshotOf, stateOf } from './testing/producers.ts'
 
+const transactional = 0x10
 const empty = { key: null, value: null, headers: [], timestamp: 1n }
 
 function batch(baseSequence: number, { count = 1, producerEpoch = 0, baseOffset = 0n } = {}) {
@@ -67,7 +69,7 @@ describe('ProducerState.check()', () => {
 
   it('expires idle producers', () => {
     const state = stateAfter(0)
-    state.expire(100n, 98n)
+    runSteps(state.expire(100n, 98n))
     expect(state.size).toBe(0)
   })
 })
@@ -97,44 +99,101 @@ it('a log written through check() has each sequence once and in order, whatever 
 
 it('duplicate detection survives a snapshot round trip', () => {
   const state = stateAfter(0, 1, 2)
-  const restored = new ProducerState()
-  restored.restore(decodeProducerSnapshot(encodeProducerSnapshot(state.entries())).entries)
+  const restored = stateOf(snapshotOf(state))
   for (const sequence of [0, 1, 2]) {
     expect(restored.check(batch(sequence))).toEqual(state.check(batch(sequence)))
     expect(restored.check(batch(sequence))).toMatchObject({ kind: 'duplicate' })
   }
   expect(restored.check(batch(3))).toMatchObject({ kind: 'append' })
-  const corrupt = encodeProducerSnapshot(state.entries())
-  corrupt[12] = (corrupt[12] as number) ^ 1
-  expect(() => decodeProducerSnapshot(corrupt)).toThrow('checksum')
 })
 
-it('trimProducerStates() expires the least recently used producers of the largest partitions', () => {
-  const states = [[1n, 1n << 62n, 2n, 3n, 4n, 1n], [9n]].map((producerIds) => {
+it('latest() lists the highest ids, and the open transactions among the others', () => {
+  const state = new ProducerState()
+  for (const producerId of [5n, 1n, 2n, 3n, 4n, 1n << 62n])
+    state.append({ ...batch(0), producerId, attributes: producerId === 2n ? transactional : 0 })
+  expect(runSteps(state.latest(2)).map(({ producerId }) => producerId)).toEqual([2n, 4n, 5n])
+})
+
+/** The entry after a batch, or after a marker if it has a coordinator epoch. */
+function modelEntry(
+  previous: ProducerEntry | undefined,
+  header: BatchHeader,
+  coordinatorEpoch?: number,
+): ProducerEntry {
+  const { producerId, producerEpoch, baseSequence, baseOffset, lastOffset, maxTimestamp } = header
+  const epoch = Math.max(previous?.epoch ?? 0, producerEpoch)
+  const batches = epoch === previous?.epoch ? previous.batches : []
+  const entry = { producerId, epoch, batches, lastTimestamp: maxTimestamp }
+  if (coordinatorEpoch !== undefined)
+    return { ...entry, coordinatorEpoch, transactionFirstOffset: undefined }
+  const lastSequence = (baseSequence + header.lastOffsetDelta) % 2 ** 31
+  const added = { baseSequence, lastSequence, baseOffset, lastOffset, timestamp: maxTimestamp }
+  const opened = header.attributes === transactional ? baseOffset : undefined
+  return {
+    ...entry,
+    batches: [...batches, added].slice(-5),
+    coordinatorEpoch: previous?.coordinatorEpoch ?? -1,
+    transactionFirstOffset: previous?.transactionFirstOffset ?? opened,
+  }
+}
+
+/** Kafka's snapshot format has one timestamp for the entry and its last batch. */
+function asStored(entry: ProducerEntry): ProducerEntry {
+  const last = entry.batches
+    .slice(-1)
+    .map((batch) => ({ ...batch, timestamp: entry.lastTimestamp }))
+  return { ...entry, batches: [...entry.batches.slice(0, -1), ...last] }
+}
+
+it('matches a Map of entries through appends, markers, expiry and restarts', () => {
+  const operation = fc.record({
+    kind: fc.constantFrom('batch', 'batch', 'batch', 'transaction', 'marker', 'expire', 'restart'),
+    firstId: fc.nat(60),
+    producerCount: fc.constantFrom(1, 80),
+    producerEpoch: fc.constantFrom(0, 0, 0, 1, 2),
+    baseSequence: fc.oneof(fc.nat(1_000), fc.constant(0x7fffffff)),
+    lastOffsetDelta: fc.nat(2),
+  })
+  const template = batch(0)
+  const property = fc.property(fc.array(operation, { maxLength: 40, size: 'max' }), (list) => {
     const state = new ProducerState()
-    for (const [offset, producerId] of producerIds.entries())
-      state.append({ ...batch(0, { baseOffset: BigInt(offset) }), producerId })
-    return state
+    const model = new Map<bigint, ProducerEntry>()
+    let reported = 0
+    state.onResize = (delta) => {
+      reported += delta
+    }
+    let endOffset = 0n
+    for (const [time, { kind, firstId, producerCount, ...fields }] of list.entries()) {
+      const nowMs = BigInt(time)
+      if (kind === 'restart') {
+        runSteps(state.restore(stateOf(snapshotOf(state)).entries()))
+        for (const entry of model.values()) model.set(entry.producerId, asStored(entry))
+      } else if (kind === 'expire') {
+        runSteps(state.expire(nowMs, 3n))
+        for (const { producerId, lastTimestamp, transactionFirstOffset } of model.values())
+          if (nowMs - lastTimestamp > 3n && transactionFirstOffset === undefined)
+            model.delete(producerId)
+      } else {
+        for (let producerId = BigInt(firstId); producerId < firstId + producerCount; producerId++) {
+          const lastOffset = endOffset + BigInt(fields.lastOffsetDelta)
+          const attributes = kind === 'batch' ? 0 : transactional
+          const offsets = { baseOffset: endOffset, lastOffset, maxTimestamp: nowMs }
+          const header = { ...template, ...fields, ...offsets, producerId, attributes }
+          const coordinatorEpoch = kind === 'marker' ? time : undefined
+          if (coordinatorEpoch === undefined) state.append(header)
+          else state.appendMarker(header, { isCommit: true, coordinatorEpoch })
+          model.set(producerId, modelEntry(model.get(producerId), header, coordinatorEpoch))
+          endOffset = lastOffset + 1n
+        }
+      }
+      expect(reported).toBe(model.size)
+    }
+    const expected = [...model.values()].sort((a, b) => Number(a.producerId - b.producerId))
+    expect(Array.from(state.entries(), plainEntry)).toEqual(expected)
+    const open = expected.flatMap(({ transactionFirstOffset }) => transactionFirstOffset ?? [])
+    expect(state.unstable.openEntries.map((entry) => entry.transactionFirstOffset)).toEqual(
+      open.sort((a, b) => Number(a - b)),
+    )
   })
-  trimProducerStates(states, 4)
-  const retained = states.map((state) => [...state.entries()].map(({ producerId }) => producerId))
-  expect(retained).toEqual([[1n, 3n, 4n], [9n]])
-})
-
-it('a flood of producer ids leaves every other partition an equal part of the limit', () => {
-  const counts = fc.array(fc.nat(40), { minLength: 1, maxLength: 8 })
-  const header = batch(0)
-  const property = fc.property(counts, fc.nat(100), (entryCounts, maxEntries) => {
-    const states = entryCounts.map((count) => {
-      const state = new ProducerState()
-      for (let id = 0n; id < count; id++)
-        state.append({ ...header, producerId: id, baseOffset: id, lastOffset: id })
-      return state
-    })
-    trimProducerStates(states, maxEntries)
-    const part = Math.floor(maxEntries / states.length)
-    for (const [index, { entryCount }] of states.entries())
-      expect(entryCount).toBeGreaterThanOrEqual(Math.min(entryCounts[index]!, part))
-  })
-  fc.assert(property)
+  fc.assert(property, { numRuns: 50 })
 })

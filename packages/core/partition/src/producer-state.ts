@@ -2,8 +2,10 @@
  * The most recent batches and the open transaction of each producer of a partition (KIP-98). A
  * duplicate gets its original offset; a sequence gap or stale epoch is rejected. The state is
  * derived entirely from the log.
+ *
+ * Work in proportion to the number of producers is done by generators, which yield after a bounded
+ * amount of it.
  */
-import { assert } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   type BatchHeader,
@@ -17,24 +19,28 @@ import {
   type TransactionRange,
 } from '@naru/records'
 import { KeyedBatches } from './keyed-batches.ts'
-import type { AppendedBatch, ProducerEntry } from './producer-entry.ts'
+import type { PackedEntry } from './packed-entry.ts'
+import { type AppendedBatch, type ProducerEntry, retainedBatches } from './producer-entry.ts'
+import { ProducerTable } from './producer-table.ts'
 import { UnstableTransactions } from './unstable-transactions.ts'
-
-/** Batches retained per producer: the maximum that a client may have in flight. */
-export const retainedBatches = 5
 
 export type SequenceCheck =
   /** `isFirst`: the producer is unknown, so its sequence could not be checked. */
   { kind: 'append'; isFirst: boolean } | { kind: 'duplicate'; original: AppendedBatch }
 
 const maxEpoch = 0x7fff
+/** Entries that a generator reads between yields. */
+export const entriesPerStep = 1024
 const append: SequenceCheck = { kind: 'append', isFirst: false }
 const appendFirst: SequenceCheck = { kind: 'append', isFirst: true }
 
 export class ProducerState {
-  readonly #producers = new Map<bigint, ProducerEntry>()
-  readonly #keyed = new KeyedBatches()
-  #unstable = new UnstableTransactions([], [])
+  /** Called with the change whenever {@link entryCount} changes. */
+  onResize: ((delta: number) => void) | undefined
+  #producers = new ProducerTable()
+  #keyed: KeyedBatches | undefined
+  #unstable = new UnstableTransactions(this.#producers)
+  #reportedCount = 0
 
   /** Number of idempotent producers, excluding idempotency keys. */
   get size(): number {
@@ -43,20 +49,32 @@ export class ProducerState {
 
   /** Number of producers and idempotency keys. */
   get entryCount(): number {
-    return this.#producers.size + this.#keyed.size
+    return this.#producers.size + (this.#keyed?.size ?? 0)
   }
 
-  *entries(): Generator<ProducerEntry> {
-    yield* this.#producers.values()
-    yield* this.#keyed.entries()
+  /** The current producers by id, then the idempotency keys. Later changes do not affect them. */
+  entries(): IteratorObject<ProducerEntry> {
+    const tables = [this.#producers, ...(this.#keyed?.tables ?? [])]
+    return concat(tables.map((table) => table.snapshot()))
   }
 
-  get unstable(): Pick<UnstableTransactions, 'advance' | 'unreplicated'> {
+  /** The `count` producers with the highest ids, and all others that have an open transaction. */
+  *latest(count: number): Generator<void, ProducerEntry[]> {
+    const latest: ProducerEntry[] = []
+    let remaining = this.size
+    for (const entry of this.#producers.snapshot()) {
+      if (remaining <= count || entry.transactionFirstOffset !== undefined) latest.push(entry)
+      if (--remaining % entriesPerStep === 0) yield
+    }
+    return latest
+  }
+
+  get unstable(): Pick<UnstableTransactions, 'advance' | 'unreplicated' | 'openEntries'> {
     return this.#unstable
   }
 
   has(producerId: bigint): boolean {
-    return this.#producers.has(producerId)
+    return this.#producers.get(producerId) !== undefined
   }
 
   /** The retained batches of one epoch of a producer, oldest first. */
@@ -92,7 +110,7 @@ export class ProducerState {
   /** Validates a batch's producer epoch, then its sequence (KIP-360). */
   check(header: BatchHeader): Result<SequenceCheck> {
     if (header.producerId === noProducerId) return append
-    const entry = this.#lookup(header.producerId)
+    const entry = this.#tableOf(header.producerId).get(header.producerId)
     // An unknown producer may begin with any sequence, as its older batches may have expired.
     if (entry === undefined) return appendFirst
     if (header.producerEpoch < entry.epoch) return staleEpoch(header, entry.epoch)
@@ -102,15 +120,12 @@ export class ProducerState {
       )
     }
     if (header.producerEpoch > entry.epoch) return checkFirst(header)
-    const last = entry.batches.at(-1)
-    if (last === undefined) return checkFirst(header)
+    const { lastSequence } = entry
+    if (lastSequence === undefined) return checkFirst(header)
     const { baseSequence } = header
-    const lastSequence = lastSequenceOf(header)
-    const duplicate = entry.batches.find(
-      (batch) => batch.baseSequence === baseSequence && batch.lastSequence === lastSequence,
-    )
+    const duplicate = entry.findBatch(baseSequence, lastSequenceOf(header))
     if (duplicate !== undefined) return { kind: 'duplicate', original: duplicate }
-    const expected = nextSequence(last.lastSequence)
+    const expected = nextSequence(lastSequence)
     if (baseSequence === expected) return append
     const message = `Out of order sequence for producer ${entry.producerId}: expected ${expected}, got ${baseSequence}`
     return kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER.withMessage(message)
@@ -119,93 +134,130 @@ export class ProducerState {
   /** Records a batch after it is appended or replayed. */
   append(header: BatchHeader): void {
     if (header.producerId === noProducerId) return
-    const entry = this.#update(header)
-    if (isTransactional(header.attributes)) this.#unstable.open(entry, header.baseOffset)
-    entry.batches.push({
+    const entry = this.#update(header, 1)
+    if (isTransactional(header.attributes) && !isKeyed(header.producerId))
+      this.#unstable.open(entry, header.baseOffset)
+    entry.setBatch(entry.batchCount - 1, {
       baseSequence: header.baseSequence,
       lastSequence: lastSequenceOf(header),
-      baseOffset: header.baseOffset,
       lastOffset: header.lastOffset,
       timestamp: header.maxTimestamp,
     })
-    if (entry.batches.length > retainedBatches) entry.batches.shift()
   }
 
   /** Records a marker, and returns the transaction that it completes, if any. */
   appendMarker(header: BatchHeader, marker: ControlRecord): TransactionRange | undefined {
     if (header.producerId === producerResetMarker.producerId) {
-      this.retainLatest(0)
+      this.#retainOpenTransactions()
       return undefined
     }
-    const entry = this.#update(header)
+    const entry = this.#update(header, 0)
     entry.coordinatorEpoch = marker.coordinatorEpoch
     return this.#unstable.complete(entry, header.baseOffset)
   }
 
-  /** Replaces the state with that of a snapshot. */
-  restore(entries: readonly ProducerEntry[], unreplicated: readonly TransactionRange[] = []): void {
-    this.#producers.clear()
-    this.#keyed.clear()
-    this.#unstable = new UnstableTransactions(entries, unreplicated)
+  /** Replaces the state with that of a snapshot, all at once in the last step. */
+  *restore(
+    entries: Iterable<ProducerEntry>,
+    unreplicated: readonly TransactionRange[] = [],
+  ): Generator<void, void> {
+    const restored = new ProducerState()
+    const open: ProducerEntry[] = []
+    let count = 0
     for (const entry of entries) {
-      assert(
-        this.#lookup(entry.producerId) === undefined,
-        () => `Duplicate producer ${entry.producerId} in snapshot`,
-      )
-      this.#add(entry)
+      // A snapshot does not record the age of keys, so all of them join the newer generation.
+      restored.#tableOf(entry.producerId).set(entry)
+      if (entry.transactionFirstOffset !== undefined && !isKeyed(entry.producerId)) open.push(entry)
+      if (++count % entriesPerStep === 0) yield
+    }
+    this.#replace(restored.#producers, restored.#keyed, { open, unreplicated })
+  }
+
+  clear(): void {
+    this.#replace(new ProducerTable(), undefined, { open: [], unreplicated: [] })
+  }
+
+  /**
+   * Removes producers that have been idle for `expirationMs` (`producer.id.expiration.ms`).
+   * Appends may continue between the steps.
+   */
+  *expire(nowMs: bigint, expirationMs: bigint): Generator<void, void> {
+    this.#keyed?.expire(nowMs)
+    const oldestRetained = nowMs - expirationMs
+    const isExpired = (entry: ProducerEntry) =>
+      entry.lastTimestamp < oldestRetained && entry.transactionFirstOffset === undefined
+    const steps = this.#producers.deleteWhere(isExpired)
+    for (;;) {
+      const { done } = steps.next()
+      this.#recount()
+      if (done) return
+      yield
     }
   }
 
-  /** Removes producers that have been idle for `expirationMs` (`producer.id.expiration.ms`). */
-  expire(nowMs: bigint, expirationMs: bigint): void {
-    for (const [producerId, entry] of this.#producers) {
-      if (entry.transactionFirstOffset !== undefined) continue
-      if (nowMs - entry.lastTimestamp > expirationMs) this.#producers.delete(producerId)
-    }
-    this.#keyed.expire(nowMs)
+  #retainOpenTransactions(): void {
+    const { openEntries: open, unreplicated } = this.#unstable
+    const producers = new ProducerTable()
+    for (const entry of open) producers.set(entry)
+    this.#replace(producers, undefined, { open, unreplicated })
   }
 
-  /** Expires all entries but the `count` that appended last, and open transactions. */
-  retainLatest(count: number): void {
-    if (this.entryCount <= count) return
-    const offsetOf = ({ batches }: ProducerEntry) => Number(batches.at(-1)?.lastOffset ?? -1n)
-    const offsets = Float64Array.from(this.entries(), offsetOf).sort()
-    const lastExpired = offsets.at(-count - 1) as number
-    for (const entry of this.entries()) {
-      if (offsetOf(entry) > lastExpired || entry.transactionFirstOffset !== undefined) continue
-      if (!this.#producers.delete(entry.producerId)) this.#keyed.delete(entry.producerId)
-    }
+  #replace(
+    producers: ProducerTable,
+    keyed: KeyedBatches | undefined,
+    transactions: { open: readonly ProducerEntry[]; unreplicated: readonly TransactionRange[] },
+  ): void {
+    this.#producers = producers
+    this.#keyed = keyed
+    this.#unstable = new UnstableTransactions(
+      producers,
+      transactions.open,
+      transactions.unreplicated,
+    )
+    this.#recount()
   }
 
-  #update(header: BatchHeader): ProducerEntry {
-    let entry = this.#lookup(header.producerId)
-    if (entry === undefined) {
-      entry = {
-        producerId: header.producerId,
-        epoch: header.producerEpoch,
-        batches: [],
-        lastTimestamp: header.maxTimestamp,
-        coordinatorEpoch: -1,
-        transactionFirstOffset: undefined,
-      }
-      this.#add(entry)
-    }
-    if (header.producerEpoch > entry.epoch) {
-      entry.epoch = header.producerEpoch
-      entry.batches = []
-    }
+  /** Returns the entry of the batch's producer, with room for `addedBatches` at its end. */
+  #update(header: BatchHeader, addedBatches: 0 | 1): PackedEntry {
+    const { producerId, producerEpoch } = header
+    const table = this.#tableOf(producerId)
+    const previous = table.get(producerId)
+    if (previous === undefined) return this.#add(header, addedBatches)
+    const isNewEpoch = producerEpoch > previous.epoch
+    const batchCount = (isNewEpoch ? 0 : previous.batchCount) + addedBatches
+    const entry = table.put(producerId, Math.min(batchCount, retainedBatches))
+    if (batchCount > retainedBatches) entry.shiftBatches()
+    if (isNewEpoch) entry.epoch = producerEpoch
     entry.lastTimestamp = header.maxTimestamp
     return entry
   }
 
-  #lookup(producerId: bigint): ProducerEntry | undefined {
-    return isKeyed(producerId) ? this.#keyed.get(producerId) : this.#producers.get(producerId)
+  #add({ producerId, producerEpoch, maxTimestamp }: BatchHeader, batchCount: number): PackedEntry {
+    if (isKeyed(producerId)) this.#keyed?.makeRoom()
+    const entry = this.#tableOf(producerId).put(producerId, batchCount)
+    entry.epoch = producerEpoch
+    entry.lastTimestamp = maxTimestamp
+    entry.coordinatorEpoch = -1
+    entry.transactionFirstOffset = undefined
+    this.#recount()
+    return entry
   }
 
-  #add(entry: ProducerEntry): void {
-    if (isKeyed(entry.producerId)) this.#keyed.add(entry)
-    else this.#producers.set(entry.producerId, entry)
+  #tableOf(producerId: bigint): ProducerTable {
+    if (!isKeyed(producerId)) return this.#producers
+    this.#keyed ??= new KeyedBatches()
+    return this.#keyed.tableOf(producerId)
   }
+
+  #recount(): void {
+    const delta = this.entryCount - this.#reportedCount
+    this.#reportedCount += delta
+    if (delta !== 0) this.onResize?.(delta)
+  }
+}
+
+function* concat<T>(iterables: readonly Iterable<T>[]): Generator<T, undefined> {
+  for (const iterable of iterables) yield* iterable
 }
 
 function staleEpoch(
@@ -233,16 +285,4 @@ function lastSequenceOf(header: BatchHeader): number {
 
 function nextSequence(sequence: number): number {
   return sequence === 0x7fffffff ? 0 : sequence + 1
-}
-
-/**
- * Reduces the partitions to `maxEntries` in total with max-min fairness, so that a flood of
- * producer ids on some partitions does not affect the others.
- */
-export function trimProducerStates(states: readonly ProducerState[], maxEntries: number): void {
-  let remaining = maxEntries
-  for (const [index, state] of states.toSorted((a, b) => a.entryCount - b.entryCount).entries()) {
-    state.retainLatest(Math.floor(remaining / (states.length - index)))
-    remaining = Math.max(0, remaining - state.entryCount)
-  }
 }

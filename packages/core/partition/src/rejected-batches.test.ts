@@ -2,7 +2,8 @@ import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { ProducerState, retainedBatches } from './producer-state.ts'
+import { retainedBatches } from './producer-entry.ts'
+import { ProducerState } from './producer-state.ts'
 import {
   maxHolds,
   maxRejections,
@@ -43,7 +44,8 @@ class Leader {
   }
 
   #append(sequence: number): KafkaError | undefined {
-    const header = { ...batch(sequence), baseOffset: BigInt(this.log.length) }
+    const offset = BigInt(this.log.length)
+    const header = { ...batch(sequence), baseOffset: offset, lastOffset: offset }
     const check = this.#producers.check(header)
     const heldBack = mayFollowGap(check)
       ? (this.#rejected.holdBack(orders, header, 0) ??

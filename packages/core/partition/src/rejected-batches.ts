@@ -19,7 +19,8 @@ import {
 } from '@naru/model'
 import { type BatchHeader, isKeyed, noProducerId } from '@naru/records'
 import type { PartitionLeader } from './partition-leader.ts'
-import { type ProducerState, retainedBatches, type SequenceCheck } from './producer-state.ts'
+import { retainedBatches } from './producer-entry.ts'
+import type { ProducerState, SequenceCheck } from './producer-state.ts'
 
 type Batch = Pick<BatchHeader, 'producerId' | 'producerEpoch' | 'baseSequence'>
 

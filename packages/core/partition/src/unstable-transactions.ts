@@ -1,22 +1,36 @@
 import { firstIndexWhere, max, min } from '@naru/base'
 import type { TransactionRange } from '@naru/records'
+import type { PackedEntry } from './packed-entry.ts'
 import type { ProducerEntry } from './producer-entry.ts'
+import type { ProducerTable } from './producer-table.ts'
 
 /**
  * The transactions that hold back the last stable offset: open ones, and completed ones whose
  * marker is not below the high watermark, because a truncation could reopen them.
  */
 export class UnstableTransactions {
-  /** In order of first offset. */
-  readonly #open = new Set<ProducerEntry>()
+  readonly #producers: ProducerTable
+  /** Producer ids, in order of first offset. */
+  readonly #open = new Set<bigint>()
   /** Ascending in both offsets: a range that is nested in a later one has no effect. */
   readonly #unreplicated: TransactionRange[]
 
-  constructor(producers: readonly ProducerEntry[], unreplicated: readonly TransactionRange[]) {
-    const open = producers.filter((entry) => entry.transactionFirstOffset !== undefined)
-    open.sort((a, b) => Number(a.transactionFirstOffset) - Number(b.transactionFirstOffset))
-    for (const entry of open) this.#open.add(entry)
+  /** `open` are the entries of `producers` that have an open transaction. */
+  constructor(
+    producers: ProducerTable,
+    open: readonly ProducerEntry[] = [],
+    unreplicated: readonly TransactionRange[] = [],
+  ) {
+    this.#producers = producers
+    const byFirstOffset = (a: ProducerEntry, b: ProducerEntry) =>
+      Number(a.transactionFirstOffset) - Number(b.transactionFirstOffset)
+    for (const { producerId } of open.toSorted(byFirstOffset)) this.#open.add(producerId)
     this.#unreplicated = [...unreplicated]
+  }
+
+  /** The producers that have an open transaction. Valid until the next append. */
+  get openEntries(): ProducerEntry[] {
+    return Array.from(this.#open, (producerId) => this.#entryOf(producerId))
   }
 
   get unreplicated(): readonly TransactionRange[] {
@@ -24,13 +38,13 @@ export class UnstableTransactions {
   }
 
   /** Opens a transaction at `offset`, unless the producer has one. */
-  open(entry: ProducerEntry, offset: bigint): void {
+  open(entry: PackedEntry, offset: bigint): void {
     entry.transactionFirstOffset ??= offset
-    this.#open.add(entry)
+    this.#open.add(entry.producerId)
   }
 
   /** Returns undefined if the producer has no open transaction. */
-  complete(entry: ProducerEntry, markerOffset: bigint): TransactionRange | undefined {
+  complete(entry: PackedEntry, markerOffset: bigint): TransactionRange | undefined {
     const { producerId, transactionFirstOffset: firstOffset } = entry
     if (firstOffset === undefined) return undefined
     this.#close(entry)
@@ -59,16 +73,23 @@ export class UnstableTransactions {
    * start offset never receives the markers below it.
    */
   #firstOpenOffset(logStartOffset: bigint): bigint | undefined {
-    for (const entry of this.#open) {
-      const lastOffset = entry.batches.at(-1)?.lastOffset ?? -1n
+    for (const producerId of this.#open) {
+      const entry = this.#entryOf(producerId)
+      const { batchCount } = entry
+      const lastOffset = batchCount === 0 ? -1n : entry.batchAt(batchCount - 1).lastOffset
       if (lastOffset >= logStartOffset) return entry.transactionFirstOffset
-      this.#close(entry)
+      this.#close(this.#producers.put(producerId, batchCount))
     }
     return undefined
   }
 
-  #close(entry: ProducerEntry): void {
+  /** A producer with an open transaction does not expire. */
+  #entryOf(producerId: bigint): Readonly<PackedEntry> {
+    return this.#producers.get(producerId) as PackedEntry
+  }
+
+  #close(entry: PackedEntry): void {
     entry.transactionFirstOffset = undefined
-    this.#open.delete(entry)
+    this.#open.delete(entry.producerId)
   }
 }

@@ -1,12 +1,13 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import { shareGroupStateTopic } from '@naru/model'
-import { CompactionTask, limitProducerState, type Partitions, RetentionTask } from '@naru/replicas'
+import { CompactionTask, type Partitions, type ProducerLimit, RetentionTask } from '@naru/replicas'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 
 interface Dependencies {
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly partitions: Partitions
+  readonly producerLimit: ProducerLimit
   readonly dynamicConfig: DynamicConfig
 }
 
@@ -43,8 +44,8 @@ export function createCleanupTasks(
     shareCompaction.reschedule()
   })
   for (const reserve of options.diskReserves.values()) reserve.watch(() => retention.expedite())
-  const maxProducers = config.get('naru.producer.state.max.entries')
-  disposables.use(limitProducerState(options, partitions, maxProducers))
+  // A replay restores expired producers, which must not keep new ones out until the next check.
+  services.producerLimit.onReached = () => retention.expedite()
   disposables.defer(() => retention.stop())
   disposables.defer(() => compaction.stop())
   disposables.defer(() => shareCompaction.stop())

@@ -9,6 +9,7 @@ import {
   isRejoiningBroker,
   Partitions,
   type PartitionsOptions,
+  ProducerLimit,
   type SchemaValidator,
   saveSupersededRecords,
   serveProducerSnapshots,
@@ -31,6 +32,7 @@ export interface PartitionComponents extends CoordinatorComponents {
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly replication: Replication
   readonly partitions: Partitions
+  readonly producerLimit: ProducerLimit
   readonly tiering: Tiering
 }
 
@@ -68,6 +70,7 @@ export async function startPartitions(
   const replication = disposables.use(createReplication(replicationOptions(options), metadata))
   const tiering = startTiering(options, metadata, disposables)
   const isRejoining = isRejoiningBroker(metadata.image, config.nodeId)
+  const producerLimit = new ProducerLimit(options, config.get('naru.producer.state.max.entries'))
   const partitions = new Partitions({
     nodeId: config.nodeId,
     image: metadata.image,
@@ -77,6 +80,7 @@ export async function startPartitions(
       ...replication.deps,
       traffic: metrics.traffic,
       schemas,
+      producerLimit,
       remoteLogs: tiering.remoteLogs,
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
@@ -98,12 +102,14 @@ export async function startPartitions(
   })
   const dependencies = { metadata, partitions, topicConfigs, dynamicConfig, disposables }
   const coordinators = createCoordinators(options, dependencies)
-  const created = { dynamicConfig, partitions, replication, ...coordinators }
+  const created = { dynamicConfig, partitions, producerLimit, replication, ...coordinators }
   Object.assign(components, created)
   options.testHooks?.onPartitions(partitions)
   options.testHooks?.onRestorer?.(tiering.restorer)
   replication.serve(partitions)
-  serveProducerSnapshots(operations, (id, partition) => partitions.leaderReplica(id, partition))
+  serveProducerSnapshots(operations, replication.deps.slicer, (id, partition) =>
+    partitions.leaderReplica(id, partition),
+  )
   await metadata.follow(partitions)
   highWatermarks.start(() => partitions.all())
   for (const { reserve } of directories.values()) {

@@ -2,19 +2,19 @@ import { type FileSystem, FileSystemError } from '@naru/base'
 import { dirname } from './paths.ts'
 
 /**
- * Atomically and durably replaces a small file: write a temporary file, fsync, rename, fsync the
+ * Atomically and durably replaces a file: write a temporary file, fsync, rename, fsync the
  * directory. A function as `content` receives the path of the temporary file.
  */
 export async function replaceFile(
   fileSystem: FileSystem,
   path: string,
-  content: Buffer | ((temporary: string) => Promise<Buffer>),
+  content: Buffer | readonly Buffer[] | ((temporary: string) => Promise<Buffer>),
 ): Promise<void> {
   const temporary = `${path}.tmp`
   await fileSystem.remove(temporary)
   const file = await fileSystem.open(temporary, 'create')
   try {
-    await file.write([typeof content === 'function' ? await content(temporary) : content], 0)
+    await file.write([typeof content === 'function' ? await content(temporary) : content].flat(), 0)
     await file.datasync()
   } finally {
     await file.close()

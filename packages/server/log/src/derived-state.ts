@@ -15,7 +15,7 @@ export interface DerivedState {
     producers: Buffer | undefined
     epochs: Buffer | undefined
     offset: bigint
-  }): boolean
+  }): Promise<boolean>
   /** `batch` is required only for a control batch. */
   replay(header: BatchHeader, batch?: Buffer): void
   /** The leader epoch in which `offset` was appended, if known. */
@@ -24,5 +24,12 @@ export interface DerivedState {
   reset(): void
   /** Discards state at or above `endOffset` after the log was truncated. */
   truncateEnd(endOffset: bigint): void
-  capture(): { producers: Buffer; epochs: Buffer }
+  capture(): CapturedState
+}
+
+/** The derived state at one moment. */
+export interface CapturedState {
+  /** Encodes the producer snapshot, in chunks, regardless of later changes. Call it once. */
+  readonly encodeProducers: () => Promise<readonly Buffer[]>
+  readonly epochs: Buffer
 }

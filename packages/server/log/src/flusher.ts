@@ -32,6 +32,8 @@ const targetFlushBytes = 144 << 10
 const minCycleBytes = 64 << 20
 /** Bytes between snapshots of derived state, which bounds replay at startup. */
 const snapshotIntervalBytes = 64 << 20
+/** The interval is at least this many times the size of a snapshot, which bounds their cost. */
+const snapshotIntervalFactor = 8
 
 /** Data written since the last flush. */
 interface DirtyState {
@@ -306,7 +308,8 @@ export class Flusher {
     if (state === undefined) return
     state.recoveryPoint = covered
     state.bytesSinceSnapshot += dirty.bytes
-    if (state.bytesSinceSnapshot < snapshotIntervalBytes) return
+    const dueBytes = Math.max(snapshotIntervalBytes, snapshotIntervalFactor * log.snapshotBytes)
+    if (state.bytesSinceSnapshot < dueBytes) return
     state.bytesSinceSnapshot = 0
     if (log.derived === undefined) return
     this.#storage.persistDerived(log, log.activeSegment, log.derived.capture())

@@ -198,18 +198,18 @@ describe('advancing the log start offset', () => {
     env.disk.delay = (operation, path) =>
       operation === 'rename' && path.endsWith('.snapshot.tmp') ? 60_000 : 0
     await fill(env, 'a-0', 3)
-    const before = env.log('a-0').derived?.capture()
+    const before = await env.log('a-0').derived?.capture().encodeProducers()
     env.advanceStartOffset('a-0', segmentAt(env, 'a-0', 2))
     await env.until(() => env.log('a-0').segments.length === 1)
     env.crash()
     expect(await restartAndAudit(env)).toEqual([])
-    expect(env.log('a-0').derived?.capture()).toEqual(before)
+    expect(await env.log('a-0').derived?.capture().encodeProducers()).toEqual(before)
     env.advanceStartOffset('a-0', Number(env.log('a-0').logStartOffset))
     await env.settle()
     env.crash()
     expect(await restartAndAudit(env)).toEqual([])
     expect(env.log('a-0').segments).toHaveLength(1)
-    expect(env.log('a-0').derived?.capture()).toEqual(before)
+    expect(await env.log('a-0').derived?.capture().encodeProducers()).toEqual(before)
   })
 
   it('makes a concurrent read of deleted records return empty', async () => {

@@ -7,6 +7,7 @@
 import { KeyedQueue } from '@naru/async'
 import type { Clock, FileSystem, FileSystemError, Logger } from '@naru/base'
 import { readFileIfPresent, replaceFile } from './atomic-file.ts'
+import type { CapturedState } from './derived-state.ts'
 import { LogDirectoryError } from './errors.ts'
 import {
   deletedSuffix,
@@ -64,7 +65,7 @@ export class LogStorage {
   persistDerived(
     log: LogView,
     segment: Segment,
-    captured: { producers: Buffer; epochs: Buffer },
+    captured: CapturedState,
     offset = log.logEndOffset,
   ): void {
     const { indexes } = segment
@@ -98,7 +99,8 @@ export class LogStorage {
   }
 
   /** Durably writes a producer snapshot at once. The caller orders it with the queued writes. */
-  writeSnapshot(log: LogView, offset: bigint, producers: Buffer): Promise<void> {
+  writeSnapshot(log: LogView, offset: bigint, producers: readonly Buffer[]): Promise<void> {
+    log.snapshotBytes = producers.reduce((sum, { length }) => sum + length, 0)
     return this.#replace(log, join(log.path, segmentFileName(offset, '.snapshot')), producers)
   }
 
@@ -225,7 +227,7 @@ export class LogStorage {
     return version
   }
 
-  async #replace(log: LogView, path: string, content: Buffer): Promise<void> {
+  async #replace(log: LogView, path: string, content: Buffer | readonly Buffer[]): Promise<void> {
     await replaceFile(this.fileSystem, path, content)
     const versions = this.#versions.get(log)
     const version = versions?.get(path)
@@ -246,11 +248,11 @@ export class LogStorage {
   async #store(
     log: LogView,
     segment: Segment,
-    state: { producers: Buffer; epochs: Buffer; index: Buffer; timeIndex: Buffer; offset: bigint },
+    state: CapturedState & { index: Buffer; timeIndex: Buffer; offset: bigint },
   ): Promise<void> {
     await this.#storeIndexes(log, segment, state)
     await this.#replace(log, join(log.path, leaderEpochCheckpointName), state.epochs)
-    await this.writeSnapshot(log, state.offset, state.producers)
+    await this.writeSnapshot(log, state.offset, await state.encodeProducers())
     await this.#removeOldSnapshots(log, state.offset)
   }
 

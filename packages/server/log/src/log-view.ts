@@ -18,6 +18,7 @@ export interface LogView {
   readonly writtenEnd: LogEnd
   readonly isTruncating: boolean
   derivedOffset: bigint
+  snapshotBytes: number
 }
 
 /** The segment that holds `offset`: the last one that begins at or below it. */

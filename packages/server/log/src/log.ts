@@ -51,6 +51,8 @@ export class Log {
   compactionLimit: bigint | undefined
   /** The offset of the latest snapshot of derived state. */
   derivedOffset = -1n
+  /** The size of the latest producer snapshot. */
+  snapshotBytes = 0
   /** Set by the owner. Called when `confirmedOffset` changes. */
   onConfirmed: (() => void) | undefined
   /** Set by the owner. Called when a deletion of records has durably advanced `logStartOffset`. */

@@ -17,13 +17,14 @@ export async function restoreLatestSnapshot(log: Log, derived: DerivedState): Pr
     : undefined
   for (const offset of snapshotOffsets(log, names, log.logEndOffset)) {
     const producers = await fileSystem.readFile(snapshotPath(log, offset))
-    const isValid = derived.restore({ producers, epochs, offset })
+    log.snapshotBytes = producers.length
+    const isValid = await derived.restore({ producers, epochs, offset })
     if (isValid && attachPages(log, derived.aborted, names)) return offset
     derived.reset()
     // Replay stores earlier snapshots, with leader epochs that would not reach this one.
     await fileSystem.remove(snapshotPath(log, offset))
   }
-  derived.restore({ producers: undefined, epochs, offset: start })
+  await derived.restore({ producers: undefined, epochs, offset: start })
   attachPages(log, derived.aborted, names)
   return start
 }

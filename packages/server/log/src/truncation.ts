@@ -120,17 +120,17 @@ export class Truncation {
     }
     await flusher.withFlushLock(log, async () => {
       await storage.removeAll(log)
-      if (producers) await storage.writeSnapshot(log, offset, producers)
+      if (producers) await storage.writeSnapshot(log, offset, [producers])
       this.#pendingResets.set(log, resetState)
       // Preserves the corruption flag and the flush mode across the identity change.
       await checkpoint()
       await replaceIdentity(storage.fileSystem, log.path, identity)
       log.reset(logId, offset)
-      if (producers) log.derived?.restore({ producers, epochs: undefined, offset })
       log.isCorrupt = isCorrupt
       flusher.recordTruncation(log)
       this.#pendingResets.delete(log)
     })
+    if (producers) await log.derived?.restore({ producers, epochs: undefined, offset })
   }
 
   /** Resolves when the log has no writes in flight. */

@@ -81,6 +81,9 @@ const replication = {
 
 const storage = {
   kafka_log_log_size: gauge('Size of a local replica in bytes.', ...partition),
+  naru_producer_state_utilization_ratio: gauge(
+    'Used fraction of naru.producer.state.max.entries. From 0.75, new producers may be refused.',
+  ),
   kafka_log_logmanager_offlinelogdirectorycount: gauge('Log directories that have failed.'),
   naru_log_dir_capacity_bytes: gauge('Size of the file system of a log directory.', 'dir'),
   naru_log_dir_free_bytes: gauge('Usable space on that file system.', 'dir'),

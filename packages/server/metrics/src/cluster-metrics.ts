@@ -1,7 +1,7 @@
 import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators, TransactionCoordinators } from '@naru/coordinators'
-import type { Partitions } from '@naru/replicas'
+import type { Partitions, ProducerLimit } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ShareCoordinators, SharePartitions } from '@naru/shares'
 import { lagCollector } from './lag/lag-collector.ts'
@@ -15,6 +15,7 @@ import { collectTiering, type TieringSources } from './scrape/tiering-gauges.ts'
 export interface ClusterSources extends Omit<DiskOptions, 'clock'>, TieringSources {
   readonly metadata: MetadataRuntime
   readonly partitions: Partitions
+  readonly producerLimit: ProducerLimit
   readonly groups: GroupCoordinators
   readonly transactions: TransactionCoordinators
   readonly shareCoordinators: ShareCoordinators
@@ -52,6 +53,7 @@ export class ClusterMetrics {
     await this.#collectLag(samples)
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
+    samples.set('naru_producer_state_utilization_ratio', this.#options.producerLimit.utilization)
     await collectTiering(samples, this.#options, image)
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
   }

@@ -22,7 +22,7 @@ it('reports the epoch of its last batch even after empty responses (KAFKA-15510)
     directory: { disk: {} } as LogDirectory,
     derived: {
       epochs,
-      restoreProducers() {},
+      async restoreProducers() {},
       replay: ({ leaderEpoch }) => epochs.assign(leaderEpoch, 0n),
     },
   } as Partial<FollowerReplicaOptions> as FollowerReplicaOptions)

@@ -54,7 +54,7 @@ export interface FollowerReplicaOptions {
   readonly derived: {
     readonly epochs: LeaderEpochs
     replay(header: BatchHeader, batch: Buffer): void
-    restoreProducers(snapshot: Buffer): void
+    restoreProducers(snapshot: Buffer): Promise<void>
   }
   readonly clock: Clock
   /** Called when the readable end offset changes. */
@@ -283,7 +283,7 @@ export class FollowerReplica {
   /** Rule T5: the records that remain below the log end may differ from the leader's. */
   async #adoptProducers(): Promise<void> {
     if (this.#startProducers === undefined) return
-    this.#options.derived.restoreProducers(this.#startProducers)
+    await this.#options.derived.restoreProducers(this.#startProducers)
     // Only a snapshot at the start of a segment is kept. `whileIdle` makes it durable.
     this.#log.roll()
     await this.#options.directory.whileIdle(this.#log, async () => {})

@@ -458,10 +458,10 @@ const keys = [
   {
     name: 'naru.producer.state.max.entries',
     ...int,
-    default: '400000',
+    default: '8000000',
     min: 1000,
     documentation:
-      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Beyond it, the partitions with the most entries evict their least recently used ones, whose retries are no longer deduplicated.',
+      'Producer ids and idempotency keys that a broker retains, summed over its partitions. Each takes 60 to 200 bytes. A topic may hold 75% of what the others leave, and every partition 100 entries. Beyond that, new producers get the retriable NOT_ENOUGH_REPLICAS until others expire.',
   },
   ...groupKeys,
   ...shareKeys,

@@ -1,13 +1,16 @@
+import { runSliced } from '@naru/async'
 import { isError, type KafkaError, kafkaErrors, type Result, validateTopicName } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { isKeyed } from '@naru/records'
 import { type LocalReplica, storageError } from '@naru/replicas'
 import { mapPartitions } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 
 type Topics = ResponseOf<typeof apis.describeProducers>['topics']
 type PartitionResult = Topics[number]['partitions'][number]
+
+/** Per partition. A response is encoded in one step, and a partition can have millions. */
+const maxDescribedProducers = 100_000
 
 export function describeProducers({
   executor,
@@ -35,10 +38,9 @@ async function describe(
   if (isError(replica)) return errorResult(partitionIndex, replica)
   try {
     const producers = await replica.producers()
-    const sequencedProducers = [...producers.entries()].filter(
-      ({ producerId }) => !isKeyed(producerId),
-    )
-    const activeProducers = sequencedProducers.map((entry) => ({
+    const { size } = producers
+    const entries = await runSliced(producers.latest(maxDescribedProducers), replica.deps.slicer)
+    const activeProducers = entries.map((entry) => ({
       producerId: entry.producerId,
       producerEpoch: entry.epoch,
       lastSequence: entry.batches.at(-1)?.lastSequence ?? -1,
@@ -46,12 +48,9 @@ async function describe(
       coordinatorEpoch: entry.coordinatorEpoch,
       currentTxnStartOffset: entry.transactionFirstOffset ?? -1n,
     }))
-    return {
-      partitionIndex,
-      errorCode: kafkaErrors.NONE.code,
-      errorMessage: null,
-      activeProducers,
-    }
+    const errorMessage =
+      size > maxDescribedProducers ? `Listed ${activeProducers.length} of ${size} producers` : null
+    return { partitionIndex, errorCode: kafkaErrors.NONE.code, errorMessage, activeProducers }
   } catch (error) {
     return errorResult(partitionIndex, storageError(error))
   }

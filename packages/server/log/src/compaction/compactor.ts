@@ -23,8 +23,11 @@ export interface CompactionLimits {
 }
 
 export interface MarkerExpiry {
-  /** By producer id, the current epochs that only a marker records. Such markers are retained. */
-  readonly markerEpochs: ReadonlyMap<bigint, number>
+  /**
+   * Pairs of a producer id and its current epoch, if only a marker records that. Such markers are
+   * retained. A flat array is cheap to send to a worker, even with millions of producers.
+   */
+  readonly markerEpochs: BigInt64Array
 }
 
 export interface CompactionRequest {
@@ -36,7 +39,7 @@ export interface CompactionRequest {
   /** The first dirty offset. Keys below it are unique. */
   readonly cleanOffset: bigint
   /** Base offsets of batches that a producer may retry. They are retained even when empty. */
-  readonly producerBatchOffsets: readonly bigint[]
+  readonly producerBatchOffsets: Iterable<bigint>
   /** Exclusive end of the records to compact. */
   readonly endOffset: bigint
   /** The aborted transactions that overlap the dirty records, in marker order. */

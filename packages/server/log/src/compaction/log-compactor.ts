@@ -43,6 +43,8 @@ interface CompactionState {
   /** Ordinal in `dedupeMap` of the next dirty record that the rewrite pass visits. */
   nextOrdinal: number
   readonly producerBatchOffsets: ReadonlySet<bigint>
+  /** By producer id. Undefined to retain all markers. */
+  readonly markerEpochs: ReadonlyMap<bigint, number> | undefined
   readonly aborted: AbortedBatches
   /** Producers of which the rewrite pass has seen a transactional batch, but not yet its marker. */
   readonly openTransactions: Set<bigint>
@@ -69,6 +71,7 @@ export class LogCompactor implements Compactor {
       end: 0,
       nextOrdinal: 0,
       producerBatchOffsets: new Set(request.producerBatchOffsets),
+      markerEpochs: request.markerExpiry && epochsById(request.markerExpiry.markerEpochs),
       aborted: new AbortedBatches(request.aborted),
       openTransactions: new Set<bigint>(),
     }
@@ -213,10 +216,15 @@ function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): 
 function isMarkerNeeded(log: CompactionState, { producerId, producerEpoch }: BatchHeader): boolean {
   // Without the reset marker, a new replica would rebuild the producer state of a mirror's source.
   if (producerId === producerResetMarker.producerId) return true
-  const { markerExpiry } = log.request
   const hasBatches = log.openTransactions.delete(producerId)
-  if (hasBatches || markerExpiry === undefined) return true
-  return markerExpiry.markerEpochs.get(producerId) === producerEpoch
+  if (hasBatches || log.markerEpochs === undefined) return true
+  return log.markerEpochs.get(producerId) === producerEpoch
+}
+
+function epochsById(pairs: BigInt64Array): Map<bigint, number> {
+  const epochs = new Map<bigint, number>()
+  for (let i = 0; i < pairs.length; i += 2) epochs.set(pairs[i] as bigint, Number(pairs[i + 1]))
+  return epochs
 }
 
 /** Retains the latest record of each key, except for tombstones past their delete horizon. */

@@ -1,5 +1,5 @@
 import type { BatchHeader } from '@naru/records'
-import type { DerivedState } from '../derived-state.ts'
+import type { CapturedState, DerivedState } from '../derived-state.ts'
 import { AbortIndex } from '../transactions/abort-index.ts'
 
 const maxTrackedBatches = 8
@@ -16,7 +16,7 @@ export class NewestBatches implements DerivedState {
     return this.#serials
   }
 
-  restore({ producers }: { producers: Buffer | undefined }): boolean {
+  async restore({ producers }: { producers: Buffer | undefined }): Promise<boolean> {
     try {
       this.#serials = new Map(producers === undefined ? [] : JSON.parse(producers.toString()))
     } catch {
@@ -47,7 +47,8 @@ export class NewestBatches implements DerivedState {
     }
   }
 
-  capture(): { producers: Buffer; epochs: Buffer } {
-    return { producers: Buffer.from(JSON.stringify([...this.#serials])), epochs: Buffer.alloc(0) }
+  capture(): CapturedState {
+    const producers = Buffer.from(JSON.stringify([...this.#serials]))
+    return { encodeProducers: async () => [producers], epochs: Buffer.alloc(0) }
   }
 }

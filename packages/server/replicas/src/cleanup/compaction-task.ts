@@ -2,6 +2,8 @@
  * Compacts logs of topics with `cleanup.policy=compact`, every `log.cleaner.backoff.ms`, the
  * dirtiest log first.
  */
+
+import { runSliced } from '@naru/async'
 import { type Clock, type Logger, max, min, type Random, type Timer, TimeSlicer } from '@naru/base'
 import {
   batchAt,
@@ -17,6 +19,7 @@ import {
   segmentOf,
 } from '@naru/log'
 import { type CompactionConfig, isError } from '@naru/model'
+import { entriesPerStep, type ProducerState } from '@naru/partition'
 import { maxTimestampAt, noTimestamp } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 
@@ -123,8 +126,7 @@ export class CompactionTask {
       {
         limits: cleanerConfig().limits,
         seed: random.bytes(8),
-        producerBatchOffsets: await newestBatches(replica),
-        markerExpiry: await markerExpiry(replica),
+        ...(await producerRetention(replica, this.#slicer)),
         nowMs: clock.now(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,
@@ -205,23 +207,35 @@ async function oldestDirtyMs(
   )
 }
 
-/**
- * The base offset of each producer's last batch. These batches are retained, because recovery may
- * rebuild producer state from them.
- */
-async function newestBatches(replica: LocalReplica): Promise<bigint[]> {
-  const producers = await replica.producers()
-  return [...producers.entries()].flatMap(({ batches }) => batches.at(-1)?.baseOffset ?? [])
+async function producerRetention(
+  replica: LocalReplica,
+  slicer: TimeSlicer,
+): Promise<{ producerBatchOffsets: BigInt64Array; markerExpiry: MarkerExpiry | undefined }> {
+  const steps = lastWrites(await replica.producers())
+  const { batchOffsets, markerEpochs } = await runSliced(steps, slicer)
+  // Markers are retained while a replica is out of sync. If it had the records of a transaction and
+  // missed the marker, it would apply the outcome of the producer's next transaction to them.
+  const markerExpiry = replica.isUnderReplicated ? undefined : { markerEpochs }
+  return { producerBatchOffsets: batchOffsets, markerExpiry }
 }
 
 /**
- * Markers are retained while a replica is out of sync. If it had the records of a transaction and
- * missed the marker, it would apply the outcome of the producer's next transaction to them.
+ * The base offset of each producer's last batch, or its id and epoch if that epoch has only a
+ * marker. These are retained, because recovery may rebuild producer state from them.
  */
-async function markerExpiry(replica: LocalReplica): Promise<MarkerExpiry | undefined> {
-  if (replica.isUnderReplicated) return undefined
-  const entries = (await replica.producers())
-    .entries()
-    .filter(({ batches }) => batches.length === 0)
-  return { markerEpochs: new Map(entries.map(({ producerId, epoch }) => [producerId, epoch])) }
+function* lastWrites(producers: ProducerState) {
+  const batchOffsets = new BigInt64Array(producers.entryCount)
+  const markerEpochs = new BigInt64Array(2 * producers.entryCount)
+  let batchCount = 0
+  let markerCount = 0
+  for (const { producerId, epoch, batches } of producers.entries()) {
+    const last = batches.at(-1)
+    if (last !== undefined) batchOffsets[batchCount++] = last.baseOffset
+    else markerEpochs.set([producerId, BigInt(epoch)], 2 * markerCount++)
+    if ((batchCount + markerCount) % entriesPerStep === 0) yield
+  }
+  return {
+    batchOffsets: batchOffsets.slice(0, batchCount),
+    markerEpochs: markerEpochs.slice(0, 2 * markerCount),
+  }
 }

@@ -45,7 +45,7 @@ export class RetentionTask {
     this.#timer = clock.setTimer(intervalMs, () => this.#run())
   }
 
-  /** Runs the next check early, because disk space is needed. */
+  /** Runs the next check early, because disk space or room for producers is needed. */
   expedite(): void {
     if (this.#timer === undefined || this.#running !== undefined) return
     if (this.#options.clock.monotonic() < this.#lastRunMs + minIntervalMs) return
@@ -96,7 +96,7 @@ export class RetentionTask {
 
   async #apply(replica: LocalReplica): Promise<void> {
     const { log, isTiered, config } = replica
-    replica.expireProducers(this.#options.producerExpirationMs())
+    await replica.expireProducers(this.#options.producerExpirationMs())
     const policy = isTiered ? config.tiering.localRetention : config
     if (!replica.isOnline || (!isTiered && policy.retentionMs < 0 && policy.retentionBytes < 0))
       return

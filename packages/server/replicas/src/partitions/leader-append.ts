@@ -45,6 +45,8 @@ export function appendFromClient(
   }
   if (isError(sequenceCheck)) return sequenceCheck
   if (sequenceCheck.kind !== 'duplicate') {
+    const limited = sequenceCheck.isFirst && replica.deps.producerLimit?.checkNewProducer(replica)
+    if (limited) return limited
     if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
     const { batch, header } = prepared
     replica.deps.traffic?.onAppend(replica.topic, batch.length, header.recordCount)

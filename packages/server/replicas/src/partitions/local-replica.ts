@@ -3,6 +3,7 @@
  * neither, as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
+import { runSliced } from '@naru/async'
 import { assert, crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
@@ -57,7 +58,7 @@ export class LocalReplica {
   readonly directory: LogDirectory
   config: TopicConfig
   readonly deps: ReplicaDependencies
-  readonly state = new PartitionState()
+  readonly state: PartitionState
   readonly #commits: CommitTracker
   #assignment: PartitionAssignment | undefined
   #leaderReplica: LeaderReplica | undefined
@@ -100,6 +101,8 @@ export class LocalReplica {
     this.directory = options.directory
     this.config = options.config
     this.deps = options.deps
+    this.state = new PartitionState(this.deps.slicer)
+    this.deps.producerLimit?.track(this)
     const saved = options.committed ?? options.deps.savedPrefix?.(this.topicId, this.partition)
     this.#commits = new CommitTracker(this, saved)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
@@ -330,8 +333,9 @@ export class LocalReplica {
     return this.state.producers
   }
 
-  expireProducers(expirationMs: number): void {
-    this.state.producers.expire(BigInt(this.deps.clock.now()), BigInt(expirationMs))
+  expireProducers(expirationMs: number): Promise<void> {
+    const { clock, slicer } = this.deps
+    return runSliced(this.state.producers.expire(BigInt(clock.now()), BigInt(expirationMs)), slicer)
   }
 
   /** Called when the topic config changes. */
@@ -350,6 +354,7 @@ export class LocalReplica {
   /** Permanently stops the replica, even if its log is still loading or being truncated. */
   remove(error: KafkaError): void {
     this.#isRemoved = true
+    this.deps.producerLimit?.release(this)
     this.fail(error)
   }
 

@@ -122,11 +122,11 @@ function appendAll(
 
 function promotionMarkers({ state, log, deps }: LocalReplica): Buffer[] {
   if (log.logEndOffset === 0n) return []
-  const aborts = [...state.producers.entries()]
-    .filter(({ transactionFirstOffset }) => transactionFirstOffset !== undefined)
-    .map(({ producerId, epoch: producerEpoch }) => {
+  const aborts = state.producers.unstable.openEntries.map(
+    ({ producerId, epoch: producerEpoch }) => {
       return { producerId, producerEpoch, isCommit: false, coordinatorEpoch: 0 }
-    })
+    },
+  )
   const nowMs = BigInt(deps.clock.now())
   return [...aborts, producerResetMarker].map((marker) => encodeMarker(marker, nowMs))
 }

@@ -1,5 +1,6 @@
+import { runSliced, type Slicer } from '@naru/async'
 import { assert, DecodeError } from '@naru/base'
-import { AbortIndex, type DerivedState } from '@naru/log'
+import { AbortIndex, type CapturedState, type DerivedState } from '@naru/log'
 import {
   decodeLeaderEpochs,
   decodeProducerSnapshot,
@@ -16,20 +17,27 @@ export class PartitionState implements DerivedState {
   readonly producers = new ProducerState()
   readonly aborted = new AbortIndex()
   readonly epochs = new LeaderEpochs()
+  readonly #slicer: Slicer | undefined
 
-  restore(stored: {
+  /** Without a slicer, snapshots are encoded and restored in one step. */
+  constructor(slicer?: Slicer) {
+    this.#slicer = slicer
+  }
+
+  async restore(stored: {
     producers: Buffer | undefined
     epochs: Buffer | undefined
     offset: bigint
-  }): boolean {
+  }): Promise<boolean> {
     let snapshot = emptySnapshot
     try {
-      if (stored.producers !== undefined) snapshot = decodeProducerSnapshot(stored.producers)
+      if (stored.producers !== undefined)
+        snapshot = await runSliced(decodeProducerSnapshot(stored.producers), this.#slicer)
     } catch (error) {
       if (error instanceof DecodeError) return false
       throw error
     }
-    this.producers.restore(snapshot.entries, snapshot.unreplicated)
+    await runSliced(this.producers.restore(snapshot.entries, snapshot.unreplicated), this.#slicer)
     this.aborted.restore(snapshot.abortIndex)
     const starts = stored.epochs === undefined ? undefined : decodeLeaderEpochs(stored.epochs)
     for (const { epoch, startOffset } of starts ?? []) {
@@ -40,12 +48,13 @@ export class PartitionState implements DerivedState {
   }
 
   /** Replaces the producers with those of another replica's snapshot. */
-  restoreProducers(snapshot: Buffer): void {
-    this.producers.restore(decodeProducerSnapshot(snapshot).entries)
+  async restoreProducers(snapshot: Buffer): Promise<void> {
+    const { entries } = await runSliced(decodeProducerSnapshot(snapshot), this.#slicer)
+    await runSliced(this.producers.restore(entries), this.#slicer)
   }
 
   reset(): void {
-    this.producers.restore([])
+    this.producers.clear()
     this.aborted.restore()
     this.epochs.clear()
   }
@@ -64,12 +73,13 @@ export class PartitionState implements DerivedState {
     return this.epochs.epochOf(offset)
   }
 
-  capture(): { producers: Buffer; epochs: Buffer } {
+  capture(): CapturedState {
+    const steps = encodeProducerSnapshot(this.producers.entries(), {
+      unreplicated: [...this.producers.unstable.unreplicated],
+      abortIndex: this.aborted.capture(),
+    })
     return {
-      producers: encodeProducerSnapshot(this.producers.entries(), {
-        unreplicated: this.producers.unstable.unreplicated,
-        abortIndex: this.aborted.capture(),
-      }),
+      encodeProducers: () => runSliced(steps, this.#slicer),
       epochs: encodeLeaderEpochs(this.epochs.entries),
     }
   }

@@ -2,7 +2,8 @@
  * Rule T5: a replica of a tiered partition starts at its leader's local log start offset, and
  * obtains the producer state at that offset, and the preceding record's epoch, from the leader.
  */
-import { DecodeError } from '@naru/base'
+import { runSliced } from '@naru/async'
+import { DecodeError, type TimeSlicer } from '@naru/base'
 import { type Log, readSnapshots } from '@naru/log'
 import type { NodeId, TopicId } from '@naru/model'
 import { decodeProducerSnapshot, encodeProducerSnapshot, ProducerState } from '@naru/partition'
@@ -12,16 +13,31 @@ import type { StartState } from '@naru/replication'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
 
+/** A snapshot may exceed the size of a message, so it is sent in parts. Older versions send all. */
 const producerSnapshot = defineOperation({
   name: 'producerSnapshot',
-  request: struct({ topicId: uuid, partition: int32, leaderEpoch: int32, offset: int64 }),
-  /** Empty if the broker does not lead in that epoch, or no longer has the offset. */
-  response: struct({ snapshot: bytes, lastEpoch: tagged(0, 0, int32, -1) }),
+  request: struct({
+    topicId: uuid,
+    partition: int32,
+    leaderEpoch: int32,
+    offset: int64,
+    /** Where the part starts, or -1 for the whole snapshot. */
+    position: tagged(0, 0, int32, -1),
+  }),
+  response: struct({
+    /** Empty if the broker does not lead in that epoch, or no longer has the offset. */
+    snapshot: bytes,
+    lastEpoch: tagged(0, 0, int32, -1),
+    totalBytes: tagged(1, 0, int32, -1),
+    /** Differs if the leader has rebuilt the snapshot since an earlier part. */
+    version: tagged(2, 0, int32, -1),
+  }),
   timeoutMs: 10_000,
 })
 
-const unavailable: Buffer = Buffer.alloc(0)
+const unavailable = { snapshot: Buffer.alloc(0), lastEpoch: -1, totalBytes: -1, version: -1 }
 const readBytes = 1 << 20
+export const maxPartBytes = 8 << 20
 
 export interface ProducerSnapshotRequest {
   readonly topicId: TopicId
@@ -41,51 +57,87 @@ export async function fetchProducerSnapshot(
   leader: NodeId,
   request: ProducerSnapshotRequest,
 ): Promise<StartState | undefined> {
-  const response = await operations.call(leader, producerSnapshot, request)
-  if (!response?.snapshot.length) return undefined
-  return { producers: response.snapshot, lastEpoch: response.lastEpoch }
+  const fetchPart = (position: number) =>
+    operations.call(leader, producerSnapshot, { ...request, position })
+  const first = await fetchPart(0)
+  if (!first?.snapshot.length) return undefined
+  const producers = Buffer.allocUnsafe(Math.max(first.snapshot.length, first.totalBytes))
+  for (let position = first.snapshot.copy(producers); position < producers.length; ) {
+    const part = await fetchPart(position)
+    if (!part?.snapshot.length || part.version !== first.version) return undefined
+    position += part.snapshot.copy(producers, position)
+  }
+  return { producers, lastEpoch: first.lastEpoch }
+}
+
+interface ServedSnapshot {
+  readonly offset: bigint
+  readonly version: number
+  readonly chunks: Promise<Buffer[] | undefined>
 }
 
 export function serveProducerSnapshots(
   operations: BrokerOperations,
+  slicer: TimeSlicer,
   leaderOf: (topicId: TopicId, partition: number) => Leader | undefined,
 ): void {
   // A replay may outlast a request, so a retry must find its result.
-  const latest = new WeakMap<Leader, { offset: bigint; snapshot: Promise<Buffer> }>()
-  operations.register(producerSnapshot, async ({ topicId, partition, leaderEpoch, offset }) => {
+  const latest = new WeakMap<Leader, ServedSnapshot>()
+  let nextVersion = 0
+  operations.register(producerSnapshot, async (request) => {
+    const { topicId, partition, leaderEpoch, offset, position } = request
     const leader = leaderOf(topicId, partition)
-    if (leader?.core.leaderEpoch !== leaderEpoch) return { snapshot: unavailable, lastEpoch: -1 }
+    if (leader?.core.leaderEpoch !== leaderEpoch) return unavailable
     const lastEpoch = leader.log.derived?.epochOf(offset - 1n) ?? -1
-    let entry = latest.get(leader)
-    if (entry?.offset !== offset) {
-      entry = { offset, snapshot: snapshotAt(leader.log, offset) }
-      latest.set(leader, entry)
+    let served = latest.get(leader)
+    if (served?.offset !== offset) {
+      served = { offset, version: nextVersion++, chunks: snapshotAt(leader.log, offset, slicer) }
+      latest.set(leader, served)
     }
-    const snapshot = await entry.snapshot
-    if (snapshot === unavailable) latest.delete(leader)
-    return { snapshot: leaderOf(topicId, partition) === leader ? snapshot : unavailable, lastEpoch }
+    const chunks = await served.chunks
+    if (chunks === undefined) latest.delete(leader)
+    if (chunks === undefined || leaderOf(topicId, partition) !== leader) return unavailable
+    const totalBytes = chunks.reduce((sum, { length }) => sum + length, 0)
+    const snapshot = position < 0 ? Buffer.concat(chunks) : partAt(chunks, position)
+    return { snapshot, lastEpoch, totalBytes, version: served.version }
   })
 }
 
+function partAt(chunks: readonly Buffer[], position: number): Buffer {
+  let start = position
+  const parts = chunks.map((chunk) => {
+    const part = chunk.subarray(Math.max(0, start), Math.max(0, start + maxPartBytes))
+    start -= chunk.length
+    return part
+  })
+  return Buffer.concat(parts)
+}
+
 /** The state after the batches that end at or below `offset`. Usually a snapshot is exact. */
-async function snapshotAt(log: Log, offset: bigint): Promise<Buffer> {
-  const producers = new ProducerState()
+async function snapshotAt(log: Log, offset: bigint, slicer: TimeSlicer) {
+  const target = { producers: new ProducerState(), slicer }
   try {
-    const isComplete = await replay(log, producers, await restore(log, producers, offset), offset)
+    const isComplete = await replay(log, target, await restore(log, target, offset), offset)
     // Snapshots are deleted with their segments, but only after the start offset has advanced.
-    if (!isComplete || offset < log.logStartOffset) return unavailable
-    return encodeProducerSnapshot(producers.entries())
+    if (!isComplete || offset < log.logStartOffset) return undefined
+    return await runSliced(encodeProducerSnapshot(target.producers.entries()), slicer)
   } catch (error) {
     storageError(error)
-    return unavailable
+    return undefined
   }
 }
 
+interface Target {
+  readonly producers: ProducerState
+  readonly slicer: TimeSlicer
+}
+
 /** Restores the latest valid snapshot at or below `offset`, and returns where replay begins. */
-async function restore(log: Log, producers: ProducerState, offset: bigint): Promise<bigint> {
+async function restore(log: Log, { producers, slicer }: Target, offset: bigint): Promise<bigint> {
   for await (const snapshot of readSnapshots(log, offset)) {
     try {
-      producers.restore(decodeProducerSnapshot(snapshot.producers).entries)
+      const { entries } = await runSliced(decodeProducerSnapshot(snapshot.producers), slicer)
+      await runSliced(producers.restore(entries), slicer)
       return snapshot.offset
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
@@ -94,8 +146,9 @@ async function restore(log: Log, producers: ProducerState, offset: bigint): Prom
   return log.segments[0]?.baseOffset ?? offset
 }
 
-async function replay(log: Log, producers: ProducerState, from: bigint, upTo: bigint) {
+async function replay(log: Log, { producers, slicer }: Target, from: bigint, upTo: bigint) {
   for (let offset = from; offset < upTo; ) {
+    if (slicer.shouldYield()) await slicer.yield()
     const request = { offset, upTo, maxBytes: readBytes, minOneBatch: true }
     const batches = await log.read({ ...request, ignoreStartOffset: true })
     if (batches.length === 0) return false

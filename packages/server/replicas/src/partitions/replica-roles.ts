@@ -18,6 +18,7 @@ import {
 import type { BatchDependencies } from './batch-dependencies.ts'
 import type { CommittedPrefix } from './commit-tracker.ts'
 import type { PartitionState } from './partition-state.ts'
+import type { ProducerLimit } from './producer-limit.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
 import type { Rejections } from './rejections.ts'
 import type { Truncation } from './superseded-records.ts'
@@ -60,6 +61,7 @@ export interface TrafficObserver {
 export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
   readonly traffic?: TrafficObserver
   readonly rejections: Rejections
+  readonly producerLimit?: ProducerLimit
   /** What the replica knew to be committed before the broker restarted. */
   savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
   /** False while this broker may have been fenced and replaced without knowing it. */

@@ -9,6 +9,7 @@ import { emptyImage } from '@naru/metadata'
 import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import { LocalReplica } from '../partitions/local-replica.ts'
+import type { ProducerLimit } from '../partitions/producer-limit.ts'
 import { Rejections } from '../partitions/rejections.ts'
 import type { RemoteLogs } from '../partitions/remote-log.ts'
 import { TopicConfigs } from '../topic-configs.ts'
@@ -37,6 +38,7 @@ export interface SingleReplica {
 
 export interface ReplicaOverrides {
   readonly remoteLogs?: RemoteLogs
+  readonly producerLimit?: ProducerLimit
   /** By topic config name. */
   readonly topicDefaults?: Map<string, string>
 }
@@ -46,7 +48,7 @@ export async function startReplica(
   clock: SimulatedClock,
   initialAssignment: typeof assignment,
   subscribe = () => {},
-  { remoteLogs, topicDefaults = new Map() }: ReplicaOverrides = {},
+  { topicDefaults = new Map(), ...optionalDeps }: ReplicaOverrides = {},
 ): Promise<SingleReplica> {
   const disk = new SimulatedDisk(clock, new SeededRandom(5))
   const config = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults }).of('orders')
@@ -95,7 +97,7 @@ export async function startReplica(
     isReassignmentThrottled: () => false,
     onCorruption() {},
     onDiverged() {},
-    ...(remoteLogs && { remoteLogs }),
+    ...optionalDeps,
   }
   const topicPartition = { topic: 'orders', topicId, partition: 0 }
   const replica = new LocalReplica({ ...topicPartition, log, directory, config, deps })

@@ -1,3 +1,4 @@
+import { runSliced } from '@naru/async'
 import { BufferPool, MemoryPool } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { errorOf, type KafkaError, kafkaErrors } from '@naru/model'
@@ -172,13 +173,12 @@ it('acknowledges a transactional batch only once it is replicated', async () => 
   expect(leader.results).toEqual(['pending'])
 })
 
-it('neither expires nor evicts a producer with an open transaction', async () => {
+it('does not expire a producer with an open transaction', async () => {
   const leader = await startLeader()
   const { producers } = leader.replica.state
   await leader.send(0)
   await leader.verify()
-  producers.expire(1n << 60n, 0n)
-  producers.retainLatest(0)
+  await runSliced(producers.expire(1n << 60n, 0n))
   expect(producers.hasOpenTransaction(producer)).toBe(true)
 })
 

@@ -274,7 +274,7 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'a producer snapshot retains every batch that may be retried',
     file: partition('producer-snapshot'),
-    from: '    writeBatches(trailer, entry.batches.slice(0, -1))\n',
+    from: '    writeBatches(trailer, batches.slice(0, -1))\n',
     to: '    writeBatches(trailer, [])\n',
   },
   {

@@ -59,7 +59,7 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a producer with an open transaction does not expire',
     file: partition('producer-state'),
-    from: 'if (entry.transactionFirstOffset !== undefined) continue',
+    from: ' && entry.transactionFirstOffset === undefined',
     to: '',
     detectedBy: participantTests,
   },
@@ -129,7 +129,7 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'markers are retained while a replica is out of sync',
     file: replicas('cleanup/compaction-task'),
-    from: 'if (replica.isUnderReplicated) return undefined',
+    from: 'replica.isUnderReplicated ? undefined : ',
     to: '',
     detectedBy: participantTests,
   },
