@@ -257,6 +257,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruProducerStateHigh"}', value: 1 }
 
+  - name: coordinator memory beyond what idle state takes
+    interval: 1m
+    input_series:
+      - { series: 'naru_coordinator_memory_used_bytes{coordinator="group"}', values: 25+0x15 }
+      - { series: 'naru_coordinator_memory_limit_bytes{coordinator="group"}', values: 100+0x15 }
+      - { series: 'naru_coordinator_memory_used_bytes{coordinator="share"}', values: 36+0x15 }
+      - { series: 'naru_coordinator_memory_limit_bytes{coordinator="share"}', values: 100+0x15 }
+    promql_expr_test:
+      - expr: count by (alertname, coordinator) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NaruCoordinatorMemoryHigh",coordinator="share"}', value: 1 }
+
   - name: failed tasks and queries
     interval: 1m
     input_series:

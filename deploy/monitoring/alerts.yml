@@ -146,6 +146,14 @@ groups:
         annotations:
           summary: '{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.instance }} has expired'
 
+      - alert: NaruCoordinatorMemoryHigh
+        # Idle state takes at most 25%, and one user is refused from 37.5% on.
+        expr: naru_coordinator_memory_used_bytes / naru_coordinator_memory_limit_bytes > 0.35
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The {{ $labels.coordinator }} state in use on {{ $labels.instance }} is nearing its limit'
+
       - alert: NaruSlowFsync
         expr: histogram_quantile(0.99, rate(naru_fsync_duration_seconds_bucket{kind="journal"}[5m])) > 0.5
         for: 5m

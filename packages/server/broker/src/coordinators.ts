@@ -44,7 +44,7 @@ function createCheckpointStorage(context: BrokerContext): CheckpointStorage {
   return {
     store:
       testHooks?.coordinators?.store ??
-      new LevelStateStore({ directory, fileSystem, slicer, logger }),
+      new LevelStateStore({ directory, fileSystem, clock, slicer, logger }),
     writes: new SerialQueue(),
     slicer,
     hasSpace: () => diskReserves.get(config.metadataDir)?.isFull !== true,

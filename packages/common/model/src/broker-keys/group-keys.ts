@@ -139,7 +139,7 @@ export const groupKeys = [
     default: '268435456',
     min: 1,
     documentation:
-      'Estimated memory for the groups, members and offsets that a broker coordinates. Requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
+      'Estimated memory for the groups, members and offsets that a broker coordinates. Idle groups take at most a quarter, and the others are kept on disk. When groups in use fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
   },
   {
     name: 'offset.metadata.max.bytes',

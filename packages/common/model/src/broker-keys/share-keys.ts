@@ -177,7 +177,7 @@ export const shareKeys = [
     default: '134217728',
     min: 1,
     documentation:
-      'Estimated memory for the share-partition state that a broker coordinates, of which new share-partitions may use 75%. Beyond the limit, groups still finish their records, but have no more unfinished ones than `share.partition.max.record.locks`.',
+      'Estimated memory for the share-partition state that a broker coordinates, of which new share-partitions may use 75%. Idle groups take at most a quarter, and the others are kept on disk. Beyond the limit, groups still finish their records, but have no more unfinished ones than `share.partition.max.record.locks`.',
   },
   {
     name: 'share.coordinator.state.topic.min.isr',

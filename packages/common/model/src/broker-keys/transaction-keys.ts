@@ -18,7 +18,7 @@ export const transactionKeys = [
     default: '134217728',
     min: 1,
     documentation:
-      'Estimated memory for the transactional ids that a broker coordinates, of which new ids may use 75%. Requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
+      'Estimated memory for the transactional ids that a broker coordinates, of which new ids may use 75%. Idle ids take at most a quarter, and the others are kept on disk. When open transactions fill the limit, requests that would add more fail with COORDINATOR_NOT_AVAILABLE.',
   },
   {
     name: 'transaction.max.timeout.ms',

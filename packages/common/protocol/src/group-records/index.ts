@@ -77,19 +77,26 @@ export function encodeGroupRecord({ type, key, value }: StoredGroupRecord): KeyA
   }
 }
 
+/** A key's version is the type of its record. */
+const kindsByRecordType = new Map(
+  Object.entries(kinds).flatMap(([type, kind]) => {
+    const [first, last] = kind.key.definition.versions
+    return Array.from(
+      { length: last - first + 1 },
+      (_, i) => [first + i, { type, ...kind }] as const,
+    )
+  }),
+)
+
 /** Returns undefined for unsupported record types, such as those of streams groups. */
 export function decodeGroupRecord(stored: KeyAndValue): StoredGroupRecord | undefined {
-  const recordType = new ByteReader(stored.key).int16()
-  for (const [type, { key, value }] of Object.entries(kinds)) {
-    const [first, last] = key.definition.versions
-    if (recordType < first || recordType > last) continue
-    return {
-      type,
-      key: key.decode(stored.key),
-      value: stored.value === null ? null : value.decode(stored.value),
-    } as StoredGroupRecord
-  }
-  return undefined
+  const kind = kindsByRecordType.get(new ByteReader(stored.key).int16())
+  if (kind === undefined) return undefined
+  return {
+    type: kind.type,
+    key: kind.key.decode(stored.key),
+    value: stored.value === null ? null : kind.value.decode(stored.value),
+  } as StoredGroupRecord
 }
 
 /** All key and value schemas. */

@@ -100,8 +100,8 @@ export class Checkpoint<R, S> {
   }
 
   /**
-   * Reads the states of `ids`. Rejects unless the checkpoint has reached `minOffset`: one that is
-   * being rebuilt would report an id as unknown, or with old offsets.
+   * Reads the states of `ids`. Rejects unless the checkpoint has reached `minOffset` (rule K4): one
+   * that is being rebuilt would report an id as unknown, or with old offsets.
    */
   async read(ids: readonly string[], minOffset: bigint): Promise<(StoredState | undefined)[]> {
     const keys = [this.#format.positionKey, ...ids.map((id) => this.#format.stateKey(id))]
@@ -143,7 +143,7 @@ export class Checkpoint<R, S> {
   }
 
   /**
-   * A write repeats the unchanged records of the ids that changed. Waiting for as many new bytes
+   * Rule K5. A write repeats the unchanged records of the ids that changed. Waiting for as many new bytes
    * keeps its cost in proportion to the traffic, and the tail in proportion to the state in use.
    */
   #isDue(): boolean {
@@ -267,9 +267,9 @@ export async function deleteCheckpoint(store: StateStore, logName: string): Prom
 }
 
 /**
- * Whether replaying the log from the position on gives the same state as replaying all of it. An
- * offset and its leader epoch identify the records before it (KIP-101), so a truncation shows even
- * after the log has grown again. Compaction beyond the position may have removed tombstones.
+ * Rule K3: whether replaying the log from the position on gives the same state as replaying all of
+ * it. An offset and its leader epoch identify the records before it (KIP-101), so a truncation shows
+ * even after the log has grown again. Compaction beyond the position may have removed tombstones.
  */
 function matchesLog(position: CheckpointPosition, log: CheckpointedLog): boolean {
   const { logId, offset, highWatermark, leaderEpoch, compactedOffset } = position

@@ -18,6 +18,7 @@ function open(directory: string): StateStore {
   return new LevelStateStore({
     directory,
     fileSystem: nodeFileSystem,
+    clock: systemClock,
     slicer,
     logger: silentLogger,
   })
@@ -41,7 +42,8 @@ describe.each([
       ...keys.map((key) => [key, one] as const),
       ['c', undefined],
     ])
-    expect(await store.getMany(['b', 'c'])).toEqual([one, undefined])
+    const reads = await Promise.all([store.getMany(['b', 'c']), store.getMany(['x', 'd'])])
+    expect(reads.flat()).toEqual([one, undefined, undefined, one])
     expect(await keysOf(store, { gte: 'a', lt: 'd' })).toEqual(['a', 'b', 'b\0ü'])
     expect(await keysOf(store, { gte: 'b', lt: 'e', reverse: true })).toEqual(['d', 'b\0ü', 'b'])
   })

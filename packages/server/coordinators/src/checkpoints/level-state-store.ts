@@ -1,5 +1,5 @@
 import { Semaphore } from '@naru/async'
-import type { FileSystem, Logger, TimeSlicer } from '@naru/base'
+import type { Clock, FileSystem, Logger, TimeSlicer } from '@naru/base'
 import { isLevelLogCorrupt } from '@naru/consensus'
 import { Level } from 'level'
 import {
@@ -15,6 +15,7 @@ type Database = Level<string, Buffer>
 export interface LevelStateStoreOptions {
   readonly directory: string
   readonly fileSystem: FileSystem
+  readonly clock: Clock
   readonly slicer: TimeSlicer
   readonly logger: Logger
 }
@@ -34,6 +35,8 @@ const levelFileName = /^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.(log|ldb|dbt
 export class LevelStateStore implements StateStore {
   readonly #options: LevelStateStoreOptions
   readonly #slots = new Semaphore(maxConcurrentOperations)
+  /** The reads of this event-loop tick. */
+  #reads: { keys: string[]; values: Promise<(Buffer | undefined)[]> } | undefined
   #opening: Promise<Database> | undefined
   #closing: Promise<void> = Promise.resolve()
   #isDisposed = false
@@ -42,9 +45,14 @@ export class LevelStateStore implements StateStore {
     this.#options = options
   }
 
+  /** Combines the reads of one tick, because a call costs far more than a key. */
   async getMany(keys: readonly string[]): Promise<(Buffer | undefined)[]> {
-    if (!(await this.#exists())) return keys.map(() => undefined)
-    return this.#use((database) => database.getMany([...keys]))
+    if (this.#reads === undefined) {
+      const all: string[] = []
+      this.#reads = { keys: all, values: this.#readAfterTick(all) }
+    }
+    const end = this.#reads.keys.push(...keys)
+    return (await this.#reads.values).slice(end - keys.length, end)
   }
 
   async *scan(range: KeyRange): AsyncGenerator<readonly StoreEntry[]> {
@@ -81,6 +89,13 @@ export class LevelStateStore implements StateStore {
     this.#isDisposed = true
     this.#close({ isCorrupt: false })
     await this.#closing
+  }
+
+  async #readAfterTick(keys: string[]): Promise<(Buffer | undefined)[]> {
+    await new Promise<void>((resolve) => this.#options.clock.setImmediate(resolve))
+    this.#reads = undefined
+    if (!(await this.#exists())) return keys.map(() => undefined)
+    return this.#use((database) => database.getMany(keys))
   }
 
   async #exists(): Promise<boolean> {
