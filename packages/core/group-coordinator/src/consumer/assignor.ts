@@ -5,7 +5,10 @@ import type { Partitions } from './partitions.ts'
 export interface AssignorMember {
   readonly memberId: string
   readonly instanceId: string | null
-  /** Subscribed topics. All of them exist. */
+  /**
+   * Subscribed topics. All of them exist. Members with the same subscription should have the same
+   * set, because an assignor visits each distinct set once.
+   */
   readonly topics: ReadonlySet<TopicId>
   /** The member's previous target assignment. */
   readonly target: Partitions

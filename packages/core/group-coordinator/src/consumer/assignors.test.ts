@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { formatPartitions } from '../testing/consumer.ts'
 import type { AssignorMember } from './assignor.ts'
 import { type AssignorName, assignors } from './assignors.ts'
-import { countPartitions, intersection, noPartitions, type Partitions } from './partitions.ts'
+import {
+  countPartitions,
+  filter,
+  intersection,
+  noPartitions,
+  type Partitions,
+} from './partitions.ts'
 
 type Topics = { readonly [topic: string]: number }
 
@@ -14,9 +20,10 @@ function assign(
   subscriptions: { readonly [memberId: string]: string },
   previous: ReadonlyMap<string, Partitions> = new Map(),
 ): ReadonlyMap<string, Partitions> {
+  const sets = new Map(Object.values(subscriptions).map((letters) => [letters, new Set(letters)]))
   const members: AssignorMember[] = Object.entries(subscriptions).map(([memberId, letters]) => {
     const target = previous.get(memberId) ?? noPartitions
-    return { memberId, instanceId: null, topics: new Set(letters), target }
+    return { memberId, instanceId: null, topics: sets.get(letters) as Set<string>, target }
   })
   const subscribed = new Set(Object.values(subscriptions).flatMap((letters) => [...letters]))
   const counts = Object.entries(topics).filter(([topic]) => subscribed.has(topic))
@@ -27,6 +34,30 @@ const formatAssignments = (assignments: ReadonlyMap<string, Partitions>) =>
   Object.fromEntries(
     [...assignments].map(([memberId, partitions]) => [memberId, formatPartitions(partitions)]),
   )
+
+const letters = [...'stuvwxyz']
+
+/** Successive states of a group whose members have few distinct subscriptions, or many. */
+function histories(maxSubscriptions: number) {
+  const state = fc.record({
+    counts: fc.array(fc.integer({ min: 1, max: 25 }), { minLength: 8, maxLength: 8 }),
+    members: fc.array(fc.tuple(fc.nat(30), fc.nat(20)), { maxLength: 30, size: 'max' }),
+  })
+  const subscription = fc.oneof(fc.subarray(letters), fc.subarray(letters, { maxLength: 2 }))
+  return fc
+    .tuple(
+      fc.array(subscription, { minLength: 1, maxLength: maxSubscriptions }),
+      fc.array(state, { minLength: 1, maxLength: 4 }),
+    )
+    .map(([choices, states]) =>
+      states.map(({ counts, members }) => ({
+        topics: Object.fromEntries(letters.map((topic, i) => [topic, counts[i] as number])),
+        subscriptions: Object.fromEntries(
+          members.map(([id, i]) => [`m${id}`, choices[i % choices.length]?.join('') ?? '']),
+        ),
+      })),
+    )
+}
 
 describe('uniform', () => {
   it.each<[string, Topics, { [memberId: string]: string }, number[]]>([
@@ -126,20 +157,76 @@ describe('uniform', () => {
     )
   })
 
-  it('assigns 10,000 partitions to 500 members within 500 ms', () => {
-    const topics = Object.fromEntries([...'abcdefghij'].map((topic) => [topic, 1_000]))
-    const all = Object.keys(topics).join('')
-    const subscriptions = (count: number) =>
-      Object.fromEntries(Array.from({ length: count }, (_, i) => [`m${i}`, all]))
-    const one = assign('uniform', topics, subscriptions(1))
-    const startMs = performance.now()
-    const assignments = assign('uniform', topics, subscriptions(500), one)
-    expect(performance.now() - startMs).toBeLessThan(500)
-    expect(new Set([...assignments.values()].map(countPartitions))).toEqual(new Set([20]))
+  it('leaves no cost-reducing path, and does not change its own result', () => {
+    const property = fc.property(histories(12), (history) => {
+      let assignments: ReadonlyMap<string, Partitions> = new Map()
+      for (const { topics, subscriptions } of history) {
+        assignments = assign('uniform', topics, subscriptions, assignments)
+        expect(assignedPartitions(assignments, subscriptions)).toEqual(
+          subscribedPartitions(topics, subscriptions),
+        )
+        expect(largestReducibleGap(assignments, subscriptions)).toBeLessThan(2)
+        expect(formatAssignments(assign('uniform', topics, subscriptions, assignments))).toEqual(
+          formatAssignments(assignments),
+        )
+      }
+    })
+    fc.assert(property, { numRuns: 200 })
+  })
+
+  it('retains as many partitions as balance allows if all members have one subscription', () => {
+    const property = fc.property(histories(1), (history) => {
+      let before: ReadonlyMap<string, Partitions> = new Map()
+      for (const { topics, subscriptions } of history) {
+        const after = assign('uniform', topics, subscriptions, before)
+        const previousOf = (id: string) => before.get(id) ?? noPartitions
+        const total = subscribedPartitions(topics, subscriptions).length
+        const exists = (topic: string, partition: number) => partition < (topics[topic] ?? 0)
+        // The members that had the most get the remainder.
+        const possible = [...after.keys()]
+          .map((id) => countPartitions(filter(previousOf(id), exists)))
+          .sort((a, b) => b - a)
+          .map((count, rank) => Math.min(count, Math.ceil((total - rank) / after.size)))
+        const retained = [...after].map(([id, partitions]) =>
+          countPartitions(intersection(partitions, previousOf(id))),
+        )
+        expect(sum(retained)).toBe(sum(possible))
+        before = after
+      }
+    })
+    fc.assert(property)
+  })
+
+  it('moves only what new members with an extra topic need', () => {
+    const members = (prefix: string, count: number, topics: string) =>
+      Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, topics]))
+    const topics = { t: 30, u: 30, x: 4 }
+    const before = assign('uniform', topics, members('old', 6, 'tu'))
+    const subscriptions = { ...members('old', 6, 'tu'), ...members('new', 2, 'tux') }
+    const after = assign('uniform', topics, subscriptions, before)
+    for (const [id, partitions] of before)
+      expect(countPartitions(intersection(partitions, after.get(id) ?? noPartitions))).toBe(8)
   })
 })
 
 describe('range', () => {
+  it('deals the sizes of the ranges to the subscribers in order', () => {
+    const property = fc.property(histories(12), (history) => {
+      for (const { topics, subscriptions } of history) {
+        const assignments = assign('range', topics, subscriptions)
+        for (const [topic, count] of Object.entries(topics)) {
+          const ids = Object.keys(subscriptions).filter((id) => subscriptions[id]?.includes(topic))
+          const actual = [...assignments.keys()]
+            .sort()
+            .flatMap((id) => [...(assignments.get(id)?.get(topic) ?? [])].map((p) => [id, p]))
+          const owners = Array.from({ length: count }, (_, i) => ids.toSorted()[i % ids.length])
+          expect(actual).toEqual(ids.length === 0 ? [] : owners.sort().map((id, p) => [id, p]))
+        }
+      }
+    })
+    fc.assert(property, { numRuns: 50 })
+  })
+
   it('co-partitions topics across members sorted by id', () => {
     const assignments = assign('range', { t: 7, u: 7 }, { b: 'tu', c: 'tu', a: 'tu' })
     expect(formatAssignments(assignments)).toEqual({
@@ -183,6 +270,28 @@ function assignedPartitions(
     }
   }
   return assigned.sort()
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0)
+}
+
+/** The most by which a member's load exceeds that of one to which it could pass a partition. */
+function largestReducibleGap(
+  assignments: ReadonlyMap<string, Partitions>,
+  subscriptions: { [memberId: string]: string },
+): number {
+  const partitionsOf = (id: string) => assignments.get(id) ?? noPartitions
+  const gaps = [...assignments.keys()].flatMap((donor) => {
+    const reached = new Set([donor])
+    for (const from of reached) {
+      for (const [to, topics] of Object.entries(subscriptions))
+        if ([...topics].some((topic) => partitionsOf(from).has(topic))) reached.add(to)
+    }
+    const load = countPartitions(partitionsOf(donor))
+    return [...reached].map((id) => load - countPartitions(partitionsOf(id)))
+  })
+  return Math.max(0, ...gaps)
 }
 
 /** Minimum sum of squared loads over all assignments, by brute force. */

@@ -9,24 +9,34 @@ export const noPartitions: Partitions = new Map()
 export function partitionsOf(
   topics: Iterable<{ readonly topicId: TopicId; readonly partitions: Iterable<number> }>,
 ): Partitions {
-  const sets = new Map<TopicId, ReadonlySet<number>>()
+  const sets = new Map<TopicId, Set<number>>()
   for (const { topicId, partitions } of topics) {
-    const set = new Set([...(sets.get(topicId) ?? []), ...partitions])
-    if (set.size > 0) sets.set(topicId, set)
+    for (const partition of partitions) addPartition(sets, topicId, partition)
   }
   return sets
+}
+
+export function addPartition(
+  partitions: Map<TopicId, Set<number>>,
+  topicId: TopicId,
+  partition: number,
+): void {
+  const set = partitions.get(topicId)
+  if (set === undefined) partitions.set(topicId, new Set<number>().add(partition))
+  else set.add(partition)
 }
 
 export function filter(
   partitions: Partitions,
   isIncluded: (topicId: TopicId, partition: number) => boolean,
 ): Partitions {
-  return partitionsOf(
-    [...partitions].map(([topicId, set]) => ({
-      topicId,
-      partitions: [...set].filter((partition) => isIncluded(topicId, partition)),
-    })),
-  )
+  const included = new Map<TopicId, Set<number>>()
+  for (const [topicId, set] of partitions) {
+    for (const partition of set) {
+      if (isIncluded(topicId, partition)) addPartition(included, topicId, partition)
+    }
+  }
+  return included
 }
 
 function has(partitions: Partitions, topicId: TopicId, partition: number): boolean {

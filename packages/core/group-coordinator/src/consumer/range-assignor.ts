@@ -4,26 +4,48 @@
  */
 import type { TopicId } from '@naru/model'
 import type { Assignor, AssignorMember } from './assignor.ts'
-import type { Partitions } from './partitions.ts'
+
+/** The assignment being built for one member. */
+interface Allocation {
+  readonly member: AssignorMember
+  /** The position among the sorted members. */
+  readonly rank: number
+  readonly partitions: Map<TopicId, Set<number>>
+}
 
 export const range: Assignor = (members, counts) => {
-  const assigned = new Map(
-    [...members]
-      .sort(compareMembers)
-      .map(({ memberId }) => [memberId, new Map<TopicId, Set<number>>()]),
-  )
-  const sorted = [...members].sort(compareMembers)
-  for (const [topicId, count] of counts) {
-    const subscribers = sorted.filter(({ topics }) => topics.has(topicId))
+  const allocations = members
+    .toSorted(compareMembers)
+    .map((member, rank): Allocation => ({ member, rank, partitions: new Map() }))
+  for (const [topicId, subscribers] of firstSubscribers(allocations, counts)) {
+    const count = counts.get(topicId) ?? 0
     let next = 0
-    for (const [index, { memberId }] of subscribers.entries()) {
+    for (const [index, { partitions }] of subscribers.entries()) {
       const size =
         Math.floor(count / subscribers.length) + (index < count % subscribers.length ? 1 : 0)
-      const partitions = new Set(Array.from({ length: size }, () => next++))
-      if (size > 0) assigned.get(memberId)?.set(topicId, partitions)
+      partitions.set(topicId, new Set(Array.from({ length: size }, () => next++)))
     }
   }
-  return assigned satisfies ReadonlyMap<string, Partitions>
+  return new Map(allocations.map(({ member, partitions }) => [member.memberId, partitions]))
+}
+
+/** The subscribers that get partitions of each topic: at most as many as it has, in order. */
+function firstSubscribers(
+  allocations: readonly Allocation[],
+  counts: ReadonlyMap<TopicId, number>,
+): Iterable<[TopicId, Allocation[]]> {
+  const candidates = new Map(
+    counts.entries().map(([topicId, count]) => [topicId, { count, first: [] as Allocation[] }]),
+  )
+  for (const [topics, cohort] of Map.groupBy(allocations, ({ member }) => member.topics)) {
+    for (const topicId of topics) {
+      const topic = candidates.get(topicId)
+      topic?.first.push(...cohort.slice(0, topic.count))
+    }
+  }
+  return candidates
+    .entries()
+    .map(([id, { count, first }]) => [id, first.sort((a, b) => a.rank - b.rank).slice(0, count)])
 }
 
 /** Static members first, since their instance ids survive restarts. */

@@ -4,167 +4,85 @@
  * members. The assignment is optimal when no such path remains (cost-reducing paths: Harvey,
  * Ladner, Lovász, Tamir, Semi-Matchings for Bipartite Graphs, 2003, theorem 3.1).
  */
-import { assert } from '@naru/base'
 import type { TopicId } from '@naru/model'
-import type { Assignor, AssignorMember } from './assignor.ts'
-
-/** The assignment being built for one member. */
-interface Allocation {
-  readonly topics: ReadonlySet<TopicId>
-  readonly partitions: Map<TopicId, Set<number>>
-  count: number
-}
-
-type Counts = ReadonlyMap<TopicId, number>
+import type { Assignor } from './assignor.ts'
+import { addPartition } from './partitions.ts'
+import { createGraph, type Graph, leastLoadedOf, type Member } from './subscription-graph.ts'
+import { TransferPaths } from './transfer-paths.ts'
 
 export const uniform: Assignor = (members, counts) => {
-  const allocations = new Map(
-    members.map(({ memberId, topics }) => [memberId, { topics, partitions: new Map(), count: 0 }]),
+  const graph = createGraph(members, counts)
+  retainCurrent(graph)
+  distribute(graph)
+  balance(graph)
+  const targets = new Map(
+    members.map(({ memberId }) => [memberId, new Map<TopicId, Set<number>>()]),
   )
-  const all: Allocation[] = [...allocations.values()]
-  const unassigned = retainCurrent(members, allocations, counts)
-  for (const [topicId, partitions] of unassigned) distribute(topicId, partitions, all)
-  balance(all)
-  return new Map([...allocations].map(([memberId, { partitions }]) => [memberId, partitions]))
+  for (const { topicId, partitions } of graph.topics.values()) {
+    for (const { owner, index } of partitions) {
+      const target = owner && targets.get(owner.memberId)
+      if (target !== undefined) addPartition(target, topicId, index)
+    }
+  }
+  return targets
 }
 
-/**
- * Retains existing assignments up to the quota. Returns the unassigned partitions, topics with the
- * fewest subscribers first.
- */
-function retainCurrent(
-  members: readonly AssignorMember[],
-  allocations: ReadonlyMap<string, Allocation>,
-  counts: Counts,
-): [TopicId, Set<number>][] {
-  const unassigned = new Map(
-    [...counts].map(([topicId, count]) => [topicId, new Set(Array(count).keys())]),
-  )
-  const maxCount = maxQuota(members, counts)
-  for (const { memberId, topics, target } of members) {
-    const allocation = allocations.get(memberId) as Allocation
-    for (const [topicId, partitions] of target) {
-      if (!topics.has(topicId)) continue
-      for (const partition of partitions) {
-        if (allocation.count < maxCount && unassigned.get(topicId)?.delete(partition)) {
-          assignPartition(allocation, topicId, partition)
-        }
+/** Retains existing assignments up to the quota. */
+function retainCurrent(graph: Graph): void {
+  const maxLoad = maxQuota(graph)
+  for (const member of graph.members) {
+    for (const [topicId, indexes] of member.target) {
+      if (!member.topics.has(topicId)) continue
+      for (const index of indexes) {
+        const partition = graph.topics.get(topicId)?.partitions[index]
+        if (member.load === maxLoad || partition === undefined || partition.isRetained) continue
+        partition.owner = member
+        partition.isRetained = true
+        member.load++
       }
     }
   }
-  const subscribers = (topicId: TopicId) =>
-    members.filter(({ topics }) => topics.has(topicId)).length
-  return [...unassigned]
-    .map(([topicId, partitions]) => ({ topicId, partitions, subscribers: subscribers(topicId) }))
-    .sort((a, b) => a.subscribers - b.subscribers)
-    .map(({ topicId, partitions }) => [topicId, partitions])
 }
 
 /** The per-member quota for homogeneous subscriptions; otherwise unbounded. */
-function maxQuota(members: readonly AssignorMember[], counts: Counts): number {
-  if (members.some(({ topics }) => topics.size < counts.size)) return Number.POSITIVE_INFINITY
-  const total = [...counts.values()].reduce((sum, count) => sum + count, 0)
+function maxQuota({ topics, cohorts, members }: Graph): number {
+  if (cohorts.some((cohort) => cohort.topics.length < topics.size)) return Number.POSITIVE_INFINITY
+  const total = topics.values().reduce((sum, { partitions }) => sum + partitions.length, 0)
   return Math.ceil(total / members.length)
 }
 
-/** Assigns each partition to the least loaded subscriber. */
-function distribute(
-  topicId: TopicId,
-  partitions: ReadonlySet<number>,
-  allocations: Allocation[],
-): void {
-  const subscribers = allocations.filter(({ topics }) => topics.has(topicId))
-  subscribers.sort((a, b) => a.count - b.count)
-  let next = 0
-  for (const partition of partitions) {
-    const allocation = subscribers[next] as Allocation
-    assignPartition(allocation, topicId, partition)
-    // Earlier subscribers now have the same load as this one; later ones have at least its previous
-    // load.
-    const following = subscribers[next + 1]
-    next = following !== undefined && following.count < allocation.count ? next + 1 : 0
+/** Gives the other partitions to their least loaded subscribers, exclusive topics first. */
+function distribute({ topics, cohorts }: Graph): void {
+  for (const cohort of cohorts) cohort.sortByLoad()
+  const sorted = [...topics.values()].sort((a, b) => a.subscribers.length - b.subscribers.length)
+  for (const { partitions, subscribers } of sorted) {
+    for (const partition of partitions) partition.owner ??= leastLoadedOf(subscribers)?.receive()
   }
 }
-
-function balance(allocations: readonly Allocation[]): void {
-  const candidates = new Set(allocations)
-  while (candidates.size > 0) {
-    const leastLoaded = [...candidates].reduce((a, b) => (b.count < a.count ? b : a))
-    const donors = findDonors(leastLoaded, candidates)
-    const mostLoaded = [...donors.keys()].reduce((a, b) => (b.count > a.count ? b : a), leastLoaded)
-    if (mostLoaded.count - leastLoaded.count >= 2)
-      transfer(mostLoaded, donors, stepSize(mostLoaded, leastLoaded, donors))
-    // These members cannot be balanced any further.
-    else for (const allocation of [leastLoaded, ...donors.keys()]) candidates.delete(allocation)
-  }
-}
-
-/** Maps each donor to the next member on its path to the recipient. */
-type Donors = ReadonlyMap<Allocation, Allocation>
 
 /**
- * Breadth-first search for all members that can transfer a partition to `recipient`, directly or
- * transitively.
+ * Lowers the highest load step by step. A member that has given a partition therefore never
+ * qualifies as a recipient again, and one that has no path to a recipient never gets one.
  */
-function findDonors(recipient: Allocation, candidates: ReadonlySet<Allocation>): Donors {
-  const donors = new Map<Allocation, Allocation>()
-  const seen = new Set<TopicId>()
-  const queue = [recipient]
-  for (const to of queue) {
-    for (const topicId of to.topics) {
-      if (seen.has(topicId)) continue
-      seen.add(topicId)
-      for (const allocation of candidates) {
-        if (
-          allocation === recipient ||
-          donors.has(allocation) ||
-          !allocation.partitions.has(topicId)
-        )
-          continue
-        donors.set(allocation, to)
-        queue.push(allocation)
+function balance(graph: Graph): void {
+  /** A member is also listed under the loads that it had earlier. */
+  const byLoad: Member[][] = []
+  const list = (member: Member) => {
+    byLoad[member.load] ??= []
+    byLoad[member.load]?.push(member)
+  }
+  for (const member of graph.members) list(member)
+  let paths = new TransferPaths(graph, byLoad.length - 3)
+  for (let load = byLoad.length - 1; load >= 2; load--) {
+    let donors = byLoad[load] ?? []
+    for (;;) {
+      for (const donor of donors) {
+        const recipient = donor.load === load ? paths.transfer(donor, load - 2) : undefined
+        if (recipient !== undefined) for (const member of [donor, recipient]) list(member)
       }
+      donors = donors.filter((donor) => donor.load === load && paths.mayHavePath(donor))
+      if (donors.length === 0) break
+      paths = new TransferPaths(graph, load - 2)
     }
   }
-  return donors
-}
-
-/** Half the distance to the mean. One search per partition would take quadratic time. */
-function stepSize(mostLoaded: Allocation, leastLoaded: Allocation, donors: Donors): number {
-  const mean =
-    donors.keys().reduce((sum, { count }) => sum + count, leastLoaded.count) / (donors.size + 1)
-  return Math.max(1, Math.floor(Math.min(mostLoaded.count - mean, mean - leastLoaded.count) / 2))
-}
-
-/**
- * Moves the same number of partitions, at most `limit`, along each edge of the path. Returns that
- * number.
- */
-function transfer(from: Allocation, donors: Donors, limit: number): number {
-  const to = donors.get(from)
-  if (to === undefined) return limit
-  const movable = from.partitions
-    .entries()
-    .filter(([topicId]) => to.topics.has(topicId))
-    .flatMap(([topicId, partitions]) =>
-      [...partitions].slice(-limit).map((partition) => ({ topicId, partition })),
-    )
-    .take(limit)
-    .toArray()
-  assert(movable.length > 0, 'Donor has no partition that its recipient subscribes to')
-  const count = transfer(to, donors, movable.length)
-  for (const { topicId, partition } of movable.slice(0, count)) {
-    const partitions = from.partitions.get(topicId)
-    partitions?.delete(partition)
-    if (partitions?.size === 0) from.partitions.delete(topicId)
-    from.count--
-    assignPartition(to, topicId, partition)
-  }
-  return count
-}
-
-function assignPartition(allocation: Allocation, topicId: TopicId, partition: number): void {
-  const partitions = allocation.partitions.get(topicId) ?? new Set()
-  allocation.partitions.set(topicId, partitions.add(partition))
-  allocation.count++
 }
