@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import type { AssignorMember } from './assignor.ts'
 import { countPartitions, difference, noPartitions, type Partitions } from './partitions.ts'
 import { simple } from './simple-assignor.ts'
@@ -98,4 +98,35 @@ it.each([
   const members = uniformMembers(memberCount, ['a'])
   const sizes = new Map([['a', size]])
   expectBalanced(members, sizes, assign(members, sizes))
+})
+
+describe('with many members and many topics', () => {
+  const names = Array.from({ length: 500 }, (_, index) => `t${index}`)
+  const sizes = new Map(names.map((name, index) => [name, index === 0 ? 50 : 4]))
+  const pairsOf = (targets: Targets) =>
+    new Set([...targets].flatMap(([id, topics]) => [...topics.keys()].map((t) => `${id} ${t}`)))
+
+  it('spreads a bounded number of workers evenly, and keeps most of them', () => {
+    let before = assign(uniformMembers(1, names), sizes)
+    for (const count of [100, 101, 99]) {
+      const after = assign(uniformMembers(count, names), sizes, before)
+      const teams = names.map((name) =>
+        [...after.values()].flatMap((topics) => (topics.has(name) ? [topics.get(name)] : [])),
+      )
+      expect(teams.map(({ length }) => length)).toEqual([50, ...Array(499).fill(20)])
+      expect(teams.map((team) => new Set(team.flatMap((set) => [...set!])).size)).toEqual([
+        ...sizes.values(),
+      ])
+      expect(spread([...after.values()].map(({ size }) => size))).toBeLessThanOrEqual(2)
+      if (before.size > 1) expect(pairsOf(after).difference(pairsOf(before)).size).toBeLessThan(400)
+      before = after
+    }
+  })
+
+  it('leaves no member idle', () => {
+    const members = new Map([...uniformMembers(40, ['t1']), ['all', names]])
+    const targets = assign(members, sizes, assign(members, sizes))
+    expect([...targets.values()].filter(({ size }) => size === 0)).toEqual([])
+    expect(targets.get('all')?.size).toBeGreaterThanOrEqual(499)
+  })
 })

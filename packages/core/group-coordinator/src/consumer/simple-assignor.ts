@@ -1,17 +1,19 @@
 /**
- * The assignor of share groups (KIP-932). It treats each topic separately, so that all subscribers
+ * The assignor of share groups (KIP-932). It treats each topic separately, so that all its workers
  * help with a busy one. The partitions of a topic all get the same number of members, the smallest
- * that leaves no subscriber idle, and the subscribers' numbers of partitions differ by at most one.
+ * that leaves no worker idle, and the workers' numbers of partitions differ by at most one.
  */
 import { assert } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { Assignor, AssignorMember } from './assignor.ts'
+import { createGraph } from './subscription-graph.ts'
+import { selectWorkers } from './topic-workers.ts'
 
 /** The assignment being built for one member. */
 interface Allocation {
   readonly member: AssignorMember
   readonly partitions: Map<TopicId, Set<number>>
-  /** The number of topics of which the member has one partition more than other subscribers. */
+  /** The number of topics of which the member has one partition more than other workers. */
   surplus: number
 }
 
@@ -22,22 +24,26 @@ interface Share {
   readonly quota: number
 }
 
+const none: ReadonlySet<number> = new Set()
+
 export const simple: Assignor = (members, counts) => {
-  const allocations = members.map(
-    (member): Allocation => ({ member, partitions: new Map(), surplus: 0 }),
+  const graph = createGraph(members, counts)
+  const allocations = new Map<AssignorMember, Allocation>(
+    graph.members.map((member) => [member, { member, partitions: new Map(), surplus: 0 }]),
   )
-  const subscribers = new Map<TopicId, Allocation[]>(counts.keys().map((topicId) => [topicId, []]))
-  for (const allocation of allocations) {
-    for (const topicId of allocation.member.topics) subscribers.get(topicId)?.push(allocation)
+  for (const { topic, workers } of selectWorkers(graph)) {
+    const working = [...workers].map((member) => allocations.get(member) as Allocation)
+    assignTopic(topic.topicId, topic.partitions.length, working)
   }
-  for (const [topicId, count] of counts) assignTopic(topicId, count, subscribers.get(topicId) ?? [])
-  return new Map(allocations.map(({ member, partitions }) => [member.memberId, partitions]))
+  return new Map(
+    allocations.values().map(({ member, partitions }) => [member.memberId, partitions]),
+  )
 }
 
-function assignTopic(topicId: TopicId, count: number, subscribers: readonly Allocation[]): void {
-  if (subscribers.length === 0) return
-  const membersPerPartition = Math.ceil(subscribers.length / count)
-  const shares = createShares(topicId, count * membersPerPartition, subscribers)
+function assignTopic(topicId: TopicId, count: number, workers: readonly Allocation[]): void {
+  if (workers.length === 0) return
+  const membersPerPartition = Math.ceil(workers.length / count)
+  const shares = createShares(topicId, count * membersPerPartition, workers)
   const vacancies = Array<number>(count).fill(membersPerPartition)
   for (const { previous, partitions, quota } of shares) {
     for (const partition of previous) {
@@ -52,13 +58,9 @@ function assignTopic(topicId: TopicId, count: number, subscribers: readonly Allo
 }
 
 /** Divides `total` evenly. The remainder goes to members that have had the least of it so far. */
-function createShares(
-  topicId: TopicId,
-  total: number,
-  subscribers: readonly Allocation[],
-): Share[] {
-  const previousOf = ({ member }: Allocation) => member.target.get(topicId) ?? new Set<number>()
-  const sorted = subscribers.toSorted(
+function createShares(topicId: TopicId, total: number, workers: readonly Allocation[]): Share[] {
+  const previousOf = ({ member }: Allocation) => member.target.get(topicId) ?? none
+  const sorted = workers.toSorted(
     (a, b) => a.surplus - b.surplus || previousOf(b).size - previousOf(a).size,
   )
   return sorted.map((allocation, index) => {

@@ -1,0 +1,93 @@
+/**
+ * Selects the members of a share group that work on each topic. Normally all subscribers do. In a
+ * group with many members and many topics, that would make assignments, share sessions and fetches
+ * grow with members times topics.
+ */
+import type { TopicId } from '@naru/model'
+import type { Graph, Member, Topic } from './subscription-graph.ts'
+
+/** Divided evenly among the topics of a group. A topic may also have one worker per partition. */
+const maxWorkers = 10_000
+
+interface Team {
+  readonly topic: Topic
+  readonly size: number
+  readonly workers: Set<Member>
+}
+
+/** Every member that has a topic works on one. The `load` of a member becomes its topic count. */
+export function selectWorkers({ topics, members }: Graph): Iterable<Team> {
+  const limit = Math.ceil(maxWorkers / topics.size)
+  const teams = new Map(topics.values().map((topic) => [topic.topicId, createTeam(topic, limit)]))
+  const total = teams.values().reduce((sum, { size }) => sum + size, 0)
+  const meanLoad = total / members.length
+  for (const member of members) {
+    for (const topicId of member.target.keys()) {
+      const team = member.topics.has(topicId) ? teams.get(topicId) : undefined
+      if (team && team.workers.size < team.size && member.load < meanLoad) enlist(team, member)
+    }
+  }
+  for (const team of teams.values()) fillVacancies(team)
+  const quota = Math.max(1, Math.floor(meanLoad))
+  for (const member of members) fillQuota(member, quota, teams)
+  return teams.values()
+}
+
+function createTeam(topic: Topic, limit: number): Team {
+  const subscriberCount = topic.subscribers.reduce((sum, { members }) => sum + members.length, 0)
+  const size = Math.min(subscriberCount, Math.max(limit, topic.partitions.length))
+  const team = { topic, size, workers: new Set<Member>() }
+  if (size < subscriberCount) return team
+  for (const { members } of topic.subscribers) for (const member of members) enlist(team, member)
+  return team
+}
+
+/** Enlists the least loaded subscribers, and among them first the previous workers. */
+function fillVacancies(team: Team): void {
+  const { topic, size, workers } = team
+  while (workers.size < size) {
+    const candidates = leastLoadedCandidates(team)
+    const previous = candidates.filter(({ target }) => target.has(topic.topicId))
+    for (const member of previous.concat(candidates)) {
+      if (workers.size === size) return
+      enlist(team, member)
+    }
+  }
+}
+
+function leastLoadedCandidates({ topic, workers }: Team): Member[] {
+  let candidates: Member[] = []
+  let leastLoad = Number.POSITIVE_INFINITY
+  for (const { members } of topic.subscribers) {
+    for (const member of members) {
+      if (member.load > leastLoad || workers.has(member)) continue
+      if (member.load < leastLoad) candidates = []
+      leastLoad = member.load
+      candidates.push(member)
+    }
+  }
+  return candidates
+}
+
+/** Replaces workers that exceed the quota. A member that would be idle joins a full team. */
+function fillQuota(member: Member, quota: number, teams: ReadonlyMap<TopicId, Team>): void {
+  let smallest: Team | undefined
+  for (const topicId of member.topics) {
+    if (member.load >= quota) return
+    const team = teams.get(topicId)
+    if (team === undefined || team.workers.has(member)) continue
+    if (smallest === undefined || team.workers.size < smallest.workers.size) smallest = team
+    const replaced = team.workers.values().find(({ load }) => load > quota)
+    if (replaced === undefined) continue
+    team.workers.delete(replaced)
+    replaced.load--
+    enlist(team, member)
+  }
+  if (member.load === 0 && smallest !== undefined) enlist(smallest, member)
+}
+
+function enlist({ workers }: Team, member: Member): void {
+  if (workers.has(member)) return
+  workers.add(member)
+  member.load++
+}
