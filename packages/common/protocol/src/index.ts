@@ -6,6 +6,7 @@ export {
   parseAclFilter,
 } from './acl-fields.ts'
 export type { Api, RequestOf, ResponseOf } from './api.ts'
+export { subscribedTopicNames } from './apis/consumer-group-describe.ts'
 export { apis } from './apis/index.ts'
 export { metadataArrays } from './apis/metadata.ts'
 export { BoundedReader } from './bounded-reader.ts'

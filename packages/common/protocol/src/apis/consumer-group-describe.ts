@@ -8,6 +8,9 @@ const assignment = s.struct({
   ),
 })
 
+/** Members usually have the same subscription, which then needs to be encoded only once. */
+export const subscribedTopicNames = s.incrementalArray(s.string)
+
 export const consumerGroupDescribeApi = defineApi({
   key: 69,
   name: 'ConsumerGroupDescribe',
@@ -36,7 +39,7 @@ export const consumerGroupDescribeApi = defineApi({
             memberEpoch: s.int32,
             clientId: s.string,
             clientHost: s.string,
-            subscribedTopicNames: s.array(s.string),
+            subscribedTopicNames,
             subscribedTopicRegex: s.nullableString,
             assignment,
             targetAssignment: assignment,

@@ -1,6 +1,7 @@
 // KIP-932. Version 0 was the early access of Kafka 4.0 and has been removed.
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
+import { subscribedTopicNames } from './consumer-group-describe.ts'
 
 const assignment = s.struct({
   topicPartitions: s.array(
@@ -35,7 +36,7 @@ export const shareGroupDescribeApi = defineApi({
             memberEpoch: s.int32,
             clientId: s.string,
             clientHost: s.string,
-            subscribedTopicNames: s.array(s.string),
+            subscribedTopicNames,
             assignment,
           }),
         ),

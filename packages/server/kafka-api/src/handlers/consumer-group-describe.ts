@@ -2,7 +2,7 @@ import type { ConsumerGroupView, Partitions } from '@naru/group-coordinator'
 import { type MetadataImage, validateShareGroupsEnabled } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler, type HandlerContext } from '@naru/network'
-import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
+import { apis, type RequestOf, type ResponseOf, subscribedTopicNames } from '@naru/protocol'
 import { authorizedOperations, authorizedOperationsOmitted } from '../authorized-operations.ts'
 import { partitionLists } from '../group-responses.ts'
 import type { Ports } from '../ports.ts'
@@ -51,8 +51,8 @@ async function describeAll(
   const groups = await executor.query(groupIds, async (groupId) => {
     const view = await viewOf(groupId)
     if (isError(view)) return errorResult(groupId, view)
-    const group = describedGroup(view, metadata.image)
-    if (access && !topicNamesOf(group).every((name) => access.mayDescribe(context, name))) {
+    const group = describedGroup(view, metadata.image, context.apiVersion)
+    if (access && ![...topicNamesOf(group)].every((name) => access.mayDescribe(context, name))) {
       return errorResult(groupId, hasHiddenTopics)
     }
     return {
@@ -68,7 +68,10 @@ async function describeAll(
 function describedGroup(
   view: ConsumerGroupView,
   image: MetadataImage,
+  version: number,
 ): Omit<DescribedGroup, 'authorizedOperations'> {
+  const lists = new Set(view.members.map(({ subscription }) => subscription.topicNames))
+  const encoded = new Map(lists.values().map((names) => [names, encodeNames(names, version)]))
   return {
     errorCode: kafkaErrors.NONE.code,
     errorMessage: null,
@@ -84,7 +87,7 @@ function describedGroup(
       rackId: subscription.rackId,
       clientId: subscription.clientId,
       clientHost: subscription.clientHost,
-      subscribedTopicNames: [...subscription.topicNames],
+      subscribedTopicNames: encoded.get(subscription.topicNames) as string[],
       subscribedTopicRegex: subscription.topicPattern,
       assignment: { topicPartitions: withTopicNames(assigned, image) },
       targetAssignment: { topicPartitions: withTopicNames(target, image) },
@@ -93,10 +96,17 @@ function describedGroup(
   }
 }
 
-function topicNamesOf({ members }: Pick<DescribedGroup, 'members'>): string[] {
-  return members
+function encodeNames(names: readonly string[], version: number): string[] {
+  const builder = subscribedTopicNames.builder({ version, isFlexible: true })
+  for (const name of names) builder.push(name)
+  return builder.values
+}
+
+function topicNamesOf({ members }: Pick<DescribedGroup, 'members'>): Set<string> {
+  const topics = members
     .flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
-    .flatMap(({ topicPartitions }) => topicPartitions.map(({ topicName }) => topicName))
+    .flatMap(({ topicPartitions }) => topicPartitions)
+  return new Set(topics.map(({ topicName }) => topicName))
 }
 
 /** Omits deleted topics, whose names cannot be resolved. */
