@@ -18,6 +18,7 @@ import {
   type ConsumerMember,
   resolvePartitions,
   stableAssignment,
+  toTopicList,
 } from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
 import { groupTombstones } from './group.ts'
@@ -50,8 +51,9 @@ export function downgrade(group: ConsumerGroup, context: GroupContext): ClassicG
   const { settings, timestampMs, outbox } = context
   const { migrationPolicy } = settings.consumer
   const isAllowed = migrationPolicy === 'bidirectional' || migrationPolicy === 'downgrade'
+  const { memberCount } = group.subscriptions.classic
+  if (!isAllowed || memberCount === 0 || memberCount < group.members.size) return undefined
   const members = [...group.members.values()].flatMap((member) => toClassicMember(member) ?? [])
-  if (!isAllowed || members.length === 0 || members.length < group.members.size) return undefined
   const classic = new ClassicGroup(group.groupId, timestampMs)
   classic.protocolType = group.protocolType
   // Use the member epoch rather than the group epoch, so that members can commit before rejoining.
@@ -102,7 +104,7 @@ function createUpgradedGroup(
       clientId,
       clientHost,
       rebalanceTimeoutMs,
-      topicNames: [...new Set(memberState.topics)].sort(),
+      topicNames: toTopicList(memberState.topics),
       topicPattern: '',
       assignor: null,
       classic: { sessionTimeoutMs, protocols },
@@ -113,7 +115,7 @@ function createUpgradedGroup(
     group.append({ type: 'consumerMemberTarget', ...memberKey, value: assigned }, context)
     const value = stableAssignment(epoch, assigned)
     group.append({ type: 'consumerMemberAssignment', ...memberKey, value }, context)
-    group.getOrCreateMember(memberId).sessionDeadlineMs = context.nowMs + sessionTimeoutMs
+    group.setSessionDeadline(group.getOrCreateMember(memberId), context.nowMs + sessionTimeoutMs)
   }
   return group
 }

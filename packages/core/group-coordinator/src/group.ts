@@ -87,7 +87,7 @@ export function subscribedTopics(
 ): ReadonlySet<string> | undefined {
   return group.kind === 'classic'
     ? classic.subscribedTopics(group)
-    : consumer.groupTopicNames(group, topics)
+    : group.subscriptions.topicNames(topics)
 }
 
 /** A lower bound on the time at which `expire` must next be called. */
@@ -106,9 +106,7 @@ export function restartTimeouts(group: Group, context: GroupContext): void {
     consumer.resume(group, context)
     return
   }
-  for (const member of group.members.values()) {
-    member.sessionDeadlineMs = context.nowMs + member.sessionTimeoutMs
-  }
+  for (const member of group.members.values()) group.renewSession(member, context.nowMs)
   // A freshly downgraded group has no assignments and must rebalance.
   const isUnassigned = [...group.members.values()].every(
     ({ assignment }) => assignment.length === 0,

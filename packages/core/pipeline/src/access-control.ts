@@ -58,6 +58,7 @@ export class AccessControl {
   readonly #authorizer: Authorizer
   readonly #audit: AuditLog
   readonly #openStreams = new Set<InterceptedRequest>()
+  #aclVersion = 0
 
   constructor(authorizer: Authorizer, audit: AuditLog) {
     this.#authorizer = authorizer
@@ -97,12 +98,18 @@ export class AccessControl {
     }
   }
 
-  /** Ends the open streams that are no longer allowed. Called when ACLs change. */
-  reauthorizeStreams(): void {
+  /** Ends the open streams that are no longer allowed, and invalidates cached decisions. */
+  onAclsChanged(): void {
+    this.#aclVersion++
     for (const request of this.#openStreams) {
       const denial = this.#checkAll(request, request.actions())
       if (denial !== undefined) request.revoke?.(denial)
     }
+  }
+
+  /** For caching decisions: callers with the same key have the same permissions. */
+  permissionsKey({ principal, groups, clientAddress }: RequestContext): string {
+    return JSON.stringify([this.#aclVersion, principal, groups, clientAddress])
   }
 
   /** For filtering, where a denial is not worth auditing. An action of `onEach` is allowed. */

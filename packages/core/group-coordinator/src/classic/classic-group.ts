@@ -4,8 +4,11 @@
  */
 import { assert } from '@naru/base'
 import { kafkaErrors, type Result } from '@naru/model'
+import { ClassicTotals } from '../classic-totals.ts'
+import { EarliestDeadline } from '../earliest-deadline.ts'
 import type { MemberProtocol } from '../member-protocol.ts'
-import type { ClassicMember } from './classic-member.ts'
+import { Tally } from '../tally.ts'
+import { type ClassicMember, type MemberSettings, memberDeadline } from './classic-member.ts'
 
 /**
  * State transitions:
@@ -38,16 +41,22 @@ export class ClassicGroup {
   joinPhase: JoinPhase | undefined
   /** Deadlines of member ids that were issued but not yet used to join (KIP-394). */
   readonly pendingMembers = new Map<string, number>()
+  /** Members whose JoinGroup request awaits the next generation. */
+  readonly joinedMembers = new Set<string>()
   /** Members of this generation that have not sent SyncGroup yet. */
   readonly pendingSync = new Set<string>()
   syncDeadlineMs = Number.POSITIVE_INFINITY
   /** The size of the assignments that a rebalance has cleared, which it may always replace. */
   reservedBytes = 0
+  readonly totals = new ClassicTotals()
+  /** Covers the members and the pending members. */
+  readonly earliestDeadline = new EarliestDeadline(() => [
+    ...this.pendingMembers.values(),
+    ...this.#members.values().map(memberDeadline),
+  ])
   /** In join order. */
   readonly #members = new Map<string, ClassicMember>()
   readonly #staticMembers = new Map<string, string>()
-  /** How many members support each protocol. */
-  readonly #supportedProtocols = new Map<string, number>()
   #state: ClassicState = 'Empty'
   #stateTimestampMs: number
 
@@ -71,8 +80,15 @@ export class ClassicGroup {
 
   transitionTo(state: ClassicState, timestampMs: number): void {
     if (state === 'Stable' || state === 'Empty') this.reservedBytes = 0
+    // A transition completes pending requests, during which the sessions were suspended.
+    this.earliestDeadline.reset()
     this.#state = state
     this.#stateTimestampMs = timestampMs
+  }
+
+  addPendingMember(memberId: string, deadlineMs: number): void {
+    this.pendingMembers.set(memberId, deadlineMs)
+    this.earliestDeadline.include(deadlineMs)
   }
 
   add(member: ClassicMember): void {
@@ -86,22 +102,34 @@ export class ClassicGroup {
     }
     this.pendingMembers.delete(memberId)
     this.#members.set(memberId, member)
-    this.#updateProtocolCounts(member.protocols, 1)
+    this.totals.add(member, 1)
+    this.earliestDeadline.include(memberDeadline(member))
     this.leaderId ??= memberId
   }
 
-  remove({ memberId, groupInstanceId, protocols }: ClassicMember): void {
+  remove(member: ClassicMember): void {
+    const { memberId, groupInstanceId } = member
     this.#members.delete(memberId)
-    this.#updateProtocolCounts(protocols, -1)
+    this.totals.add(member, -1)
+    this.joinedMembers.delete(memberId)
     this.pendingSync.delete(memberId)
     if (groupInstanceId !== null) this.#staticMembers.delete(groupInstanceId)
     if (this.leaderId === memberId) this.leaderId = this.#members.keys().next().value ?? null
   }
 
-  setProtocols(member: ClassicMember, protocols: readonly MemberProtocol[]): void {
-    this.#updateProtocolCounts(member.protocols, -1)
-    this.#updateProtocolCounts(protocols, 1)
-    member.protocols = protocols
+  update(member: ClassicMember, settings: MemberSettings): void {
+    this.totals.add(member, -1)
+    member.clientId = settings.clientId
+    member.clientHost = settings.clientHost
+    member.rebalanceTimeoutMs = settings.rebalanceTimeoutMs
+    member.sessionTimeoutMs = settings.sessionTimeoutMs
+    member.protocols = settings.protocols
+    this.totals.add(member, 1)
+  }
+
+  renewSession(member: ClassicMember, nowMs: number): void {
+    member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
+    this.earliestDeadline.include(memberDeadline(member))
   }
 
   staticMember(groupInstanceId: string): ClassicMember | undefined {
@@ -132,34 +160,20 @@ export class ClassicGroup {
   supportsProtocols(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.#members.size === 0) return protocolType !== '' && protocols.length > 0
     return (
-      protocolType === this.protocolType &&
-      protocols.some(({ name }) => this.#isSupportedByAll(name))
+      protocolType === this.protocolType && this.totals.findCommonProtocol(protocols) !== undefined
     )
   }
 
   /** The protocol with the most votes among those that all members support. */
   selectProtocol(): string {
-    const votes = new Map<string, number>()
+    const votes = new Tally<string>()
     for (const { protocols } of this.#members.values()) {
-      const vote = protocols.find(({ name }) => this.#isSupportedByAll(name))
+      const vote = this.totals.findCommonProtocol(protocols)
       assert(vote !== undefined, `A member of ${this.groupId} shares no protocol with the others`)
-      votes.set(vote.name, (votes.get(vote.name) ?? 0) + 1)
+      votes.add(vote.name, 1)
     }
-    const [first] = [...votes].sort(([, a], [, b]) => b - a)
-    assert(first !== undefined, `Cannot select a protocol for empty group ${this.groupId}`)
-    return first[0]
-  }
-
-  #isSupportedByAll(protocolName: string): boolean {
-    return this.#supportedProtocols.get(protocolName) === this.#members.size
-  }
-
-  #updateProtocolCounts(protocols: readonly MemberProtocol[], delta: 1 | -1): void {
-    // A member may list a protocol twice.
-    for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-      const count = (this.#supportedProtocols.get(name) ?? 0) + delta
-      if (count === 0) this.#supportedProtocols.delete(name)
-      else this.#supportedProtocols.set(name, count)
-    }
+    const selected = votes.mostFrequent()
+    assert(selected !== undefined, `Cannot select a protocol for empty group ${this.groupId}`)
+    return selected
   }
 }

@@ -1,16 +1,20 @@
 import type { MemberProtocol } from '../member-protocol.ts'
 import type { Responder } from '../outbox.ts'
 
-export interface ClassicMember {
-  readonly memberId: string
-  /** Set for a static member, which keeps its partitions during a restart (KIP-345). */
-  readonly groupInstanceId: string | null
+/** The fields that each JoinGroup request of a member replaces. */
+export interface MemberSettings {
   clientId: string
   clientHost: string
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
   /** In order of preference. */
   protocols: readonly MemberProtocol[]
+}
+
+export interface ClassicMember extends MemberSettings {
+  readonly memberId: string
+  /** Set for a static member, which keeps its partitions during a restart (KIP-345). */
+  readonly groupInstanceId: string | null
   assignment: Buffer
   /** True until the member completes its first join. New members do not send heartbeats. */
   isNew: boolean

@@ -59,13 +59,10 @@ function validateJoin(
 
 /** If the limit was lowered, the first members to rejoin are retained (KIP-389). */
 function hasCapacity(group: ClassicGroup, memberId: string, maxMembers: number): boolean {
-  const member = group.members.get(memberId)
   if (group.state !== 'PreparingRebalance') {
-    return member !== undefined || group.members.size < maxMembers
+    return group.members.has(memberId) || group.members.size < maxMembers
   }
-  if (member?.awaitingJoin !== undefined) return true
-  const joinedMembers = [...group.members.values()].filter(({ awaitingJoin }) => awaitingJoin)
-  return joinedMembers.length < maxMembers
+  return group.joinedMembers.has(memberId) || group.joinedMembers.size < maxMembers
 }
 
 function joinNewMember(args: JoinArgs): void {
@@ -75,7 +72,7 @@ function joinNewMember(args: JoinArgs): void {
   if (replaced !== undefined) {
     replaceStaticMember(replaced, args)
   } else if (groupInstanceId === null && requireKnownMemberId) {
-    group.pendingMembers.set(newMemberId, nowMs + sessionTimeoutMs)
+    group.addPendingMember(newMemberId, nowMs + sessionTimeoutMs)
     outbox.respond(respond, kafkaErrors.MEMBER_ID_REQUIRED)
   } else {
     addMember(newMemberId, args)
@@ -107,7 +104,7 @@ function joinExistingMember(args: JoinArgs): void {
     context.outbox.respond(respond, joinResult(group, member, { withMembers }))
     return
   }
-  updateMember(member, args)
+  group.update(member, request)
   awaitRebalance(member, args)
 }
 
@@ -138,15 +135,8 @@ function awaitRebalance(member: ClassicMember, [group, , respond, context]: Join
   // A retry supersedes the member's pending request.
   context.outbox.respond(member.awaitingJoin, kafkaErrors.REBALANCE_IN_PROGRESS)
   member.awaitingJoin = respond
+  group.joinedMembers.add(member.memberId)
   rebalance(group, context)
-}
-
-function updateMember(member: ClassicMember, [group, request]: JoinArgs): void {
-  member.clientId = request.clientId
-  member.clientHost = request.clientHost
-  member.rebalanceTimeoutMs = request.rebalanceTimeoutMs
-  member.sessionTimeoutMs = request.sessionTimeoutMs
-  group.setProtocols(member, request.protocols)
 }
 
 /**
@@ -161,10 +151,10 @@ function replaceStaticMember(oldMember: ClassicMember, args: JoinArgs): void {
   failPendingRequests(oldMember, kafkaErrors.FENCED_INSTANCE_ID, context)
   group.remove(oldMember)
   const member = { ...oldMember, memberId: request.newMemberId, isNew: false }
-  member.sessionDeadlineMs = nowMs + request.sessionTimeoutMs
   group.add(member)
   if (wasLeader) group.leaderId = member.memberId
-  updateMember(member, args)
+  group.update(member, request)
+  group.renewSession(member, nowMs)
   if (group.state !== 'Stable' || group.selectProtocol() !== group.protocolName) {
     awaitRebalance(member, args)
     return

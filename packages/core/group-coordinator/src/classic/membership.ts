@@ -20,7 +20,7 @@ export function heartbeat(
   const member = group.validateMember(memberId, groupInstanceId)
   if (isError(member)) return member
   if (generationId !== group.generationId) return kafkaErrors.ILLEGAL_GENERATION
-  member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
+  group.renewSession(member, nowMs)
   const isJoining = group.state === 'PreparingRebalance'
   return isJoining ? kafkaErrors.REBALANCE_IN_PROGRESS : undefined
 }
@@ -72,15 +72,8 @@ export function leaveGroup(
 
 /** A lower bound on the time at which `expire` must next be called. */
 export function nextDeadlineOf(group: ClassicGroup): number {
-  let deadlineMs = Math.min(
-    group.joinPhase?.deadlineMs ?? Number.POSITIVE_INFINITY,
-    syncDeadlineOf(group),
-  )
-  for (const pendingMs of group.pendingMembers.values())
-    deadlineMs = Math.min(deadlineMs, pendingMs)
-  for (const member of group.members.values())
-    deadlineMs = Math.min(deadlineMs, memberDeadline(member))
-  return deadlineMs
+  const joinDeadlineMs = group.joinPhase?.deadlineMs ?? Number.POSITIVE_INFINITY
+  return Math.min(joinDeadlineMs, syncDeadlineOf(group), group.earliestDeadline.boundMs)
 }
 
 export function expire(group: ClassicGroup, context: GroupContext): void {
@@ -100,6 +93,7 @@ export function expire(group: ClassicGroup, context: GroupContext): void {
   }
   if (group.joinPhase !== undefined && group.joinPhase.deadlineMs <= nowMs)
     onJoinTimeout(group, context)
+  group.earliestDeadline.reset()
 }
 
 function syncDeadlineOf({ pendingSync, syncDeadlineMs }: ClassicGroup): number {

@@ -94,9 +94,7 @@ function prepareRebalance(group: ClassicGroup, context: GroupContext): void {
 
 function maybeCompleteJoin(group: ClassicGroup, context: GroupContext): void {
   if (group.joinPhase?.initial !== undefined && group.members.size > 0) return
-  const isComplete = [...group.members.values()].every(
-    ({ awaitingJoin }) => awaitingJoin !== undefined,
-  )
+  const isComplete = group.joinedMembers.size === group.members.size
   if (isComplete && group.pendingMembers.size === 0) completeJoin(group, context)
 }
 
@@ -130,6 +128,7 @@ function completeJoin(group: ClassicGroup, context: GroupContext): void {
   group.protocolName = group.selectProtocol()
   group.transitionTo('CompletingRebalance', timestampMs)
   group.syncDeadlineMs = nowMs + group.rebalanceTimeoutMs
+  group.joinedMembers.clear()
   for (const member of members) completeMemberJoin(group, member, context)
 }
 
@@ -148,6 +147,6 @@ function completeMemberJoin(
   member.isNew = false
   group.reservedBytes += member.assignment.length
   member.assignment = emptyBuffer
-  member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
+  group.renewSession(member, nowMs)
   group.pendingSync.add(member.memberId)
 }

@@ -31,7 +31,7 @@ export function syncGroup(
     return
   }
   group.pendingSync.delete(member.memberId)
-  member.sessionDeadlineMs = nowMs + member.sessionTimeoutMs
+  group.renewSession(member, nowMs)
   if (group.state === 'Stable') {
     outbox.respond(respond, syncResult(group, member))
     return

@@ -18,8 +18,8 @@ import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
 import { advanceMember, removeMembers, replaceMember, validateMember } from './membership.ts'
 import { difference, type Partitions, partitionsOf } from './partitions.ts'
-import { normalizeTopicNames, subscribe } from './subscribe.ts'
-import { subscribedTopicNames } from './target.ts'
+import { subscribe } from './subscribe.ts'
+import { toTopicList } from './topic-lists.ts'
 
 /** Responds immediately: consumer groups have no group-wide join barrier. */
 export function joinAsClassic(
@@ -41,8 +41,7 @@ export function joinAsClassic(
     clientId,
     clientHost,
     rebalanceTimeoutMs,
-
-    topicNames: normalizeTopicNames(requested.topics, topicNames),
+    topicNames: toTopicList(requested.topics, topicNames),
     topicPattern: '',
     assignor: null,
     classic: { sessionTimeoutMs, protocols },
@@ -50,9 +49,9 @@ export function joinAsClassic(
   const isResubscribed = subscribe(group, member, subscription, context)
   const owned = resolvePartitions(requested.ownedPartitions, context.topics)
   advanceMember(group, member, { owned, isResubscribed }, context)
-  member.sessionDeadlineMs = context.nowMs + sessionTimeoutMs
+  renewSession(group, member, context)
   // Deadline for SyncGroup.
-  member.rebalanceDeadlineMs = context.nowMs + rebalanceTimeoutMs
+  group.setRebalanceDeadline(member, context.nowMs + rebalanceTimeoutMs)
   return {
     memberId: member.memberId,
     generationId: member.assignment.memberEpoch,
@@ -78,12 +77,12 @@ export function syncAsClassic(
     (protocolType !== null && protocolType !== group.protocolType) ||
     (protocolName !== null && !names.includes(protocolName))
   if (isInconsistent) return kafkaErrors.INCONSISTENT_GROUP_PROTOCOL
-  renewSession(member, context)
+  renewSession(group, member, context)
   // A member with unrevoked partitions needs this assignment to learn which ones to revoke.
   if (assignment.state !== 'unrevoked' && assignment.memberEpoch < group.epoch) {
     return kafkaErrors.REBALANCE_IN_PROGRESS
   }
-  member.rebalanceDeadlineMs = Number.POSITIVE_INFINITY
+  group.setRebalanceDeadline(member, Number.POSITIVE_INFINITY)
   return {
     protocolType: group.protocolType,
     protocolName: protocolName ?? names[0] ?? null,
@@ -99,10 +98,10 @@ export function heartbeatAsClassic(
 ): KafkaError | undefined {
   const member = validateClassicMember(group, identity)
   if (isError(member)) return member
-  renewSession(member, context)
+  renewSession(group, member, context)
   if (!mustRejoin(group, member)) return undefined
   const deadlineMs = context.nowMs + member.subscription.rebalanceTimeoutMs
-  member.rebalanceDeadlineMs = Math.min(member.rebalanceDeadlineMs, deadlineMs)
+  group.setRebalanceDeadline(member, Math.min(member.rebalanceDeadlineMs, deadlineMs))
   return kafkaErrors.REBALANCE_IN_PROGRESS
 }
 
@@ -153,8 +152,8 @@ function validateClassicMember(
   return isCurrent ? member : kafkaErrors.ILLEGAL_GENERATION
 }
 
-function renewSession(member: ConsumerMember, { nowMs }: GroupContext): void {
-  member.sessionDeadlineMs = nowMs + (member.subscription.classic?.sessionTimeoutMs ?? 0)
+function renewSession(group: ConsumerGroup, member: ConsumerMember, { nowMs }: GroupContext): void {
+  group.setSessionDeadline(member, nowMs + (member.subscription.classic?.sessionTimeoutMs ?? 0))
 }
 
 /**
@@ -175,13 +174,9 @@ function supportsProtocols(
   group: ConsumerGroup,
   { memberId, protocolType, protocols }: JoinRequest,
 ) {
-  const others = [...group.members.values()].flatMap(({ memberId: id, subscription }) =>
-    id === memberId || subscription.classic === null ? [] : [subscription.classic.protocols],
-  )
-  let common = new Set(protocols.map(({ name }) => name))
-  for (const existing of others)
-    common = new Set(existing.map(({ name }) => name).filter((name) => common.has(name)))
-  return protocolType === group.protocolType && common.size > 0
+  const previous = group.members.get(memberId)?.subscription.classic?.protocols
+  const common = group.subscriptions.classic.findCommonProtocol(protocols, previous)
+  return protocolType === group.protocolType && common !== undefined
 }
 
 function decodeSubscription({ protocols }: JoinRequest) {
@@ -206,12 +201,10 @@ function encodeAssignment(
   { subscription, assignment }: ConsumerMember,
   topics: GroupTopics,
 ): Buffer {
-  const assignedPartitions = [...subscribedTopicNames({ subscription }, topics)].flatMap(
-    (topic) => {
-      const partitions = assignment.assigned.get(topics.get(topic)?.topicId ?? '')
-      return partitions === undefined ? [] : [{ topic, partitions: [...partitions] }]
-    },
-  )
+  const assignedPartitions = subscription.topicNames.flatMap((topic) => {
+    const partitions = assignment.assigned.get(topics.get(topic)?.topicId ?? '')
+    return partitions === undefined ? [] : [{ topic, partitions: [...partitions] }]
+  })
   // Every client can decode version 0.
   return consumerAssignment.encode(0, { assignedPartitions, userData: null })
 }

@@ -8,14 +8,18 @@
  */
 import { type TopicId, topicPartitionKey } from '@naru/model'
 import type { GroupContext } from '../context.ts'
+import { EarliestDeadline } from '../earliest-deadline.ts'
+import { Tally } from '../tally.ts'
 import {
   type ConsumerMember,
   emptySubscription,
   initialAssignment,
   type MemberAssignment,
   type MemberSubscription,
+  memberDeadline,
 } from './consumer-member.ts'
 import type { ConsumerRecord } from './consumer-records.ts'
+import { GroupSubscriptions } from './group-subscriptions.ts'
 import { noPartitions } from './partitions.ts'
 
 export type ConsumerState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
@@ -35,15 +39,21 @@ export class ConsumerGroup {
   targetEpoch = 0
   /** Monotonic time at which the target assignment was last computed. */
   lastAssignmentMs = Number.NEGATIVE_INFINITY
-  /** The `GroupTopics` version at which the metadata hash was last checked. */
-  topicsVersion = -1
+  /** The `GroupTopics` version for which the metadata hash is current, if any. */
+  topicsVersion: number | undefined
   /** Wall-clock time at which the group became empty. After loading, that of its last record. */
   stateTimestampMs = 0
+  readonly subscriptions = new GroupSubscriptions(() => {
+    this.topicsVersion = undefined
+  })
+  readonly earliestDeadline = new EarliestDeadline(() => this.#members.values().map(memberDeadline))
   /** In join order. */
   readonly #members = new Map<string, ConsumerMember>()
   readonly #staticMembers = new Map<string, string>()
   /** The current owner of each partition, including partitions pending revocation. */
   readonly #owners = new Map<string, string>()
+  /** The epochs of the members that have reached their target assignment. */
+  readonly #stableEpochs = new Tally<number>()
 
   constructor(groupId: string, kind: ConsumerGroup['kind'] = 'consumer') {
     this.kind = kind
@@ -61,6 +71,7 @@ export class ConsumerGroup {
     const member: ConsumerMember = {
       memberId,
       subscription: emptySubscription,
+      visibleMatches: undefined,
       assignment: initialAssignment,
       assignmentEpochs: new Map(),
       target: noPartitions,
@@ -68,6 +79,7 @@ export class ConsumerGroup {
       rebalanceDeadlineMs: Number.POSITIVE_INFINITY,
     }
     this.#members.set(memberId, member)
+    this.#countEpoch(member, 1)
     return member
   }
 
@@ -79,9 +91,18 @@ export class ConsumerGroup {
     if (this.#members.size === 0) return 'Empty'
     if (this.kind === 'share') return 'Stable'
     if (this.epoch > this.targetEpoch) return 'Assigning'
-    const isReconciled = ({ assignment }: ConsumerMember) =>
-      assignment.state === 'stable' && assignment.memberEpoch === this.targetEpoch
-    return [...this.#members.values()].every(isReconciled) ? 'Stable' : 'Reconciling'
+    const isReconciled = this.#stableEpochs.count(this.targetEpoch) === this.#members.size
+    return isReconciled ? 'Stable' : 'Reconciling'
+  }
+
+  setSessionDeadline(member: ConsumerMember, deadlineMs: number): void {
+    member.sessionDeadlineMs = deadlineMs
+    this.earliestDeadline.include(deadlineMs)
+  }
+
+  setRebalanceDeadline(member: ConsumerMember, deadlineMs: number): void {
+    member.rebalanceDeadlineMs = deadlineMs
+    this.earliestDeadline.include(deadlineMs)
   }
 
   /** Whether no other member owns the partition. */
@@ -128,7 +149,9 @@ export class ConsumerGroup {
   #subscribe(member: ConsumerMember, subscription: MemberSubscription): void {
     const { instanceId } = subscription
     if (instanceId !== null) this.#staticMembers.set(instanceId, member.memberId)
-    member.subscription = subscription
+    const hasSamePattern = subscription.topicPattern === member.subscription.topicPattern
+    const matches = hasSamePattern ? member.visibleMatches : undefined
+    this.subscriptions.update(member, subscription, matches)
   }
 
   #assign(member: ConsumerMember, assignment: MemberAssignment): void {
@@ -141,12 +164,18 @@ export class ConsumerGroup {
       owned.map((key) => [key, member.assignmentEpochs.get(key) ?? memberEpoch]),
     )
     member.assignment = assignment
+    this.#countEpoch(member, 1)
   }
 
-  #release({ memberId, assignment }: ConsumerMember): void {
-    for (const partition of ownedPartitionKeys(assignment)) {
-      if (this.#owners.get(partition) === memberId) this.#owners.delete(partition)
+  #release(member: ConsumerMember): void {
+    this.#countEpoch(member, -1)
+    for (const partition of member.assignmentEpochs.keys()) {
+      if (this.#owners.get(partition) === member.memberId) this.#owners.delete(partition)
     }
+  }
+
+  #countEpoch({ assignment }: ConsumerMember, delta: 1 | -1): void {
+    if (assignment.state === 'stable') this.#stableEpochs.add(assignment.memberEpoch, delta)
   }
 
   #remove(memberId: string): void {
@@ -154,7 +183,9 @@ export class ConsumerGroup {
     if (member === undefined) return
     const { instanceId } = member.subscription
     this.#release(member)
+    this.subscriptions.remove(member)
     this.#members.delete(memberId)
+    if (this.#members.size === 0) this.earliestDeadline.reset()
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
       this.#staticMembers.delete(instanceId)
     }

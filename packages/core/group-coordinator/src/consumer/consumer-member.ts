@@ -1,5 +1,6 @@
 import type { MemberProtocol } from '../member-protocol.ts'
 import { noPartitions, type Partitions } from './partitions.ts'
+import { noTopics, type TopicList } from './topic-lists.ts'
 
 /** The subscription and metadata that a member reports in its heartbeats. */
 export interface MemberSubscription {
@@ -9,7 +10,7 @@ export interface MemberSubscription {
   readonly clientId: string
   readonly clientHost: string
   readonly rebalanceTimeoutMs: number
-  readonly topicNames: readonly string[]
+  readonly topicNames: TopicList
   /** Empty if there is no regex subscription; see `GroupTopics`. */
   readonly topicPattern: string
   /** Preferred server-side assignor, if any. */
@@ -40,14 +41,23 @@ export interface MemberAssignment {
   readonly revoking: Partitions
 }
 
+/** The matches of a pattern that a member may describe. */
+export interface VisibleMatches {
+  readonly names: TopicList
+  /** The `PatternMatches.version` and `TopicAccess.key` for which `names` is valid. */
+  readonly version: number
+  readonly accessKey: string
+}
+
+/** Changed only by its `ConsumerGroup`, which keeps totals over the members. */
 export interface ConsumerMember {
   readonly memberId: string
   subscription: MemberSubscription
   /**
-   * The matches of its pattern that the member could describe at its last heartbeat. Not stored.
-   * Undefined without an authorizer, and until the first heartbeat after a load.
+   * As of the member's last heartbeat. Not stored. Undefined without a pattern or an authorizer,
+   * and until the first heartbeat after a load.
    */
-  visibleMatches?: ReadonlySet<string> | undefined
+  visibleMatches: VisibleMatches | undefined
   assignment: MemberAssignment
   /**
    * The epoch in which each partition was assigned, by `topicPartitionKey`. May be too high after
@@ -62,6 +72,11 @@ export interface ConsumerMember {
    * The member is removed unless it completes its pending revocation, join or sync by this time.
    */
   rebalanceDeadlineMs: number
+}
+
+/** When the member expires. */
+export function memberDeadline({ sessionDeadlineMs, rebalanceDeadlineMs }: ConsumerMember): number {
+  return Math.min(sessionDeadlineMs, rebalanceDeadlineMs)
 }
 
 /** Special epochs in heartbeats (KIP-848, ConsumerGroupHeartbeat API). */
@@ -84,7 +99,7 @@ export const emptySubscription: MemberSubscription = {
   clientId: '',
   clientHost: '',
   rebalanceTimeoutMs: 0,
-  topicNames: [],
+  topicNames: noTopics,
   topicPattern: '',
   assignor: null,
   classic: null,

@@ -7,6 +7,19 @@ export interface GroupTopic {
   readonly partitions: { readonly length: number }
 }
 
+/** The topics that match a pattern. */
+export interface PatternMatches {
+  readonly names: ReadonlySet<string>
+  /** Changes whenever `names` does. */
+  readonly version: number
+}
+
+interface CachedPattern extends PatternMatches {
+  readonly pattern: TopicPattern
+  readonly names: Set<string>
+  version: number
+}
+
 /** Total expanded size of the cached patterns. Each counts as at least `minEntrySize`. */
 const maxCacheSize = 500_000
 const minEntrySize = 50
@@ -14,7 +27,7 @@ const minEntrySize = 50
 /** Cluster topic metadata and regex matches, shared by all groups on a broker. */
 export class GroupTopics {
   readonly #getTopics: () => ReadonlyMap<string, GroupTopic>
-  readonly #matching = new Map<string, { pattern: TopicPattern; names: Set<string> }>()
+  readonly #matching = new Map<string, CachedPattern>()
   /**
    * Names of the matched topics. A deletion carries only the id, which the metadata has dropped.
    */
@@ -41,11 +54,13 @@ export class GroupTopics {
     this.#version++
     for (const name of names) {
       const topic = this.get(name)
-      for (const { pattern, names: matching } of this.#matching.values()) {
-        if (topic !== undefined && pattern.matches(name)) {
-          matching.add(name)
-          this.#matchedNames.set(topic.topicId, name)
-        } else matching.delete(name)
+      for (const cached of this.#matching.values()) {
+        const isMatch = topic !== undefined && cached.pattern.matches(name)
+        if (isMatch) this.#matchedNames.set(topic.topicId, name)
+        if (isMatch === cached.names.has(name)) continue
+        if (isMatch) cached.names.add(name)
+        else cached.names.delete(name)
+        cached.version = this.#version
       }
     }
   }
@@ -57,9 +72,9 @@ export class GroupTopics {
   }
 
   /** Topics that match a pattern, including internal ones as in Kafka. */
-  matching(text: string): ReadonlySet<string> {
+  matching(text: string): PatternMatches {
     const cached = this.#matching.get(text)
-    if (cached !== undefined) return cached.names
+    if (cached !== undefined) return cached
     const pattern = compilePattern(text)
     const names = new Set<string>()
     for (const [name, { topicId }] of this.#getTopics()) {
@@ -72,7 +87,8 @@ export class GroupTopics {
       this.#cacheSize = 0
     }
     this.#cacheSize += Math.max(minEntrySize, expandedSize(text))
-    this.#matching.set(text, { pattern, names })
-    return names
+    const matches = { pattern, names, version: this.#version }
+    this.#matching.set(text, matches)
+    return matches
   }
 }

@@ -5,6 +5,13 @@ import { joinEpoch, staticLeaveEpoch } from './consumer-member.ts'
 import type { Partitions } from './partitions.ts'
 import { validatePattern } from './topic-pattern.ts'
 
+/** The topics that the sender of a request may describe. */
+export interface TopicAccess {
+  /** Requests with the same key may describe the same topics. */
+  readonly key: string
+  mayDescribe(topic: string): boolean
+}
+
 /** A ConsumerGroupHeartbeat request. Null fields, and a timeout of -1, mean unchanged. */
 export interface ConsumerHeartbeat {
   readonly groupId: string
@@ -20,7 +27,7 @@ export interface ConsumerHeartbeat {
   /** An empty string clears the regex subscription. */
   readonly topicPattern: string | null
   /** Restricts the topics that the pattern matches. Undefined without an authorizer. */
-  readonly mayDescribe?: ((topic: string) => boolean) | undefined
+  readonly access?: TopicAccess | undefined
   readonly assignor: string | null
   /** The partitions that the member currently owns. */
   readonly owned: Partitions | null

@@ -22,7 +22,8 @@ import {
   validateMember,
 } from './membership.ts'
 import { isSubset, type Partitions, partitionsEqual } from './partitions.ts'
-import { normalizeTopicNames, restrictMatches, subscribe } from './subscribe.ts'
+import { restrictMatches, subscribe } from './subscribe.ts'
+import { toTopicList } from './topic-lists.ts'
 
 export interface ConsumerHeartbeatResult {
   readonly memberId: string
@@ -48,10 +49,11 @@ export function heartbeat(
   const hasLostResponse = group.kind === 'share' && memberEpoch !== member.assignment.memberEpoch
   const subscription = mergeSubscription(request, member.subscription)
   const isResubscribed = subscribe(group, member, subscription, context)
-  const hasOtherMatches = restrictMatches(member, request.mayDescribe, context)
+  const hasOtherMatches = restrictMatches(group, member, request.access, context)
   const update = { owned: request.owned, isResubscribed: isResubscribed || hasOtherMatches }
   advanceMember(group, member, update, context)
-  member.sessionDeadlineMs = context.nowMs + groupTimeouts(group, context.settings).sessionTimeoutMs
+  const { sessionTimeoutMs } = groupTimeouts(group, context.settings)
+  group.setSessionDeadline(member, context.nowMs + sessionTimeoutMs)
   const { memberId, assignment } = member
   const includeAssignment =
     isFullRequest(request) || hasLostResponse || !partitionsEqual(assigned, assignment.assigned)
@@ -145,7 +147,7 @@ function mergeSubscription(
     clientId: request.clientId,
     clientHost: request.clientHost,
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? previous.rebalanceTimeoutMs : rebalanceTimeoutMs,
-    topicNames: normalizeTopicNames(topicNames, previous.topicNames),
+    topicNames: topicNames ? toTopicList(topicNames, previous.topicNames) : previous.topicNames,
     topicPattern: request.topicPattern ?? previous.topicPattern,
     assignor: request.assignor ?? previous.assignor,
     classic: null,

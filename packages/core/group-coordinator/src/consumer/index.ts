@@ -7,10 +7,17 @@ export {
 } from './classic-members.ts'
 export { ConsumerGroup } from './consumer-group.ts'
 export type { ConsumerMember, MemberAssignment, MemberSubscription } from './consumer-member.ts'
-export { emptySubscription, joinEpoch, leaveEpoch, stableAssignment } from './consumer-member.ts'
+export {
+  emptySubscription,
+  joinEpoch,
+  leaveEpoch,
+  memberDeadline,
+  stableAssignment,
+} from './consumer-member.ts'
 export type { ConsumerRecord, GroupEpoch, TargetEpoch } from './consumer-records.ts'
 export type { ConsumerGroupView } from './consumer-view.ts'
 export { toConsumerGroupView } from './consumer-view.ts'
+export { classicFieldsOf } from './group-subscriptions.ts'
 export type { GroupTopic } from './group-topics.ts'
 export { GroupTopics } from './group-topics.ts'
 export type { ConsumerHeartbeatResult } from './heartbeat.ts'
@@ -19,7 +26,6 @@ export type { ConsumerHeartbeat } from './heartbeat-request.ts'
 export { validateHeartbeat } from './heartbeat-request.ts'
 export {
   expireMembers,
-  memberDeadline,
   nextExpiryOf,
   resume,
   tombstonesOf,
@@ -29,4 +35,4 @@ export {
 export type { Partitions } from './partitions.ts'
 export { noPartitions, partitionsOf } from './partitions.ts'
 export { fromStoredConsumerRecord, toStoredConsumerRecord } from './stored-records.ts'
-export { groupTopicNames } from './target.ts'
+export { toTopicList } from './topic-lists.ts'

@@ -8,6 +8,7 @@ import type { ConsumerGroup } from './consumer-group.ts'
 import {
   type ConsumerMember,
   joinEpoch,
+  memberDeadline,
   stableAssignment,
   staticLeaveEpoch,
 } from './consumer-member.ts'
@@ -63,10 +64,9 @@ export function advanceMember(
   if (value === member.assignment) return
   const { groupId } = group
   group.append({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
-  const isRevoking = value.state === 'unrevoked'
-  member.rebalanceDeadlineMs = isRevoking
-    ? nowMs + subscription.rebalanceTimeoutMs
-    : Number.POSITIVE_INFINITY
+  const timeoutMs =
+    value.state === 'unrevoked' ? subscription.rebalanceTimeoutMs : Number.POSITIVE_INFINITY
+  group.setRebalanceDeadline(member, nowMs + timeoutMs)
 }
 
 /** Replaces a static member that was restarted: it has a new id and its old partitions. */
@@ -108,13 +108,14 @@ export function removeMembers(
  */
 export function leaveStaticMember(
   group: ConsumerGroup,
-  { memberId, assignment }: ConsumerMember,
+  member: ConsumerMember,
   context: GroupContext,
 ): void {
+  const { memberId, assignment } = member
   const { groupId } = group
   const value = stableAssignment(staticLeaveEpoch, assignment.assigned)
   group.append({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)
-  group.getOrCreateMember(memberId).rebalanceDeadlineMs = Number.POSITIVE_INFINITY
+  group.setRebalanceDeadline(member, Number.POSITIVE_INFINITY)
 }
 
 /** Accepts members at their current epoch, and non-members while the group is empty. */
@@ -153,22 +154,16 @@ export function resume(group: ConsumerGroup, { nowMs, settings }: GroupContext):
   const { sessionTimeoutMs } = groupTimeouts(group, settings)
   for (const member of group.members.values()) {
     const { assignment, subscription } = member
-    member.sessionDeadlineMs = nowMs + (subscription.classic?.sessionTimeoutMs ?? sessionTimeoutMs)
+    const timeoutMs = subscription.classic?.sessionTimeoutMs ?? sessionTimeoutMs
+    group.setSessionDeadline(member, nowMs + timeoutMs)
     if (assignment.state !== 'unrevoked') continue
-    member.rebalanceDeadlineMs = nowMs + subscription.rebalanceTimeoutMs
+    group.setRebalanceDeadline(member, nowMs + subscription.rebalanceTimeoutMs)
   }
 }
 
-/** When the member expires. */
-export function memberDeadline({ sessionDeadlineMs, rebalanceDeadlineMs }: ConsumerMember): number {
-  return Math.min(sessionDeadlineMs, rebalanceDeadlineMs)
-}
-
+/** A lower bound on the time at which `expireMembers` must next be called. */
 export function nextExpiryOf(group: ConsumerGroup): number {
-  let deadlineMs = Number.POSITIVE_INFINITY
-  for (const member of group.members.values())
-    deadlineMs = Math.min(deadlineMs, memberDeadline(member))
-  return deadlineMs
+  return group.earliestDeadline.boundMs
 }
 
 export function expireMembers(group: ConsumerGroup, context: GroupContext): void {
@@ -176,6 +171,7 @@ export function expireMembers(group: ConsumerGroup, context: GroupContext): void
     (member) => memberDeadline(member) <= context.nowMs,
   )
   removeMembers(group, expired, context)
+  group.earliestDeadline.reset()
 }
 
 function deleteMember(group: ConsumerGroup, member: ConsumerMember, context: GroupContext): void {

@@ -5,7 +5,9 @@ import {
   emptySubscription,
   type MemberSubscription,
 } from './consumer-member.ts'
+import type { TopicAccess } from './heartbeat-request.ts'
 import { selectAssignor } from './target.ts'
+import { toTopicList } from './topic-lists.ts'
 
 /**
  * Persists a changed subscription. Returns whether the subscribed topics or the group's assignor
@@ -29,33 +31,17 @@ export function subscribe(
 
 /** Limits a pattern to the topics that the member may describe. Returns whether they changed. */
 export function restrictMatches(
+  group: ConsumerGroup,
   member: ConsumerMember,
-  mayDescribe: ((topic: string) => boolean) | undefined,
+  access: TopicAccess | undefined,
   { topics }: GroupContext,
 ): boolean {
-  const { topicPattern } = member.subscription
-  if (mayDescribe === undefined || topicPattern === '') {
-    member.visibleMatches = undefined
-    return false
-  }
-  const matches = topics.matching(topicPattern)
-  const before = member.visibleMatches ?? matches
-  const after = new Set(matches.values().filter(mayDescribe))
-  member.visibleMatches = after
-  return before.size !== after.size || !after.isSubsetOf(before)
-}
-
-/**
- * Sorts and deduplicates `names`. Returns `before` if equal, so that callers can compare by
- * reference.
- */
-export function normalizeTopicNames(
-  names: readonly string[] | null,
-  before: readonly string[],
-): readonly string[] {
-  if (names === null) return before
-  const unique = [...new Set(names)].sort()
-  const isUnchanged =
-    unique.length === before.length && unique.every((name, i) => name === before[i])
-  return isUnchanged ? before : unique
+  const { subscription, visibleMatches: before } = member
+  if (access === undefined || subscription.topicPattern === '') return false
+  const { names: matches, version } = topics.matching(subscription.topicPattern)
+  if (before?.version === version && before.accessKey === access.key) return false
+  const visible = [...matches].filter((name) => access.mayDescribe(name))
+  const names = toTopicList(visible, before?.names)
+  group.subscriptions.update(member, subscription, { names, version, accessKey: access.key })
+  return before === undefined ? names.length < matches.size : names !== before.names
 }

@@ -6,49 +6,38 @@ import { groupTimeouts } from '../settings.ts'
 import type { AssignorMember } from './assignor.ts'
 import { type AssignorName, assignors, isAssignor } from './assignors.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import type { ConsumerMember, MemberSubscription } from './consumer-member.ts'
+import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
 import { noPartitions, partitionsEqual } from './partitions.ts'
 import { simple } from './simple-assignor.ts'
+import { noTopics } from './topic-lists.ts'
 
 /** Keeps a share group's record below 300 KB, whatever its members subscribe to. */
 const maxInitialTopics = 1_000
 
-interface Subscriber extends Pick<ConsumerMember, 'visibleMatches'> {
-  readonly subscription: Pick<MemberSubscription, 'topicNames' | 'topicPattern'>
-}
-
-/** Names of the topics that a member subscribes to; some may not exist. */
-export function subscribedTopicNames(
-  { subscription: { topicNames, topicPattern }, visibleMatches }: Subscriber,
-  topics: GroupTopics,
-): ReadonlySet<string> {
-  const matches = topicPattern === '' ? [] : (visibleMatches ?? topics.matching(topicPattern))
-  return new Set([...topicNames, ...matches])
-}
-
 /** Ids of the subscribed topics that exist. */
-export function subscribedTopicIds(member: Subscriber, topics: GroupTopics): ReadonlySet<TopicId> {
+export function subscribedTopicIds(member: ConsumerMember, topics: GroupTopics): Set<TopicId> {
   const ids = new Set<TopicId>()
-  for (const name of subscribedTopicNames(member, topics)) {
+  for (const name of [...member.subscription.topicNames, ...matchesOf(member, topics)]) {
     const topic = topics.get(name)
     if (topic !== undefined) ids.add(topic.topicId)
   }
   return ids
 }
 
-export function groupTopicNames(group: ConsumerGroup, topics: GroupTopics): ReadonlySet<string> {
-  const names = new Set<string>()
-  for (const member of group.members.values()) {
-    for (const name of subscribedTopicNames(member, topics)) names.add(name)
-  }
-  return names
+/** Members with the same matches get the same object. */
+function matchesOf(member: ConsumerMember, topics: GroupTopics): Iterable<string> {
+  const { topicPattern } = member.subscription
+  if (topicPattern === '') return noTopics
+  return member.visibleMatches?.names ?? topics.matching(topicPattern).names
 }
 
 /** Called when members, subscriptions or topics change. */
 export function bumpGroupEpoch(group: ConsumerGroup, context: GroupContext): void {
-  const metadataHash = computeMetadataHash(groupTopicNames(group, context.topics), context.topics)
-  group.topicsVersion = context.topics.version
+  const { topics } = context
+  const isCurrent = group.topicsVersion === topics.version
+  group.topicsVersion = topics.version
+  const metadataHash = isCurrent ? group.metadataHash : computeMetadataHash(group, topics)
   appendNextEpoch(group, metadataHash, context)
 }
 
@@ -57,7 +46,7 @@ export function refreshTopicMetadata(group: ConsumerGroup, context: GroupContext
   const { topics } = context
   if (group.topicsVersion === topics.version) return
   group.topicsVersion = topics.version
-  const metadataHash = computeMetadataHash(groupTopicNames(group, topics), topics)
+  const metadataHash = computeMetadataHash(group, topics)
   // An earlier version did not store the initial topics.
   const isIncomplete = group.kind === 'share' && group.initialTopicIds === undefined
   if (metadataHash !== group.metadataHash || isIncomplete)
@@ -82,30 +71,38 @@ export function maybeUpdateTargetAssignment(group: ConsumerGroup, context: Group
 
 /** The assignor that most members prefer, or the broker default. */
 export function selectAssignor(group: ConsumerGroup, context: GroupContext): AssignorName {
-  const votes = new Map<AssignorName, number>()
-  for (const { subscription } of group.members.values()) {
-    const { assignor } = subscription
-    if (assignor === null || !isAssignor(assignor)) continue
-    votes.set(assignor, (votes.get(assignor) ?? 0) + 1)
-  }
-  const [first] = [...votes].sort(([, a], [, b]) => b - a)
-  return first?.[0] ?? (context.settings.consumer.assignors[0] as AssignorName)
+  const preferred = group.subscriptions.assignors.mostFrequent() ?? ''
+  if (isAssignor(preferred)) return preferred
+  return context.settings.consumer.assignors[0] as AssignorName
 }
 
 function computeTargets(group: ConsumerGroup, context: GroupContext) {
   const { topics } = context
+  const topicIdsOf = sharedTopicIds(topics)
   const members = [...group.members.values()].map((member): AssignorMember => {
     const { memberId, subscription, target } = member
-    const { instanceId } = subscription
-    return { memberId, instanceId, topics: subscribedTopicIds(member, topics), target }
+    return { memberId, instanceId: subscription.instanceId, topics: topicIdsOf(member), target }
   })
   const counts = new Map<TopicId, number>()
-  for (const name of groupTopicNames(group, topics)) {
+  for (const name of group.subscriptions.topicNames(topics)) {
     const topic = topics.get(name)
     if (topic !== undefined) counts.set(topic.topicId, topic.partitions.length)
   }
   const assignor = group.kind === 'share' ? simple : assignors[selectAssignor(group, context)]
   return assignor(members, counts)
+}
+
+/** Like {@link subscribedTopicIds}, but resolves each distinct subscription only once. */
+function sharedTopicIds(topics: GroupTopics): (member: ConsumerMember) => ReadonlySet<TopicId> {
+  const byNames = new Map<object, Map<object, ReadonlySet<TopicId>>>()
+  return (member) => {
+    const { topicNames } = member.subscription
+    const matches = matchesOf(member, topics)
+    const byMatches = byNames.get(topicNames) ?? new Map<object, ReadonlySet<TopicId>>()
+    const ids = byMatches.get(matches) ?? subscribedTopicIds(member, topics)
+    byNames.set(topicNames, byMatches.set(matches, ids))
+    return ids
+  }
 }
 
 function appendNextEpoch(group: ConsumerGroup, metadataHash: bigint, context: GroupContext): void {
@@ -119,14 +116,14 @@ function initialTopicIdsOf(group: ConsumerGroup, { topics }: GroupContext) {
   const previous = group.initialTopicIds
   // A topic may be created while all members restart.
   if (group.members.size === 0) return previous
-  const names = groupTopicNames(group, topics).values().take(maxInitialTopics)
+  const names = group.subscriptions.topicNames(topics).values().take(maxInitialTopics)
   const idOf = (name: string) => previous?.get(name) ?? topics.get(name)?.topicId ?? zeroTopicId
   return new Map(names.map((name) => [name, idOf(name)]))
 }
 
 /** Hashes topic ids and partition counts. A CRC detects any change of a single count. */
-function computeMetadataHash(names: ReadonlySet<string>, topics: GroupTopics): bigint {
-  const lines = [...names].sort().map((name) => {
+function computeMetadataHash(group: ConsumerGroup, topics: GroupTopics): bigint {
+  const lines = [...group.subscriptions.topicNames(topics)].sort().map((name) => {
     const topic = topics.get(name)
     return topic === undefined ? '' : `${topic.topicId} ${topic.partitions.length}\n`
   })

@@ -1,6 +1,6 @@
 /** Estimates the memory that a group holds, and how much a request would add. */
 import type { ClassicGroup, JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
-import type { ConsumerHeartbeat } from '../consumer/index.ts'
+import { type ConsumerHeartbeat, toTopicList } from '../consumer/index.ts'
 import type { Group } from '../group.ts'
 import type { CommitRequest, CommittedOffsets, GroupOffsets } from '../offsets/index.ts'
 import { sum } from './size-limits.ts'
@@ -22,6 +22,7 @@ export function groupBytes(group: Group, allOffsets: CommittedOffsets): number {
     (group.kind === 'classic' ? group.reservedBytes : 0) +
     textBytes([group.groupId, group.protocolType]) +
     sum(initialTopics ?? [], (name) => entryBytes + name.length) +
+    topicListBytes(group) +
     sum(group.members.keys(), (memberId) => memberBytes(group, memberId)) +
     sum(allOffsets.pending.ofGroup(group.groupId), ({ value }) => entryBytes + offsetBytes(value)) +
     sum(offsets.values(), (partitions) => entryBytes + sum(partitions.values(), offsetBytes))
@@ -35,11 +36,11 @@ export function joinGrowth(group: Group | undefined, request: JoinRequest): numb
 }
 
 export function heartbeatGrowth(group: Group | undefined, request: ConsumerHeartbeat): number {
-  const { memberEpoch, clientId, instanceId, rackId, topicPattern, topicNames } = request
+  const { memberEpoch, clientId, instanceId, rackId, topicPattern } = request
   // Leaving frees memory, and a fenced member must learn that it is fenced.
   if (memberEpoch < 0 || (memberEpoch > 0 && !group?.members.has(request.memberId))) return 0
   const bytes =
-    textBytes([clientId, instanceId, rackId, topicPattern]) + textBytes(topicNames ?? [])
+    textBytes([clientId, instanceId, rackId, topicPattern]) + topicListGrowth(group, request)
   return memberGrowth(group, request, bytes)
 }
 
@@ -77,6 +78,25 @@ function memberGrowth(
   return fieldBytes <= allowanceBytes ? 0 : entityBytes + fieldBytes - memberBytes(group, memberId)
 }
 
+/** Assumes that no other member has the new list, which the next measurement corrects. */
+function topicListGrowth(group: Group | undefined, request: ConsumerHeartbeat): number {
+  const { memberId, topicNames } = request
+  if (topicNames === null) return 0
+  if (group === undefined || group.kind === 'classic') return textBytes(topicNames)
+  const before = group.members.get(memberId)?.subscription.topicNames
+  if (before === undefined) return textBytes(topicNames)
+  if (toTopicList(topicNames, before) === before) return 0
+  const freedBytes = group.subscriptions.lists.isShared(before) ? 0 : textBytes(before)
+  return textBytes(topicNames) - freedBytes
+}
+
+function topicListBytes(group: Group): number {
+  if (group.kind === 'classic') return 0
+  const { names, characters } = group.subscriptions.lists.size
+  return stringBytes * names + characters
+}
+
+/** Excludes the topic lists, which members share. */
 function memberBytes(group: Group, memberId: string): number {
   const member = group.members.get(memberId)
   if (member === undefined) return 0
@@ -85,11 +105,10 @@ function memberBytes(group: Group, memberId: string): number {
     const idBytes = textBytes([memberId, clientId, groupInstanceId])
     return entityBytes + idBytes + protocolBytes(protocols) + assignment.length
   }
-  const { clientId, instanceId, rackId, topicPattern, topicNames, classic } = member.subscription
+  const { clientId, instanceId, rackId, topicPattern, classic } = member.subscription
   return (
     entityBytes +
     textBytes([memberId, clientId, instanceId, rackId, topicPattern]) +
-    textBytes(topicNames) +
     protocolBytes(classic?.protocols ?? []) +
     entryBytes * member.assignmentEpochs.size
   )

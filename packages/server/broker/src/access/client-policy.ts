@@ -36,7 +36,7 @@ export class ClientPolicy {
     this.#image = image
     this.#quotas.load(image.clientQuotas.values())
     this.#authorizer?.load(image.acls.values())
-    this.access?.reauthorizeStreams()
+    this.access?.onAclsChanged()
   }
 
   /** Called after `records` have been applied to the image. */
@@ -55,6 +55,6 @@ export class ClientPolicy {
       if (type === 'acl') this.#authorizer?.add(acl)
       else this.#authorizer?.remove(acl)
     }
-    if (changes.length > 0) this.access?.reauthorizeStreams()
+    if (changes.length > 0) this.access?.onAclsChanged()
   }
 }

@@ -87,7 +87,7 @@ it('evicts deleted topics from cached regex matches', () => {
   onTestFinished(() => onChanged.mockRestore())
   apply(create('orders-eu', 'a'))
   const topics = onChanged.mock.contexts[0] as GroupTopics
-  const matches = () => [...topics.matching('orders-.*')]
+  const matches = () => [...topics.matching('orders-.*').names]
   expect(matches()).toEqual(['orders-eu'])
   apply(create('orders-us', 'b'), remove('a'))
   expect(matches()).toEqual(['orders-us'])

@@ -23,7 +23,10 @@ export function consumerGroupHeartbeat({ groups, access }: Pick<Ports, 'groups' 
       rebalanceTimeoutMs: request.rebalanceTimeoutMs,
       topicNames: request.subscribedTopicNames,
       topicPattern: request.subscribedTopicRegex,
-      mayDescribe: access && ((topic: string) => access.mayDescribe(context, topic)),
+      access: access && {
+        key: access.permissionsKey(context),
+        mayDescribe: (topic: string) => access.mayDescribe(context, topic),
+      },
       assignor: request.serverAssignor,
       owned: topicPartitions === null ? null : partitionsOf(topicPartitions),
     }

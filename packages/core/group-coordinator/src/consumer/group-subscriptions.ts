@@ -1,0 +1,70 @@
+import { type ClassicMemberFields, ClassicTotals } from '../classic-totals.ts'
+import { Tally } from '../tally.ts'
+import type { ConsumerMember, MemberSubscription, VisibleMatches } from './consumer-member.ts'
+import type { GroupTopics } from './group-topics.ts'
+import { noTopics, TopicLists } from './topic-lists.ts'
+
+type Subscriber = Pick<ConsumerMember, 'memberId' | 'subscription' | 'visibleMatches'>
+
+/** Totals over the subscriptions of a group, so that a request need not visit the other members. */
+export class GroupSubscriptions {
+  /** The subscribed names and the visible matches of the members. */
+  readonly lists: TopicLists
+  readonly assignors = new Tally<string>()
+  readonly classic = new ClassicTotals()
+  /** The patterns of members without `visibleMatches`. */
+  readonly #patterns = new Tally<string>()
+  readonly #onTopicsChanged: () => void
+
+  /** `onTopicsChanged` is called when a change of a member may have changed `topicNames`. */
+  constructor(onTopicsChanged: () => void) {
+    this.lists = new TopicLists(onTopicsChanged)
+    this.#onTopicsChanged = onTopicsChanged
+  }
+
+  /** The names of the topics that any member subscribes to; some may not exist. */
+  topicNames(topics: GroupTopics): ReadonlySet<string> {
+    const names = new Set(this.lists.names())
+    for (const pattern of this.#patterns.counts.keys()) {
+      for (const name of topics.matching(pattern).names) names.add(name)
+    }
+    return names
+  }
+
+  /** Gives the member a subscription, in which the topic lists are replaced by shared ones. */
+  update(
+    member: ConsumerMember,
+    subscription: MemberSubscription,
+    matches: VisibleMatches | undefined,
+  ): void {
+    const previous = { ...member }
+    const topicNames = this.lists.acquire(subscription.topicNames)
+    member.subscription = { ...subscription, topicNames }
+    member.visibleMatches = matches && { ...matches, names: this.lists.acquire(matches.names) }
+    this.#count(member, 1)
+    // Removing last keeps the lists that the member still has.
+    this.remove(previous)
+  }
+
+  remove(member: Subscriber): void {
+    this.lists.release(member.subscription.topicNames)
+    this.lists.release(member.visibleMatches?.names ?? noTopics)
+    this.#count(member, -1)
+  }
+
+  #count(member: Subscriber, delta: 1 | -1): void {
+    const { assignor, topicPattern } = member.subscription
+    const classic = classicFieldsOf(member)
+    if (classic !== undefined) this.classic.add(classic, delta)
+    if (assignor !== null) this.assignors.add(assignor, delta)
+    if (topicPattern === '' || member.visibleMatches !== undefined) return
+    if (this.#patterns.add(topicPattern, delta)) this.#onTopicsChanged()
+  }
+}
+
+/** Undefined for a member with the consumer protocol. */
+export function classicFieldsOf(member: Subscriber): ClassicMemberFields | undefined {
+  const { instanceId: groupInstanceId, clientId, classic } = member.subscription
+  if (classic === null) return undefined
+  return { memberId: member.memberId, groupInstanceId, clientId, protocols: classic.protocols }
+}
