@@ -1,6 +1,6 @@
 // The coordinators' state counts for the user that sends a request, on every transport.
 import * as grpc from '@grpc/grpc-js'
-import { kafkaErrors, zeroTopicId } from '@naru/model'
+import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { allow, basicAuth, connectAs, startAclBroker, superUser } from '../support/acl-broker.ts'
@@ -40,65 +40,82 @@ async function logIn(user: string): Promise<WireClient> {
 /** Long ids fill a share with few requests. */
 const idOf = (name: string | number) => `${name}`.padEnd(30_000, '-')
 
-async function commit(wire: WireClient, name: string | number): Promise<number | undefined> {
-  const partition = { partitionIndex: 0, committedOffset: 0n, committedLeaderEpoch: -1 }
-  const response = await wire.request(apis.offsetCommit, 8, {
+/** The group then waits for the member, which keeps it in memory. */
+async function join(wire: WireClient, name: string | number): Promise<number> {
+  const response = await wire.request(apis.joinGroup, 5, {
     groupId: idOf(name),
-    generationIdOrMemberEpoch: -1,
+    sessionTimeoutMs: 600_000,
+    rebalanceTimeoutMs: 600_000,
     memberId: '',
     groupInstanceId: null,
-    retentionTimeMs: -1n,
-    topics: [
-      {
-        name: 'orders',
-        topicId: zeroTopicId,
-        partitions: [{ ...partition, committedMetadata: '' }],
-      },
-    ],
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
+    reason: null,
   })
-  return requireResponse(response).topics[0]?.partitions[0]?.errorCode
+  return requireResponse(response).errorCode
 }
 
-async function initProducer(wire: WireClient, name: string | number): Promise<number> {
-  const producer = { producerId: -1n, producerEpoch: -1 }
-  const request = { ...producer, transactionalId: idOf(name), transactionTimeoutMs: 60_000 }
-  return requireResponse(await wire.request(apis.initProducerId, 4, request)).errorCode
-}
-
-it("groups that a user creates over gRPC use up its own share, and not another's", async () => {
+function commitOverGrpc(
+  user: string,
+  name: string,
+  options: grpc.CallOptions = {},
+): Promise<unknown> {
   const channel = new grpc.Client(broker.addresses.GRPC, grpc.credentials.createInsecure())
   resources.defer(() => channel.close())
-  const method = methodsOf('ConsumerService')['CommitOffsets']!
-  const { path, requestSerialize, responseDeserialize } = method
-  const metadata = grpc.Metadata.fromHttp2Headers(basicAuth('alice'))
-  // Half of the limit holds 16 of these groups.
-  for (let index = 0; index < 16; index++) {
-    const request = { group: idOf(index), offsets: [{ topic: 'orders', partition: 0, offset: 0 }] }
-    const error = await new Promise((done) =>
-      channel.makeUnaryRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        request,
-        metadata,
-        done,
-      ),
-    )
-    expect(error).toBeNull()
+  const { path, requestSerialize, responseDeserialize } =
+    methodsOf('ConsumerService')['CommitOffsets']!
+  const metadata = grpc.Metadata.fromHttp2Headers(basicAuth(user))
+  const request = { group: idOf(name), offsets: [{ topic: 'orders', partition: 0, offset: 0 }] }
+  return new Promise((done) =>
+    channel.makeUnaryRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      request,
+      metadata,
+      options,
+      done,
+    ),
+  )
+}
+
+/** An open transaction keeps its id in memory. */
+async function beginTransaction(wire: WireClient, name: string | number): Promise<number> {
+  const transactionalId = idOf(name)
+  const request = {
+    producerId: -1n,
+    producerEpoch: -1,
+    transactionalId,
+    transactionTimeoutMs: 600_000,
   }
+  const initialized = requireResponse(await wire.request(apis.initProducerId, 4, request))
+  if (initialized.errorCode !== 0) return initialized.errorCode
+  const { producerId, producerEpoch } = initialized
+  const addition = { transactionalId, producerId, producerEpoch, groupId: 'any' }
+  return requireResponse(await wire.request(apis.addOffsetsToTxn, 3, addition)).errorCode
+}
+
+it("groups in use take up their user's share on every transport, and not another's", async () => {
   const [alice, bob] = [await logIn('alice'), await logIn('bob')]
-  expect(await commit(alice, 'new')).toBe(rejected)
-  expect(await commit(alice, 0)).toBe(0)
-  expect(await commit(bob, 'new')).toBe(0)
+  const accepted = kafkaErrors.MEMBER_ID_REQUIRED.code
+  await alice.request(apis.findCoordinator, 3, { key: 'any', keyType: 0, coordinatorKeys: [] })
+  // Half of the limit holds 15 of these groups.
+  for (let index = 0; index < 15; index++)
+    await eventually('a join', async () => (await join(alice, index)) === accepted || undefined)
+  expect(await join(alice, 'new')).toBe(rejected)
+  expect(await commitOverGrpc('bob', 'other')).toBeNull()
+  // The gateway retries a refused commit until the deadline.
+  expect(await commitOverGrpc('alice', 'new', { deadline: Date.now() + 2_000 })).not.toBeNull()
+  expect(await join(bob, 'new')).toBe(accepted)
 })
 
-it("transactional ids use up their user's share, and not another's", async () => {
+it("open transactions take up their user's share, and not another's", async () => {
   const [alice, bob] = [await logIn('alice'), await logIn('bob')]
   await alice.request(apis.findCoordinator, 3, { key: 'any', keyType: 1, coordinatorKeys: [] })
   // New ids may use 75% of half of the limit, which holds 6 of these.
   for (let index = 0; index < 6; index++)
-    await eventually('an id', async () => (await initProducer(alice, index)) === 0 || undefined)
-  expect(await initProducer(alice, 'new')).toBe(rejected)
-  expect(await initProducer(alice, 0)).toBe(0)
-  expect(await initProducer(bob, 'new')).toBe(0)
+    await eventually('an id', async () => (await beginTransaction(alice, index)) === 0 || undefined)
+  expect(await beginTransaction(alice, 'new')).toBe(rejected)
+  expect(await beginTransaction(alice, 0)).toBe(0)
+  expect(await beginTransaction(bob, 'new')).toBe(0)
 })
