@@ -50,6 +50,7 @@ export type {
 export { maxKeysPerRequest, maxObjectBytes, ObjectStoreError } from './object-store.ts'
 export { pluralize } from './pluralize.ts'
 export { type Random, randomId } from './random.ts'
+export { Scheduler } from './scheduler.ts'
 export {
   anonymousPrincipal,
   principalShare,

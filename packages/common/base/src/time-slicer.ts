@@ -1,62 +1,34 @@
 import type { Clock } from './clock.ts'
-
-/** Far below the election and session timeouts, even when several slicers are busy. */
-const sliceMs = 20
-/** Bounds the callbacks that are scheduled needlessly when the first task uses up the slice. */
-const maxResumedPerTick = 256
+import { Scheduler, TaskQueue } from './scheduler.ts'
 
 /**
- * Shares a slice of each event-loop tick among tasks. Once the slice is used up, tasks wait for a
- * later tick in FIFO order, so that timers and I/O, including heartbeats, run in between.
+ * Lets one kind of work share the event loop with all others. The slicers of a clock that have work
+ * get equal shares of its time, however many tasks each has, and the tasks of one slicer run in
+ * FIFO order. A component therefore needs one slicer, not one for each of its tasks.
  */
 export class TimeSlicer {
-  readonly #clock: Pick<Clock, 'monotonic' | 'setImmediate'>
-  #deadlineMs: number | undefined
-  readonly #waiting = new Set<{ readonly task: () => void }>()
-  #isScheduled = false
+  readonly #scheduler: Scheduler
+  readonly #queue = new TaskQueue()
 
   constructor(clock: Pick<Clock, 'monotonic' | 'setImmediate'>) {
-    this.#clock = clock
+    this.#scheduler = Scheduler.of(clock)
   }
 
-  /** Whether this tick's slice is used up. The first call in a tick starts the slice. */
+  /** Whether the caller must wait for a turn before it continues. False at the start of a turn. */
   shouldYield(): boolean {
-    const nowMs = this.#clock.monotonic()
-    if (this.#deadlineMs !== undefined) return nowMs >= this.#deadlineMs
-    this.#deadlineMs = nowMs + sliceMs
-    this.#clock.setImmediate(() => {
-      this.#deadlineMs = undefined
-    })
-    return false
+    return this.#scheduler.shouldYield()
   }
 
-  /** Runs `task` in a later tick, after previously deferred tasks. */
-  defer(task: () => void): void {
-    this.#waiting.add({ task })
-    this.#schedule()
+  /**
+   * Runs `task` in a turn of its own, after the tasks that this slicer deferred earlier.
+   * `onTurnEnd` receives the time that was charged for the task and its promise continuations.
+   */
+  defer(task: () => void, onTurnEnd?: (elapsedMs: number) => void): void {
+    this.#scheduler.enqueue(this.#queue, task, onTurnEnd)
   }
 
   /** {@link defer} for async functions. */
   yield(): Promise<void> {
     return new Promise((resolve) => this.defer(resolve))
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled || this.#waiting.size === 0) return
-    this.#isScheduled = true
-    // One callback per task, so that its promise continuations count against the slice too.
-    const count = Math.min(this.#waiting.size, maxResumedPerTick)
-    for (let i = 0; i < count; i++) this.#clock.setImmediate(() => this.#resume())
-    this.#clock.setImmediate(() => {
-      this.#isScheduled = false
-      this.#schedule()
-    })
-  }
-
-  #resume(): void {
-    const [first] = this.#waiting
-    if (first === undefined || this.shouldYield()) return
-    this.#waiting.delete(first)
-    first.task()
   }
 }

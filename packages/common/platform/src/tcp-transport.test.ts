@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import net from 'node:net'
-import type { ByteSocket } from '@naru/base'
+import { type ByteSocket, TimeSlicer } from '@naru/base'
 import { expect, it, vi } from 'vitest'
+import { systemClock } from './system-clock.ts'
 import { tcpTransport } from './tcp-transport.ts'
 
 /** Exceeds the kernel's socket buffers. */
@@ -44,4 +45,25 @@ it('does not call onFlushed if the connection closes first', async () => {
   await closed
   expect(flushed).not.toHaveBeenCalled()
   end()
+})
+
+it('accepts many connections between two slices of a saturated event loop', async () => {
+  let nowMs = 0
+  using _time = vi.spyOn(systemClock, 'monotonic').mockImplementation(() => nowMs)
+  const accepted: ByteSocket[] = []
+  const server = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, (socket) => {
+    nowMs += 0.25
+    accepted.push(socket)
+  })
+  const clients = Array.from({ length: 100 }, () => net.connect(server.address))
+  const slicer = new TimeSlicer(systemClock)
+  let slices = 0
+  for (; accepted.length < clients.length; slices++) {
+    await slicer.yield()
+    nowMs += 10
+  }
+  for (const client of clients) client.destroy()
+  for (const socket of accepted) socket.reset()
+  await server.close()
+  expect(slices).toBeLessThan(25)
 })

@@ -1,5 +1,5 @@
 // Tests ordering, limits and malformed input over an in-memory socket.
-import { type ByteSocket, ByteWriter, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
+import { type ByteSocket, ByteWriter, MemoryPool, silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { RequestPipeline } from '@naru/pipeline'
 import { apis, writeRequestHeader } from '@naru/protocol'
@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { defineHandler, type Handler, type HandlerContext } from './handler.ts'
+import { RequestClasses } from './request-classes.ts'
 
 const newSession = () => ({
   listener: 'L',
@@ -154,7 +155,7 @@ function connect({
       },
     },
     logger: silentLogger,
-    slicer: new TimeSlicer({
+    classes: new RequestClasses({
       monotonic: () => started.length * requestMs,
       setImmediate: (callback) => immediates.push(callback),
     }),
@@ -215,9 +216,9 @@ describe('Connection', () => {
   })
 
   it('spreads slow pipelined requests over event-loop ticks', () => {
-    const { started, send, nextTick } = connect({ requestMs: 15 })
+    const { started, send, nextTick } = connect({ requestMs: 7 })
     send(Buffer.concat([1, 2, 3, 4, 5].map((id) => request(id, { pipelined: true }))))
-    for (const count of [2, 4, 5]) {
+    for (const count of [2, 3, 4, 5]) {
       expect(started).toHaveLength(count)
       nextTick()
     }

@@ -6,7 +6,6 @@ import {
   type MemoryHolder,
   type MemoryKind,
   type MemoryPool,
-  type TimeSlicer,
 } from '@naru/base'
 import type { ConnectionLogin } from './connection-login.ts'
 import type { Dispatcher, Outcome, Session } from './dispatcher.ts'
@@ -14,6 +13,7 @@ import { closeConnection } from './handler.ts'
 import { InFlightRequests } from './in-flight-requests.ts'
 import { prepareLogin } from './login-dispatch.ts'
 import { Mute } from './mute.ts'
+import { ConnectionHistory, type RequestClasses, type RequestOutline } from './request-classes.ts'
 import { RequestReader } from './request-reader.ts'
 import { type ResponseResources, ResponseWriter } from './response-writer.ts'
 
@@ -23,7 +23,7 @@ export interface ConnectionOptions {
   readonly memory: MemoryPool
   readonly clock: Pick<Clock, 'monotonic' | 'setImmediate' | 'setTimer'>
   /** Shared by the connections of a listener. */
-  readonly slicer: TimeSlicer
+  readonly classes: RequestClasses
   readonly logger: Logger
   readonly session: Session
   /** Set if the client has yet to authenticate. */
@@ -47,6 +47,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
   readonly #requests: InFlightRequests
   readonly #writer: ResponseWriter
   readonly #mute: Mute
+  readonly #history = new ConnectionHistory()
   readonly #unwatch: () => void
   #state: State = 'open'
   #isPaused = false
@@ -98,7 +99,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   /** Whether the client is waiting for the broker. */
   get isBusy(): boolean {
-    return !this.#requests.isEmpty || this.#reader.isWaitingForMemory
+    return !this.#requests.isEmpty || this.#reader.isWaitingForMemory || this.#isDeferred
   }
 
   /** Whether the broker is waiting for the client to read. */
@@ -108,7 +109,9 @@ export class Connection implements MemoryHolder<MemoryKind> {
 
   heldBytes(kind: MemoryKind): number {
     if (kind === 'response') return this.#writer.heldBytes
-    return this.#reader.heldBytes(kind) + this.#requests.heldBytes(kind)
+    // A frame that awaits its turn waits for the broker, not for the client.
+    const frameBytes = this.#isDeferred ? 0 : this.#reader.heldBytes(kind)
+    return frameBytes + this.#requests.heldBytes(kind)
   }
 
   evict(): void {
@@ -159,51 +162,59 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #read(): void {
-    while (
-      this.#state === 'open' &&
-      !this.#isFull &&
-      this.#isWithinTimeSlice() &&
-      this.#acceptNext()
-    );
+    while (this.#state === 'open' && !this.#isFull) {
+      const request = this.#peek()
+      if (request === undefined || !this.#mayRun(request) || !this.#acceptNext()) break
+    }
     this.#startRequests()
     this.#updatePause()
   }
 
-  /** Once this event-loop tick's time slice is used up, defers the connection to a later tick. */
-  #isWithinTimeSlice(): boolean {
-    const { slicer } = this.#options
-    if (!this.#isDeferred && slicer.shouldYield()) {
-      this.#isDeferred = true
-      slicer.defer(() => {
-        this.#isDeferred = false
-        this.#startRequests()
-        this.#read()
-      })
+  /** Unless the connection may use the event loop now, makes it wait for a turn. */
+  #mayRun(request: RequestOutline): boolean {
+    if (this.#isDeferred) return false
+    const slicer = this.#options.classes.slicerOf(request, this.#history)
+    if (!slicer.shouldYield()) return true
+    this.#isDeferred = true
+    slicer.defer(() => {
+      this.#isDeferred = false
+      this.#startRequests()
+      this.#read()
+    }, this.#history.recordTurn)
+    return false
+  }
+
+  #peek(): RequestOutline | undefined {
+    const { login } = this.#options
+    if (login?.isBlocked) return undefined
+    try {
+      const request = this.#reader.peek(login?.maxRequestBytes)
+      this.#hasSentRequest ||= request !== undefined
+      return request
+    } catch (error) {
+      this.#reject(error)
+      return undefined
     }
-    return !this.#isDeferred
   }
 
   #acceptNext(): boolean {
     const { dispatcher, session, login } = this.#options
-    if (login?.isBlocked) return false
-    let next: ReturnType<RequestReader['next']>
+    const { frame, reservation } = this.#reader.take()
+    this.#history.recordRequest()
     try {
-      next = this.#reader.next(login?.maxRequestBytes)
-      if (next === undefined) return false
-      this.#hasSentRequest = true
-      const sasl = login && prepareLogin(login, next.frame)
-      this.#requests.add(sasl ?? dispatcher.prepare(next.frame, session), next.reservation)
+      const sasl = login && prepareLogin(login, frame)
+      this.#requests.add(sasl ?? dispatcher.prepare(frame, session), reservation)
       return true
     } catch (error) {
-      next?.reservation.release()
-      if (!(error instanceof DecodeError)) throw error
+      reservation.release()
       this.#reject(error)
       return false
     }
   }
 
   /** Like Kafka, responds to the requests before a malformed one and then closes. */
-  #reject(error: DecodeError): void {
+  #reject(error: unknown): void {
+    if (!(error instanceof DecodeError)) throw error
     this.#warn('invalid-request', error.message)
     if (this.#state !== 'open') return
     if (this.#requests.isEmpty && this.#writer.isFlushed) this.reset()
@@ -211,13 +222,11 @@ export class Connection implements MemoryHolder<MemoryKind> {
   }
 
   #startRequests(): void {
-    while (
-      this.#isResponding &&
-      !this.#writer.isBlocked &&
-      !this.#requests.isEmpty &&
-      this.#isWithinTimeSlice() &&
+    while (this.#isResponding && !this.#writer.isBlocked) {
+      const request = this.#requests.peek()
+      if (request === undefined || !this.#mayRun(request)) break
       this.#requests.startNext()
-    );
+    }
   }
 
   #respond(outcome: Outcome, resources: ResponseResources): void {
@@ -290,7 +299,7 @@ export class Connection implements MemoryHolder<MemoryKind> {
     this.#requests.interrupt()
     this.#reader.stopWaiting()
     do this.#requests.abandon({ startWrites: true })
-    while (this.#acceptNext())
+    while (this.#peek() !== undefined && this.#acceptNext())
   }
 
   #close(): void {

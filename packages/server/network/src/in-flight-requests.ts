@@ -1,6 +1,7 @@
 import { type MemoryKind, type MemoryLease, TransientSet } from '@naru/base'
 import type { Dispatch, Outcome } from './dispatcher.ts'
 import { closeConnection } from './handler.ts'
+import type { RequestOutline } from './request-classes.ts'
 import type { Reservation } from './request-reader.ts'
 import type { ResponseResources } from './response-writer.ts'
 
@@ -82,15 +83,17 @@ export class InFlightRequests {
     else this.#waiting.push(request)
   }
 
-  /** Starts the next request if ordering allows. */
-  startNext(): boolean {
+  /** Outlines the next request, if ordering allows it to start. */
+  peek(): RequestOutline | undefined {
     const next = this.#waiting[0]
     const running = this.#started[0]
-    if (next === undefined) return false
-    if (running && !(running.dispatch.isPipelined && next.dispatch.isPipelined)) return false
-    this.#waiting.shift()
-    this.#start(next)
-    return true
+    if (running && !(running.dispatch.isPipelined && next?.dispatch.isPipelined)) return undefined
+    return next?.reservation
+  }
+
+  /** Starts the request that `peek` has just outlined. */
+  startNext(): void {
+    this.#start(this.#waiting.shift() as Request)
   }
 
   /** Makes long polls respond now. */

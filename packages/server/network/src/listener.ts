@@ -8,7 +8,6 @@ import {
   type Logger,
   type MemoryPool,
   type Timer,
-  TimeSlicer,
   unlimitedConnections,
 } from '@naru/base'
 import type { Authenticator, Principals } from '@naru/pipeline'
@@ -16,6 +15,7 @@ import { Connection } from './connection.ts'
 import { ConnectionLogin, type ConnectionLoginOptions } from './connection-login.ts'
 import { ConnectionShare } from './connection-share.ts'
 import type { Dispatcher, Session } from './dispatcher.ts'
+import { RequestClasses } from './request-classes.ts'
 
 export interface ListenerLimits {
   /** `connections.max.idle.ms` */
@@ -49,7 +49,7 @@ const drainTimeoutMs = 5_000
 /** A Kafka protocol listener. Accepts connections within the quota and closes idle ones. */
 export class Listener {
   readonly #options: ListenerOptions
-  readonly #slicer: TimeSlicer
+  readonly #classes: RequestClasses
   readonly #connections = new Map<Connection, { activity: number; sinceMs: number }>()
   #server: ByteServer | undefined
   #sweep: Timer | undefined
@@ -57,7 +57,7 @@ export class Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options
-    this.#slicer = new TimeSlicer(options.clock)
+    this.#classes = new RequestClasses(options.clock)
   }
 
   get name(): string {
@@ -125,7 +125,7 @@ export class Listener {
       memory: this.#options.memory,
       clock,
       logger,
-      slicer: this.#slicer,
+      classes: this.#classes,
       ...this.#openSession(socket, identity, {
         claim: share.claim,
         onTimeout: () => connection.reset(),

@@ -1,5 +1,12 @@
-import { FrameSplitter, type MemoryKind, type MemoryLease, type MemoryPool } from '@naru/base'
+import {
+  assert,
+  FrameSplitter,
+  type MemoryKind,
+  type MemoryLease,
+  type MemoryPool,
+} from '@naru/base'
 import { apis } from '@naru/protocol'
+import type { RequestOutline } from './request-classes.ts'
 
 /**
  * What a connection may hold outside of the pool, both of an incomplete frame and of requests
@@ -14,10 +21,9 @@ const decodedSizeFactor = 16
 const writeOverheadBytes = 1 << 10
 
 /** The memory of one request. */
-export interface Reservation {
+export interface Reservation extends RequestOutline {
   /** Undefined within the connection's allowance. */
   readonly kind: MemoryKind | undefined
-  readonly frameBytes: number
   /** Must be called exactly once. */
   release(): void
 }
@@ -27,7 +33,7 @@ export interface RequestReaderOptions {
   readonly maxRequestBytes: number
   /** The client's principal, once it is known. */
   readonly principal?: () => string | undefined
-  /** Called when `next` may succeed after waiting for memory. */
+  /** Called when `peek` may succeed after waiting for memory. */
   readonly onReady: () => void
 }
 
@@ -58,12 +64,12 @@ export class RequestReader {
     return this.#wait !== undefined
   }
 
-  /** Whether received bytes are waiting to be taken with `next`. */
+  /** Whether received bytes are waiting to be taken. */
   get hasBacklog(): boolean {
     return this.#frames !== undefined || this.#chunks.length > 0
   }
 
-  /** Bytes reserved for a frame that is still being received. */
+  /** Bytes reserved for a frame that has not been taken yet. */
   heldBytes(kind: MemoryKind): number {
     return this.#reservation?.kind === kind ? this.#reservation.frameBytes : 0
   }
@@ -73,10 +79,11 @@ export class RequestReader {
     this.#chunks.push(chunk)
   }
 
-  /** Undefined while bytes or memory are missing. Throws DecodeError on an invalid frame size. */
-  next(
-    maxBytes = this.#options.maxRequestBytes,
-  ): { frame: Buffer; reservation: Reservation } | undefined {
+  /**
+   * Outlines the next request. Undefined while bytes or memory are missing. Throws DecodeError on
+   * an invalid frame size.
+   */
+  peek(maxBytes = this.#options.maxRequestBytes): RequestOutline | undefined {
     if (this.isWaitingForMemory) return undefined
     this.#splitter.maxBytes = maxBytes
     this.#frame ??= this.#split()
@@ -88,8 +95,14 @@ export class RequestReader {
       }
       return undefined
     }
-    const reservation = this.#reservation ?? this.#reserve(frame.length, frame)
-    if (reservation === undefined) return undefined
+    this.#reservation ??= this.#reserve(frame.length, frame)
+    return this.#reservation
+  }
+
+  /** Removes the request that `peek` has just outlined. */
+  take(): { frame: Buffer; reservation: Reservation } {
+    const [frame, reservation] = [this.#frame, this.#reservation]
+    assert(frame !== undefined && reservation !== undefined, 'The next request is incomplete')
     this.#frame = undefined
     this.#reservation = undefined
     return { frame, reservation }
@@ -124,12 +137,14 @@ export class RequestReader {
 
   #reserve(frameBytes: number, header: Buffer): Reservation | undefined {
     const { memory } = this.#options
-    const isWrite = header.length >= 2 && header.readInt16BE(0) === apis.produce.key
-    if (!isWrite && frameBytes <= allowanceBytes) return this.#reserveAllowance(frameBytes)
+    const apiKey = header.length >= 2 ? header.readUInt16BE(0) : -1
+    const isWrite = apiKey === apis.produce.key
+    if (!isWrite && frameBytes <= allowanceBytes) return this.#reserveAllowance(apiKey, frameBytes)
     const bytes = isWrite ? frameBytes + writeOverheadBytes : frameBytes * decodedSizeFactor
     const kind = bytes > largeRequestBytes ? 'large-request' : 'request'
     const reservationOf = (lease: MemoryLease): Reservation => ({
       kind,
+      apiKey,
       frameBytes,
       release: () => lease.release(),
     })
@@ -150,12 +165,12 @@ export class RequestReader {
   }
 
   /** Undefined until earlier requests of this connection have completed. */
-  #reserveAllowance(frameBytes: number): Reservation | undefined {
+  #reserveAllowance(apiKey: number, frameBytes: number): Reservation | undefined {
     if (this.#allowanceUsedBytes + frameBytes > allowanceBytes) return undefined
     this.#allowanceUsedBytes += frameBytes
     const release = () => {
       this.#allowanceUsedBytes -= frameBytes
     }
-    return { kind: undefined, frameBytes, release }
+    return { kind: undefined, apiKey, frameBytes, release }
   }
 }

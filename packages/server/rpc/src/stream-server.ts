@@ -15,8 +15,8 @@ import {
   type ConnectionQuota,
   type MessageServer,
   type StreamService,
-  TransportError,
 } from '@naru/base'
+import { listenOn } from '@naru/platform'
 import { GrpcStream } from './grpc-stream.ts'
 import { limitInbound } from './inbound-limits.ts'
 import { screenConnection } from './kafka-clients.ts'
@@ -87,21 +87,14 @@ export class StreamServer implements MessageServer {
     }
   }
 
-  listen({ host, port }: Address): Promise<this> {
-    return new Promise((resolve, reject) => {
-      this.#listener.once('error', (error: NodeJS.ErrnoException) => {
-        const code = error.code ?? 'EIO'
-        this.#grpc.forceShutdown()
-        reject(new TransportError(code, `Socket error on ${host}:${port}: ${code}`, error))
-      })
-      this.#listener.listen(port, host, () => {
-        this.#listener.removeAllListeners('error')
-        this.#listener.on('error', () => {})
-        const { address, port: bound } = this.#listener.address() as net.AddressInfo
-        this.#address = { host: address, port: bound }
-        resolve(this)
-      })
-    })
+  async listen(address: Address): Promise<this> {
+    try {
+      this.#address = await listenOn(this.#listener, address)
+      return this
+    } catch (error) {
+      this.#grpc.forceShutdown()
+      throw error
+    }
   }
 
   get address(): Address {

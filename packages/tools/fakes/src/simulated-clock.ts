@@ -2,7 +2,7 @@
  * Virtual time. Events run in (time, insertion) order and microtasks are drained after each one, so
  * a run depends only on the seed.
  */
-import type { Clock, Timer } from '@naru/base'
+import { type Clock, Scheduler, type Timer } from '@naru/base'
 import { EventQueue } from './event-queue.ts'
 
 const epochMs = 1_700_000_000_000
@@ -36,6 +36,7 @@ export class SimulatedClock implements Clock {
   /** Drops all pending events, as in a process crash. */
   clear(): void {
     this.#events.clear()
+    Scheduler.discard(this)
   }
 
   /** Runs the next event and drains microtasks. Returns false if there are no events. */
