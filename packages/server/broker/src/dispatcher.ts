@@ -4,7 +4,7 @@ import { fetchHighWatermarks } from '@naru/metrics'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import { systemCryptography } from '@naru/platform'
-import { FetchSessions, leaderSelector, rackAwareSelector } from '@naru/replicas'
+import { FetchSessions, FetchSlicers, leaderSelector, rackAwareSelector } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { Services } from './services.ts'
 
@@ -29,6 +29,7 @@ export function createDispatcher(
     ...services,
     logger: logger.child('topics'),
     fetchSessions: new FetchSessions({ clock, random, slots, sharePercent }),
+    fetchSlicers: new FetchSlicers(clock),
     replicaSelector: isRackAware
       ? rackAwareSelector(config.nodeId, metadata.image)
       : leaderSelector,

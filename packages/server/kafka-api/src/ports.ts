@@ -15,6 +15,7 @@ import type { NodeId } from '@naru/model'
 import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type {
   FetchSessions,
+  FetchSlicers,
   Partitions,
   ReplicaMoves,
   ReplicaSelector,
@@ -47,6 +48,7 @@ export interface Ports {
   readonly topics: Topics
   readonly topicConfigs: TopicConfigs
   readonly fetchSessions: FetchSessions
+  readonly fetchSlicers: FetchSlicers
   readonly replicaSelector: ReplicaSelector
   readonly groups: Pick<
     GroupCoordinators,

@@ -52,15 +52,17 @@ export type {
   FetchRequest,
   FollowerReads,
 } from './records/fetch.ts'
-export { fetch, fetchError } from './records/fetch.ts'
+export { FetchSlicers, fetch, fetchError, isCaughtUp } from './records/fetch.ts'
 export { FetchMemory, relayFootprint } from './records/fetch-memory.ts'
 export type { SessionPartition, SessionPlan } from './records/fetch-sessions.ts'
 export { FetchSessions } from './records/fetch-sessions.ts'
+export type { FetchConditions } from './records/idle-session.ts'
 export { canProduce, produce } from './records/produce.ts'
 export { readRecords, readStableRecords } from './records/readable-records.ts'
 export { readAvailableRecords, readBatchesAt } from './records/remote-records.ts'
 export type { ReplicaSelector } from './records/replica-selectors.ts'
 export { leaderSelector, rackAwareSelector } from './records/replica-selectors.ts'
+export type { ReplicaWatch } from './records/replica-watch.ts'
 export type { SchemaRegistry } from './schemas/schema-lookups.ts'
 export { SchemaValidator } from './schemas/schema-validator.ts'
 export { storageError } from './storage-error.ts'

@@ -81,9 +81,10 @@ export const networkKeys = [
   {
     name: 'max.incremental.fetch.session.cache.slots',
     ...int,
-    default: '1000',
+    default: '20000',
     min: 0,
-    documentation: 'Maximum number of cached fetch sessions.',
+    documentation:
+      "Maximum number of cached fetch sessions. Kafka's default is 1000. Together they hold up to about 150,000 partitions. A consumer without a session lists all its partitions in each fetch.",
   },
   {
     name: 'fetch.max.bytes',

@@ -4,11 +4,14 @@ import { defineHandler, type HandlerContext, type ResponseBody } from '@naru/net
 import { onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import {
+  type FetchConditions,
   type FetchedPartition,
   FetchMemory,
   type FetchPartition,
   type FollowerReads,
   fetchError,
+  isCaughtUp,
+  type ReplicaWatch,
   fetch as read,
   type SessionPartition,
   type SessionPlan,
@@ -23,6 +26,7 @@ type FetchPorts = Pick<
   Ports,
   | 'partitions'
   | 'fetchSessions'
+  | 'fetchSlicers'
   | 'clock'
   | 'metadata'
   | 'limits'
@@ -37,45 +41,116 @@ const followerReadsVersion = 11
 /** Capacity of the pool of record buffers for responses. */
 const bufferPoolBytes = 16 << 20
 
+interface Poll {
+  readonly request: Request
+  readonly context: HandlerContext
+  readonly plan: SessionPlan
+  readonly maxWaitMs: number
+  /** The lowest of the request's, the broker's and the quota's limits. */
+  readonly maxBytes: number
+}
+
 export function fetch(ports: FetchPorts) {
-  const bufferPool = new BufferPool(bufferPoolBytes)
-  return defineHandler(apis.fetch, async (request, context) => {
-    const { apiVersion, onClose } = context
-    const plan = ports.fetchSessions.plan(sessionRequest(request, context))
-    const allowance = ports.fetchAllowance?.(context) ?? Number.POSITIVE_INFINITY
+  const fetcher = new Fetcher(ports)
+  return defineHandler(apis.fetch, (request, context) => fetcher.handle(request, context))
+}
+
+class Fetcher {
+  readonly #ports: FetchPorts
+  readonly #bufferPool = new BufferPool(bufferPoolBytes)
+
+  constructor(ports: FetchPorts) {
+    this.#ports = ports
+  }
+
+  handle(request: Request, context: HandlerContext): Response | Promise<Response> {
+    const { fetchSessions, fetchAllowance, limits } = this.#ports
+    const plan = fetchSessions.plan(sessionRequest(request, context))
+    const allowance = fetchAllowance?.(context) ?? Number.POSITIVE_INFINITY
     if (plan.error !== kafkaErrors.NONE || allowance === 0) return toResponse(plan, [])
+    const maxBytes = Math.min(request.maxBytes, limits.maxFetchBytes, allowance)
+    const poll = { request, context, plan, maxWaitMs: Math.max(0, request.maxWaitMs), maxBytes }
+    const watch = plan.idle?.watchIfIdle(this.#conditionsOf(request))
+    return watch === undefined ? this.#read(poll) : this.#awaitChange(poll, watch)
+  }
+
+  /** Serves an idle session, at a cost that does not depend on its partitions. */
+  async #awaitChange(poll: Poll, watch: ReplicaWatch): Promise<Response> {
+    const { clock, fetchSlicers } = this.#ports
+    const { request, plan, maxWaitMs } = poll
+    if (Math.min(maxWaitMs, request.minBytes, poll.maxBytes) <= 0) return toResponse(plan, [])
+    const deadlineMs = clock.monotonic() + maxWaitMs
+    poll.context.onClose(watch.end)
+    await watch.wait(clock, maxWaitMs)
+    const slicer = fetchSlicers.after(watch)
+    if (slicer.shouldYield()) await slicer.yield()
+    if (plan.idle?.watchIfIdle(this.#conditionsOf(request))) return toResponse(plan, [])
+    // A wait of 0 would stand for a client that reads only once.
+    return this.#read({ ...poll, maxWaitMs: Math.max(1, deadlineMs - clock.monotonic()) })
+  }
+
+  async #read({ request, context, plan, maxWaitMs, maxBytes }: Poll): Promise<Response> {
+    const ports = this.#ports
+    const { apiVersion, onClose } = context
     const isReadCommitted = request.isolationLevel === 1
     const followers = followerReads(ports, request, context)
-    const memory = new FetchMemory(ports.memory, bufferPool, context)
-    const results = await read(ports, {
-      partitions: plan.partitions.map((partition) =>
-        resolvePartition(ports, partition, { context, followers }),
-      ),
-      maxWaitMs: Math.max(0, request.maxWaitMs),
-      minBytes: request.minBytes,
-      maxBytes: Math.min(request.maxBytes, ports.limits.maxFetchBytes, allowance),
+    const partitions = plan.partitions.map((partition) =>
+      resolvePartition(ports, partition, { context, followers }),
+    )
+    const memory = new FetchMemory(ports.memory, this.#bufferPool, context)
+    const { minBytes } = request
+    const query = {
+      partitions,
+      maxWaitMs,
+      minBytes,
+      maxBytes,
       isReadCommitted,
       followers,
       onClose,
       memory,
-    }).finally(() => context.attachToResponse(memory.finish(), () => memory.release()))
-    // A long poll may have outlasted the caller's permission.
-    const allowed = results.map((result, index) => {
-      const partition = plan.partitions[index] as SessionPartition
-      const denial = result.records.length > 0 ? checkAccess(ports, partition, context) : undefined
-      return denial === undefined ? result : fetchError(denial)
-    })
-    return toResponse(plan, groupByTopic(plan, allowed, { isReadCommitted, apiVersion }))
-  })
+    }
+    const reportIdle = plan.idle?.observe(partitions, this.#conditionsOf(request))
+    try {
+      const results = await read(ports, query)
+      // A long poll may have outlasted the caller's permission.
+      const allowed = results.map((result, index) => {
+        const partition = plan.partitions[index] as SessionPartition
+        const denial =
+          result.records.length > 0 ? checkAccess(ports, partition, context) : undefined
+        return denial === undefined ? result : fetchError(denial)
+      })
+      const topics = groupByTopic(plan, allowed, { isReadCommitted, apiVersion })
+      reportIdle?.(topics.length === 0 && isCaughtUp(query, results))
+      return toResponse(plan, topics)
+    } finally {
+      context.attachToResponse(memory.finish(), () => memory.release())
+    }
+  }
+
+  #conditionsOf({ isolationLevel, rackId }: Request): FetchConditions {
+    const { clock, metadata } = this.#ports
+    return {
+      nowMs: clock.monotonic(),
+      metadataIndex: metadata.lastIndex,
+      isReadCommitted: isolationLevel === 1,
+      rack: rackId,
+    }
+  }
 }
 
 function sessionRequest(request: Request, { apiVersion, principal }: HandlerContext) {
   const partitions: SessionPartition[] = []
   for (const { topic, topicId, partitions: requested } of request.topics) {
-    for (const { partition, partitionMaxBytes: maxBytes, ...rest } of requested) {
-      const { fetchOffset, currentLeaderEpoch, lastFetchedEpoch } = rest
-      const position = { fetchOffset, currentLeaderEpoch, lastFetchedEpoch }
-      partitions.push({ topic, topicId, partition, maxBytes, ...position })
+    for (const entry of requested) {
+      partitions.push({
+        topic,
+        topicId,
+        partition: entry.partition,
+        maxBytes: entry.partitionMaxBytes,
+        fetchOffset: entry.fetchOffset,
+        currentLeaderEpoch: entry.currentLeaderEpoch,
+        lastFetchedEpoch: entry.lastFetchedEpoch,
+      })
     }
   }
   const forgotten = request.forgottenTopicsData.flatMap(({ topic, topicId, partitions: numbers }) =>
@@ -121,19 +196,24 @@ function resolvePartition(
   partition: SessionPartition,
   { context, followers }: { context: HandlerContext; followers: FollowerReads | undefined },
 ): FetchPartition {
-  const denial = checkAccess(ports, partition, context)
-  if (denial !== undefined) return { ...partition, replica: undefined, missing: denial }
-  const { partitions } = ports
-  const number = partition.partition
+  const { fetchOffset, currentLeaderEpoch, lastFetchedEpoch, maxBytes } = partition
+  const found =
+    checkAccess(ports, partition, context) ?? findReplica(ports, partition, { context, followers })
+  const replica = isError(found) ? undefined : found
+  const missing = isError(found) ? found : undefined
+  return { fetchOffset, currentLeaderEpoch, lastFetchedEpoch, maxBytes, replica, missing }
+}
+
+function findReplica(
+  ports: FetchPorts,
+  partition: SessionPartition,
+  { context, followers }: { context: HandlerContext; followers: FollowerReads | undefined },
+) {
   const name = topicNameOf(ports, partition, context.apiVersion)
-  const replica =
-    name === undefined
-      ? kafkaErrors.UNKNOWN_TOPIC_ID
-      : followers === undefined
-        ? partitions.getLeader(name, number)
-        : partitions.getReplica(name, number)
-  if (!isError(replica)) return { ...partition, replica }
-  return { ...partition, replica: undefined, missing: replica }
+  if (name === undefined) return kafkaErrors.UNKNOWN_TOPIC_ID
+  return followers === undefined
+    ? ports.partitions.getLeader(name, partition.partition)
+    : ports.partitions.getReplica(name, partition.partition)
 }
 
 /**
@@ -166,7 +246,9 @@ function groupByTopic(
     topic.partitions.push({
       partitionIndex: partition.partition,
       errorCode: errorFor(result.error, apiVersion).code,
-      ...offsets,
+      highWatermark,
+      lastStableOffset,
+      logStartOffset,
       divergingEpoch: result.divergingEpoch,
       currentLeader: null,
       snapshotId: null,

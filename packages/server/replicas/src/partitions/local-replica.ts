@@ -108,7 +108,10 @@ export class LocalReplica {
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
     // A deletion may outlast the role that began it.
-    options.log.onRecordsDeleted = () => this.#leaderReplica?.onRecordsDeleted()
+    options.log.onRecordsDeleted = () => {
+      this.#leaderReplica?.onRecordsDeleted()
+      this.#wakeWatchers()
+    }
   }
 
   /**
@@ -299,7 +302,7 @@ export class LocalReplica {
     else leaderReplica.whenCommitted(endOffset, timeoutMs, done)
   }
 
-  /** Calls back whenever more may be readable, until the returned function is called. */
+  /** Calls back whenever the readable range may have changed, until the result is called. */
   watch(callback: () => void): () => void {
     this.#watchers.add(callback)
     return () => this.#watchers.delete(callback)

@@ -4,7 +4,7 @@ import { idOf } from '@naru/metadata/testing'
 import { kafkaErrors } from '@naru/model'
 import { expect, it, vi } from 'vitest'
 import { RetentionTask } from '../cleanup/retention-task.ts'
-import { fetch } from '../records/fetch.ts'
+import { FetchSlicers, fetch } from '../records/fetch.ts'
 import { FetchMemory } from '../records/fetch-memory.ts'
 import { TwoDisks } from '../testing/two-disks.ts'
 import type { LocalReplica } from './local-replica.ts'
@@ -146,7 +146,7 @@ it('a fetch does not wait for a hung disk, and leaves it one read at most', asyn
   const fetched = async (maxWaitMs = 500) => {
     const position = { fetchOffset: 0n, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
     const [result] = await fetch(
-      { clock, metadata: { isCurrent: async () => true } },
+      { clock, fetchSlicers: new FetchSlicers(clock), metadata: { isCurrent: async () => true } },
       {
         partitions: [{ replica, maxBytes: 1_000, ...position }],
         maxWaitMs,

@@ -4,6 +4,7 @@
  */
 import { anonymousPrincipal, type Clock, type Random, SharedLimit } from '@naru/base'
 import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
+import { IdleSession } from './idle-session.ts'
 
 export interface SessionPartition {
   readonly topic: string
@@ -32,6 +33,9 @@ interface Session {
     string,
     { request: SessionPartition; offsets: ReportedOffsets | undefined }
   >
+  /** Caches the requests of `partitions`, in their order. */
+  requests: readonly SessionPartition[] | undefined
+  readonly idle: IdleSession
 }
 
 export interface SessionRequest {
@@ -54,6 +58,8 @@ export interface SessionPlan {
    * a sessionless fetch.
    */
   readonly mustRespond?: (partition: SessionPartition, response: PartitionResponseInfo) => boolean
+  /** Set for an incremental fetch that changes nothing in its session. */
+  readonly idle?: IdleSession | undefined
 }
 
 export interface PartitionResponseInfo {
@@ -128,6 +134,8 @@ export class FetchSessions {
       lastUsedMs: this.#clock.monotonic(),
       usesTopicIds: request.usesTopicIds,
       partitions: new Map(),
+      requests: undefined,
+      idle: new IdleSession(),
     }
     for (const partition of request.partitions) {
       session.partitions.set(keyOf(partition), { request: partition, offsets: undefined })
@@ -144,6 +152,12 @@ export class FetchSessions {
     session.lastUsedMs = this.#clock.monotonic()
     this.#sessions.delete(id)
     this.#sessions.set(id, session)
+    const isUnchanged = request.partitions.length + request.forgotten.length === 0
+    if (isUnchanged && session.partitions.size > 0) {
+      return incrementalPlan(id, session, session.idle)
+    }
+    session.idle.reset()
+    session.requests = undefined
     for (const partition of request.forgotten) session.partitions.delete(keyOf(partition))
     for (const partition of request.partitions) {
       const offsets = session.partitions.get(keyOf(partition))?.offsets
@@ -153,20 +167,14 @@ export class FetchSessions {
       this.#remove(id)
       return this.#full(0, request)
     }
-    const partitions = [...session.partitions.values()].map((entry) => entry.request)
-    const growthBytes = sizeOf(partitions) - session.sizeBytes
+    const growthBytes = sizeOf(requestsOf(session)) - session.sizeBytes
     if (growthBytes > 0 && !this.#ensureCapacity(session.principal, 0, growthBytes)) {
       this.#remove(id)
       return this.#reject(kafkaErrors.FETCH_SESSION_ID_NOT_FOUND)
     }
     session.sizeBytes += growthBytes
     if (growthBytes !== 0) this.#bytes.charge(session.principal, growthBytes)
-    return {
-      error: kafkaErrors.NONE,
-      sessionId: id,
-      partitions,
-      mustRespond: responseFilter(session, { isFull: false }),
-    }
+    return incrementalPlan(id, session)
   }
 
   #full(sessionId: number, request: SessionRequest): SessionPlan {
@@ -196,11 +204,22 @@ export class FetchSessions {
   }
 
   #remove(id: number): void {
-    const { principal, sizeBytes } = this.#sessions.get(id) as Session
+    const { principal, sizeBytes, idle } = this.#sessions.get(id) as Session
+    idle.reset()
     this.#slots.charge(principal, -1)
     this.#bytes.charge(principal, -sizeBytes)
     this.#sessions.delete(id)
   }
+}
+
+function requestsOf(session: Session): readonly SessionPartition[] {
+  session.requests ??= [...session.partitions.values()].map(({ request }) => request)
+  return session.requests
+}
+
+function incrementalPlan(sessionId: number, session: Session, idle?: IdleSession): SessionPlan {
+  const mustRespond = responseFilter(session, { isFull: false })
+  return { error: kafkaErrors.NONE, sessionId, partitions: requestsOf(session), mustRespond, idle }
 }
 
 /** Estimated heap size. A topic name is stored in both the key and the entry. */
@@ -213,10 +232,11 @@ function keyOf(partition: { topic: string; topicId: TopicId; partition: number }
 }
 
 function responseFilter(
-  { partitions }: Session,
+  session: Session,
   { isFull }: { isFull: boolean },
 ): (partition: SessionPartition, response: PartitionResponseInfo) => boolean {
   return (partition, { offsets: current, hasRecords, isForced }) => {
+    const { partitions } = session
     const key = keyOf(partition)
     const entry = partitions.get(key)
     if (entry === undefined) return true
@@ -232,6 +252,7 @@ function responseFilter(
       // the rest.
       partitions.delete(key)
       partitions.set(key, entry)
+      session.requests = undefined
     }
     return isFull || hasRecords || isForced || !isSame
   }

@@ -2,7 +2,7 @@
  * Multi-partition fetch. The response is delayed until `minBytes` are available or `maxWaitMs`
  * expires.
  */
-import type { Clock } from '@naru/base'
+import { type Clock, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { isError, type KafkaError, kafkaErrors, type NodeId } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
@@ -18,6 +18,7 @@ import { storageError } from '../storage-error.ts'
 import type { FetchMemory } from './fetch-memory.ts'
 import { hasRecords, readRecords, readStableRecords } from './readable-records.ts'
 import { type ClientRead, readAvailableRecords } from './remote-records.ts'
+import { ReplicaWatch } from './replica-watch.ts'
 import { readUnlessStalled } from './stalled-reads.ts'
 
 export interface FetchPartition extends ReadPosition {
@@ -25,7 +26,7 @@ export interface FetchPartition extends ReadPosition {
    * Undefined if this broker cannot serve the partition, in which case `missing` holds the error.
    */
   readonly replica: LocalReplica | undefined
-  readonly missing?: KafkaError
+  readonly missing?: KafkaError | undefined
   readonly maxBytes: number
 }
 
@@ -71,40 +72,56 @@ const maxFirstBatchBytes = 16 << 20
 /** Exceeds the time after which a remote read fails. */
 const maxRemoteWaitMs = 6_000
 
+/** Two queues, so that consumers with records do not wait behind thousands of idle ones. */
+export class FetchSlicers {
+  readonly reads: TimeSlicer
+  readonly timeouts: TimeSlicer
+
+  constructor(clock: Clock) {
+    this.reads = new TimeSlicer(clock)
+    this.timeouts = new TimeSlicer(clock)
+  }
+
+  /** The slicer with which a fetch continues after it has waited on `watch`. */
+  after(watch: ReplicaWatch): TimeSlicer {
+    return watch.hasEnded ? this.reads : this.timeouts
+  }
+}
+
 export interface FetchPorts {
   readonly clock: Clock
+  readonly fetchSlicers: FetchSlicers
   readonly metadata: Pick<MetadataRuntime, 'isCurrent'>
 }
 
 export async function fetch(
-  { clock, metadata }: FetchPorts,
+  { clock, fetchSlicers, metadata }: FetchPorts,
   request: FetchRequest,
 ): Promise<FetchedPartition[]> {
   const deadline = clock.monotonic() + request.maxWaitMs
   // A response cannot exceed `maxBytes`.
   const minBytes = Math.min(request.minBytes, request.maxBytes)
-  const waiter: { isClosed: boolean; wake: (() => void) | undefined } = {
-    isClosed: false,
-    wake: undefined,
-  }
+  let isClosed = false
+  let watch: ReplicaWatch | undefined
   request.onClose(() => {
-    waiter.isClosed = true
+    isClosed = true
     request.memory.cancel()
-    waiter.wake?.()
+    watch?.end()
   })
   for (const { replica } of request.partitions)
     if (replica?.leader === undefined) await tryOpen(replica)
   let isCurrent = false
+  let slicer = fetchSlicers.reads
   for (;;) {
     const results: FetchedPartition[] = []
     let bytes = 0
     let mustComplete = false
     for (const partition of request.partitions) {
-      const slicer = partition.replica?.deps.slicer
-      if (slicer?.shouldYield()) await slicer.yield()
+      if (slicer.shouldYield()) await slicer.yield()
       const maxBytes = Math.min(partition.maxBytes, request.maxBytes - bytes)
       const limits = { maxBytes, minOneBatch: bytes === 0 }
-      const result = await readPartition(partition, request, limits)
+      const read = readPartition(partition, request, limits)
+      const result = read instanceof Promise ? await read : read
       if (hasRecords(result.records)) bytes += result.records.length
       mustComplete ||= !canWait(result)
       results.push(result)
@@ -122,17 +139,25 @@ export async function fetch(
     const awaitsDownload = request.maxWaitMs === 0 && results.every(isDownloading)
     const remainingMs = deadline + (awaitsDownload ? maxRemoteWaitMs : 0) - clock.monotonic()
     const isSatisfied = bytes >= minBytes || results.length === 0
-    if (isSatisfied || mustComplete || remainingMs <= 0 || waiter.isClosed)
+    if (isSatisfied || mustComplete || remainingMs <= 0 || isClosed)
       return recordReads(request, results)
     // Waiting does not help if the size limits already excluded records.
     if (bytes > 0 && results.some((result, i) => isSizeLimited(result, request, i)))
       return recordReads(request, results)
-    const hasNews = hasRemoteNews(request, results)
     // A parked fetch holds no records.
-    const highWatermarks = results.splice(0).map(({ highWatermark }) => highWatermark)
+    watch = watchSince(request, results.splice(0))
     request.memory.release()
-    if (!hasNews) await awaitRecords(clock, request, highWatermarks, { remainingMs, waiter })
+    await watch.wait(clock, remainingMs)
+    slicer = fetchSlicers.after(watch)
+    watch.end()
   }
+}
+
+/** Whether the consumer has read all that it may read of every partition. */
+export function isCaughtUp(request: FetchRequest, results: readonly FetchedPartition[]): boolean {
+  return results.every(
+    (result, index) => request.partitions[index]?.fetchOffset === readableEnd(result, request),
+  )
 }
 
 /** Counts the traffic, and tells the leaders' caches where the consumer will fetch next. */
@@ -142,8 +167,8 @@ function recordReads(request: FetchRequest, results: FetchedPartition[]): Fetche
     if (nextOffset === undefined) continue
     const { replica, fetchOffset } = request.partitions[index] as FetchPartition
     replica?.deps.traffic?.onFetch(replica.topic, result.records.length)
-    const isCaughtUp = nextOffset >= readableEnd(result, request)
-    replica?.leaderReplica?.recent.onConsumerRead(fetchOffset, nextOffset, isCaughtUp)
+    const isAtEnd = nextOffset >= readableEnd(result, request)
+    replica?.leaderReplica?.recent.onConsumerRead(fetchOffset, nextOffset, isAtEnd)
   }
   return results
 }
@@ -206,13 +231,19 @@ async function tryOpen(replica: LocalReplica | undefined): Promise<void> {
   }
 }
 
-async function readPartition(
+interface ReadLimits {
+  readonly maxBytes: number
+  readonly minOneBatch: boolean
+}
+
+/** Synchronous unless there are records to read, as for most partitions of most fetches. */
+function readPartition(
   partition: FetchPartition,
   request: FetchRequest,
-  limits: { maxBytes: number; minOneBatch: boolean },
-): Promise<FetchedPartition> {
+  limits: ReadLimits,
+): FetchedPartition | Promise<FetchedPartition> {
   const { replica, fetchOffset } = partition
-  const { followers, memory } = request
+  const { followers } = request
   if (replica === undefined)
     return fetchError(partition.missing ?? kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
   const view = replica.readable({ allowFollower: followers !== undefined })
@@ -229,12 +260,23 @@ async function readPartition(
     const preferredReplica = followers?.selectReadReplica(replica.leader, fetchOffset)
     if (preferredReplica !== undefined) return { ...base, preferredReplica }
   }
-  const upTo = readableEnd(base, request)
-  if (fetchOffset >= upTo) {
+  if (fetchOffset >= readableEnd(base, request)) {
     replica.leaderReplica?.recent.onConsumerWaiting(fetchOffset)
     return base
   }
   if (limits.maxBytes <= 0 && !limits.minOneBatch) return base
+  return readLog(partition, request, limits, { replica, base })
+}
+
+/** Adds the records to `base`, the result without them. */
+async function readLog(
+  partition: FetchPartition,
+  request: FetchRequest,
+  limits: ReadLimits,
+  { replica, base }: { replica: LocalReplica; base: FetchedPartition },
+): Promise<FetchedPartition> {
+  const { fetchOffset } = partition
+  const { memory } = request
   const firstBatchBytes = Math.min(replica.config.maxMessageBytes, maxFirstBatchBytes)
   if (!memory.tryAcquire(firstBatchBytes)) {
     // The replica may change during the wait.
@@ -250,7 +292,7 @@ async function readPartition(
     const read = {
       offset: fetchOffset,
       maxBytes,
-      upTo,
+      upTo: readableEnd(base, request),
       minOneBatch: limits.minOneBatch,
       allocate: memory.allocate,
     }
@@ -296,8 +338,14 @@ function emptyResult({
   lastStableOffset,
   logStartOffset,
 }: ReadableReplica): FetchedPartition {
-  const state = { highWatermark, lastStableOffset, logStartOffset }
-  return { error: kafkaErrors.NONE, ...state, records: noRecords, divergingEpoch: null }
+  return {
+    error: kafkaErrors.NONE,
+    highWatermark,
+    lastStableOffset,
+    logStartOffset,
+    records: noRecords,
+    divergingEpoch: null,
+  }
 }
 
 export function fetchError(error: KafkaError): FetchedPartition {
@@ -313,30 +361,15 @@ export function fetchError(error: KafkaError): FetchedPartition {
 
 const unconfirmedLeaderResult = fetchError(kafkaErrors.OFFSET_NOT_AVAILABLE)
 
-/** Waits until a high watermark advances, the timeout expires or the connection closes. */
-function awaitRecords(
-  clock: Clock,
-  request: FetchRequest,
-  highWatermarks: readonly bigint[],
-  { remainingMs, waiter }: { remainingMs: number; waiter: { wake: (() => void) | undefined } },
-): Promise<void> {
-  return new Promise((resolve) => {
-    const unsubscribeCallbacks: (() => void)[] = []
-    const wake = () => {
-      timer.cancel()
-      for (const unwatch of unsubscribeCallbacks.splice(0)) unwatch()
-      waiter.wake = undefined
-      resolve()
-    }
-    const timer = clock.setTimer(remainingMs, wake)
-    waiter.wake = wake
-    for (const [index, { replica }] of request.partitions.entries()) {
-      if (replica === undefined) continue
-      unsubscribeCallbacks.push(replica.watch(wake))
-      // The partition may have changed while others were read.
-      const view = replica.readable({ allowFollower: request.followers !== undefined })
-      const hasChanged = isError(view) || view.highWatermark !== highWatermarks[index]
-      if (hasChanged) queueMicrotask(wake)
-    }
+/** Watches the partitions. Ends at once if one has changed while the others were read. */
+function watchSince(request: FetchRequest, results: readonly FetchedPartition[]): ReplicaWatch {
+  const watch = new ReplicaWatch(request.partitions)
+  const allowFollower = request.followers !== undefined
+  const hasChanged = request.partitions.some(({ replica }, index) => {
+    const view = replica?.readable({ allowFollower })
+    if (view === undefined) return false
+    return isError(view) || view.highWatermark !== results[index]?.highWatermark
   })
+  if (hasChanged || hasRemoteNews(request, results)) watch.end()
+  return watch
 }

@@ -6,7 +6,7 @@ import type { FollowerReplica } from '@naru/replication'
 import { describe, expect, it } from 'vitest'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { assignment, type SingleReplica, startReplica } from '../testing/single-replica.ts'
-import { type FetchRequest, fetch } from './fetch.ts'
+import { type FetchRequest, FetchSlicers, fetch } from './fetch.ts'
 import { FetchMemory } from './fetch-memory.ts'
 
 const waitMs = 10_000
@@ -69,7 +69,7 @@ class TestEnvironment {
     const position = { fetchOffset, currentLeaderEpoch, lastFetchedEpoch: -1 }
     const metadata = { isCurrent: async () => this.isCurrent }
     return fetch(
-      { clock: this.clock, metadata },
+      { clock: this.clock, fetchSlicers: new FetchSlicers(this.clock), metadata },
       {
         partitions: [{ replica: this.replica, maxBytes: 1 << 20, ...position }],
         maxWaitMs: waitMs,

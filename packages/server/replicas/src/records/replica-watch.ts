@@ -5,7 +5,7 @@ export interface WatchedPartition {
   readonly replica: Pick<LocalReplica, 'watch'> | undefined
 }
 
-/** Watches the replicas of a fetch, and ends as soon as more may be readable from one of them. */
+/** Watches the replicas of a fetch, and ends as soon as one of them changes. */
 export class ReplicaWatch {
   #subscriptions: ((() => void) | undefined)[] | undefined
   #wake: (() => void) | undefined

@@ -9,7 +9,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { appendFromCoordinator, appendMarker } from '../partitions/leader-append.ts'
 import { assignment, type SingleReplica, startReplica } from '../testing/single-replica.ts'
-import { type FetchedPartition, fetch } from './fetch.ts'
+import { type FetchedPartition, FetchSlicers, fetch } from './fetch.ts'
 import { FetchMemory } from './fetch-memory.ts'
 import { readRecords, readStableRecords } from './readable-records.ts'
 
@@ -100,7 +100,11 @@ class TestLeader {
     const position = { fetchOffset, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
     const memory = new FetchMemory(this.memory, new BufferPool(0))
     const [result] = await fetch(
-      { clock: this.clock, metadata: { isCurrent: async () => true } },
+      {
+        clock: this.clock,
+        fetchSlicers: new FetchSlicers(this.clock),
+        metadata: { isCurrent: async () => true },
+      },
       {
         partitions: [{ replica: this.replica, maxBytes, ...position }],
         maxWaitMs,

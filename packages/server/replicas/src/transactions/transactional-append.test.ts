@@ -6,7 +6,7 @@ import { type BatchOptions, encodeBatch, endOffsetOf, type TransactionMarker } f
 import { expect, it } from 'vitest'
 import { appendMarker } from '../partitions/leader-append.ts'
 import { appendInOrder } from '../records/append.ts'
-import { fetch } from '../records/fetch.ts'
+import { FetchSlicers, fetch } from '../records/fetch.ts'
 import { FetchMemory } from '../records/fetch-memory.ts'
 import { assignment, startReplica } from '../testing/single-replica.ts'
 
@@ -70,7 +70,11 @@ async function startLeader({ verifyOnly = true } = {}) {
     async readCommitted(fetchOffset: bigint) {
       const [result] = await clock.drive(
         fetch(
-          { clock, metadata: { isCurrent: async () => true } },
+          {
+            clock,
+            fetchSlicers: new FetchSlicers(clock),
+            metadata: { isCurrent: async () => true },
+          },
           {
             partitions: [
               { replica, fetchOffset, maxBytes: 1e4, currentLeaderEpoch: -1, lastFetchedEpoch: -1 },

@@ -20,6 +20,7 @@ import {
   type FetchedPartition,
   FetchMemory,
   type FetchRequest,
+  FetchSlicers,
   fetch,
   type LocalReplica,
   leaderEpochOf,
@@ -112,7 +113,11 @@ class TestBroker {
       return { replica, fetchOffset, maxBytes, currentLeaderEpoch: -1, lastFetchedEpoch }
     })
     const defaults = { maxWaitMs: 500, minBytes: 1, isReadCommitted: false, onClose() {} }
-    const ports = { clock: this.clock, metadata: { isCurrent: async () => true } }
+    const ports = {
+      clock: this.clock,
+      fetchSlicers: new FetchSlicers(this.clock),
+      metadata: { isCurrent: async () => true },
+    }
     return fetch(ports, { ...defaults, ...options, maxBytes, partitions, memory }).finally(() =>
       memory.release(),
     )

@@ -198,9 +198,9 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'consumers read only below the high watermark',
     file: replicas('records/fetch'),
-    from: '  if (fetchOffset >= upTo) {\n',
+    from: '  if (fetchOffset >= readableEnd(base, request)) {\n',
     to: '  if (false) {\n',
-    and: { from: '      upTo,\n', to: '      upTo: view.logEndOffset,\n' },
+    and: { from: 'upTo: readableEnd(base, request),', to: 'upTo: log.logEndOffset,' },
   },
   {
     rule: 'follower fetches return only committed records',
