@@ -83,4 +83,8 @@ it('demotes the controller under a producer, across a restart, and reinstates it
   })
   expect(await awaitIsr(3)).toMatchObject({ leader: id })
   expect((await run('cluster health --until healthy --timeout 30s')).code).toBe(0)
+  expect(await run(`broker reinstate ${other.id}`)).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(`^broker ${other.id} is not demoted by an operator`),
+  })
 }, 180_000)

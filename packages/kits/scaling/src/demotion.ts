@@ -109,6 +109,6 @@ function brokersOf({ brokers }: ClusterView, nodeIds: readonly number[]): Broker
   return brokers.filter(({ nodeId }) => nodeIds.includes(nodeId))
 }
 
-function isDemotedByOperator({ demotions = [] }: BrokerView): boolean {
+export function isDemotedByOperator({ demotions = [] }: BrokerView): boolean {
   return demotions.some(({ reason }) => reason === 'operator')
 }

@@ -8,7 +8,7 @@ export {
   setCordon,
   unregisterWhenStopped,
 } from './decommission.ts'
-export { demoteBrokers, type Handover, reinstateBrokers } from './demotion.ts'
+export { demoteBrokers, type Handover, isDemotedByOperator, reinstateBrokers } from './demotion.ts'
 export {
   cancelMoves,
   electPreferred,

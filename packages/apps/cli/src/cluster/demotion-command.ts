@@ -1,20 +1,36 @@
 /** The arguments and the output that `naru broker demote` and `naru broker reinstate` share. */
 import { pluralize } from '@naru/base'
-import { planLine, printRows, successLine, usageError, type View, warn } from '@naru/cli-kit'
+import { planLine, printRows, successLine, type View, warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { clientCommand, dryRunOption, integer } from '@naru/cli-kit/program'
-import type { Admin } from '@naru/client'
+import { clientCommand, dryRunOption } from '@naru/cli-kit/program'
+import type { Admin, BrokerView } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { describeDemotion, formatDemotion, kafkaErrors } from '@naru/model'
-import { demoteBrokers, type Handover, hasSoleRole, reinstateBrokers } from '@naru/scaling'
-import { brokersOfHosts } from './host-brokers.ts'
+import {
+  demoteBrokers,
+  type Handover,
+  hasSoleRole,
+  isDemotedByOperator,
+  reinstateBrokers,
+} from '@naru/scaling'
+import { brokerIdsArgument, hostsOption, selectBrokers } from './broker-selection.ts'
 
 /** Further partitions are summarized as a count. */
 const maxListed = 3
 
 const verbs = {
-  demote: { apply: demoteBrokers, past: 'demoted', unmoved: 'still leads' },
-  reinstate: { apply: reinstateBrokers, past: 'reinstated', unmoved: 'does not lead' },
+  demote: {
+    apply: demoteBrokers,
+    past: 'demoted',
+    unchanged: 'is already demoted by an operator',
+    unmoved: 'still leads',
+  },
+  reinstate: {
+    apply: reinstateBrokers,
+    past: 'reinstated',
+    unchanged: 'is not demoted by an operator',
+    unmoved: 'does not lead',
+  },
 } as const
 
 type Verb = keyof typeof verbs
@@ -35,40 +51,38 @@ const view: View<Handover> = {
 }
 
 export function demotionCommand(verb: Verb) {
-  const command = clientCommand(verb, view)
-    .argument('[ids...]', 'broker ids', (text, ids: number[] = []) => [
-      ...ids,
-      integer('id', 0)(text),
-    ])
-    .option(
-      '--host <id>',
-      'all brokers with this naru.host.id; may be repeated',
-      (id: string, previous: string[] = []) => [...previous, id],
-    )
+  return clientCommand(verb, view)
+    .addArgument(brokerIdsArgument())
+    .addOption(hostsOption())
     .addOption(dryRunOption())
-  // Despite its type, an absent variadic argument that has a parser is undefined.
-  return command.action((ids = [], options) => {
-    const { format, host: hostIds = [], dryRun: isDryRun = false } = options
-    const names = [...hostIds.map((id) => `host ${id}`), ...ids.map((id) => `broker ${id}`)]
-    if (names.length === 0) throw usageError('Specify broker ids or --host')
-    const operation = `${verb} ${names.join(', ')}`
-    return withClient(options, operation, async ({ admin }) => {
-      const nodeIds = [...new Set([...ids, ...(await brokersOfHosts(admin, hostIds))])]
-      const before = await requireBrokers(admin, nodeIds, operation)
-      const rows = isDryRun ? before : await verbs[verb].apply(admin, nodeIds)
-      const text = () => rows.map((row) => formatRow(verb, row, isDryRun)).join('')
-      await printRows(view, rows, { format, text, document: { applied: !isDryRun } })
-      for (const row of isDryRun ? [] : rows) for (const text of warningsOf(verb, row)) warn(text)
+    .action((ids, options) => {
+      const { format, dryRun: isDryRun = false } = options
+      const { subject, resolve } = selectBrokers(ids, options.host)
+      const operation = `${verb} ${subject}`
+      return withClient(options, operation, async ({ admin }) => {
+        const nodeIds = await resolve(admin)
+        const brokers = await requireBrokers(admin, nodeIds, operation)
+        const changedIds = brokers
+          .filter((broker) => isDemotedByOperator(broker) === (verb === 'reinstate'))
+          .map(({ nodeId }) => nodeId)
+        // The unchanged brokers are included, so that a second run finishes an interrupted one.
+        const rows = await (isDryRun ? preview(admin, brokers) : verbs[verb].apply(admin, nodeIds))
+        const line = (row: Handover) =>
+          formatRow(verb, row, { isDryRun, isChanged: changedIds.includes(row.broker.nodeId) })
+        const document = { applied: !isDryRun && changedIds.length > 0 }
+        await printRows(view, rows, { format, text: () => rows.map(line).join(''), document })
+        if (isDryRun) return
+        for (const warning of rows.flatMap((row) => warningsOf(verb, row))) warn(warning)
+      })
     })
-  })
 }
 
-/** Returns the current state of the brokers. Throws before any is changed if one is unknown. */
+/** Throws if one of the brokers is unknown, before any is changed. */
 async function requireBrokers(
   admin: Admin,
   nodeIds: readonly number[],
   operation: string,
-): Promise<Handover[]> {
+): Promise<BrokerView[]> {
   const { brokers } = await admin.cluster.describe()
   const known = brokers.map(({ nodeId }) => nodeId)
   const unknown = nodeIds.find((id) => !known.includes(id))
@@ -84,17 +98,25 @@ async function requireBrokers(
         }
     throw brokerError(kafkaErrors.BROKER_ID_NOT_REGISTERED, operation, details)
   }
-  const partitions = await admin.partitions.list()
-  return brokers
-    .filter(({ nodeId }) => nodeIds.includes(nodeId))
-    .map((broker) => {
-      const leaders = partitions.filter(({ leader }) => leader === broker.nodeId).length
-      return { broker, leaders, unmoved: [] }
-    })
+  return brokers.filter(({ nodeId }) => nodeIds.includes(nodeId))
 }
 
-function formatRow(verb: Verb, { broker, leaders }: Handover, isDryRun: boolean): string {
-  const state = `broker ${broker.nodeId}, which leads ${pluralize(leaders, 'partition')}`
+async function preview(admin: Admin, brokers: readonly BrokerView[]): Promise<Handover[]> {
+  const partitions = await admin.partitions.list()
+  return brokers.map((broker) => {
+    const leaders = partitions.filter(({ leader }) => leader === broker.nodeId).length
+    return { broker, leaders, unmoved: [] }
+  })
+}
+
+function formatRow(
+  verb: Verb,
+  { broker: { nodeId }, leaders }: Handover,
+  { isDryRun, isChanged }: { isDryRun: boolean; isChanged: boolean },
+): string {
+  const leads = `leads ${pluralize(leaders, 'partition')}`
+  if (!isChanged) return `broker ${nodeId} ${verbs[verb].unchanged}, and ${leads}\n`
+  const state = `broker ${nodeId}, which ${leads}`
   return isDryRun ? planLine(`${verb} ${state}`) : successLine(`${verbs[verb].past} ${state}`)
 }
 

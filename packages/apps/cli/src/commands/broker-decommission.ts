@@ -1,7 +1,7 @@
 import { pluralize } from '@naru/base'
-import { usageError, warn } from '@naru/cli-kit'
+import { warn } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { examples, integer, Option } from '@naru/cli-kit/program'
+import { examples, Option } from '@naru/cli-kit/program'
 import type { Admin } from '@naru/client'
 import { brokerError } from '@naru/client/internal'
 import { kafkaErrors } from '@naru/model'
@@ -13,21 +13,20 @@ import {
   unregisterWhenStopped,
   withRetries,
 } from '@naru/scaling'
-import { brokersOfHosts, requireWholeHosts } from '../cluster/host-brokers.ts'
+import {
+  brokerIdsArgument,
+  formatBrokers,
+  hostsOption,
+  selectBrokers,
+} from '../cluster/broker-selection.ts'
+import { requireWholeHosts } from '../cluster/host-brokers.ts'
 import { ScalingCommand } from '../scaling/scaling-command.ts'
 import { reassignmentCommand } from '../scaling/scaling-options.ts'
 
 export const command = reassignmentCommand('decommission')
   .description('drain brokers, hand over their votes, and unregister them once they stop')
-  .argument('[ids...]', 'broker ids', (text, ids: number[] = []) => [
-    ...ids,
-    integer('id', 0)(text),
-  ])
-  .option(
-    '--host <id>',
-    'all brokers with this naru.host.id; may be repeated',
-    (id: string, previous: string[] = []) => [...previous, id],
-  )
+  .addArgument(brokerIdsArgument())
+  .addOption(hostsOption())
   .addOption(
     new Option('--drain-only', 'return once the brokers can be stopped').conflicts([
       'cancel',
@@ -44,20 +43,16 @@ export const command = reassignmentCommand('decommission')
   )
 
 command.action((ids, options) => {
-  const { host: hostIds = [] } = options
-  const listed = [...new Set(ids)]
-  const names = hostIds.map((hostId) => `host ${hostId}`)
-  if (listed.length > 0) names.push(nameOf(listed))
-  if (names.length === 0) throw usageError('Specify broker ids or --host')
-  const subject = names.join(' and ')
+  const { subject, resolve } = selectBrokers(ids, options.host)
   return withClient(options, `decommission ${subject}`, async ({ admin }) => {
-    const shards = hostIds.length === 0 ? [] : await brokersOfHosts(admin, hostIds)
-    const nodeIds = [...new Set([...listed, ...shards])]
+    const nodeIds = await resolve(admin)
     const fenced = await requireBrokers(admin, nodeIds)
     const scaling = new ScalingCommand(admin, { kind: 'decommission', nodeIds }, options)
     if (options.cancel === true) {
       if (fenced.length > 0)
-        warn(`cannot uncordon ${nameOf(fenced)} while fenced; cancel again after the restart`)
+        warn(
+          `cannot uncordon ${formatBrokers(fenced)} while fenced; cancel again after the restart`,
+        )
       if (options.dryRun !== true) await setCordon(admin, nodeIds, { isOn: false, warn })
       return scaling.cancel()
     }
@@ -77,7 +72,7 @@ command.action((ids, options) => {
     await handOverVotes(admin, nodeIds, votes)
     if (options.drainOnly === true) return scaling.report(plan, `drained ${subject}; safe to stop`)
     await unregisterWhenStopped(admin, nodeIds, (running) => {
-      process.stderr.write(`  drained; waiting for you to stop ${nameOf(running)}\n`)
+      process.stderr.write(`  drained; waiting for you to stop ${formatBrokers(running)}\n`)
     })
     await scaling.report(plan, `decommissioned ${subject}`)
   })
@@ -88,16 +83,16 @@ async function requireBrokers(admin: Admin, nodeIds: readonly number[]): Promise
   const { brokers } = await withRetries(() => admin.cluster.describe())
   const known = brokers.filter(({ nodeId }) => nodeIds.includes(nodeId))
   const unknown = nodeIds.filter((id) => !known.some(({ nodeId }) => nodeId === id))
-  const message = `not registered: ${nameOf(unknown)}`
+  const message = `not registered: ${formatBrokers(unknown)}`
   if (known.length === 0) {
-    throw brokerError(kafkaErrors.BROKER_ID_NOT_REGISTERED, `decommission ${nameOf(nodeIds)}`, {
-      message,
-    })
+    throw brokerError(
+      kafkaErrors.BROKER_ID_NOT_REGISTERED,
+      `decommission ${formatBrokers(nodeIds)}`,
+      {
+        message,
+      },
+    )
   }
   if (unknown.length > 0) warn(message)
   return known.filter(({ isFenced }) => isFenced).map(({ nodeId }) => nodeId)
-}
-
-function nameOf(nodeIds: readonly number[]): string {
-  return `${nodeIds.length === 1 ? 'broker' : 'brokers'} ${nodeIds.join(', ')}`
 }
