@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect, type SaslOptions, securityOptions } from '@naru/client'
 import { createClient } from '@naru/client/internal'
-import { issueCertificate } from '@naru/platform/tls'
+import { issueCertificate, type KeyPair } from '@naru/platform/tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { GrpcStub } from '../support/grpc-stub.ts'
@@ -57,6 +57,7 @@ beforeAll(async () => {
   cluster
     .broker(3)
     .settings.set('ssl.keystore.location', pki.writeKeystore('third.pem', pki.broker))
+    .set('ssl.truststore.location', pki.write('third-ca.pem', pki.authority.cert))
   cluster
     .broker(2)
     .settings.set('confluent.schema.registry.url', 'https://127.0.0.1:1')
@@ -97,6 +98,21 @@ it('a broker is not safe to stop while its files would keep it from rejoining', 
   rmSync(join(pki.directory, 'jaas'))
   expect(await waitForProbe(broker, safeToStop, 503)).toContain('sasl.jaas.config')
   writePasswords('broker-1', 'alice-1')
+  await waitForProbe(broker, safeToStop)
+})
+
+it('a broker is not safe to stop with the key and the authority of another cluster', async () => {
+  const broker = cluster.broker(3)
+  const replace = (issuer: KeyPair) => {
+    pki.writeKeystore('third.pem', pki.issue('broker', { issuer }))
+    pki.write('third-ca.pem', issuer.cert)
+  }
+  replace(pki.foreignAuthority())
+  expect(await waitForProbe(broker, safeToStop, 503)).toMatch(
+    /new connection to node \d fails: TLS/,
+  )
+  expect(await waitForProbe(cluster.broker(1), safeToStop, 503)).toContain('to node 3 fails')
+  replace(pki.authority)
   await waitForProbe(broker, safeToStop)
 })
 

@@ -41,6 +41,7 @@ import { createResources } from './resources/resources.ts'
 import { BrokerRole } from './roles/broker-role.ts'
 import { ControllerRole } from './roles/controller-role.ts'
 import { createSchemaValidator } from './schemas/create-validator.ts'
+import { checkVotersBeforeRestart } from './security/voter-connections.ts'
 import { createServices, type Services } from './services.ts'
 import { shutDown } from './shutdown.ts'
 import { createStartupTopics } from './startup-topics.ts'
@@ -132,6 +133,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   disposables.use(generations)
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
+  checkVotersBeforeRestart(options, metadata)
   metrics.attachMetadata(metadata)
 
   const { directoryId } = identity

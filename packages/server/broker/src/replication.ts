@@ -9,7 +9,7 @@ import {
   sleep,
   TimeSlicer,
 } from '@naru/base'
-import { internalAddressOf, type MetadataRuntime } from '@naru/consensus'
+import { type MetadataRuntime, registeredAddressOf } from '@naru/consensus'
 import {
   brokerSetting,
   impairmentOf,
@@ -180,11 +180,6 @@ function createThrottles({ nodeId, clock }: ReplicationOptions, image: MetadataI
     },
     isReassignmentThrottled: () => Number.isFinite(rateOf(reassignmentThrottleKey)),
   }
-}
-
-function registeredAddressOf({ brokers }: MetadataImage, nodeId: NodeId): Address | undefined {
-  const broker = brokers.get(nodeId)
-  return broker && internalAddressOf(broker)
 }
 
 /** None below the feature level, because an older broker would reject a probe. */
