@@ -165,8 +165,10 @@ describe('with all brokers', () => {
     expect(unknownBroker.stderr).toContain(
       'Broker 9 is not registered (INVALID_REPLICA_ASSIGNMENT, 39)',
     )
-    const notReassigning = await run('partition', 'move', 'orders:0', '--cancel')
-    expect(notReassigning.stderr).toContain('(NO_REASSIGNMENT_IN_PROGRESS, 85)')
+    for (const flags of [[], ['--dry-run']]) {
+      const notReassigning = await run('partition', 'move', 'orders:0', '--cancel', ...flags)
+      expect(notReassigning.stderr).toContain('(NO_REASSIGNMENT_IN_PROGRESS, 85)')
+    }
     const unknown = await run('partition', 'why', 'orders:7')
     expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining('partitions 0 to 1') })
   })
@@ -215,6 +217,7 @@ describe('with one broker down', () => {
     expect(text).toContain('reassignment: 0 of 1 new replicas in sync, removing 1\n')
     expect(text).toContain('     3  out-of-sync  no      adding\n')
     expect(text).toContain('     1  leader       yes     removing\n')
+    expect(await partition('move', 'sales:0', '--cancel', '--dry-run')).toContain('would cancel')
     expect(await partition('move', 'sales:0', '--cancel')).toBe(
       '✓ cancelled reassignment of sales:0, replicas 2, 1\n',
     )

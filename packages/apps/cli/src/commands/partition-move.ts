@@ -2,8 +2,11 @@ import { planLine, printRows, successLine, usageError, type View } from '@naru/c
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, dryRunOption, examples } from '@naru/cli-kit/program'
 import { formatPartition, type PartitionView, type TopicPartition } from '@naru/client'
+import { brokerError } from '@naru/client/internal'
+import { kafkaErrors } from '@naru/model'
 import { brokerIds } from '../cluster/node-id.ts'
 import { parsePartition, requirePartition } from '../cluster/partition-name.ts'
+import { statesOf } from '../cluster/partition-state.ts'
 
 interface Reassignment extends TopicPartition {
   readonly before: readonly number[]
@@ -52,11 +55,11 @@ command.action(async (topicPartition, options) => {
       ({ partition }) => partition === topicPartition.partition,
     ) as PartitionView
     if (!isDryRun) await client.admin.partitions.reassign(topicPartition, to)
+    else if (cancel && !statesOf(current).includes('moving'))
+      throw brokerError(kafkaErrors.NO_REASSIGNMENT_IN_PROGRESS, operation)
     const reassignment = planReassignment(current, to)
     const text = () =>
-      isDryRun
-        ? planLine(`${describePlan(reassignment, cancel)}`)
-        : formatResult(reassignment, cancel)
+      isDryRun ? planLine(describePlan(reassignment, cancel)) : formatResult(reassignment, cancel)
     await printRows(view, [reassignment], { format, text, document: { applied: !isDryRun } })
   })
 })
