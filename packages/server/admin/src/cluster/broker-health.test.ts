@@ -328,6 +328,18 @@ describe('a sick broker', () => {
     expect(health.readiness().status).toBe('ready')
   })
 
+  it('names its hung disk once it is isolated, and marks its view as stale', async () => {
+    health.measurements = { disks: [{ ...disk, stalledMs: 9_000 }], unreachablePeers: [] }
+    rivals.push(2, 3)
+    expect(health.readiness()).toMatchObject({
+      status: 'isolated',
+      reasons: [expect.stringContaining('controller'), expect.stringContaining('(disk-hung)')],
+    })
+    expect(await health.clusterSymptoms()).toContain(
+      'broker 1 is isolated, and this report is its last known state',
+    )
+  })
+
   it('catches up without the ISRs that can spare it, but not without the others', () => {
     demote(1, byOperator)
     addPartition(0, [1, 2, 3], [2, 3])

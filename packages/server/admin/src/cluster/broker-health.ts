@@ -105,10 +105,10 @@ export class BrokerHealth {
    */
   readiness(): HealthReport {
     if (this.stage !== 'serving') return this.#stageReport(this.stage)
-    const rivals = this.#access?.isolation?.rivals ?? []
+    const rivals = this.#rivals
     if (rivals.length > 0) {
       const reason = `The broker cannot reach a controller, and other brokers may have taken over its partitions: ${rivals.join(', ')}`
-      return { isHealthy: false, status: 'isolated', reasons: [reason] }
+      return { isHealthy: false, status: 'isolated', reasons: [reason, ...this.#faults] }
     }
     if (this.#isActive) return this.#servingReport()
     if (!this.#isBroker) return this.#stageReport('joining')
@@ -183,14 +183,20 @@ export class BrokerHealth {
     return describeSymptoms(this.#nodeId, this.measurements, (id) => demotionsOf(image, id))
   }
 
-  /** The `symptoms` of all unfenced brokers that respond. */
+  /**
+   * The `symptoms` of all unfenced brokers that respond. An isolated broker reports that too,
+   * because its metadata lacks even its own fencing.
+   */
   async clusterSymptoms(): Promise<string[]> {
     const brokers = [...(this.#access?.metadata.image.brokers.values() ?? [])]
     const replies = brokers
       .filter(({ isFenced }) => !isFenced)
       .sort((a, b) => a.nodeId - b.nodeId)
       .map(async ({ nodeId }) => (await this.#symptomsOf?.(nodeId)) ?? [])
-    return (await Promise.all(replies)).flat()
+    const symptoms = (await Promise.all(replies)).flat()
+    if (this.#rivals.length === 0) return symptoms
+    const isolation = `broker ${this.#nodeId} is isolated, and this report is its last known state`
+    return [isolation, ...symptoms]
   }
 
   /**
@@ -198,10 +204,19 @@ export class BrokerHealth {
    * full, clients must still be able to connect and delete data.
    */
   #servingReport(): HealthReport {
+    const reasons = this.#faults
+    return { isHealthy: true, status: reasons.length > 0 ? 'degraded' : 'ready', reasons }
+  }
+
+  /** The demotions and the symptoms of this broker. */
+  get #faults(): string[] {
     const image = this.#access?.metadata.image
     const demotions = image === undefined ? [] : describeDemotions(image, [this.#nodeId])
-    const reasons = [...demotions, ...this.symptoms.map(capitalize)]
-    return { isHealthy: true, status: reasons.length > 0 ? 'degraded' : 'ready', reasons }
+    return [...demotions, ...this.symptoms.map(capitalize)]
+  }
+
+  get #rivals(): readonly number[] {
+    return this.#access?.isolation?.rivals ?? []
   }
 
   get #isActive(): boolean {

@@ -75,7 +75,8 @@ export class IsolationMonitor implements Disposable {
     this.#isDeflecting = this.#isolation.isDeflecting(nowMs)
     const { rivals } = this
     if (!wasIsolated && rivals.length > 0) {
-      const hint = 'Clients are sent to other brokers. Check the network, and that the voters run'
+      const hint =
+        'Clients are sent to other brokers. Check the network, the metadata disk, and that the voters run'
       logger.warn('broker-isolated', { rivals, hint })
     } else if (wasIsolated && rivals.length === 0) {
       const cause = hasValidLease ? 'controller reached' : 'no other broker has a controller'
