@@ -72,6 +72,11 @@ export interface Broker {
   readonly diskBytes: Measure
 }
 
+/** A demoted broker counts as running, as in `naru cluster health`. */
+export function isRunning({ state }: Pick<Broker, 'state'>): boolean {
+  return state === 'alive' || state === 'demoted'
+}
+
 /** The totals of the brokers that share a `naru.host.id`. */
 export interface Host
   extends Pick<

@@ -1,13 +1,9 @@
 import { capitalize, pluralize } from '@naru/base'
 import { isUnderReplicated } from '@naru/client'
 import { brokerFaults, type ClusterState, groupOutages, healthChecks } from '@naru/monitoring'
-import type { Broker, Cluster } from '../api-types.ts'
+import { type Broker, type Cluster, isRunning } from '../api-types.ts'
 
 const conjunction = new Intl.ListFormat('en-GB')
-
-export function isRunning({ state }: Pick<Broker, 'state'>): boolean {
-  return state === 'alive' || state === 'demoted'
-}
 
 /** Restates the checks of `naru cluster health` as one sentence, with the cause first. */
 export function healthOf(

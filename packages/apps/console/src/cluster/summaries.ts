@@ -11,8 +11,15 @@ import {
   sumOf,
   totalRate,
 } from '@naru/monitoring'
-import type { Cluster, HistoryPoint, Host, Rate, TopicSummary } from '../api-types.ts'
-import { healthOf, isRunning } from './health.ts'
+import {
+  type Cluster,
+  type HistoryPoint,
+  type Host,
+  isRunning,
+  type Rate,
+  type TopicSummary,
+} from '../api-types.ts'
+import { healthOf } from './health.ts'
 
 export function sum<T>(items: readonly T[], valueFor: (item: T) => number): number {
   return items.reduce((total, item) => total + valueFor(item), 0)

@@ -39,8 +39,10 @@ export function failoversOf(
  * controller to record its end. The fencing then waits for the restart, however late that is.
  */
 function isClusterShutdown({ cause, timestampMs }: Fencing, tracks: readonly BrokerTrack[]) {
-  const isActive = ({ phases }: BrokerTrack) =>
-    ['active', 'demoted'].includes(phases.findLast(({ atMs }) => atMs <= timestampMs)?.phase ?? '')
+  const isActive = ({ phases }: BrokerTrack) => {
+    const phase = phases.findLast(({ atMs }) => atMs <= timestampMs)?.phase
+    return phase === 'active' || phase === 'demoted'
+  }
   return cause === 'registerBroker' || !tracks.some(isActive)
 }
 

@@ -1,5 +1,5 @@
 import { useContext } from 'preact/hooks'
-import type { Cluster, HistoryPoint } from '../../../src/api-types.ts'
+import { type Cluster, type HistoryPoint, isRunning } from '../../../src/api-types.ts'
 import { Chart } from '../../components/chart.tsx'
 import { Card, Page, Stats } from '../../components/layout.tsx'
 import { Quantity } from '../../components/quantity.tsx'
@@ -74,7 +74,7 @@ export function Overview() {
 }
 
 function BrokersAlive({ cluster: { brokers } }: { cluster: Cluster }) {
-  const alive = brokers.filter(({ state }) => state === 'alive').length
+  const alive = brokers.filter(isRunning).length
   return (
     <span
       class={alive < brokers.length ? 'tinted bad' : ''}
