@@ -35,8 +35,10 @@ function serve(port: MessagePort, options: S3Options): void {
   let filesVersion = awsFilesVersion()
   // If this rejects, the thread exits, and the next call starts another.
   let client = createClient(options)
+  /** The SDK caches what it has read from its files, so a change needs a new client. */
   const currentClient = () => {
-    const latest = options.credentials ? filesVersion : awsFilesVersion()
+    if (options.credentials) return client
+    const latest = awsFilesVersion()
     if (latest !== filesVersion) client = createClient(options)
     filesVersion = latest
     return client
