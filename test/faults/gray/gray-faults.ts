@@ -113,7 +113,7 @@ export interface Step {
 /** Parses `all`, or a list such as `full-disk,isolation:controller`. */
 export function parseSteps(list: string): Step[] {
   const names = Object.keys(grayFaults) as Step['fault'][]
-  // Each change of the controller resets the probation, which would double with every demotion.
+  // The controller alternates, which resets the probation. It would double with every demotion.
   const steps = names.flatMap((fault) =>
     [false, true].map((isController) => ({ fault, isController })),
   )
@@ -121,7 +121,7 @@ export function parseSteps(list: string): Step[] {
   return list.split(',').map((name) => {
     const step = steps.find((candidate) => formatStep(candidate) === name)
     if (step === undefined)
-      throw new Error(`--gray must be "all" or a list of faults, got "${name}"`)
+      throw new Error(`--gray must be "all" or a list of ${names.join(', ')}, got "${name}"`)
     return step
   })
 }

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterEvent } from '@naru/client'
+import { formatDemotion } from '@naru/model'
 import { eventSubject, eventText } from '@naru/monitoring'
 import { eventually } from '../../support/eventually.ts'
 import { isDivergent } from '../../support/replicated-topic.ts'
@@ -179,8 +180,10 @@ async function waitForClients(clients: DefaultClients): Promise<void> {
 function isReinstated(events: readonly ClusterEvent[]): boolean {
   const demoted = new Set<string>()
   for (const event of events) {
-    if (event.type === 'brokerDemoted') demoted.add(`${event.nodeId} ${event.directory}`)
-    if (event.type === 'brokerReinstated') demoted.delete(`${event.nodeId} ${event.directory}`)
+    if (event.type !== 'brokerDemoted' && event.type !== 'brokerReinstated') continue
+    const key = `${event.nodeId} ${formatDemotion(event)}`
+    if (event.type === 'brokerDemoted') demoted.add(key)
+    else demoted.delete(key)
   }
   return demoted.size === 0
 }

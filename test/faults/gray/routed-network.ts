@@ -19,7 +19,7 @@ const resolverFiles = {
 export const hostNameOf = (id: number) => `broker-${id}.naru.test`
 const addressOf = (id: number) => `10.0.${id}.2`
 
-export class RoutedNetwork implements Disposable {
+export class RoutedNetwork {
   /** The time that the name server takes to respond. */
   dnsDelayMs = 0
   readonly #socket = createSocket('udp4').on('message', (query, from) => this.#respond(query, from))
@@ -67,10 +67,6 @@ export class RoutedNetwork implements Disposable {
   async heal(): Promise<void> {
     this.dnsDelayMs = 0
     await run('iptables', ['-F', 'FORWARD'])
-  }
-
-  [Symbol.dispose](): void {
-    this.#socket.close()
   }
 
   /** Responds with an address to a query for a broker's A record, else with none (RFC 1035). */

@@ -1,4 +1,4 @@
-/** Runs gray failures in private namespaces, so that no fault reaches or outlasts the machine. */
+/** Runs gray failures in private namespaces, so that no fault escapes or outlasts the run. */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'

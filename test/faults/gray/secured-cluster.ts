@@ -10,10 +10,11 @@ import { hostNameOf, type RoutedNetwork } from './routed-network.ts'
 
 export const topic = 'load'
 export const sasl = { mechanism: 'SCRAM-SHA-512', username: 'admin', password: 'secret' } as const
-export const bootstrap = [1, 2, 3].map((id) => `${hostNameOf(id)}:9092`).join(',')
 
 /** The witness never fails, and only it has a gRPC listener, so the events are never stale. */
 export const brokerIds = { witness: 1, oneDisk: 2, twoDisks: 3 } as const
+const nodeIds = Object.values(brokerIds)
+export const bootstrap = nodeIds.map((id) => `${hostNameOf(id)}:9092`).join(',')
 
 /** Each disk holds the preferred leader of one partition. */
 export const assignments = [
@@ -44,7 +45,7 @@ export async function configureBroker(
     'inter.broker.listener.name': 'BROKER',
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'CLIENT:SASL_SSL,BROKER:SSL,CONTROLLER:SSL',
-    'controller.quorum.voters': [1, 2, 3].map((id) => `${id}@${hostNameOf(id)}:9094`).join(','),
+    'controller.quorum.voters': nodeIds.map((id) => `${id}@${hostNameOf(id)}:9094`).join(','),
     'ssl.keystore.location': pki.writeKeystore(`${host}.pem`, keys),
     'ssl.truststore.location': pki.caFile,
     'listener.name.broker.ssl.client.auth': 'required',
