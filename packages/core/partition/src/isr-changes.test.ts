@@ -34,8 +34,10 @@ describe('ISR expansion (D11)', () => {
 
   it('excludes a follower past the high watermark but below the epoch start offset', () => {
     // KAFKA testFollowerDoesNotJoinISRUntilCaughtUpToOffsetWithinCurrentLeaderEpoch
-    const test = new TestLeader({ isr: [1, 2] }, { endOffset: 10n, highWatermark: 3n })
+    const test = new TestLeader({}, { endOffset: 10n, highWatermark: 3n })
     const third = test.follow(3, 5n)
+    // A follower that was never in this epoch's ISR would also be excluded for its lag.
+    test.updateRegistration({ isr: [1, 2] })
     expect(test.propose()).toBeUndefined()
     test.acknowledge(third, 10n)
     expect(test.propose()?.members).toEqual([1, 2, 3])

@@ -168,6 +168,7 @@ const cores: readonly Mutation[] = [
   rule('D11: joining the ISR requires reaching the epoch start offset', partition('isr-policy'), {
     from: ' && offset >= epochStartOffset\n',
     to: '\n',
+    detectedBy: 'packages/core/partition',
   }),
   rule('D11: joining the ISR requires an active broker (KIP-841)', partition('isr-policy'), {
     from: '    return this.#brokers.isActive(nodeId) && this.#brokers',
