@@ -268,6 +268,15 @@ it('fails a request instead of reporting no offsets when the store has lost its 
   expect(await broker.clock.drive(broker.fetch('g0'))).toEqual(new Map([[0, 0n]]))
 })
 
+it('fails a load instead of missing the ids in use when the store has lost its content', async () => {
+  const broker = new Broker()
+  await broker.abandonGroups(20)
+  broker.store.entries.clear()
+  broker.elect()
+  await broker.clock.drive(broker.runtime.whenLoaded)
+  expect(String(broker.failures)).toMatch(/must be at offset >= 20, got 0/)
+})
+
 it('loads the whole log while the store is unusable', async () => {
   const broker = new Broker()
   await broker.abandonGroups(20)

@@ -15,6 +15,7 @@ import {
   decodeState,
   type IndexEntry,
   type IndexRange,
+  neverExpires,
   type StoredState,
 } from './checkpoint-format.ts'
 import type { CheckpointedLog } from './checkpointed-log.ts'
@@ -112,10 +113,10 @@ export class Checkpoint<R, S> {
     })
   }
 
-  /** Yields the summaries of all ids, in pages. Rejects like `read`. */
-  async *list(minOffset: bigint): AsyncGenerator<IndexEntry<S>[]> {
+  /** Yields the summaries of the ids up to an index time, in pages. Rejects like `read`. */
+  async *list(minOffset: bigint, toMs = neverExpires): AsyncGenerator<IndexEntry<S>[]> {
     const { positionKey } = this.#format
-    const range = { ...this.#format.indexRange({}), gte: positionKey }
+    const range = { ...this.#format.indexRange({ toMs }), gte: positionKey }
     let isChecked = false
     for await (const page of this.#options.storage.store.scan(range)) {
       yield this.#decoding(() => {

@@ -92,7 +92,8 @@ export class ResidentState<R, S> {
     let count = 0
     await checkpoint.freeze(async (checkpointOffset, storeError) => {
       this.#storedOffset = checkpointOffset
-      for await (const entries of this.scan({ toMs: inUse }))
+      // An id that a scan missed would have no timeouts, and its transaction would never end.
+      for await (const entries of this.list(inUse))
         await this.#restoreAll(new Set(entries.map(({ id }) => id)), lastWrites)
       let offset = max(checkpointOffset, log.logStartOffset)
       while (offset < log.logEndOffset) {
@@ -135,10 +136,10 @@ export class ResidentState<R, S> {
   }
 
   /** Yields the summaries of the ids that are not in memory at the time of the call. */
-  list(): Pages<S> {
+  list(toMs?: number): Pages<S> {
     if (this.#storedOffset === 0n) return []
     const resident = new Set(this.#endOffsets.keys())
-    return without(this.#options.checkpoint.list(this.#storedOffset), resident)
+    return without(this.#options.checkpoint.list(this.#storedOffset, toMs), resident)
   }
 
   /** Yields the summaries of ids in the index that are not in memory. May miss some. */
