@@ -43,7 +43,7 @@ it.each([
   expect(leader).toBe(partition + 1)
 })
 
-it('reloads a coordinator after an exception', async () => {
+it('reloads a coordinator after an exception, and refuses listings until then', async () => {
   const clock = new SimulatedClock()
   const replica = {
     topic: offsetsTopic,
@@ -56,7 +56,7 @@ it('reloads a coordinator after an exception', async () => {
   const groups = new GroupCoordinators({
     metadata: new TestCluster(1),
     partitions: { getTrustedLeader: () => replica },
-    topic: { name: offsetsTopic, partitionFor: () => 0 },
+    topic: { name: offsetsTopic, partitionFor: () => 0, image: { partitions: [replica] } },
     storage: memoryStorage(clock),
     settings: defaultGroupSettings,
     clock,
@@ -69,6 +69,7 @@ it('reloads a coordinator after an exception', async () => {
   })
   expect(await failed).toBe(kafkaErrors.UNKNOWN_SERVER_ERROR)
   expect(await list()).toBe(kafkaErrors.NOT_COORDINATOR)
+  expect(await groups.list(() => true)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   await clock.drive(clock.sleep(1_000))
   expect(await list()).toEqual([])
 })

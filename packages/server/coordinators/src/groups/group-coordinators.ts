@@ -128,10 +128,12 @@ export class GroupCoordinators {
         ({ id, summary }) => ({ groupId: id, ...summary, state: 'Empty' }),
         matches,
       )
-      // Leadership has moved; the new coordinator lists these groups.
-      if (listed === undefined || isError(listed, kafkaErrors.NOT_COORDINATOR)) continue
-      if (isError(listed)) return listed
-      lists.push(listed)
+      if (listed === undefined) continue
+      if (!isError(listed)) lists.push(listed)
+      else if (!isError(listed, kafkaErrors.NOT_COORDINATOR)) return listed
+      // Unless leadership has moved, the coordinator has failed, and no broker lists its groups.
+      else if (await this.#host.getRuntime(partition))
+        return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
     }
     return ([] as GroupSummary[]).concat(...lists)
   }
