@@ -1,6 +1,7 @@
 export { BatchedOperation, type BrokerTransport } from './channels/batched-operation.ts'
 export { RetryBackoff } from './channels/retry-backoff.ts'
 export type { CheckpointStorage } from './checkpoints/checkpoint.ts'
+export { ChecksumError } from './checkpoints/checkpoint-format.ts'
 export { LevelStateStore } from './checkpoints/level-state-store.ts'
 export type { StateStore } from './checkpoints/state-store.ts'
 export { GroupCoordinators } from './groups/group-coordinators.ts'

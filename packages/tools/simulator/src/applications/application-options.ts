@@ -3,6 +3,7 @@ import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
 import {
   type ReplicationOptions,
+  randomCacheBytes,
   randomFailoverOptions,
   randomReplicationOptions,
 } from '../replication/replication-options.ts'
@@ -93,6 +94,7 @@ export function clusterOptions(brokers: number) {
       lossChance: 0,
       segmentBytes: 1 << 20,
       journalBytes: 131_072,
+      coordinatorCacheBytes: randomCacheBytes(random),
       brokerSettings: {
         'replica.high.watermark.checkpoint.interval.ms': 5_000,
         'offsets.topic.num.partitions': 1,

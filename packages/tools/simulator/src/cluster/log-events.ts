@@ -10,6 +10,7 @@ export const raftEvents = {
 
 export const logEvents = {
   coordinatorFailed: 'coordinator-failed',
+  checkpointFailed: 'coordinator-checkpoint-failed',
   commandFailed: 'command-failed',
 } as const
 
@@ -23,15 +24,20 @@ export const forbiddenEvents: ReadonlySet<string> = new Set([
   'share-partition-failed',
 ])
 
+/** `isInjected` recognizes the errors that a fault of the checkpoint store causes. */
 export function createEventLogger(
   onEvent: (event: string, fields: Readonly<Record<string, unknown>>) => void,
+  isInjected: (error: unknown) => boolean = () => false,
 ): Logger {
   const log = (event: string, fields: Readonly<Record<string, unknown>> = {}) =>
     onEvent(event, fields)
   const error: Logger['error'] = (event, fields = {}) => {
     // A broker catches and logs these bugs; a simulation must fail on them.
-    const isCoordinatorBug = event === logEvents.coordinatorFailed && fields['phase'] === 'running'
-    if (isCoordinatorBug || event === logEvents.commandFailed) throw fields['err']
+    const { err, phase } = fields
+    const isCoordinatorError =
+      event === logEvents.checkpointFailed ||
+      (event === logEvents.coordinatorFailed && phase === 'running')
+    if ((isCoordinatorError && !isInjected(err)) || event === logEvents.commandFailed) throw err
     log(event, fields)
   }
   const logger: Logger = { debug: log, info: log, warn: log, error, child: () => logger }

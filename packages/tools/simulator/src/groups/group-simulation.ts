@@ -1,3 +1,11 @@
+import type { SeededRandom } from '@naru/fakes'
+import {
+  eagerCompaction,
+  type ReplicationOptions,
+  randomCacheBytes,
+  randomFailoverOptions,
+  randomReplicationOptions,
+} from '../replication/replication-options.ts'
 import { type ReplicationSummary, simulateWorkload } from '../replication/replication-simulation.ts'
 import { GroupWorkload } from './group-workload.ts'
 
@@ -6,5 +14,17 @@ import { GroupWorkload } from './group-workload.ts'
  * stop, every rebalance must complete.
  */
 export function simulateGroups(seed: number): Promise<ReplicationSummary> {
-  return simulateWorkload((cluster) => new GroupWorkload(cluster), seed)
+  return simulateWorkload((cluster) => new GroupWorkload(cluster), seed, {
+    cluster: randomFailoverOptions,
+    data: dataOptions,
+  })
+}
+
+function dataOptions(random: SeededRandom): ReplicationOptions {
+  return {
+    ...randomReplicationOptions(random),
+    segmentBytes: random.pick([500, 500, 2_000]),
+    coordinatorCacheBytes: randomCacheBytes(random),
+    brokerSettings: eagerCompaction,
+  }
 }

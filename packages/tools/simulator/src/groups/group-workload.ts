@@ -1,15 +1,17 @@
 /**
  * A workload of consumer groups whose members join, leave, crash and stall during coordinator
- * failovers.
+ * failovers, and of groups that are idle most of the time.
  */
 
 import type { SeededRandom } from '@naru/fakes'
 import { offsetsTopic } from '@naru/model'
 import { ensureFixedTopic } from '../replication/fixed-topic.ts'
+import { InternalSegments } from '../replication/partition-changes.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
 import { GroupHistory } from './group-history.ts'
+import { IdleGroup, idleGroupIds } from './idle-group.ts'
 import { partitionCount, SimulatedMember } from './simulated-member.ts'
 
 const maxMembers = 5
@@ -18,14 +20,17 @@ interface Group {
   readonly groupId: string
   readonly history: GroupHistory
   readonly members: Set<SimulatedMember>
+  /** No member joins before this time. */
+  emptyUntilMs: number
 }
 
 export class GroupWorkload implements Workload {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #groups: readonly Group[]
+  readonly #idleGroups: readonly IdleGroup[]
+  readonly #segments: InternalSegments
   #isDone = false
-  #hasShrunkSegments = false
 
   constructor(cluster: ReplicationCluster) {
     this.#cluster = cluster
@@ -34,15 +39,21 @@ export class GroupWorkload implements Workload {
       groupId: `g${index}`,
       history: new GroupHistory(),
       members: new Set<SimulatedMember>(),
+      emptyUntilMs: 0,
     }))
+    this.#idleGroups = idleGroupIds.map((id) => new IdleGroup(cluster, this.#random.split(), id))
+    this.#segments = new InternalSegments(cluster, this.#random)
   }
 
   step(): void {
-    ensureFixedTopic(this.#cluster, this.#random, partitionCount)
-    this.#shrinkOffsetsSegments()
+    const nowMs = this.#cluster.clock.monotonic()
+    if (ensureFixedTopic(this.#cluster, this.#random, partitionCount))
+      for (const group of this.#idleGroups) group.step({ isFinishing: this.#isDone })
+    this.#segments.shrink()
     for (const group of this.#groups) {
       const { groupId, history, members } = group
-      if (this.#random.chance(0.3)) this.#checkOffsets(group)
+      if (this.#random.chance(0.2)) this.#checkOffsets(group)
+      if (!this.#isDone && nowMs < group.emptyUntilMs) continue
       const shouldAddMember = members.size === 0 || (!this.#isDone && this.#random.chance(0.02))
       if (shouldAddMember && members.size < maxMembers) {
         const member = { groupId, history }
@@ -52,20 +63,12 @@ export class GroupWorkload implements Workload {
         members.delete(member)
         if (this.#random.chance(0.5)) member.crash()
         else member.leave()
+      } else if (!this.#isDone && history.commits > 0 && this.#random.chance(0.005)) {
+        for (const member of members) member.leave()
+        members.clear()
+        group.emptyUntilMs = nowMs + this.#random.pick([400, 1_500])
       }
     }
-  }
-
-  /** Reverts the offsets topic to the small default segments, so that coordinators load several. */
-  #shrinkOffsetsSegments(): void {
-    const { image } = this.#cluster.committedMetadata
-    if (this.#hasShrunkSegments || !image.topics.has(offsetsTopic)) return
-    this.#hasShrunkSegments = true
-    const changes = [{ name: 'segment.bytes', operation: 'delete', value: null }] as const
-    this.#cluster.submit(
-      { type: 'alterTopicConfig', topic: offsetsTopic, changes, validateOnly: false },
-      this.#random,
-    )
   }
 
   /** Fetches the group's offsets as a non-member, like an admin client. */
@@ -94,12 +97,15 @@ export class GroupWorkload implements Workload {
 
   close(): void {
     for (const { members } of this.#groups) for (const member of members) member.crash()
+    for (const group of this.#idleGroups) group.close()
   }
 
   /** Yields each unstable group. A stable group has all partitions assigned in one generation. */
   *problems(): Generator<string> {
     const topic = this.#cluster.committedMetadata.image.topics.get(offsetsTopic)
     if (topic?.partitions.some((state) => this.#cluster.isOffline(state))) return
+    for (const { groupId, isVerified } of this.#idleGroups)
+      if (!isVerified) yield `${groupId} has not been read since the faults`
     for (const { groupId, members } of this.#groups) {
       const assignments = [...members].map(({ assignment }) => assignment)
       const generations = new Set(assignments.map((assignment) => assignment?.generationId))

@@ -36,7 +36,7 @@ export function brokerConfig(
     'log.dirs': roles === 'controller' ? '' : disks.map(({ path }) => path),
     'log.index.interval.bytes': 500,
     'log.segment.delete.delay.ms': 50,
-    // The log and transaction simulations cover compaction.
+    // The simulations of logs and coordinators cover compaction.
     'log.cleaner.enable': false,
     // Writing megabytes of ballast would dominate a run.
     'naru.log.dir.reserved.bytes': 0,

@@ -1,5 +1,6 @@
 /** A log or metadata directory of a simulated machine, which outlives processes. */
 import { type DiskClock, type SeededRandom, SimulatedDisk } from '@naru/fakes'
+import type { CheckpointDisk } from './checkpoint-disk.ts'
 
 export interface DirectoryIdentity {
   readonly path: string
@@ -10,6 +11,8 @@ export interface DirectoryIdentity {
 /** The parts of a broker's host that outlive its processes. */
 export interface Machine {
   readonly metadataDisk: DataDisk
+  /** On the metadata disk. */
+  readonly checkpoints: CheckpointDisk
   readonly disks: readonly DataDisk[]
   bootId: string
 }

@@ -4,7 +4,7 @@ import { isInternalTopic } from '@naru/model'
 import type { ReplicationCluster } from './replication-cluster.ts'
 import { randomPartition, randomReplicas } from './replication-faults.ts'
 
-/** Reverts some internal topics to the small default segments, so that they are compacted. */
+/** Gives most internal topics small segments and short-lived tombstones, for compaction. */
 export class InternalSegments {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
@@ -19,8 +19,11 @@ export class InternalSegments {
     for (const topic of this.#cluster.committedMetadata.image.topics.keys()) {
       if (!isInternalTopic(topic) || this.#shrunkTopics.has(topic)) continue
       this.#shrunkTopics.add(topic)
-      if (this.#random.chance(0.5)) continue
-      const changes = [{ name: 'segment.bytes', operation: 'delete', value: null }] as const
+      if (this.#random.chance(0.3)) continue
+      const changes = [
+        { name: 'segment.bytes', operation: 'delete', value: null },
+        { name: 'delete.retention.ms', operation: 'set', value: '100' },
+      ] as const
       this.#cluster.submit(
         { type: 'alterTopicConfig', topic, changes, validateOnly: false },
         this.#random,

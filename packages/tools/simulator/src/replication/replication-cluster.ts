@@ -2,7 +2,7 @@
 
 import { assert, type ByteTransport, max, randomId } from '@naru/base'
 import {
-  type SeededRandom,
+  SeededRandom,
   SimulatedObjectStore,
   SimulatedProcess,
   SimulatedTransport,
@@ -11,6 +11,7 @@ import type { Log } from '@naru/log'
 import { awaitsAllReplicas, type PartitionImage } from '@naru/metadata'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts'
+import { CheckpointDisk } from './checkpoint-disk.ts'
 import { DataDisk, type Machine } from './data-disk.ts'
 import { LogShadow, shadowOf } from './log-shadow.ts'
 import { RecordHistory } from './record-history.ts'
@@ -30,6 +31,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   /** The time before which each node must not be restarted. */
   readonly #downUntilMs = new Map<ClusterNode, number>()
   readonly #dataRandom: SeededRandom
+  /** Independent of the other generators, so that it affects only runs with coordinators. */
+  readonly #checkpointRandom: SeededRandom
   isDiskSlow = true
   /** Carries the Kafka protocol between clients and brokers. */
   readonly transport: SimulatedTransport
@@ -48,6 +51,8 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly expiringLogs = new Map<string, { topicId: string; partition: number }>()
   /** By log name, the highest offset up to which any replica has begun to compact. */
   readonly compactedOffsets = new Map<string, bigint>()
+  /** The logs of which a replica has fetched compacted batches, and so may lack a tombstone. */
+  readonly logsFetchedCompacted = new Set<string>()
 
   constructor(
     seed: number,
@@ -56,6 +61,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   ) {
     super(seed, createOptions.cluster, shared?.clock)
     this.#dataRandom = this.random.split()
+    this.#checkpointRandom = new SeededRandom(~seed)
     this.dataOptions = createOptions.data(this.random.split())
     this.transport = new SimulatedTransport(
       this.clock,
@@ -104,6 +110,10 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
 
   metadataDiskOf(node: ClusterNode): DataDisk {
     return this.#machineOf(node).metadataDisk
+  }
+
+  checkpointsOf(node: ClusterNode): CheckpointDisk {
+    return this.#machineOf(node).checkpoints
   }
 
   override diskLatencyMs(node: ClusterNode): number {
@@ -208,7 +218,10 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const append = (Object.getPrototypeOf(log) as Log).append.bind(log)
     log.append = (batch, header) => {
       append(batch, header)
-      for (const original of committed.originalsOf(batch)) tracker.shadow.append(original)
+      for (const original of committed.originalsOf(batch)) {
+        tracker.shadow.append(original)
+        if (original !== batch && !original.equals(batch)) this.logsFetchedCompacted.add(log.name)
+      }
     }
   }
 
@@ -321,7 +334,18 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     const metadataDisk = new DataDisk(identity, clock, this.#dataRandom.split(), () => 0)
     // Startup validation looks for the metadata log, whose contents are on the node's RaftDisk.
     metadataDisk.disk.install('/metadata/__cluster_metadata/placeholder', '')
-    return { metadataDisk, disks, bootId: this.#newId() }
+    const checkpoints = this.#makeCheckpointDisk(metadataDisk)
+    return { metadataDisk, checkpoints, disks, bootId: this.#newId() }
+  }
+
+  #makeCheckpointDisk(metadataDisk: DataDisk): CheckpointDisk {
+    const { coordinatorCacheBytes, slowDiskChance, slowDiskMs } = this.dataOptions
+    const random = this.#checkpointRandom.split()
+    const latencyMs = () => {
+      if (coordinatorCacheBytes === undefined) return 0
+      return random.below(this.isDiskSlow && random.chance(slowDiskChance) ? slowDiskMs : 4)
+    }
+    return new CheckpointDisk(random, (isDurable) => latencyMs() + metadataDisk.stallMs(isDurable))
   }
 
   #newId(): string {

@@ -40,6 +40,8 @@ export interface ReplicationOptions {
   readonly tiering?: { segmentBytes: number; chunkBytes: number; pageSize: number }
   /** Whether committed records may be lost. Replicas are then not checked against them. */
   readonly revokesCommits?: boolean
+  /** Replaces the memory for the idle state of coordinators, and enables faults of its store. */
+  readonly coordinatorCacheBytes?: number | undefined
   /** Overrides of the broker configuration. */
   readonly brokerSettings?: Readonly<Record<string, number | boolean | string>>
 }
@@ -83,6 +85,20 @@ export function randomReplicationOptions(random: SeededRandom): ReplicationOptio
     throttles: random.chance(0.3),
     hasUnflushed: !restoresStorage && (!losesData || random.chance(0.5)),
   }
+}
+
+/** Usually so small that idle state moves to disk at once. Undefined is the default size. */
+export function randomCacheBytes(random: SeededRandom): number | undefined {
+  return random.pick([0, 0, 0, 1_000, 4_000, undefined])
+}
+
+/** Compacts a log soon after each roll. */
+export const eagerCompaction = {
+  'log.cleaner.enable': true,
+  'log.cleaner.backoff.ms': 500,
+  'log.cleaner.min.cleanable.ratio': 0.1,
+  'log.cleaner.io.buffer.size': 8_192,
+  'log.cleaner.dedupe.buffer.size': 1 << 20,
 }
 
 /** Brokers are dealt out to the hosts in turn, so the first ones, which vote, share no host. */

@@ -8,6 +8,7 @@ import { type Fault, powerLosses, transientFaults } from '../cluster/cluster-fau
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { checkInvariant } from '../raft/raft-history.ts'
+import { checkpointFaults } from './checkpoint-faults.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
 import {
   dataLosses,
@@ -53,12 +54,13 @@ class ReplicationSimulation implements ClusterSimulation {
   readonly #random: SeededRandom
   readonly #faults: readonly (Fault | ReplicationFault)[]
   readonly #faultChance: number
+  readonly #checkpointFaults: readonly ReplicationFault[]
 
   constructor(seed: number, createWorkload: WorkloadFactory, createOptions: OptionFactories) {
     this.cluster = new ReplicationCluster(seed, createOptions)
     this.workload = createWorkload(this.cluster)
     this.#random = this.cluster.random.split()
-    const { losesData, restoresStorage, hosts } = this.cluster.dataOptions
+    const { losesData, restoresStorage, hosts, coordinatorCacheBytes } = this.cluster.dataOptions
     const losses = losesData ? [...powerLosses, ...dataLosses] : []
     const all = [...transientFaults, ...replicationFaults, ...losses]
     this.#faults = all.filter(() => this.#random.chance(0.5))
@@ -66,6 +68,10 @@ class ReplicationSimulation implements ClusterSimulation {
       this.#faults = [...this.#faults, restoreStorage, restoreStorage, restoreStorage]
     if (hosts !== undefined) this.#faults = [...this.#faults, ...hostFaults, ...hostFaults]
     this.#faultChance = this.#random.pick([0.02, 0.06, 0.15])
+    this.#checkpointFaults =
+      coordinatorCacheBytes === undefined
+        ? []
+        : checkpointFaults.filter(() => this.#random.chance(0.4))
   }
 
   async run(): Promise<void> {
@@ -100,6 +106,8 @@ class ReplicationSimulation implements ClusterSimulation {
     if (this.#faults.length > 0 && this.#random.chance(this.#faultChance)) {
       this.#random.pick(this.#faults)(this.cluster, this.#random)
     }
+    if (this.#checkpointFaults.length > 0 && this.#random.chance(0.04))
+      this.#random.pick(this.#checkpointFaults)(this.cluster, this.#random)
     if (this.#random.chance(0.15)) this.#restart(0.4)
   }
 

@@ -2,7 +2,6 @@
 import type { MessageNetwork } from '@naru/base'
 import { type Broker, type ClusterRestorer, createBroker, noSecurity } from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
-import { MemoryStateStore } from '@naru/coordinators/testing'
 import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
 import { isError } from '@naru/model'
@@ -81,7 +80,7 @@ export class SimulatedBroker implements NodeProgram {
     const { incarnation } = this
     const { node, process } = incarnation
     const cluster = this.#cluster
-    const { metadataDisk, disks, bootId } = this.#machine
+    const { metadataDisk, checkpoints, disks, bootId } = this.#machine
     const fileSystem = mount(
       new Map([metadataDisk, ...disks].map(({ path, disk }) => [path, disk])),
     )
@@ -97,7 +96,10 @@ export class SimulatedBroker implements NodeProgram {
       bootId,
       maxDescriptors: 65_536,
       features: brokerFeatures,
-      logger: createEventLogger((event, fields) => cluster.onEvent(incarnation, event, fields)),
+      logger: createEventLogger(
+        (event, fields) => cluster.onEvent(incarnation, event, fields),
+        (error) => checkpoints.explains(error),
+      ),
       openCompactor: () => this.#instrumentCompactor(new LogCompactor(fileSystem, process)),
       objectStore: cluster.objectStore?.connect(process),
       onFatal: (error) => recordFailure(incarnation, error),
@@ -106,7 +108,10 @@ export class SimulatedBroker implements NodeProgram {
         lockDirectory: async () => new AsyncDisposableStack(),
         openMetadata: (options) => this.#openMetadata(options),
         openLogDirectory: (options) => this.#openLogDirectory(options),
-        coordinators: { store: new MemoryStateStore(), cacheBytes: undefined },
+        coordinators: {
+          store: checkpoints.open(process),
+          cacheBytes: cluster.dataOptions.coordinatorCacheBytes,
+        },
         tieringSettings: cluster.dataOptions.tiering ?? {},
         onRestorer: (created) => {
           restorer = created

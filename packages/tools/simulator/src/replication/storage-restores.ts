@@ -13,6 +13,7 @@ export interface Backup {
   /** Includes the metadata directory. */
   readonly volumes: ReadonlyMap<DataDisk, SimulatedDisk>
   readonly restoreRaftState: () => void
+  readonly restoreCheckpoints: () => void
 }
 
 /** Backs up a machine, whether or not its broker runs. */
@@ -23,20 +24,23 @@ export function backUp(cluster: ReplicationCluster, node: ClusterNode): Backup {
     index: cluster.committedMetadata.lastIndex,
     volumes: new Map(disks.map((disk) => [disk, disk.backUp()])),
     restoreRaftState: node.disk.backUp(),
+    restoreCheckpoints: cluster.checkpointsOf(node).backUp(),
   }
 }
 
 /** Kills a broker, and replaces some of its disks with their backups. */
 export function restore(
   cluster: ReplicationCluster,
-  { node, volumes, restoreRaftState }: Backup,
+  { node, volumes, restoreRaftState, restoreCheckpoints }: Backup,
   { disks = [...volumes.keys()], isSnapshot }: { disks?: readonly DataDisk[]; isSnapshot: boolean },
 ): void {
   cluster.kill(node, { isPowerLost: false })
   for (const disk of disks) {
     disk.restore(volumes.get(disk) as SimulatedDisk, { isSnapshot })
-    if (disk === cluster.metadataDiskOf(node)) restoreRaftState()
-    else cluster.invariants.onDiskLost(node.id, disk)
+    if (disk === cluster.metadataDiskOf(node)) {
+      restoreRaftState()
+      restoreCheckpoints()
+    } else cluster.invariants.onDiskLost(node.id, disk)
   }
   cluster.restores++
 }

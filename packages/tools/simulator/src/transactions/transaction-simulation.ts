@@ -1,7 +1,9 @@
 import type { SeededRandom } from '@naru/fakes'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
 import {
+  eagerCompaction,
   type ReplicationOptions,
+  randomCacheBytes,
   randomFailoverOptions,
   randomReplicationOptions,
 } from '../replication/replication-options.ts'
@@ -32,15 +34,12 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
     maxClientLatencyMs: Math.min(options.maxClientLatencyMs, 5),
     slowDiskMs: Math.min(options.slowDiskMs, 400),
     segmentBytes: random.pick([500, 1_000, 20_000]),
+    coordinatorCacheBytes: randomCacheBytes(random),
     brokerSettings: {
       'offsets.topic.num.partitions': 1,
       'transaction.state.log.num.partitions': 1,
       'transaction.state.log.replication.factor': 3,
-      'log.cleaner.enable': true,
-      'log.cleaner.backoff.ms': 500,
-      'log.cleaner.min.cleanable.ratio': 0.1,
-      'log.cleaner.io.buffer.size': 8_192,
-      'log.cleaner.dedupe.buffer.size': 1 << 20,
+      ...eagerCompaction,
     },
   }
 }

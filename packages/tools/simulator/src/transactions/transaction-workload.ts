@@ -9,6 +9,7 @@ import { deleteRecords } from '../replication/record-deletion.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import type { Workload } from '../replication/workload.ts'
 import { CommittedConsumer } from './committed-consumer.ts'
+import { IdleProducer } from './idle-producer.ts'
 import { TransactionHistory } from './transaction-history.ts'
 import { TransactionalProducer } from './transactional-producer.ts'
 
@@ -31,6 +32,7 @@ const compactionConfigs = [
 ]
 /** The first id must commit after the faults. The other is abandoned, and must time out. */
 const transactionalIds = ['survivor', 'abandoned'] as const
+const idleIds = ['idle0', 'idle1']
 
 export class TransactionWorkload implements Workload {
   readonly #cluster: ReplicationCluster
@@ -40,6 +42,7 @@ export class TransactionWorkload implements Workload {
   readonly #producers: TransactionalProducer[] = []
   /** The newest instance of each transactional id. */
   readonly #newest = new Map<string, TransactionalProducer>()
+  readonly #idleProducers: readonly IdleProducer[]
   readonly #segments: InternalSegments
   #violation: unknown
   #isDone = false
@@ -50,6 +53,7 @@ export class TransactionWorkload implements Workload {
     this.#segments = new InternalSegments(cluster, this.#random)
     this.#history = new TransactionHistory(cluster)
     this.#consumers = partitions.map((name) => new CommittedConsumer(cluster, this.#history, name))
+    this.#idleProducers = idleIds.map((id) => new IdleProducer(cluster, this.#random.split(), id))
   }
 
   /** Until the internal topics exist, faults would hit no transaction. */
@@ -63,6 +67,7 @@ export class TransactionWorkload implements Workload {
     if (!this.#ensureTopics()) return
     for (const consumer of this.#consumers)
       if (this.#isDone || random.chance(0.2)) consumer.poll(random)
+    for (const producer of this.#idleProducers) producer.step({ isFinishing: this.#isDone })
     if (this.#isDone) {
       if (!this.#hasCommittedAgain) this.#ensureProducer(transactionalIds[0]).isFinishing = true
       return
@@ -83,12 +88,12 @@ export class TransactionWorkload implements Workload {
   finish(): void {
     this.#isDone = true
     this.#cluster.transport.lossChance = 0
-    this.close()
+    for (const producer of this.#producers) producer.close()
     for (const consumer of this.#consumers) consumer.position = 0n
   }
 
   close(): void {
-    for (const producer of this.#producers) producer.close()
+    for (const producer of [...this.#producers, ...this.#idleProducers]) producer.close()
   }
 
   *problems(): Generator<string> {
@@ -98,6 +103,8 @@ export class TransactionWorkload implements Workload {
       .flatMap((topic) => topic.partitions)
     if (states.some((state) => cluster.isOffline(state))) return
     if (!this.#hasCommittedAgain) yield 'no transaction has committed since the faults'
+    for (const { transactionalId, isVerified } of this.#idleProducers)
+      if (!isVerified) yield `${transactionalId} has not been initialized since the faults`
     for (const { topic, openRecords } of this.#models()) {
       if (openRecords[0]) yield `hanging transaction at ${topic}@${openRecords[0].offset}`
     }
