@@ -13,7 +13,7 @@ import {
   summarizeGroup,
 } from '@naru/group-coordinator'
 import { isError, type Result, zeroTopicId } from '@naru/model'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
 import type { RecordCodec } from '../runtime/coordinator-core.ts'
 import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
@@ -30,6 +30,7 @@ class Broker {
   readonly store = new MemoryStateStore(new Map(), () => this.#accessStore())
   readonly storage = memoryStorage(this.clock, this.store)
   readonly failures: unknown[] = []
+  readonly logger = { ...silentLogger, info: vi.fn() }
   readonly codec: RecordCodec<GroupRecord, IdleGroupSummary> = {
     ...groupRecordCodec,
     decode: (key, value) => {
@@ -129,8 +130,8 @@ class Broker {
   }
 
   #openCheckpoint() {
-    const { log, codec, storage } = this
-    return new Checkpoint({ log, codec, storage, minTailBytes: 500, logger: silentLogger })
+    const { log, codec, storage, logger } = this
+    return new Checkpoint({ log, codec, storage, minTailBytes: 500, logger })
   }
 }
 
@@ -255,6 +256,62 @@ describe('idle groups', () => {
     await broker.runtime.forEachResident((_, id) => resident.push(id))
     expect(resident).toContain('g99')
     expect(resident).not.toContain('g50')
+  })
+})
+
+describe('a checkpoint', () => {
+  const appendCopy = (log: MemoryPartition) => log.append(Buffer.from(log.batches[0] as Buffer))
+  const isDiscardedAfter = async (change: (log: MemoryPartition) => unknown) => {
+    const broker = new Broker()
+    await broker.abandonGroups(5)
+    await broker.restart(() => change(broker.log))
+    return broker.logger.info.mock.calls.flat().includes('coordinator-checkpoint-discarded')
+  }
+
+  it('is kept after its log has grown', async () => {
+    expect(await isDiscardedAfter(appendCopy)).toBe(false)
+  })
+
+  it.each<[string, (log: MemoryPartition) => unknown]>([
+    ['replaced', (log) => Object.assign(log, { logId: '02' })],
+    ['deleted up to it', (log) => Object.assign(log, { logStartOffset: log.logEndOffset })],
+    ['truncated', (log) => log.truncate(1)],
+    [
+      'truncated, and has grown again',
+      (log) => {
+        log.truncate(1)
+        log.leaderEpoch++
+        appendCopy(log)
+      },
+    ],
+    [
+      'compacted beyond it',
+      (log) => {
+        appendCopy(log)
+        log.compact({ ignoresLimit: true })
+      },
+    ],
+  ])('is discarded after its log was %s', async (_, change) => {
+    expect(await isDiscardedAfter(change)).toBe(true)
+  })
+
+  it('keeps compaction below its offset', async () => {
+    const broker = new Broker()
+    await broker.abandonGroups(5)
+    expect(broker.log.compactionLimit).toBe(5n)
+  })
+
+  it('does not advance in a store that has lost its content since the last read', async () => {
+    const broker = new Broker()
+    const { store, log, clock, checkpoint } = broker
+    await broker.abandonGroups(5)
+    appendCopy(log)
+    const write = store.write.bind(store)
+    store.write = (...args) => {
+      store.entries.clear()
+      return write(...args)
+    }
+    await expect(clock.drive(checkpoint.update({ force: true }))).rejects.toThrow(/has changed/)
   })
 })
 

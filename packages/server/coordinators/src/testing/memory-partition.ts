@@ -29,7 +29,7 @@ interface Entry {
 
 export class MemoryPartition implements CoordinatorLog, CheckpointedLog {
   readonly name = 'state-0'
-  readonly logStartOffset = 0n
+  logStartOffset = 0n
   logId = '01'
   logEndOffset = 0n
   highWatermark = 0n
@@ -81,7 +81,7 @@ export class MemoryPartition implements CoordinatorLog, CheckpointedLog {
   }
 
   epochOf(offset: bigint): number {
-    return this.#epochs[Number(offset)] ?? -1
+    return this.#epochs[Number(offset)] ?? this.#epochs.at(-1) ?? -1
   }
 
   limitCompaction(offset: bigint | undefined): void {

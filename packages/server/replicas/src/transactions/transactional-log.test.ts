@@ -135,6 +135,16 @@ describe('compaction', () => {
     expect(await pagesOf(test)).toEqual([])
   })
 
+  it('stays below the limit that a checkpoint has set', async () => {
+    const test = await TestLog.open()
+    await test.append('k', 1n)
+    await test.append('k', 1n)
+    test.log.compactionLimit = 1n
+    expect((await compact(test, 1)).records).toEqual([0, 1])
+    test.log.compactionLimit = undefined
+    expect((await compact(test, 1)).records).toEqual([1])
+  })
+
   it('expires the markers of removed transactions while all replicas are in sync', async () => {
     const test = await TestLog.open()
     for (const isCommit of [true, false, true]) {

@@ -13,8 +13,8 @@ export const groupMutations: readonly Mutation[] = [
   },
   {
     rule: 'a coordinator replays its log on load',
-    file: runtime,
-    from: '      if (record !== undefined) core.replay(record, producerId)\n',
+    file: 'packages/server/coordinators/src/runtime/resident-state.ts',
+    from: '        core.replay(record, producerId)\n',
     to: '',
   },
   {

@@ -1,3 +1,4 @@
+import { groupCheckpointMutations, transactionCheckpointMutations } from './checkpoints.ts'
 import { clusterMutations } from './cluster.ts'
 import { clusterRestoreMutations, simulatedRestoreMutations } from './cluster-restore.ts'
 import { compactionMutations } from './compaction.ts'
@@ -17,14 +18,14 @@ import { transactionMutations } from './transactions.ts'
 /** Mutations by the component whose simulation should detect them. */
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['cluster', clusterMutations],
-  ['groups', groupMutations],
+  ['groups', [...groupMutations, ...groupCheckpointMutations]],
   ['log', [...logMutations, ...compactionMutations]],
   ['partition', partitionMutations],
   ['raft', [...raftMutations, ...restoredRaftMutations]],
   ['replication', [...replicationMutations, ...restoredBrokerMutations]],
   ['controller', controllerMutations],
   ['sick-brokers', demotionMutations],
-  ['transactions', transactionMutations],
+  ['transactions', [...transactionMutations, ...transactionCheckpointMutations]],
   ['shares', shareMutations],
   ['tiering', [...tieringMutations, ...clusterRestoreMutations]],
   ['restore', simulatedRestoreMutations],

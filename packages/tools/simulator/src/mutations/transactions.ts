@@ -109,8 +109,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'compaction stops at the last stable offset',
     file: replicas('cleanup/compaction-task'),
-    from: 'role.lastStableOffset',
-    to: 'role.highWatermark',
+    from: 'role.lastStableOffset, log.compactionLimit ?? role.lastStableOffset',
+    to: 'role.highWatermark, log.compactionLimit ?? role.highWatermark',
     detectedBy: participantTests,
   },
   {
@@ -147,7 +147,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'loaded transactional offsets are pending until their marker',
-    file: 'packages/server/coordinators/src/runtime/coordinator-runtime.ts',
+    file: coordinators('runtime/resident-state'),
     from: 'core.replay(record, producerId)',
     to: 'core.replay(record)',
   },
@@ -178,8 +178,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'a new transaction coordinator resumes markers and timeouts',
     file: coordinator('transaction-coordinator'),
-    from: 'values()) this.#onStateEntered(transaction, time)',
-    to: 'values());',
+    from: 'return\n    this.#onStateEntered(transaction, time)',
+    to: 'return',
   },
   {
     rule: 'an abandoned transaction times out',

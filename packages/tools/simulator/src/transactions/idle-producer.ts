@@ -32,7 +32,7 @@ export class IdleProducer {
     const producer = this.#producer
     if (isFinishing || producer === undefined || this.#random.chance(0.02))
       this.#initialize({ isFinal: isFinishing })
-    else if (this.#random.chance(0.02)) this.#list(producer)
+    else if (this.#random.chance(0.03)) this.#list(producer)
   }
 
   close(): void {

@@ -1,0 +1,101 @@
+/** Mutations of the rules K1 to K4, which keep a coordinator's checkpoint equal to its log. */
+import type { Mutation } from './mutation.ts'
+
+const source = (name: string) => `packages/server/coordinators/src/${name}.ts`
+const checkpoint = source('checkpoints/checkpoint')
+const checkpointedLog = source('checkpoints/checkpointed-log')
+const residentState = source('runtime/resident-state')
+const detectedBy = source('checkpoints/checkpoint.test')
+
+export const transactionCheckpointMutations: readonly Mutation[] = [
+  {
+    rule: 'K1: a checkpoint skips aborted records',
+    file: checkpointedLog,
+    from: ' && aborted.transactionOf(header) === undefined',
+    to: '',
+  },
+  {
+    rule: 'K1: a checkpoint stays below the last stable offset',
+    file: checkpointedLog,
+    from: 'const upTo = replica.lastStableOffset',
+    to: 'const upTo = this.highWatermark',
+    and: { from: 'return replica.lastStableOffset', to: 'return this.highWatermark' },
+  },
+  {
+    rule: 'K2: only an idle id leaves memory',
+    file: residentState,
+    from: '      if (!core.isIdle(id)) continue\n',
+    to: '',
+  },
+]
+
+export const groupCheckpointMutations: readonly Mutation[] = [
+  {
+    rule: 'K2: an id leaves memory only after the checkpoint has passed its last record',
+    file: residentState,
+    from: 'if (endOffset > checkpoint.offset) {',
+    to: 'if (false) {',
+  },
+  {
+    rule: 'K3: a checkpoint has the id of its log',
+    file: checkpoint,
+    from: '    logId === log.logId &&\n',
+    to: '',
+    detectedBy,
+  },
+  {
+    rule: 'K3: a checkpoint lies after the log start offset',
+    file: checkpoint,
+    from: '    offset > log.logStartOffset &&\n',
+    to: '',
+    detectedBy,
+  },
+  {
+    rule: 'K3: the log reaches the high watermark of its checkpoint',
+    file: checkpoint,
+    from: '    highWatermark <= log.logEndOffset &&\n',
+    to: '',
+    detectedBy,
+  },
+  {
+    rule: 'K3: a checkpoint has the leader epoch of its log',
+    file: checkpoint,
+    from: '    leaderEpoch === log.epochOf(highWatermark - 1n) &&\n',
+    to: '',
+    detectedBy,
+  },
+  {
+    rule: 'K3: a checkpoint that compaction has passed is discarded',
+    file: checkpoint,
+    from: 'log.compactedOffset <= max(offset, compactedOffset)',
+    to: 'true',
+    detectedBy,
+  },
+  {
+    rule: 'K3: compaction waits for the checkpoint',
+    file: 'packages/server/replicas/src/cleanup/compaction-task.ts',
+    from: 'log.compactionLimit ?? ',
+    to: '',
+    detectedBy: 'packages/server/replicas/src/transactions/transactional-log.test.ts',
+  },
+  {
+    rule: 'K4: a read checks the position of the checkpoint',
+    file: checkpoint,
+    from: '      this.#checkOffset(position, minOffset)\n',
+    to: '',
+  },
+  {
+    rule: 'K4: a load checks the position of the checkpoint',
+    file: residentState,
+    from: 'this.list(inUse)',
+    to: 'this.scan({ toMs: inUse })',
+    detectedBy,
+  },
+  {
+    rule: 'K4: a write expects the previous position',
+    file: checkpoint,
+    from: 'store.write(writes, expected)',
+    to: 'store.write(writes)',
+    detectedBy,
+  },
+]
