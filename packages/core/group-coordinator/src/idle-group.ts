@@ -9,9 +9,9 @@ import type { GroupSettings } from './settings.ts'
 export type IdleGroupSummary = Pick<GroupSummary, 'kind' | 'protocolType'>
 
 /**
- * `records` are the compacted records of one group, of which there is at least one. `idleSinceMs` is
- * undefined while the group has members. Otherwise nothing expires before `offsets.retention.minutes`
- * after it.
+ * `records` are the compacted records of one group, of which there is at least one. `idleSinceMs`
+ * is undefined while the group has members. Otherwise nothing expires before
+ * `offsets.retention.minutes` after it.
  */
 export function summarizeGroup(
   records: readonly GroupRecord[],

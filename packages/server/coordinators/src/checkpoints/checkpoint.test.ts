@@ -73,7 +73,11 @@ class Broker {
   commit(groupId: string, partition: number, offset: number, producerId?: bigint) {
     const common = { topic: 't', topicId: zeroTopicId, leaderEpoch: -1, metadata: '' }
     const request = {
-      ...{ groupId, memberId: '', groupInstanceId: null, generationId: -1, retentionMs: -1n },
+      groupId,
+      memberId: '',
+      groupInstanceId: null,
+      generationId: -1,
+      retentionMs: -1n,
       offsets: [{ ...common, partition, offset: BigInt(offset) }],
     }
     if (producerId === undefined)

@@ -144,8 +144,8 @@ export class Checkpoint<R, S> {
   }
 
   /**
-   * Rule K5. A write repeats the unchanged records of the ids that changed. Waiting for as many new bytes
-   * keeps its cost in proportion to the traffic, and the tail in proportion to the state in use.
+   * Rule K5. A write repeats the unchanged records of the ids that changed. Waiting for as many
+   * new bytes keeps its cost in proportion to the traffic, and the tail to the state in use.
    */
   #isDue(): boolean {
     const { log, minTailBytes } = this.#options
@@ -269,8 +269,9 @@ export async function deleteCheckpoint(store: StateStore, logName: string): Prom
 
 /**
  * Rule K3: whether replaying the log from the position on gives the same state as replaying all of
- * it. An offset and its leader epoch identify the records before it (KIP-101), so a truncation shows
- * even after the log has grown again. Compaction beyond the position may have removed tombstones.
+ * it. An offset and its leader epoch identify the records before it (KIP-101), so a truncation
+ * shows even after the log has grown again. Compaction beyond the position may have removed
+ * tombstones.
  */
 function matchesLog(position: CheckpointPosition, log: CheckpointedLog): boolean {
   const { logId, offset, highWatermark, leaderEpoch, compactedOffset } = position

@@ -14,8 +14,8 @@ export type Responder<T> = (result: Result<T>) => void
  * The in-memory state machine of a coordinator. Commands take effect immediately and are visible to
  * later commands, but clients receive responses only after the records are committed.
  *
- * The state consists of independent parts, one for each id: a group id or a transactional id. A core
- * holds only some of them, which include the id of every command that it runs.
+ * The state consists of independent parts, one for each id: a group id or a transactional id. A
+ * core holds only some of them, which include the id of every command that it runs.
  */
 export interface CoordinatorCore<R> {
   /** The earliest time at which `expire` must be called. */
@@ -37,7 +37,7 @@ export interface CoordinatorCore<R> {
   /** Called after the records of an id have been replayed. `lastWriteMs` is the latest's time. */
   onLoaded(id: string, lastWriteMs: number, time: ClockReading): void
   expire(time: ClockReading): void
-  /** Whether the id has no timeout and no waiting request, so that its records describe it fully. */
+  /** Whether the id has no timeout and no waiting request, so that its records describe it. */
   isIdle(id: string): boolean
   /** Forgets an idle id, without writing records. */
   evict(id: string): void

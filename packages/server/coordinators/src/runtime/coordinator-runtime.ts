@@ -236,7 +236,7 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
     })
   }
 
-  /** The commands of an id keep their order, because they all run as soon as it has been fetched. */
+  /** The commands of an id keep their order, because they all run as soon as it is fetched. */
   #whenResident(id: string, run: () => void): void {
     if (this.#resident.use(id)) {
       run()

@@ -37,7 +37,7 @@ export class StateCache {
     return this.#options.shards().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   }
 
-  /** Whether a shard can take idle state that no request has asked for, without evicting its own. */
+  /** Whether a shard can take idle state in advance of a request, without evicting its own. */
   hasRoom(shard: CachedShard): boolean {
     const { capacityBytes, shards } = this.#options
     const targetBytes = capacityBytes * retainedShare
