@@ -10,8 +10,10 @@ export const throughputFlags: readonly string[] = process.versions.node.startsWi
       '--no-concurrent-array-buffer-sweeping',
       // Dead buffers wait for the next young GC, so a larger young generation retains more of them.
       '--max-semi-space-size=8',
-      // Heap and buffers may triple between full GCs. Left to V8, the factor varies from 1.1 to 4.
-      '--heap-growing-percent=200',
+      // Heap and buffers may grow by half between full GCs. Left to V8, they may quadruple.
+      '--heap-growing-percent=50',
+      // A floor for that limit, which a small heap would reach before the forced young GC is due.
+      '--initial-old-space-size=96',
       // For `startBufferCollector`.
       '--expose-gc',
     ]
