@@ -4,6 +4,8 @@
  * completion. All paths are absolute. Failures reject with a {@link FileSystemError}.
  */
 export interface FileSystem {
+  /** Absent unless the file system offers them. */
+  readonly sync?: SyncReads | undefined
   /**
    * `read` opens read-only, the other modes read-write. `read` and `update` require the file to
    * exist, `write` creates it if missing, and `create` fails if it exists.
@@ -32,9 +34,7 @@ export interface FileSystem {
   removeDirectoryIfEmpty(path: string): Promise<void>
   syncDirectory(path: string): Promise<void>
   /** Resolves with undefined if `path` does not exist. */
-  stat(
-    path: string,
-  ): Promise<{ sizeBytes: number; isDirectory: boolean; modifiedMs: number } | undefined>
+  stat(path: string): Promise<FileStatus | undefined>
   /** Describes the entry itself, without following a symbolic link. Undefined when absent. */
   lstat(path: string): Promise<EntryStatus | undefined>
   /**
@@ -54,6 +54,19 @@ export interface FileSystem {
   readFile(path: string): Promise<Buffer>
   /** Free and total bytes of the disk that holds `path`. */
   diskSpace(path: string): Promise<{ totalBytes: number; usableBytes: number }>
+}
+
+/** Forms of the {@link FileSystem} methods that block the event loop, and may throw any error. */
+interface SyncReads {
+  list(directory: string): string[]
+  stat(path: string): FileStatus | undefined
+  readFile(path: string): Buffer
+}
+
+interface FileStatus {
+  readonly sizeBytes: number
+  readonly isDirectory: boolean
+  readonly modifiedMs: number
 }
 
 interface EntryStatus {

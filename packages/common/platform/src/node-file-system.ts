@@ -55,7 +55,18 @@ async function ignoreErrorCodes<T>(
 const fileMode = 0o600
 const directoryMode = 0o700
 
+function statusOf(stats: fs.Stats | undefined) {
+  if (stats === undefined) return undefined
+  return { sizeBytes: stats.size, isDirectory: stats.isDirectory(), modifiedMs: stats.mtimeMs }
+}
+
 export const nodeFileSystem: FileSystem = {
+  sync: {
+    list: (directory) => fs.readdirSync(directory),
+    stat: (path) => statusOf(fs.statSync(path, { throwIfNoEntry: false })),
+    readFile: (path) => fs.readFileSync(path),
+  },
+
   async open(path, mode) {
     const fd = await operate<number>('open', path, (done) =>
       fs.open(path, openFlags[mode], fileMode, done),
@@ -114,8 +125,7 @@ export const nodeFileSystem: FileSystem = {
       ['ENOENT'],
       operate<fs.Stats>('stat', path, (done) => fs.stat(path, done)),
     )
-    if (stats === undefined) return undefined
-    return { sizeBytes: stats.size, isDirectory: stats.isDirectory(), modifiedMs: stats.mtimeMs }
+    return statusOf(stats)
   },
 
   async lstat(path) {

@@ -2,6 +2,7 @@ import { Journal } from '../journal/journal.ts'
 import { JournalFiles } from '../journal/journal-files.ts'
 import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import { join } from '../paths.ts'
+import { withInlineReads } from './inline-reads.ts'
 import { type RecoveredDirectory, recoverDirectory } from './recovery.ts'
 
 /** Recovers the logs of a directory, and opens its journal for a new run. */
@@ -14,7 +15,12 @@ export async function openDirectory(
   // Recovery modifies files based on the checkpoint, so its rename must be durable first.
   await fileSystem.syncDirectory(path)
   const runId = random.bytes(16)
-  const recovered = await recoverDirectory({ ...options, journalPath, runId })
+  const recovered = await recoverDirectory({
+    ...options,
+    fileSystem: withInlineReads(options),
+    journalPath,
+    runId,
+  })
   const { fileCount, fileBytes, maxFileBytes, maxFileCount } = options.journal
   const files = new JournalFiles(fileSystem, journalPath)
   const { retained } = recovered

@@ -50,6 +50,7 @@ export function retryingFileSystem(inner: FileSystem, options: RetryOptions): Fi
   const at = (path: string) =>
     mounts.find(({ prefix }) => `${path}/`.startsWith(prefix))?.files ?? elsewhere
   return {
+    sync: inner.sync,
     open: (path, mode) => at(path).open(path, mode),
     openDirect: (path) => at(path).openDirect(path),
     list: (path) => at(path).list(path),
