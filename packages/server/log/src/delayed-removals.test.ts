@@ -23,6 +23,7 @@ function setup(files: Readonly<Record<string, number>>, onTruncate = () => {}) {
       close: async () => void calls.push(`close ${name(path)}`),
     }),
     remove: async (path: string) => void calls.push(`remove ${name(path)}`),
+    syncDirectory: async (path: string) => void calls.push(`sync ${name(path)}`),
     removeDirectoryIfEmpty: async (path: string) => void calls.push(`rmdir ${name(path)}`),
   } as unknown as FileSystem
   const clock = {
@@ -59,7 +60,7 @@ it('deletes the files of a log one by one after checkpointing its removal', asyn
   await expect.poll(() => calls.at(-1)).toBe('rmdir x-delete')
   expect(calls).toEqual([
     ...['after 0 ms', 'checkpoint', `${segment} to 1`, 'after 4 ms', `close ${segment}`],
-    ...[`remove ${segment}`, `remove ${identity}`, 'rmdir x-delete'],
+    ...[`remove ${segment}`, 'sync x-delete', `remove ${identity}`, 'rmdir x-delete'],
   ])
 })
 

@@ -79,11 +79,11 @@ export class DelayedRemovals {
     const entry = await fileSystem.lstat(path)
     if (entry?.kind === 'symlink') await fileSystem.remove(path)
     if (entry?.kind !== 'directory') return
-    for (const name of await listLogFiles(fileSystem, path)) {
-      if (name !== identityName) await this.#removeFile(join(path, name))
-    }
+    const names = (await listLogFiles(fileSystem, path)).filter((name) => name !== identityName)
+    for (const name of names) await this.#removeFile(join(path, name))
     // The identity file goes last: it proves to the next startup that an interrupted removal may be
-    // resumed.
+    // resumed. Without the fsync, a power loss could undo the earlier removals alone.
+    if (names.length > 0 && !this.#isCancelled) await fileSystem.syncDirectory(path)
     await this.#removeFile(join(path, identityName))
     if (!this.#isCancelled) await fileSystem.removeDirectoryIfEmpty(path)
   }
