@@ -100,6 +100,11 @@ const impliedOperations: Partial<Record<AclOperation, AclOperation>> = {
   ALTER_CONFIGS: 'DESCRIBE_CONFIGS',
 }
 
+/** Whether an ACL that allows `allowed` also allows `requested`. */
+export function allowsOperation(allowed: AclOperation, requested: AclOperation): boolean {
+  return allowed === requested || allowed === 'ALL' || impliedOperations[allowed] === requested
+}
+
 /** A key that is equal for equal ACLs. */
 export function aclKey(acl: Acl): string {
   const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
@@ -114,15 +119,24 @@ export function formatAcl(acl: Acl): string {
 }
 
 export function matchesAclFilter(filter: AclFilter, acl: Acl): boolean {
-  const matches = (field: keyof Acl) => filter[field] === undefined || filter[field] === acl[field]
+  const { resourceName = acl.resourceName, patternType = acl.patternType } = filter
   const matchesPattern =
-    filter.patternType === 'MATCH'
-      ? filter.resourceName === undefined || coversName(acl, filter.resourceName)
-      : matches('patternType') && matches('resourceName')
-  return matchesPattern && plainFields.every(matches)
+    patternType === 'MATCH'
+      ? coversName(acl, resourceName)
+      : patternType === acl.patternType && resourceName === acl.resourceName
+  return (
+    matchesPattern &&
+    isAnyOr(filter.resourceType, acl.resourceType) &&
+    isAnyOr(filter.principal, acl.principal) &&
+    isAnyOr(filter.host, acl.host) &&
+    isAnyOr(filter.operation, acl.operation) &&
+    isAnyOr(filter.permission, acl.permission)
+  )
 }
 
-const plainFields = ['resourceType', 'principal', 'host', 'operation', 'permission'] as const
+function isAnyOr(wanted: string | undefined, actual: string): boolean {
+  return wanted === undefined || wanted === actual
+}
 
 function coversName({ patternType, resourceName }: Acl, name: string): boolean {
   if (patternType === 'PREFIXED') return name.startsWith(resourceName)
@@ -143,9 +157,9 @@ export function decidingAcl(candidates: Iterable<Acl>, request: AccessRequest): 
 
 function appliesTo(acl: Acl, { host, operation }: AccessRequest): boolean {
   const matchesOperation =
-    acl.operation === operation ||
-    acl.operation === 'ALL' ||
-    (acl.permission === 'ALLOW' && impliedOperations[acl.operation] === operation)
+    acl.permission === 'ALLOW'
+      ? allowsOperation(acl.operation, operation)
+      : acl.operation === operation || acl.operation === 'ALL'
   return matchesOperation && (acl.host === aclWildcard || isSameHost(acl.host, host))
 }
 

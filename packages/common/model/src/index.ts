@@ -15,6 +15,7 @@ export {
   aclPrincipalsOf,
   aclResourceTypes,
   aclWildcard,
+  allowsOperation,
   clusterResourceName,
   decidingAcl,
   formatAcl,

@@ -1,6 +1,6 @@
 import { type AccessRequest, type Acl, aclKey, decidingAcl, matchesAclFilter } from '@naru/model'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { AclAuthorizer } from './acl-authorizer.ts'
 
 const request: AccessRequest = {
@@ -106,6 +106,40 @@ it('decides like a scan of all ACLs after any additions and removals', () => {
       expect(authorizer.authorize({ ...request, resourceName })).toBe(expected)
     }),
   )
+})
+
+it('finds an allowed resource exactly if there is one, after any additions and removals', () => {
+  const operation = fc.constantFrom('READ', 'WRITE', 'DESCRIBE', 'ALL')
+  const acl = fc.record({
+    resourceName: fc.constantFrom('a', 'ab', 'b', '*'),
+    patternType: fc.constantFrom('LITERAL', 'PREFIXED'),
+    principal: fc.constantFrom('User:alice', 'User:bob', 'User:*'),
+    host: fc.constantFrom('*', '10.0.0.2'),
+    operation,
+    permission: fc.constantFrom('ALLOW', 'DENY'),
+  })
+  const names = ['a', 'ab', 'b', '*', ''].flatMap((name) => [name, `${name}x`])
+  const acls = fc.uniqueArray(acl.map(allow), { selector: aclKey, size: 'medium' })
+  fc.assert(
+    fc.property(acls, fc.nat(20), operation, (added, keptCount, operation) => {
+      const authorizer = authorizerOf(added)
+      for (const each of added.slice(keptCount)) authorizer.remove({ ...each })
+      const isAllowed = (resourceName: string) =>
+        authorizer.authorize({ ...request, operation, resourceName })
+      expect(authorizer.authorizeAny({ ...request, operation })).toBe(names.some(isAllowed))
+    }),
+  )
+})
+
+it.each([100, 1_000])('ignores %i unrelated ACLs in the search for any resource', (count) => {
+  const unrelated = Array.from({ length: count }, (_, index) => [
+    allow({ resourceName: `read-${index}` }),
+    allow({ ...prefix(`other-${index}`), operation: 'WRITE', principal: `User:${index}` }),
+  ])
+  const authorizer = authorizerOf([...unrelated.flat(), allow({ operation: 'WRITE' })])
+  const authorize = vi.spyOn(authorizer, 'authorize')
+  expect(authorizer.authorizeAny({ ...request, operation: 'WRITE' })).toBe(true)
+  expect(authorize).toHaveBeenCalledTimes(2)
 })
 
 it('applies Group:* to the members of any group, and to no other user', () => {

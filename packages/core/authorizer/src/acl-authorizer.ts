@@ -59,10 +59,8 @@ export class AclAuthorizer {
     const isAllowed = (resourceName: string) => this.authorize({ ...request, resourceName })
     // Only the wildcard covers the empty name.
     if (isAllowed('')) return true
-    const principals = aclPrincipalsOf(request)
-    return Iterator.from(this.#indexOf(request.resourceType).sampleNames(principals)).some(
-      isAllowed,
-    )
+    const index = this.#indexOf(request.resourceType)
+    return index.sampleNames(aclPrincipalsOf(request), request.operation).some(isAllowed)
   }
 
   #indexOf(resourceType: AclResourceType): PatternIndex {

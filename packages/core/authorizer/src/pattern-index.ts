@@ -1,4 +1,4 @@
-import { type Acl, aclKey, aclWildcard } from '@naru/model'
+import { type Acl, type AclOperation, aclWildcard, allowsOperation } from '@naru/model'
 
 /** The ACLs of one pattern, by principal. */
 export type PatternAcls = ReadonlyMap<string, readonly Acl[]>
@@ -11,6 +11,8 @@ export class PatternIndex {
   }
   /** The number of prefixed ACLs by length of the prefix. A lookup tries only these lengths. */
   readonly #prefixLengths = new Map<number, number>()
+  /** The ACLs that allow an operation, by operation and principal. */
+  readonly #allowances = new Map<AclOperation, Map<string, Set<Acl>>>()
 
   /** The ACL must be absent. */
   add(acl: Acl): void {
@@ -20,16 +22,19 @@ export class PatternIndex {
     acls.push(acl)
     patterns.set(acl.resourceName, byPrincipal.set(acl.principal, acls))
     this.#countPrefix(acl, 1)
+    if (acl.permission === 'ALLOW') this.#addAllowance(acl)
   }
 
   remove(acl: Acl): void {
     const patterns = this.#patterns[acl.patternType]
     const byPrincipal = patterns.get(acl.resourceName)
     const acls = byPrincipal?.get(acl.principal) ?? []
-    const key = aclKey(acl)
-    const index = acls.findIndex((other) => other.host === acl.host && aclKey(other) === key)
+    const index = acls.findIndex(
+      ({ host, operation, permission }) =>
+        host === acl.host && operation === acl.operation && permission === acl.permission,
+    )
     if (index < 0) return
-    acls.splice(index, 1)
+    this.#removeAllowance(acls.splice(index, 1)[0] as Acl)
     if (acls.length === 0) byPrincipal?.delete(acl.principal)
     if (byPrincipal?.size === 0) patterns.delete(acl.resourceName)
     this.#countPrefix(acl, -1)
@@ -45,15 +50,30 @@ export class PatternIndex {
     return found.filter((acls) => acls !== undefined)
   }
 
-  /** For each pattern that has ACLs for one of the principals, a name that it covers. */
-  *sampleNames(principals: readonly string[]): Iterable<string> {
-    for (const [patternType, patterns] of Object.entries(this.#patterns)) {
-      for (const [name, acls] of patterns) {
-        if (!principals.some((principal) => acls.has(principal))) continue
-        // The suffix avoids a literal pattern with the name of the prefix.
-        yield patternType === 'PREFIXED' ? `${name}\0` : name
+  /** For each ACL that allows the operation to one of the principals, a name that it covers. */
+  *sampleNames(principals: readonly string[], operation: AclOperation): Generator<string> {
+    for (const [allowed, byPrincipal] of this.#allowances) {
+      if (!allowsOperation(allowed, operation)) continue
+      for (const principal of principals) {
+        for (const { patternType, resourceName } of byPrincipal.get(principal) ?? []) {
+          // The suffix avoids a literal pattern with the name of the prefix.
+          yield patternType === 'PREFIXED' ? `${resourceName}\0` : resourceName
+        }
       }
     }
+  }
+
+  #addAllowance(acl: Acl): void {
+    const byPrincipal = this.#allowances.get(acl.operation) ?? new Map<string, Set<Acl>>()
+    const acls = byPrincipal.get(acl.principal) ?? new Set()
+    this.#allowances.set(acl.operation, byPrincipal.set(acl.principal, acls.add(acl)))
+  }
+
+  #removeAllowance(acl: Acl): void {
+    const byPrincipal = this.#allowances.get(acl.operation)
+    const acls = byPrincipal?.get(acl.principal)
+    acls?.delete(acl)
+    if (acls?.size === 0) byPrincipal?.delete(acl.principal)
   }
 
   #countPrefix({ patternType, resourceName: { length } }: Acl, change: number): void {
