@@ -1,10 +1,12 @@
-import { type Acl, type AclFilter, upgradeTypes } from '@naru/model'
+import { type Acl, type AclFilter, matchesAclFilter, upgradeTypes } from '@naru/model'
 import { aclFilterFields } from '@naru/protocol'
+import fc from 'fast-check'
 import { beforeEach, expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { imageRecords, isSnapshot, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
 import { TestCluster } from '../testing/cluster.ts'
+import { decideDeleteAcls } from './acls.ts'
 
 const orders: Acl = {
   resourceType: 'TOPIC',
@@ -58,6 +60,48 @@ it.each<[AclFilter, Acl[]]>([
   create(orders, prefixed, wildcard, orders)
   expect(remove(filter)).toBeUndefined()
   expect([...cluster.image.acls.values()]).toEqual(remaining)
+})
+
+it('reports for each of several filters the ACLs that it matches alone', () => {
+  const acls = [orders, prefixed, wildcard, { ...orders, principal: 'User:bob' }]
+  create(...acls)
+  const filter = fc.record(
+    {
+      resourceName: fc.constantFrom('orders', 'ord', '*'),
+      patternType: fc.constantFrom('LITERAL', 'PREFIXED', 'MATCH'),
+      principal: fc.constantFrom('User:alice', 'User:bob'),
+    },
+    { requiredKeys: [] },
+  )
+  fc.assert(
+    fc.property(fc.array(fc.oneof(filter, fc.constantFrom(...acls))), (filters) => {
+      const matches = filters.map((each) => acls.filter((acl) => matchesAclFilter(each, acl)))
+      const { response } = decideDeleteAcls(cluster.image, {
+        filters: filters.map(aclFilterFields),
+      })
+      expect(response).toEqual({ matches })
+    }),
+  )
+})
+
+it('visits the ACLs equally often for any number of filters with a name or principal', () => {
+  let reads = 0
+  const watched = new Proxy(orders, {
+    get(acl, field) {
+      reads++
+      return Reflect.get(acl, field)
+    },
+  })
+  cluster.image.acls.set('watched', watched)
+  const readsFor = (count: number) => {
+    reads = 0
+    const filters = Array.from({ length: count }, (_, index) =>
+      aclFilterFields(index % 2 ? { principal: `User:${index}` } : { resourceName: `t${index}` }),
+    )
+    decideDeleteAcls(cluster.image, { filters })
+    return reads
+  }
+  expect(readsFor(100)).toBe(readsFor(2))
 })
 
 it.each<Partial<Acl>>([

@@ -21,8 +21,8 @@ const maxAcls = 200_000
 /** Kafka's limit. With `maxTextLength`, it bounds the size of a log entry. */
 const maxChangesPerRequest = 10_000
 const maxTextLength = 1_024
-/** A filter that is not one exact ACL is compared with every ACL, on the controller's thread. */
-const maxComparisons = 5_000_000
+/** A filter without a principal or an exact name is compared with every ACL, in one step. */
+const maxComparisons = 2_000_000
 
 export function validateAcl(acl: Acl): KafkaError | undefined {
   const { resourceType, resourceName, principal, host } = acl
@@ -65,24 +65,58 @@ export function decideDeleteAcls(
   image: MetadataImage,
   { filters }: { readonly filters: readonly AclFilterFields[] },
 ): Decision<Result<{ matches: Acl[][] }>> {
-  const matches: Acl[][] = []
-  let comparisons = 0
-  let matchCount = 0
+  const searches: Search[] = []
   for (const fields of filters) {
     const filter = parseAclFilter(fields)
     if (isError(filter)) return rejectCommand(filter)
-    const candidates = isExact(filter) ? exactly(image, filter) : [...image.acls.values()]
-    const matched = candidates.filter((acl) => matchesAclFilter(filter, acl))
-    matches.push(matched)
+    searches.push({ filter, matches: isExact(filter) ? exactly(image, filter) : [] })
+  }
+  const inexact = searches.filter(({ filter }) => !isExact(filter))
+  const matches = searches.map((search) => search.matches)
+  const rejection =
+    scan(image, inexact) ??
+    validateLimit('ACL changes per request', matches.flat().length, maxChangesPerRequest)
+  if (rejection !== undefined) return rejectCommand(rejection)
+  const records = [...new Set(matches.flat())].map((acl) => ({ type: 'removeAcl', acl }) as const)
+  return { records, response: { matches } }
+}
+
+interface Search {
+  readonly filter: AclFilter
+  readonly matches: Acl[]
+}
+
+/**
+ * Collects the matches of all searches in one pass over the ACLs. An ACL is not compared with the
+ * filters for other names or principals.
+ */
+function scan({ acls }: MetadataImage, searches: readonly Search[]): KafkaError | undefined {
+  if (searches.length === 0) return undefined
+  const byName = Map.groupBy(searches, ({ filter }) =>
+    filter.patternType === 'MATCH' ? undefined : filter.resourceName,
+  )
+  const byPrincipal = Map.groupBy(byName.get(undefined) ?? [], ({ filter }) => filter.principal)
+  const broad = byPrincipal.get(undefined)
+  let comparisons = 0
+  let matchCount = 0
+  const compare = (acl: Acl, candidates: readonly Search[] = []) => {
     comparisons += candidates.length
-    matchCount += matched.length
+    for (const { filter, matches } of candidates) {
+      if (!matchesAclFilter(filter, acl)) continue
+      matches.push(acl)
+      matchCount++
+    }
+  }
+  for (const acl of acls.values()) {
+    compare(acl, byName.get(acl.resourceName))
+    compare(acl, byPrincipal.get(acl.principal))
+    compare(acl, broad)
     const rejection =
       validateLimit('ACL changes per request', matchCount, maxChangesPerRequest) ??
       validateLimit('ACL comparisons per request', comparisons, maxComparisons)
-    if (rejection !== undefined) return rejectCommand(rejection)
+    if (rejection !== undefined) return rejection
   }
-  const records = [...new Set(matches.flat())].map((acl) => ({ type: 'removeAcl', acl }) as const)
-  return { records, response: { matches } }
+  return undefined
 }
 
 function isExact(filter: AclFilter): filter is Acl {
