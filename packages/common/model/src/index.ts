@@ -117,10 +117,10 @@ export {
 export {
   isInternalTopic,
   isReservedTopic,
+  normalizeTopicName,
   offsetsTopic,
   schemasTopic,
   shareGroupStateTopic,
-  topicNamesCollide,
   transactionStateTopic,
   validateTopicName,
 } from './topic-name.ts'

@@ -9,18 +9,12 @@ export function validateTopicName(name: string): string | undefined {
   return undefined
 }
 
-/** Names that differ only in `.` and `_` collide in metric names, so Kafka rejects the second. */
-export function topicNamesCollide(a: string, b: string): boolean {
-  if (a.length !== b.length) return false
-  // Exit early: a new name is compared with every existing one, and most differ near the start.
-  for (let index = 0; index < a.length; index++) {
-    if (a[index] !== b[index] && !(isSeparator(a[index]) && isSeparator(b[index]))) return false
-  }
-  return true
-}
-
-function isSeparator(character: string | undefined): boolean {
-  return character === '.' || character === '_'
+/**
+ * Equal for names that differ only in `.` and `_`. They collide in metric names, so Kafka rejects
+ * the second.
+ */
+export function normalizeTopicName(name: string): string {
+  return name.replaceAll('.', '_')
 }
 
 /** Stores group metadata and committed offsets. */

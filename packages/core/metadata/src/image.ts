@@ -51,7 +51,9 @@ export interface MetadataImage {
   readonly storageGenerations: Map<NodeId, RecordOf<'storageGenerations'>['generations']>
   readonly topics: Map<string, TopicImage>
   readonly topicsById: Map<TopicId, TopicImage>
-  /** Keyed by {@link configKey}. Resources without overrides are absent. */
+  /** The names of the topics, keyed by `normalizeTopicName`. */
+  readonly normalizedTopicNames: Map<string, string>
+  /** Keyed by {@link configKey}. Resources without overrides are absent. Copied on write. */
   readonly configs: Map<string, Map<string, string>>
   /**
    * Tombstones, kept until every replica has confirmed the deletion. A topic that is merely absent
@@ -96,6 +98,7 @@ export function emptyImage(): MetadataImage {
     storageGenerations: new Map(),
     topics: new Map(),
     topicsById: new Map(),
+    normalizedTopicNames: new Map(),
     configs: new Map(),
     deletedTopics: new Map(),
     deletedIds: new Set(),
@@ -130,7 +133,8 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     storageGenerations: new Map(image.storageGenerations),
     topics: new Map(topics.map((topic) => [topic.name, topic])),
     topicsById: new Map(topics.map((topic) => [topic.topicId, topic])),
-    configs: new Map([...image.configs].map(([key, settings]) => [key, new Map(settings)])),
+    normalizedTopicNames: new Map(image.normalizedTopicNames),
+    configs: new Map(image.configs),
     deletedTopics: new Map(image.deletedTopics),
     deletedIds: new Set(image.deletedIds),
     nextProducerId: image.nextProducerId,

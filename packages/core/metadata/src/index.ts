@@ -77,7 +77,7 @@ export {
 } from './quorum/roles.ts'
 export type { VoterStep } from './quorum/voter-replacement.ts'
 export { impairedVoters, nextVoterStep } from './quorum/voter-replacement.ts'
-export { imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'
+export { captureImage, imageRecords, isSnapshot, restoreImage } from './records/image-records.ts'
 export type { MetadataRecord } from './records/records.ts'
 export {
   decodeMetadataRecords,
@@ -89,6 +89,7 @@ export { replay } from './records/replay.ts'
 export { isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
 export {
+  backUpInSteps,
   backUpMetadata,
   metadataBackup,
   recordSourceOf,

@@ -1,6 +1,6 @@
 import { isError, kafkaErrors } from '@naru/model'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { emptyImage, type MetadataImage } from './image.ts'
 import { imageRecords } from './records/image-records.ts'
 import {
@@ -68,6 +68,17 @@ describe('decideCreateTopic()', () => {
     createTopic(image, { name: 'a.b' })
     expect(errorOf(createTopic(image, { name: 'a.b' }))).toBe('TOPIC_ALREADY_EXISTS')
     expect(errorOf(createTopic(image, { name: 'a_b' }))).toBe('INVALID_TOPIC_EXCEPTION')
+  })
+
+  it('finds a colliding name without visiting the topics, until that topic is deleted', () => {
+    const image = imageWith(1)
+    createTopic(image, { name: 'a.b' })
+    const visits = (['keys', 'values', 'entries'] as const).map((it) => vi.spyOn(image.topics, it))
+    expect(errorOf(createTopic(image, { name: 'a_b' }))).toBe('INVALID_TOPIC_EXCEPTION')
+    for (const visit of visits) expect(visit).not.toHaveBeenCalled()
+    const topicId = image.topics.get('a.b')?.topicId as string
+    replay(image, { type: 'removeTopic', topicId, pendingBrokers: null })
+    expect(createTopic(image, { name: 'a_b' })).toMatchObject({ replicationFactor: 1 })
   })
 
   it('rejects assignments with gaps, duplicates or unknown brokers', () => {

@@ -6,10 +6,10 @@
 import { SerialQueue } from '@naru/async'
 import type { Clock, Logger } from '@naru/base'
 import {
+  captureImage,
   decodeMetadataRecords,
   emptyImage,
   encodingLevel,
-  imageRecords,
   type MetadataImage,
   type MetadataRecord,
   MetadataRecordsWriter,
@@ -113,12 +113,11 @@ export class MetadataStateMachine implements StateMachine {
   /** Captures the current records and encodes them over several event-loop ticks. */
   async snapshot(index: bigint): Promise<Buffer> {
     this.#options.recorder?.checkpoint(index)
-    const level = encodingLevel(this.image, [])
-    const records = imageRecords(this.image)
-    const writer = new MetadataRecordsWriter(records.length, level)
-    for (let from = 0; from < records.length; from += recordsPerTick) {
-      if (from > 0) await new Promise<void>((resolve) => this.#options.clock.setImmediate(resolve))
-      for (const record of records.slice(from, from + recordsPerTick)) writer.add(record)
+    const writer = new MetadataRecordsWriter(encodingLevel(this.image, []))
+    for (const record of captureImage(this.image)) {
+      writer.add(record)
+      if (writer.count % recordsPerTick === 0)
+        await new Promise<void>((resolve) => this.#options.clock.setImmediate(resolve))
     }
     return writer.finish()
   }

@@ -1,7 +1,7 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
-import { imageRecords, restoreImage } from './image-records.ts'
+import { captureImage, imageRecords, restoreImage } from './image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from './records.ts'
 import { replay } from './replay.ts'
 
@@ -35,6 +35,29 @@ function populatedCluster(): TestCluster {
   cluster.runOrThrow({ type: 'allocateProducerIds' })
   return cluster
 }
+
+it('a capture is unaffected by later changes of the image', () => {
+  const cluster = populatedCluster()
+  const expected = imageRecords(cluster.image)
+  const captured = captureImage(cluster.image)
+  cluster.fence(1)
+  const config = { resourceType: 2, resourceName: 'orders', name: 'retention.ms', value: '9' }
+  replay(cluster.image, { type: 'config', ...config })
+  replay(cluster.image, { type: 'topic', topicId: idOf(9), name: 'later' })
+  cluster.runOrThrow({ type: 'allocateProducerIds' })
+  expect([...captured]).toEqual(expected)
+})
+
+it('a capture creates the records of partitions only on demand', () => {
+  const { image } = populatedCluster()
+  const [partition] = image.topics.get('orders')?.partitions ?? []
+  const get = vi.fn(() => 0)
+  Object.defineProperty(partition, 'partition', { get })
+  const captured = captureImage(image)
+  expect(get).not.toHaveBeenCalled()
+  Array.from(captured)
+  expect(get).toHaveBeenCalledOnce()
+})
 
 it('restoring a snapshot replaces the image contents in place', () => {
   const { image } = populatedCluster()

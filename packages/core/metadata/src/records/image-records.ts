@@ -1,10 +1,40 @@
 /** Converts an image to records for a snapshot, and back. */
 import { quotaRecord } from '../access/client-quotas.ts'
-import type { MetadataImage } from '../image.ts'
+import type { MetadataImage, TopicImage } from '../image.ts'
 import type { MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
 
 export function imageRecords(image: MetadataImage): MetadataRecord[] {
+  return [...captureImage(image)]
+}
+
+/**
+ * The records of the image as it is now, even if it changes during the iteration. The numerous
+ * ones are created on demand, from shallow copies.
+ */
+export function captureImage(image: MetadataImage): Iterable<MetadataRecord> {
+  const topics = Array.from(image.topics.values(), ({ topicId, name, partitions }) => {
+    return { topicId, name, partitions: partitions.slice() }
+  })
+  return concat([
+    clusterRecords(image),
+    deletionRecords(image),
+    topicRecords(topics),
+    configRecords([...image.configs]),
+    [...image.acls.values()].values().map((acl) => ({ type: 'acl', acl })),
+    [...image.clientQuotas.values()].values().map(quotaRecord),
+    [...image.scramCredentials.values()].values().map((it) => ({ type: 'scramCredential', ...it })),
+    quorumRecords(image),
+    tieringRecords(image),
+    [{ type: 'producerIds', nextProducerId: image.nextProducerId }],
+  ])
+}
+
+function* concat(sections: readonly Iterable<MetadataRecord>[]): Generator<MetadataRecord> {
+  for (const records of sections) yield* records
+}
+
+function clusterRecords(image: MetadataImage): MetadataRecord[] {
   const records: MetadataRecord[] = []
   if (image.clusterId !== '') records.push({ type: 'cluster', clusterId: image.clusterId })
   for (const [name, level] of image.features) records.push({ type: 'feature', name, level })
@@ -29,29 +59,34 @@ export function imageRecords(image: MetadataImage): MetadataRecord[] {
   for (const [nodeId, generations] of image.storageGenerations) {
     records.push({ type: 'storageGenerations', nodeId, generations })
   }
-  records.push(...deletionRecords(image))
-  for (const { topicId, name, partitions } of image.topics.values()) {
-    records.push({ type: 'topic', topicId, name })
-    for (const partition of partitions) records.push({ type: 'partition', ...partition })
+  return records
+}
+
+function* topicRecords(topics: readonly TopicImage[]): Generator<MetadataRecord> {
+  for (const { topicId, name, partitions } of topics) {
+    yield { type: 'topic', topicId, name }
+    for (const partition of partitions) yield { type: 'partition', ...partition }
   }
-  for (const [key, settings] of image.configs) {
+}
+
+function* configRecords(
+  configs: readonly [string, ReadonlyMap<string, string>][],
+): Generator<MetadataRecord> {
+  for (const [key, settings] of configs) {
     const resourceType = Number(key.slice(0, key.indexOf(':')))
     const resourceName = key.slice(key.indexOf(':') + 1)
     for (const [name, value] of settings) {
-      records.push({ type: 'config', resourceType, resourceName, name, value })
+      yield { type: 'config', resourceType, resourceName, name, value }
     }
   }
-  for (const acl of image.acls.values()) records.push({ type: 'acl', acl })
-  for (const quota of image.clientQuotas.values()) records.push(quotaRecord(quota))
-  for (const credential of image.scramCredentials.values()) {
-    records.push({ type: 'scramCredential', ...credential })
-  }
+}
+
+function quorumRecords(image: MetadataImage): MetadataRecord[] {
+  const records: MetadataRecord[] = []
   for (const [nodeId, directoryId] of image.pendingVoters) {
     records.push({ type: 'pendingVoter', nodeId, directoryId, isPending: true })
   }
   if (image.recovery !== undefined) records.push({ type: 'quorumRecovery', ...image.recovery })
-  records.push(...tieringRecords(image))
-  records.push({ type: 'producerIds', nextProducerId: image.nextProducerId })
   return records
 }
 
@@ -97,6 +132,7 @@ export function restoreImage(image: MetadataImage, records: readonly MetadataRec
   image.remoteLogIds.clear()
   image.remoteManifests.clear()
   image.deletedRemoteLogs.clear()
+  image.normalizedTopicNames.clear()
   image.demotions.clear()
   image.controllers.clear()
   image.staticConfigs.clear()

@@ -248,17 +248,19 @@ interface RecordEncoding {
   readonly codec: Codec<object>
 }
 
-/** Encodes `count` records incrementally at a `naru.version` level, which must support them. */
+/** Encodes records incrementally at a `naru.version` level, which must support them. */
 export class MetadataRecordsWriter {
   readonly #writer = new ByteWriter(256)
   readonly #level: number
   readonly #encodings = new Map<RecordType, RecordEncoding>()
-  #remaining: number
+  #count = 0
 
-  constructor(count: number, level = recordLevel) {
-    this.#remaining = count
+  constructor(level = recordLevel) {
     this.#level = level
-    this.#writer.unsignedVarint(count)
+  }
+
+  get count(): number {
+    return this.#count
   }
 
   add(record: MetadataRecord): void {
@@ -268,20 +270,18 @@ export class MetadataRecordsWriter {
     this.#writer.unsignedVarint(encoding.index)
     this.#writer.unsignedVarint(encoding.version)
     encoding.codec.write(this.#writer, record)
-    this.#remaining--
+    this.#count++
   }
 
   finish(): Buffer {
-    assert(
-      this.#remaining === 0,
-      `Metadata batch is missing ${this.#remaining} of its declared records`,
-    )
-    return Buffer.concat(this.#writer.finishChunks())
+    const header = new ByteWriter(8)
+    header.unsignedVarint(this.#count)
+    return Buffer.concat([header.finish(), ...this.#writer.finishChunks()])
   }
 }
 
 export function encodeMetadataRecords(records: readonly MetadataRecord[], level?: number): Buffer {
-  const writer = new MetadataRecordsWriter(records.length, level)
+  const writer = new MetadataRecordsWriter(level)
   for (const record of records) writer.add(record)
   return writer.finish()
 }

@@ -3,6 +3,7 @@ import {
   aclKey,
   isError,
   type NodeId,
+  normalizeTopicName,
   quotaEntityKey,
   resourceTypes,
   type TopicId,
@@ -71,6 +72,7 @@ const handlers: ReplayHandlers = {
     const topic = { topicId, name, partitions: [] }
     image.topics.set(name, topic)
     image.topicsById.set(topicId, topic)
+    image.normalizedTopicNames.set(normalizeTopicName(name), name)
   },
   partition(image, record) {
     const topic = image.topicsById.get(record.topicId)
@@ -95,6 +97,7 @@ const handlers: ReplayHandlers = {
     assert(topic !== undefined, `removeTopic record for unknown topic ${topicId}`)
     image.topicsById.delete(topicId)
     image.topics.delete(topic.name)
+    image.normalizedTopicNames.delete(normalizeTopicName(topic.name))
     image.configs.delete(configKey(resourceTypes.topic, topic.name))
     trackDeletedId(image, topicId)
     const remoteLogId = image.remoteLogIds.get(topicId)

@@ -23,12 +23,14 @@ import {
 import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
 import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
-import { imageRecords } from '../records/image-records.ts'
+import { captureImage } from '../records/image-records.ts'
 import { encodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
 import { encodingLevel } from '../settings/feature-levels.ts'
 
 /** Keeps a command that restores settings far below the size limit of a log entry. */
 const settingsPerBatch = 100
+/** A few milliseconds of work. */
+const recordsPerStep = 20 * settingsPerBatch
 /** The defaults that decide which records a topic keeps. */
 const cleanupKeys = ['cleanup.policy', 'retention.bytes', 'retention.ms'] as const
 type CleanupKey = (typeof cleanupKeys)[number]
@@ -78,26 +80,30 @@ export type BackupPart<Field extends keyof MetadataBackup> = ReadonlyDeep<
 /** Where the bucket has the records of a topic. */
 export type RecordSource = 'remote-log' | 'backup' | 'none'
 
-/** Omits `__transaction_state`: its transactions could not be completed on the restored logs. */
+/** {@link backUpInSteps} in one step. */
 export function backUpMetadata(
   image: MetadataImage,
   defaultOf: (name: TopicConfigName) => string,
 ): MetadataBackup {
-  const topics = [...image.topics.values()]
-  let leaderEpoch = 0
-  for (const { partitions } of topics)
-    for (const partition of partitions) leaderEpoch = Math.max(leaderEpoch, partition.leaderEpoch)
-  const withoutTopics = { ...image, topics: new Map(), deletedIds: new Set<string>() }
-  const records = imageRecords(withoutTopics).filter(isRestorableSetting)
-  const settings: Buffer[] = []
-  // A restore skips the users that exist, so all credentials of a user must be in one batch.
-  const groups = [
-    ...Map.groupBy(records, (it) => (it.type === 'scramCredential' ? it.name : it)).values(),
-  ]
-  for (let from = 0; from < groups.length; from += settingsPerBatch) {
-    const batch = groups.slice(from, from + settingsPerBatch).flat()
-    settings.push(encodeMetadataRecords(batch, encodingLevel(image, [])))
+  const steps = backUpInSteps(image, defaultOf)
+  for (;;) {
+    const step = steps.next()
+    if (step.done) return step.value
   }
+}
+
+/**
+ * Backs up the image as it is in the first step, and pauses only if it is large. Omits
+ * `__transaction_state`: its transactions could not be completed on the restored logs.
+ */
+export function* backUpInSteps(
+  image: MetadataImage,
+  defaultOf: (name: TopicConfigName) => string,
+): Generator<void, MetadataBackup> {
+  let leaderEpoch = 0
+  for (const { partitions } of image.topics.values())
+    for (const partition of partitions) leaderEpoch = Math.max(leaderEpoch, partition.leaderEpoch)
+  const records = captureImage({ ...image, topics: new Map(), deletedIds: new Set() })
   return {
     clusterId: image.clusterId,
     leaderEpoch: (Math.floor(leaderEpoch / recoveryEpochGap) + 1) * recoveryEpochGap,
@@ -105,13 +111,39 @@ export function backUpMetadata(
     features: Array.from(image.features, ([name, level]) => ({ name, level })),
     topicDefaults: cleanupKeys.map((name) => ({ name, value: defaultOf(name) })),
     otherTopicDefaults: otherKeys.map((name) => ({ name, value: defaultOf(name) })),
-    settings,
-    topics: topics
+    topics: [...image.topics.values()]
       .filter(({ name }) => name !== transactionStateTopic)
       .map((it) => backUp(image, it)),
     deletedRemoteLogs: [...image.deletedRemoteLogs.values()],
     deletedTopicIds: [...image.deletedIds],
+    // Last, because the image may change during a pause.
+    settings: yield* encodeSettings(records, encodingLevel(image, [])),
   }
+}
+
+function* encodeSettings(
+  records: Iterable<MetadataRecord>,
+  level: number,
+): Generator<void, Buffer[]> {
+  const groups: MetadataRecord[][] = []
+  // A restore skips the users that exist, so all credentials of a user must be in one batch.
+  const credentials = new Map<string, MetadataRecord[]>()
+  let count = 0
+  for (const record of records) {
+    if (++count % recordsPerStep === 0) yield
+    if (!isRestorableSetting(record)) continue
+    const user = record.type === 'scramCredential' ? record.name : undefined
+    const group = (user === undefined ? undefined : credentials.get(user)) ?? []
+    if (group.length === 0) groups.push(group)
+    group.push(record)
+    if (user !== undefined) credentials.set(user, group)
+  }
+  const batches: Buffer[] = []
+  for (let from = 0; from < groups.length; from += settingsPerBatch) {
+    if (from > 0 && from % recordsPerStep === 0) yield
+    batches.push(encodeMetadataRecords(groups.slice(from, from + settingsPerBatch).flat(), level))
+  }
+  return batches
 }
 
 /** ACLs, quotas, users, and the configs of groups and of all brokers. */

@@ -5,11 +5,11 @@ import {
   type KafkaError,
   kafkaErrors,
   type NodeId,
+  normalizeTopicName,
   type Result,
   resourceTypes,
   type TopicConfigName,
   type TopicId,
-  topicNamesCollide,
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
@@ -101,12 +101,10 @@ function validateName(image: MetadataImage, name: string): KafkaError | undefine
   if (image.topics.has(name)) {
     return kafkaErrors.TOPIC_ALREADY_EXISTS.withMessage(`Topic '${name}' already exists.`)
   }
-  for (const other of image.topics.keys()) {
-    if (!topicNamesCollide(name, other)) continue
-    const message = `Topic ${name} collides with ${other}: they differ only in . and _`
-    return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(message)
-  }
-  return undefined
+  const other = image.normalizedTopicNames.get(normalizeTopicName(name))
+  if (other === undefined) return undefined
+  const message = `Topic ${name} collides with ${other}: they differ only in . and _`
+  return kafkaErrors.INVALID_TOPIC_EXCEPTION.withMessage(message)
 }
 
 function assign(

@@ -1,5 +1,5 @@
-import { max } from '@naru/base'
-import { backUpMetadata, type MetadataBackup } from '@naru/metadata'
+import { max, TimeSlicer } from '@naru/base'
+import { backUpInSteps, type MetadataBackup } from '@naru/metadata'
 import { retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -19,6 +19,7 @@ export class MetadataBackupWriter {
    */
   isValidated = false
   readonly #ports: ClusterPorts
+  readonly #slicer: TimeSlicer
   #confirmed: { backup: MetadataBackup; content: Buffer; index: bigint } | undefined
   /** Monotonic times. */
   #nextUpdateMs = 0
@@ -26,6 +27,7 @@ export class MetadataBackupWriter {
 
   constructor(ports: ClusterPorts) {
     this.#ports = ports
+    this.#slicer = new TimeSlicer(ports.clock)
     this.status = new TaskStatus(ports.logger, 'metadata-backup')
   }
 
@@ -43,7 +45,10 @@ export class MetadataBackupWriter {
     const index = metadata.lastIndex
     if (nowMs < this.#nextUpdateMs || confirmed?.index === index) return
     this.#nextUpdateMs = nowMs + Math.min(intervalMs, tasksPerUpdate * settings.taskIntervalMs)
-    const backup = backUpMetadata(metadata.image, topicDefault)
+    const steps = backUpInSteps(metadata.image, topicDefault)
+    let step = steps.next()
+    for (; !step.done; step = steps.next()) await this.#slicer.yield()
+    const backup = step.value
     const update = { backup, content: contentCodec.encode(backup), index }
     if (!confirmed?.content.equals(update.content)) {
       this.#confirmed = undefined
