@@ -1,5 +1,5 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
-import type { Codec, Type } from './schema.ts'
+import type { Codec, Type, Version } from './schema.ts'
 
 export interface ApiDefinition<Q, R> {
   /** Kafka's API key. */
@@ -54,6 +54,11 @@ export class Api<Q, R> {
   isFlexible(version: number): boolean {
     const { flexibleSince } = this.definition
     return flexibleSince !== undefined && version >= flexibleSince
+  }
+
+  /** How the responses of a version are encoded. */
+  responseVersion(version: number): Version {
+    return { version, isFlexible: this.isFlexible(version) }
   }
 
   /** Ignores trailing bytes, as Kafka brokers do. Some clients rely on that. */

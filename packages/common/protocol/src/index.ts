@@ -7,6 +7,8 @@ export {
 } from './acl-fields.ts'
 export type { Api, RequestOf, ResponseOf } from './api.ts'
 export { subscribedTopicNames } from './apis/consumer-group-describe.ts'
+export { aclResources } from './apis/describe-acls.ts'
+export { logDirTopics } from './apis/describe-log-dirs.ts'
 export { apis } from './apis/index.ts'
 export { metadataArrays } from './apis/metadata.ts'
 export { BoundedReader } from './bounded-reader.ts'
@@ -30,7 +32,7 @@ export {
   readRequestHeader,
   writeRequestHeader,
 } from './request-header.ts'
-export type { Codec, Shape, Type, ValueOf } from './schema.ts'
+export type { ArrayBuilder, Codec, Shape, Type, ValueOf } from './schema.ts'
 export {
   array,
   boolean,

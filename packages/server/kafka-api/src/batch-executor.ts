@@ -92,6 +92,11 @@ export class BatchExecutor {
     }
   }
 
+  /** Resolves in a later time slice. */
+  yield(): Promise<void> {
+    return this.#slicer.yield()
+  }
+
   async #map<T, R>(
     items: Iterable<T>,
     task: (item: T) => R | Promise<R>,

@@ -3,8 +3,12 @@ import { formatAcl, isError, kafkaErrorByCode } from '@naru/model'
 import type { Route } from '@naru/network'
 import type { AccessControl } from '@naru/pipeline'
 import { type apis, parseAcl, parseAclFilter, type RequestOf } from '@naru/protocol'
+import type { BatchExecutor } from './batch-executor.ts'
 
 type ApiName = keyof typeof apis
+
+/** More changes are audited in a step of their own, not in the one that has applied them. */
+const maxInlineChanges = 1_000
 
 const topicNames = ({ topics }: { topics: readonly { name: string }[] }) =>
   topics.map(({ name }) => name)
@@ -53,7 +57,12 @@ const changes: { readonly [A in ApiName]?: (request: RequestOf<(typeof apis)[A]>
   alterClientQuotas: ({ entries }) => entries.map((entry) => JSON.stringify(entry)),
 }
 
-export function withChangeAudit(name: ApiName, route: Route, access: AccessControl): Route {
+export function withChangeAudit(
+  name: ApiName,
+  route: Route,
+  access: AccessControl,
+  executor: Pick<BatchExecutor, 'yield'>,
+): Route {
   const describe = changes[name]
   if (describe === undefined) return route
   return {
@@ -61,10 +70,12 @@ export function withChangeAudit(name: ApiName, route: Route, access: AccessContr
     async handle(request, context) {
       const response = await route.handle(request, context)
       if ((request as { validateOnly?: boolean }).validateOnly) return response
+      const described = describe(request as never)
+      if (described.length > maxInlineChanges) await executor.yield()
       const codes = errorCodesOf(response)
       access.auditChanges(context, {
         api: route.api.name,
-        changes: describe(request as never),
+        changes: described,
         errors: [...codes].filter((code) => code !== 0).map(kafkaErrorByCode),
         hasFailed: codes.size > 0 && !codes.has(0),
       })

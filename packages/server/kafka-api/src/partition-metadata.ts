@@ -2,7 +2,12 @@
 import type { BrokerImage, PartitionImage, TopicImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 import { type apis, metadataArrays, type ResponseOf } from '@naru/protocol'
-import { isLocalOnline, type ReplicaViewContext, replicaViewIn } from './replica-view.ts'
+import {
+  isLocalOnline,
+  type ReplicaViewContext,
+  replicaView,
+  replicaViewIn,
+} from './replica-view.ts'
 
 type Partition = ResponseOf<typeof apis.metadata>['topics'][number]['partitions'][number]
 type Topic = Pick<TopicImage, 'name' | 'partitions'>
@@ -12,8 +17,8 @@ const minCachedPartitions = 100
 
 export interface DescribeContext extends ReplicaViewContext {
   readonly version: { readonly version: number; readonly isFlexible: boolean }
-  /** Counts one partition, and returns whether it is time for a pause. */
-  readonly isStepDone: () => boolean
+  /** Counts partitions, one by default, and returns whether it is time for a pause. */
+  readonly isStepDone: (count?: number) => boolean
 }
 
 /** The encoded partitions of a topic, with everything that they were derived from. */
@@ -33,22 +38,30 @@ export class PartitionMetadata {
   readonly #cache = new WeakMap<Topic['partitions'], Map<string, WeakRef<Description>>>();
 
   *describe(topic: Topic, context: DescribeContext): Generator<void, Partition[]> {
+    if (topic.partitions.length < minCachedPartitions) return yield* describeSmall(topic, context)
     const { brokers } = context.metadata.image
-    if (topic.partitions.length < minCachedPartitions)
-      return (yield* describe(topic, brokers, context)).values
     const key = `${context.listener} ${context.version.version}`
     const variants = this.#cache.get(topic.partitions) ?? new Map<string, WeakRef<Description>>()
     this.#cache.set(topic.partitions, variants)
     const cached = variants.get(key)?.deref()
     if (cached !== undefined && (yield* isCurrent(cached, topic, context))) return cached.values
     // A copy, because the image may change during a pause.
-    const description = yield* describe(topic, new Map(brokers), context)
+    const description = yield* describeLarge(topic, new Map(brokers), context)
     variants.set(key, new WeakRef(description))
     return description.values
   }
 }
 
-function* describe(
+/** Leaves the encoding to the topic's entry, which costs less than a buffer for each topic. */
+function* describeSmall(topic: Topic, context: DescribeContext): Generator<void, Partition[]> {
+  const values = topic.partitions.map((partition) =>
+    entryOf(partition, replicaView(topic.name, partition, context)),
+  )
+  if (context.isStepDone(values.length)) yield
+  return values
+}
+
+function* describeLarge(
   topic: Topic,
   brokers: Description['brokers'],
   context: DescribeContext,
@@ -59,22 +72,25 @@ function* describe(
   const localOnline: boolean[] = []
   for (const partition of topic.partitions) {
     const isOnline = isLocalOnline(topic.name, partition, context)
-    const { errorCode, leaderId, offlineReplicas } = replicaViewIn(cluster, partition, isOnline)
     partitions.push(partition)
     localOnline.push(isOnline)
-    builder.push({
-      errorCode,
-      partitionIndex: partition.partition,
-      leaderId,
-      leaderEpoch: partition.leaderEpoch,
-      // A builder's elements are never changed, so they can share the image's lists.
-      replicaNodes: partition.replicas as NodeId[],
-      isrNodes: partition.isr as NodeId[],
-      offlineReplicas: offlineReplicas as NodeId[],
-    })
+    builder.push(entryOf(partition, replicaViewIn(cluster, partition, isOnline)))
     if (context.isStepDone()) yield
   }
   return { brokers, partitions, localOnline, values: builder.values }
+}
+
+function entryOf(partition: PartitionImage, view: ReturnType<typeof replicaView>): Partition {
+  return {
+    errorCode: view.errorCode,
+    partitionIndex: partition.partition,
+    leaderId: view.leaderId,
+    leaderEpoch: partition.leaderEpoch,
+    // A response is never changed, so it can share the image's lists.
+    replicaNodes: partition.replicas as NodeId[],
+    isrNodes: partition.isr as NodeId[],
+    offlineReplicas: view.offlineReplicas as NodeId[],
+  }
 }
 
 /** Compares by identity: the image replaces a broker or partition in order to change it. */

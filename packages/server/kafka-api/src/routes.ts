@@ -26,7 +26,8 @@ export function createRoutes(ports: Ports): Route[] {
       },
     }
     const authorized =
-      access && withPartialDenials(name, withChangeAudit(name, route, access), access)
+      access &&
+      withPartialDenials(name, withChangeAudit(name, route, access, ports.executor), access)
     return newPartitions.guard(name, authorized ?? route)
   })
 }

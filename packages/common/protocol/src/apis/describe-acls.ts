@@ -2,6 +2,18 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/** The array of a response that grows with the ACLs. */
+export const aclResources = s.incrementalArray(
+  s.struct({
+    resourceType: s.int8,
+    resourceName: s.string,
+    patternType: s.int8,
+    acls: s.array(
+      s.struct({ principal: s.string, host: s.string, operation: s.int8, permissionType: s.int8 }),
+    ),
+  }),
+)
+
 export const describeAclsApi = defineApi({
   key: 29,
   name: 'DescribeAcls',
@@ -21,20 +33,6 @@ export const describeAclsApi = defineApi({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
     errorMessage: s.errorMessage,
-    resources: s.array(
-      s.struct({
-        resourceType: s.int8,
-        resourceName: s.string,
-        patternType: s.int8,
-        acls: s.array(
-          s.struct({
-            principal: s.string,
-            host: s.string,
-            operation: s.int8,
-            permissionType: s.int8,
-          }),
-        ),
-      }),
-    ),
+    resources: aclResources,
   }),
 })

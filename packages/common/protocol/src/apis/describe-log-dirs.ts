@@ -3,6 +3,23 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/** The array of a response that grows with the cluster. */
+export const logDirTopics = s.incrementalArray(
+  s.struct({
+    name: s.string,
+    partitions: s.array(
+      s.struct({
+        partitionIndex: s.int32,
+        partitionSize: s.int64,
+        /** Lag behind the high watermark or, for a future replica, behind the current log. */
+        offsetLag: s.int64,
+        /** True for a future replica, created by a move between log directories. */
+        isFutureKey: s.boolean,
+      }),
+    ),
+  }),
+)
+
 export const describeLogDirsApi = defineApi({
   key: 35,
   name: 'DescribeLogDirs',
@@ -19,23 +36,7 @@ export const describeLogDirsApi = defineApi({
       s.struct({
         errorCode: s.int16,
         logDir: s.string,
-        topics: s.array(
-          s.struct({
-            name: s.string,
-            partitions: s.array(
-              s.struct({
-                partitionIndex: s.int32,
-                partitionSize: s.int64,
-                /**
-                 * Lag behind the high watermark or, for a future replica, behind the current log.
-                 */
-                offsetLag: s.int64,
-                /** True for a future replica, created by a move between log directories. */
-                isFutureKey: s.boolean,
-              }),
-            ),
-          }),
-        ),
+        topics: logDirTopics,
         /** Size of the volume, or -1 if unknown. */
         totalBytes: s.since(4, s.int64, -1n),
         usableBytes: s.since(4, s.int64, -1n),

@@ -1,34 +1,63 @@
 import { validateAcl } from '@naru/metadata'
-import { type Acl, errorOf, isError, kafkaErrors, matchesAclFilter } from '@naru/model'
-import { defineHandler } from '@naru/network'
-import { aclFields, apis, parseAcl, parseAclFilter } from '@naru/protocol'
+import {
+  type Acl,
+  type AclFilter,
+  errorOf,
+  isError,
+  kafkaErrors,
+  matchesAclFilter,
+} from '@naru/model'
+import { closeConnection, defineHandler } from '@naru/network'
+import {
+  aclFields,
+  aclResources,
+  apis,
+  parseAcl,
+  parseAclFilter,
+  type ResponseOf,
+} from '@naru/protocol'
 import { errorFields } from '../error-fields.ts'
 import type { Ports } from '../ports.ts'
+import { encodeInSteps, stepCounter } from '../response-steps.ts'
 
-type AclPorts = Pick<Ports, 'access' | 'metadata'>
+type AclPorts = Pick<Ports, 'access' | 'metadata' | 'executor'>
+type DescribedResource = ResponseOf<typeof apis.describeAcls>['resources'][number]
 
 const securityDisabled = kafkaErrors.SECURITY_DISABLED.withMessage(
   'No authorizer is configured on the broker; see authorizer.class.name',
 )
 
-export function describeAcls({ access, metadata }: AclPorts) {
-  return defineHandler(apis.describeAcls, (request) => {
+export function describeAcls({ access, metadata, executor }: AclPorts) {
+  return defineHandler(apis.describeAcls, async (request, caller) => {
     const filter = access === undefined ? securityDisabled : parseAclFilter(request)
     if (isError(filter)) return { ...errorFields(filter), resources: [] }
-    const matches = metadata.image.acls.values().filter((acl) => matchesAclFilter(filter, acl))
-    const byPattern = Map.groupBy(
-      matches.map(wireAcl),
-      ({ resourceType, patternType, resourceName }) =>
-        `${resourceType} ${patternType} ${resourceName}`,
-    )
-    const resources = [...byPattern.values()].map((acls) => ({ ...(acls[0] as WireAcl), acls }))
-    return { ...errorFields(undefined), resources }
+    // A copy, because the ACLs may change during a pause.
+    const steps = describeMatches([...metadata.image.acls.values()], filter, caller.apiVersion)
+    const resources = await executor.build(steps, caller)
+    return resources === undefined ? closeConnection : { ...errorFields(undefined), resources }
   })
 }
 
-export function createAcls({ access, metadata }: AclPorts) {
+function* describeMatches(acls: readonly Acl[], filter: AclFilter, apiVersion: number) {
+  const isStepDone = stepCounter()
+  const byPattern = new Map<string, DescribedResource>()
+  for (const acl of acls) {
+    if (isStepDone()) yield
+    if (!matchesAclFilter(filter, acl)) continue
+    const entry = wireAcl(acl)
+    const { resourceType, patternType, resourceName } = entry
+    const key = `${resourceType} ${patternType} ${resourceName}`
+    const resource = byPattern.get(key)
+    if (resource !== undefined) resource.acls.push(entry)
+    else byPattern.set(key, { resourceType, patternType, resourceName, acls: [entry] })
+  }
+  const builder = aclResources.builder(apis.describeAcls.responseVersion(apiVersion))
+  return yield* encodeInSteps(builder, byPattern.values())
+}
+
+export function createAcls({ access, metadata, executor }: AclPorts) {
   return defineHandler(apis.createAcls, async ({ creations }) => {
-    const parsed = creations.map((fields) => {
+    const parsed = await executor.mutate(creations, (fields) => {
       const acl = access === undefined ? securityDisabled : parseAcl(fields)
       return isError(acl) ? acl : (validateAcl(acl) ?? acl)
     })
@@ -58,9 +87,7 @@ export function deleteAcls({ access, metadata }: AclPorts) {
   })
 }
 
-type WireAcl = ReturnType<typeof wireAcl>
-
 function wireAcl(acl: Acl) {
-  const { resourcePatternType: patternType, ...fields } = aclFields(acl)
-  return { ...fields, patternType }
+  const fields = aclFields(acl)
+  return Object.assign(fields, { patternType: fields.resourcePatternType })
 }

@@ -6,12 +6,13 @@ import {
   validateTopicName,
   zeroTopicId,
 } from '@naru/model'
-import { defineHandler, type ResponseBody } from '@naru/network'
+import { closeConnection, defineHandler, type ResponseBody } from '@naru/network'
 import { onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import { authorizedOperations, authorizedOperationsOmitted } from '../authorized-operations.ts'
 import type { Ports } from '../ports.ts'
 import { type ReplicaViewContext, replicaView } from '../replica-view.ts'
+import { stepCounter } from '../response-steps.ts'
 
 type Request = RequestOf<typeof apis.describeTopicPartitions>
 type Response = ResponseBody<ResponseOf<typeof apis.describeTopicPartitions>>
@@ -19,59 +20,63 @@ type Topic = Response['topics'][number]
 
 /** Pages through topics by name; the cursor names the next partition to describe. */
 export function describeTopicPartitions(
-  ports: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits' | 'access'>,
+  ports: Pick<Ports, 'nodeId' | 'metadata' | 'partitions' | 'limits' | 'access' | 'executor'>,
 ) {
-  const { access, metadata, limits } = ports
-  return defineHandler(apis.describeTopicPartitions, (request, context) => {
+  const { access, metadata, limits, executor } = ports
+  return defineHandler(apis.describeTopicPartitions, async (request, context) => {
     if (!isCursorValid(request)) return errorResponse(request)
-    const requested = topicsFromCursor(request, [...metadata.image.topics.keys()])
-    const isAllowed = ({ name }: Position) => access?.mayDescribe(context, name) ?? true
-    const { topics, nextCursor } = describePage(requested.filter(isAllowed), {
+    const requested = namesFromCursor(request, metadata.image.topics.keys())
+    const steps = describePage(requested, {
       ports: { ...ports, listener: context.listener },
+      cursor: request.cursor,
       limit: Math.max(1, Math.min(request.responsePartitionLimit, limits.maxDescribedPartitions)),
+      isVisible: (name) => access?.mayDescribe(context, name) ?? true,
+      operationsOn: (name) => authorizedOperations(access, context, 'TOPIC', name),
     })
-    for (const topic of topics) {
-      topic.topicAuthorizedOperations = authorizedOperations(
-        access,
-        context,
-        'TOPIC',
-        topic.name ?? '',
-      )
-    }
-    for (const { name } of request.topics.length === 0 ? [] : requested) {
+    const response = await executor.build(steps, context)
+    if (response === undefined) return closeConnection
+    for (const name of request.topics.length === 0 ? [] : requested) {
       const denial = access?.check(context, onTopic('DESCRIBE', name))
-      if (denial !== undefined) topics.push(errorTopic(name, denial))
+      if (denial !== undefined) response.topics.push(errorTopic(name, denial))
     }
-    return page(topics, nextCursor)
+    return response
   })
 }
 
-/** A topic, and the first of its partitions to describe. */
-interface Position {
-  readonly name: string
-  readonly first: number
+interface PageOptions {
+  readonly ports: ReplicaViewContext
+  readonly cursor: Request['cursor']
+  /** In partitions. */
+  readonly limit: number
+  readonly isVisible: (topic: string) => boolean
+  readonly operationsOn: (topic: string) => number
 }
 
-function describePage(
-  requested: readonly Position[],
-  { ports, limit }: { ports: ReplicaViewContext; limit: number },
-): Response {
+/** Authorizes only the topics up to the end of the page. */
+function* describePage(
+  names: readonly string[],
+  { ports, cursor, limit, isVisible, operationsOn }: PageOptions,
+): Generator<void, Response> {
+  const isStepDone = stepCounter()
   let remaining = limit
   const topics: Topic[] = []
-  for (const { name, first } of requested) {
+  const add = (name: string, topic: Topic) =>
+    topics.push({ ...topic, topicAuthorizedOperations: operationsOn(name) })
+  for (const name of names) {
+    if (isStepDone()) yield
+    if (!isVisible(name)) continue
+    const first = cursor?.topicName === name ? cursor.partitionIndex : 0
     const topic = ports.metadata.image.topics.get(name)
     if (topic === undefined) {
       const isInvalid = validateTopicName(name) !== undefined
       const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = kafkaErrors
-      topics.push(
-        errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION),
-      )
+      add(name, errorTopic(name, isInvalid ? INVALID_TOPIC_EXCEPTION : UNKNOWN_TOPIC_OR_PARTITION))
       continue
     }
     if (remaining === 0) return page(topics, { topicName: name, partitionIndex: first })
     const described = topic.partitions.slice(first, first + remaining)
     remaining -= described.length
-    topics.push(describeTopic(topic, described, ports))
+    add(name, describeTopic(topic, described, ports))
     const next = first + described.length
     if (next < topic.partitions.length)
       return page(topics, { topicName: name, partitionIndex: next })
@@ -95,16 +100,9 @@ function errorResponse({ topics }: Request): Response {
 }
 
 /** The requested topics, or all topics, sorted by name and starting at the cursor. */
-function topicsFromCursor(request: Request, all: string[]): Position[] {
-  const { cursor } = request
-  const names = request.topics.length === 0 ? all : request.topics.map(({ name }) => name)
-  return [...new Set(names)]
-    .sort()
-    .filter((name) => cursor === null || name >= cursor.topicName)
-    .map((name) => ({
-      name,
-      first: cursor?.topicName === name ? cursor.partitionIndex : 0,
-    }))
+function namesFromCursor({ cursor, topics }: Request, all: Iterable<string>): string[] {
+  const names = topics.length === 0 ? all : new Set(topics.map(({ name }) => name))
+  return [...names].filter((name) => cursor === null || name >= cursor.topicName).sort()
 }
 
 function page(topics: Topic[], nextCursor: Response['nextCursor']): Response {

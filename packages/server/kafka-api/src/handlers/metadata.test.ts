@@ -11,7 +11,11 @@ import { metadata } from './metadata.ts'
 type Response = ResponseOf<typeof apis.metadata>
 
 /** Describing a partition takes 10 µs of virtual time. */
-function setUp(topicCount: number, partitionCount: number) {
+function setUp(
+  topicCount: number,
+  partitionCount: number,
+  mayDescribe?: (topic: string) => boolean,
+) {
   const image = emptyImage()
   const endpoints = [{ listener: 'CLIENT', host: 'localhost', port: 9092 }]
   const directories = { directories: ['d'], offlineDirectories: [] }
@@ -49,7 +53,8 @@ function setUp(topicCount: number, partitionCount: number) {
       }),
   })
   const cluster = { controllerId: 1 }
-  const ports = { nodeId: 1, metadata: { image }, partitions: { get }, cluster, executor }
+  const access = mayDescribe && { mayDescribe: (_: unknown, name: string) => mayDescribe(name) }
+  const ports = { nodeId: 1, metadata: { image }, partitions: { get }, cluster, executor, access }
   const handler = metadata(ports as unknown as Ports)
   const send = (apiVersion: number, onClose: HandlerContext['onClose'], listener = 'CLIENT') => {
     const context = { apiVersion, listener, onClose } as HandlerContext
@@ -58,6 +63,11 @@ function setUp(topicCount: number, partitionCount: number) {
   const describeAll = async (apiVersion = 12) =>
     ({ ...((await send(apiVersion, () => {})) as object), throttleTimeMs: 0 }) as Response
   return { image, local, loop, send, describeAll }
+}
+
+function longestStepMs({ pauses, nowMs }: { pauses: number[]; nowMs: number }): number {
+  const times = [...pauses, nowMs]
+  return Math.max(...times.slice(1).map((ms, index) => ms - (times[index] as number)))
 }
 
 function encode(response: Response, version: number): Buffer {
@@ -74,9 +84,19 @@ it.each([
   const { loop, describeAll } = setUp(topics, partitions)
   const response = await describeAll()
   expect(response.topics.flatMap((topic) => topic.partitions)).toHaveLength(20_000)
-  const times = [...loop.pauses, loop.nowMs]
-  const steps = times.slice(1).map((ms, index) => ms - (times[index] as number))
-  expect(Math.max(...steps)).toBeLessThan(50)
+  expect(longestStepMs(loop)).toBeLessThan(50)
+})
+
+it.each([10_000, 20_000])('authorizes each of %i topics once, in short steps', async (count) => {
+  let checks = 0
+  const { loop, describeAll } = setUp(count, 1, (topic) => {
+    checks++
+    loop.nowMs += 0.01
+    return topic === 't7'
+  })
+  expect((await describeAll()).topics.map(({ name }) => name)).toEqual(['t7'])
+  expect(checks).toBe(count)
+  expect(longestStepMs(loop)).toBeLessThan(50)
 })
 
 it('lists a leader that is fenced while the response is built', async () => {

@@ -27,12 +27,11 @@ import { advertisedControllerId, listedBrokers } from '../brokers.ts'
 import { PartitionMetadata } from '../partition-metadata.ts'
 import type { Ports } from '../ports.ts'
 import type { ReplicaViewContext } from '../replica-view.ts'
+import { stepCounter } from '../response-steps.ts'
 
 /** Bounds how long topic auto-creation can block later responses on the connection. */
 const autoCreateTimeoutMs = 5_000
 const maxAutoCreatedTopics = 256
-/** The topics and partitions that are described without a pause: a few milliseconds of work. */
-const entriesPerStep = 1_000
 
 type Request = RequestOf<typeof apis.metadata>
 type Response = ResponseBody<ResponseOf<typeof apis.metadata>>
@@ -51,18 +50,21 @@ export function metadata(
   return defineHandler(apis.metadata, async (request, caller) => {
     const { apiVersion, listener } = caller
     if (usesUnsupportedTopicIds(request, apiVersion)) return errorResponse(request)
-    const requested = requestedTopics(request, caller, ports)
-    const createsTopics = ports.autoCreateTopics && request.allowAutoTopicCreation
+    // Null, or an empty list in v0, means all topics that the caller may describe.
+    const isAll = request.topics === null || (apiVersion === 0 && request.topics.length === 0)
+    const requested = isAll ? [...image.topics.values()] : uniqueTopics(request)
+    const createsTopics = !isAll && ports.autoCreateTopics && request.allowAutoTopicCreation
     const mayCreate = (name: string) =>
       [onTopic('DESCRIBE', name), onTopicCreation(name)].every(
         (action) => ports.access?.allows(caller, action) ?? true,
       )
     const missing = createsTopics ? creatable(ports, requested).filter(mayCreate) : []
     const creationErrors = missing.length > 0 ? await autoCreate(caller, missing) : undefined
-    const summarize = (requestedTopic: RequestedTopic): TopicSummary => {
-      const denial = checkAccess(ports, caller, requestedTopic, createsTopics)
-      if (denial !== undefined)
-        return errorTopic(requestedTopic.name, requestedTopic.topicId, denial)
+    const summarize = (requestedTopic: RequestedTopic): TopicSummary | undefined => {
+      const { name, topicId } = requestedTopic
+      if (isAll && ports.access?.mayDescribe(caller, name ?? '') === false) return undefined
+      const denial = isAll ? undefined : checkAccess(ports, caller, requestedTopic, createsTopics)
+      if (denial !== undefined) return errorTopic(name, topicId, denial)
       const topic = find(image, requestedTopic, creationErrors)
       if (!request.includeTopicAuthorizedOperations || topic.name === null) return topic
       const operations = authorizedOperations(ports.access, caller, 'TOPIC', topic.name)
@@ -114,21 +116,8 @@ function errorResponse(request: Request): Response {
   }
 }
 
-/**
- * Null (or an empty list in v0) means all topics that the caller may describe. An id takes
- * precedence over a name. Duplicates are removed.
- */
-function requestedTopics(
-  request: Request,
-  caller: HandlerContext,
-  { metadata: { image }, access }: Pick<Ports, 'metadata' | 'access'>,
-): RequestedTopic[] {
-  const isAll = request.topics === null || (caller.apiVersion === 0 && request.topics.length === 0)
-  if (isAll) {
-    return [...image.topics.values()].filter(
-      ({ name }) => access?.mayDescribe(caller, name) ?? true,
-    )
-  }
+/** An id takes precedence over a name. */
+function uniqueTopics(request: Request): RequestedTopic[] {
   const requested = new Map<string, RequestedTopic>()
   for (const { name, topicId } of request.topics ?? []) {
     if (topicId === zeroTopicId && name !== null) requested.set(`name ${name}`, { name, topicId })
@@ -243,25 +232,32 @@ function errorTopic(name: string | null, topicId: string, error: KafkaError) {
 }
 
 function summaryOf({ name, topicId, partitions }: TopicImage): TopicSummary {
-  return { ...errorTopic(name, topicId, kafkaErrors.NONE), partitions }
+  return {
+    errorCode: kafkaErrors.NONE.code,
+    name,
+    topicId,
+    isInternal: isInternalTopic(name),
+    partitions,
+    topicAuthorizedOperations: authorizedOperationsOmitted,
+  }
 }
 
-/** Describes and encodes the topics in steps. At 100,000 partitions, one step would take 0.3 s. */
+/** Describes and encodes the topics in steps. An undefined summary is a hidden topic. */
 function* describeTopics(
-  summaries: Iterable<TopicSummary>,
+  summaries: Iterable<TopicSummary | undefined>,
   apiVersion: number,
   partitionMetadata: PartitionMetadata,
   view: ReplicaViewContext,
 ): Generator<void, Topic[]> {
-  const version = { version: apiVersion, isFlexible: apis.metadata.isFlexible(apiVersion) }
-  let entries = 0
-  const isStepDone = () => ++entries % entriesPerStep === 0
-  const context = { ...view, version, isStepDone }
+  const version = apis.metadata.responseVersion(apiVersion)
+  const context = { ...view, version, isStepDone: stepCounter() }
   const topics = metadataArrays.topics.builder(version)
   for (const topic of summaries) {
-    const source = { name: topic.name ?? '', partitions: topic.partitions }
-    topics.push({ ...topic, partitions: yield* partitionMetadata.describe(source, context) })
-    if (isStepDone()) yield
+    if (topic !== undefined) {
+      const source = { name: topic.name ?? '', partitions: topic.partitions }
+      topics.push({ ...topic, partitions: yield* partitionMetadata.describe(source, context) })
+    }
+    if (context.isStepDone()) yield
   }
   return topics.values
 }

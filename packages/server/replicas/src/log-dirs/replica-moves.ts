@@ -109,7 +109,8 @@ export class ReplicaMoves {
       // During a handover, both directories have the log.
       const current = this.#options.partitions.get(key.topic, key.partition)
       if (this.#moves.has(log.name) && current?.log !== log) continue
-      replicas.push({ ...key, sizeBytes: log.sizeBytes, isFuture: false, offsetLag: 0n })
+      const { topic, partition } = key
+      replicas.push({ topic, partition, sizeBytes: log.sizeBytes, isFuture: false, offsetLag: 0n })
     }
     for (const { move } of this.#moves.values()) {
       const { topic, partition, log, isRemoved } = move.replica
