@@ -26,7 +26,7 @@ export function dataServices(ports: DataPorts): AnyService[] {
     producerService(clock, ports.memory, ports),
     consumerService(localMetadata.image, clock, ports),
     queueService(clock, ports.memory, ports),
-    metadataService(localMetadata, maxMessageBytes),
+    metadataService(localMetadata, clock, maxMessageBytes),
     groupService(localMetadata.image, clock, ports),
     kafkaService(ports.acceptKafka),
   ]

@@ -1,3 +1,4 @@
+import { type Clock, TimeSlicer } from '@naru/base'
 import type { Client } from '@naru/client'
 import type { MetadataImage, TopicImage } from '@naru/metadata'
 import { isError, isInternalTopic, publicClusterId } from '@naru/model'
@@ -29,14 +30,21 @@ const maxPartitions = 10_000
 /** `maxMessageBytes` is the largest request that this server accepts. */
 export function metadataService(
   localMetadata: LocalMetadata,
+  clock: Clock,
   maxMessageBytes: number,
 ): Service<'naru.v1.MetadataService'> {
+  const slicer = new TimeSlicer(clock)
   return {
     name: 'naru.v1.MetadataService',
     unary: {
       GetCluster: async () => ({ ...clusterMessage(localMetadata), maxMessageBytes }),
       ListTopics: async (request, { caller }) =>
-        listTopics(localMetadata.image, request, visibilityFor(localMetadata, caller.context)),
+        listTopics(
+          localMetadata.image,
+          request,
+          visibilityFor(localMetadata, caller.context),
+          slicer,
+        ),
       GetTopic: async ({ name }) => {
         const topic = lookupTopic(localMetadata.image, name, 'name')
         return isError(topic) ? topic : { topic: topicMessage(topic) }
@@ -70,16 +78,21 @@ function clusterMessage({
   }
 }
 
-function listTopics(
+async function listTopics(
   { topics }: MetadataImage,
   request: ListTopicsRequest,
   isVisible: TopicVisibility,
+  slicer: TimeSlicer,
 ) {
   const { prefix, includeInternal } = request
-  const selected = [...topics.values()].filter(
-    ({ name }) =>
-      name.startsWith(prefix) && (includeInternal || !isInternalTopic(name)) && isVisible(name),
-  )
+  const selected: TopicImage[] = []
+  // A copy, because the topics may change during a pause.
+  for (const topic of [...topics.values()]) {
+    const { name } = topic
+    if (!name.startsWith(prefix) || (!includeInternal && isInternalTopic(name))) continue
+    if (slicer.shouldYield()) await slicer.yield()
+    if (isVisible(name)) selected.push(topic)
+  }
   const page = paginate(selected, ({ name }) => name, request, isFull)
   if (isError(page)) return page
   return { topics: page.items.map(topicMessage), nextPageToken: page.nextPageToken }
