@@ -103,7 +103,7 @@ export function createReplication(
     brokers: brokersOf(metadata),
     follow: (replica) => streams.follow(replica),
     unfollow: (replica) => streams.unfollow(replica),
-    onLeadership: () => state.server?.onLeadershipChange(),
+    onLeadership: (replica) => state.server?.onLeadershipChange(replica),
     onProposalDue: (replica) => proposals.add(replica),
     onCorruption: (replica) => state.lost?.add(replica),
     onDiverged: (follower) => diverged.add(follower),

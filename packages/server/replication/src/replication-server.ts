@@ -1,5 +1,6 @@
 /** Serves inbound replication streams from follower brokers. */
 import type { Clock, Logger, MessageStream } from '@naru/base'
+import type { PartitionId } from './deferred-subscriptions.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { type BrokerIdentity, type LeaderLookup, ServingStream } from './serving-stream.ts'
 import type { Throttle } from './throttle.ts'
@@ -16,7 +17,8 @@ export interface ReplicationServerOptions {
 export class ReplicationServer {
   readonly #options: ReplicationServerOptions
   readonly #streams = new Set<ServingStream>()
-  #isRetrying = false
+  /** The partitions whose deferred subscriptions are retried at the end of the tick. */
+  readonly #changed: PartitionId[] = []
 
   constructor(options: ReplicationServerOptions) {
     this.#options = options
@@ -41,13 +43,13 @@ export class ReplicationServer {
     this.#streams.add(serving)
   }
 
-  /** Called when this broker becomes a leader. Retries deferred subscriptions. */
-  onLeadershipChange(): void {
-    if (this.#isRetrying) return
-    this.#isRetrying = true
+  /** Called when this broker becomes the leader of a partition, or its replicas change. */
+  onLeadershipChange(partition: PartitionId): void {
+    this.#changed.push(partition)
+    if (this.#changed.length > 1) return
     this.#options.clock.setImmediate(() => {
-      this.#isRetrying = false
-      for (const stream of this.#streams) stream.retryDeferred()
+      const changed = this.#changed.splice(0)
+      for (const stream of this.#streams) stream.retryDeferred(changed)
     })
   }
 

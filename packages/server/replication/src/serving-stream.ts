@@ -11,6 +11,7 @@ import type {
   OutgoingBatches,
   Subscription,
 } from '@naru/rpc/replication'
+import { DeferredSubscriptions, type PartitionId } from './deferred-subscriptions.ts'
 import { FeedLimits } from './feed-limits.ts'
 import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
 import type { LeaderReplica } from './leader-replica.ts'
@@ -66,8 +67,7 @@ export class ServingStream implements StreamProgress {
   #proberId: number | undefined
   #acknowledgements = 0
   readonly #feeds = new Map<number, FollowerFeed>()
-  /** Subscriptions deferred because this broker's metadata may lag behind the follower's. */
-  readonly #deferred = new Map<number, Subscription>()
+  readonly #deferred = new DeferredSubscriptions()
   readonly #ready = new TransientSet<FollowerFeed>()
   readonly #offsetUpdates = new TransientSet<FollowerFeed>()
   readonly #limits: FeedLimits
@@ -128,11 +128,12 @@ export class ServingStream implements StreamProgress {
     this.#options.stream.reset()
   }
 
-  /** Retries deferred subscriptions after a metadata change. */
-  retryDeferred(): void {
-    const deferred = [...this.#deferred.values()]
-    this.#deferred.clear()
-    for (const subscription of deferred) this.#subscribe(subscription)
+  /** Retries the deferred subscriptions to partitions whose leaders are new or have changed. */
+  retryDeferred(partitions: readonly PartitionId[]): void {
+    for (const partition of partitions) {
+      const subscription = this.#deferred.take(partition)
+      if (subscription !== undefined) this.#subscribe(subscription)
+    }
   }
 
   #receive(frame: FollowerFrame): void {
@@ -192,7 +193,7 @@ export class ServingStream implements StreamProgress {
       response === undefined ||
       (!isError(response) && response.kind === 'early')
     ) {
-      this.#deferred.set(id, subscription)
+      this.#deferred.add(subscription)
       return
     }
     const { logStartOffset, highWatermark } = leaderReplica.core
