@@ -8,7 +8,7 @@ import type { MetadataImage } from '../image.ts'
 import type { PartitionImage } from '../partition-image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { inheritSettings } from '../settings/static-configs.ts'
-import { changeContext, topicSetting } from './replicas.ts'
+import { isAvailable, topicSetting } from './replicas.ts'
 
 /** A replica and the end of its log. */
 export interface Candidate {
@@ -59,13 +59,12 @@ export function* uncleanElectionCandidates(
 ): Generator<LogEndQuery> {
   const settings = inheritSettings(image, own)
   for (const { name, topicId, partitions } of image.topics.values()) {
-    const { activityOf } = changeContext(image, name, { settings })
     let isAllowed: boolean | undefined
     for (const state of partitions) {
       if (state.leader !== -1) continue
       isAllowed ??= allowsUnclean(image, name, settings)
       if (!isAllowed && !awaitsAllReplicas(state)) continue
-      const replicas = state.replicas.filter((id) => activityOf(state, id) === 'active')
+      const replicas = state.replicas.filter((id) => isAvailable(image, state, id))
       const required = isAllowed ? 1 : state.replicas.length
       if (replicas.length >= required) yield { topicId, partition: state.partition, replicas }
     }

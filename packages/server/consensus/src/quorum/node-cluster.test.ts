@@ -149,7 +149,7 @@ it('loses no acknowledged entries across repeated leader failures', async () => 
 })
 
 it('takes a snapshot when the log reaches twice the size of the last snapshot', async () => {
-  const limits = { snapshotBytes: 5_000 }
+  const limits = { snapshotBytes: 5_000, snapshotDelayMs: 0 }
   for (const key of keys) await cluster.kill(key)
   for (const key of keys) await cluster.start(key, limits)
   for (let i = 0; i < 60; i++) await cluster.put('v'.repeat(1_000))
@@ -162,6 +162,15 @@ it('takes a snapshot when the log reaches twice the size of the last snapshot', 
   for (let i = 0; i < 60; i++) await cluster.put('v'.repeat(1_000))
   await cluster.until(() => cluster.registers.get('1/a')?.values.length === 120)
   expect(snapshotSizes()).toEqual([])
+})
+
+it('postpones the snapshot until a burst of large entries is over', async () => {
+  for (const key of keys) await cluster.kill(key)
+  for (const key of keys) await cluster.start(key, { snapshotBytes: 5_000 })
+  for (let i = 0; i < 10; i++) await cluster.put('v'.repeat(1_000))
+  const snapshotSizes = () => cluster.registers.get('1/a')?.snapshots ?? []
+  await cluster.until(() => snapshotSizes().length > 0)
+  expect(snapshotSizes()).toEqual([10])
 })
 
 it('a node behind the compacted log catches up from a snapshot', async () => {

@@ -32,6 +32,11 @@ export interface LogLimits {
    * Entry bytes that trigger a snapshot, or twice the size of the last snapshot if that is larger.
    */
   readonly snapshotBytes?: number
+  /**
+   * Delays a snapshot that `snapshotBytes` triggers. The large entries of a failover are the
+   * likeliest trigger, and encoding the state at once would prolong the failover.
+   */
+  readonly snapshotDelayMs?: number
   /** Entries retained before the snapshot index, for lagging followers. */
   readonly trailingEntries?: number
   /** Maximum snapshot bytes per message. */
@@ -84,6 +89,7 @@ export class RaftNode implements AsyncDisposable {
   #nextReadId = 0
   #appliedIndex: bigint
   #appliedBytes = 0
+  #snapshotDueMs: number | undefined
   #isScheduled = false
   #isStopped = false
   /** Set while the core is suspended by {@link markRestored}. */
@@ -360,7 +366,7 @@ export class RaftNode implements AsyncDisposable {
   #wakeApplied(): void {
     const done = this.#appliedWaiters.filter(({ index }) => index <= this.#appliedIndex)
     if (done.length === 0) return
-    this.#appliedWaiters = this.#appliedWaiters.filter((waiter) => !done.includes(waiter))
+    this.#appliedWaiters = this.#appliedWaiters.filter(({ index }) => index > this.#appliedIndex)
     for (const { resolve } of done) resolve()
   }
 
@@ -386,11 +392,18 @@ export class RaftNode implements AsyncDisposable {
     // R16: the stored entries must reach the snapshot, or they would not continue it.
     if (this.#appliedIndex > this.#raft.log.durableIndex) return
     const entriesSinceSnapshot = this.#appliedIndex - (this.#raft.snapshot?.index ?? 0n)
-    const { snapshotEntries = 5_000, snapshotBytes = 1 << 20 } = this.#options
+    const {
+      snapshotEntries = 5_000,
+      snapshotBytes = 1 << 20,
+      snapshotDelayMs = 2_000,
+    } = this.#options
     // Keeps the log suffix proportional to the snapshot size, because startup reads both.
     const bytes = Math.max(snapshotBytes, 2 * this.#snapshots.stateBytes)
-    if (entriesSinceSnapshot < BigInt(snapshotEntries) && this.#appliedBytes < bytes) return
+    if (this.#appliedBytes >= bytes) this.#snapshotDueMs ??= this.#nowMs + snapshotDelayMs
+    const isDue = this.#snapshotDueMs !== undefined && this.#nowMs >= this.#snapshotDueMs
+    if (entriesSinceSnapshot < BigInt(snapshotEntries) && !isDue) return
     this.#appliedBytes = 0
+    this.#snapshotDueMs = undefined
     this.#snapshots.take(this.#appliedIndex)
   }
 
