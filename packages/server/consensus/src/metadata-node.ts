@@ -93,6 +93,7 @@ export class MetadataNode implements AsyncDisposable {
         frame: (peer, frame) => node.#handleFrame(peer, frame),
         handshake: (peer) => node.#controller?.sessions?.onPeerConnected(peer),
         down: (peer, end) => node.#controller?.sessions?.onPeerDisconnected(peer, end),
+        exited: (peer) => node.#controller?.sessions?.onPeerExit(peer),
         heartbeatPiggyback: () => events.nextHeartbeat(),
       },
     })

@@ -181,6 +181,23 @@ describe('closed stream', () => {
     expect(harness.commands).toEqual([])
   })
 
+  it('fences within the grace period once the process is known to have exited', () => {
+    harness.closeStream(2)
+    harness.advance(20, [1, 3])
+    harness.liveness.onProcessExit(2, harness.incarnation(2), harness.nowMs)
+    harness.advance(0, [1, 3])
+    expect(harness.commands).toEqual(['fenceBroker 2 (connection lost)'])
+  })
+
+  it('ignores the exit of another incarnation, or of a broker that has reconnected', () => {
+    harness.closeStream(2)
+    harness.liveness.onProcessExit(2, 'another', harness.nowMs)
+    harness.handshake(2)
+    harness.liveness.onProcessExit(2, harness.incarnation(2), harness.nowMs)
+    harness.advance(1_000)
+    expect(harness.commands).toEqual([])
+  })
+
   it('fences immediately when a new incarnation connects', () => {
     harness.closeStream(2)
     harness.advance(20, [1, 3])

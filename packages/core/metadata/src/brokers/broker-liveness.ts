@@ -200,6 +200,17 @@ export class BrokerLiveness {
     else if (session.suspicion !== undefined) this.#fenceEarly(session, nowMs)
   }
 
+  /**
+   * Reports that the process of a closed stream has exited: its address keeps refusing connections.
+   * Producers then need not wait for the end of the grace period.
+   */
+  onProcessExit(nodeId: NodeId, incarnationId: string, nowMs: number): void {
+    const session = this.#sessions.get(nodeId)
+    // A broker that has reconnected since the probes is no longer suspected.
+    if (session?.broker.incarnationId === incarnationId && session.suspicion?.isClosed)
+      this.#fenceEarly(session, nowMs)
+  }
+
   /** Handles a graceful disconnect. */
   onShutdownNotice(nodeId: NodeId, incarnationId: string): void {
     const session = this.#sessions.get(nodeId)

@@ -108,6 +108,11 @@ export class ControllerSessions {
     this.#processOutputs()
   }
 
+  onPeerExit({ nodeId, incarnationId }: PeerHandshake): void {
+    this.#liveness.onProcessExit(nodeId, incarnationId, this.#nowMs)
+    this.#processOutputs()
+  }
+
   /** Called after metadata records are applied. */
   onMetadataApplied(records: readonly MetadataRecord[]): void {
     const { brokers } = this.#options.image

@@ -58,7 +58,7 @@ export interface QuorumMemberOptions extends RestoreDetectorOptions {
   readonly onFatal: (error: unknown) => void
 }
 
-export interface QuorumEvents extends Omit<LinksEvents, 'exited'> {
+export interface QuorumEvents extends LinksEvents {
   raft(event: RaftEvent): void
   /** Added to each heartbeat reply to the leader. */
   heartbeatPiggyback(): Frame
@@ -101,7 +101,10 @@ export class QuorumMember implements AsyncDisposable {
         },
         handshake: (peer) => events.handshake(peer),
         down: (peer, end) => events.down(peer, end),
-        exited: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
+        exited: (peer) => {
+          this.#node?.onPeerExit(replicaKey(peer))
+          events.exited(peer)
+        },
       },
     })
   }
