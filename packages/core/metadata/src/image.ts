@@ -120,10 +120,13 @@ export function emptyImage(): MetadataImage {
 
 /** Returns an independently replayable copy. Immutable decoded values are shared. */
 export function cloneImage(image: MetadataImage): MetadataImage {
-  const topics = [...image.topics.values()].map((topic) => ({
-    ...topic,
-    partitions: [...topic.partitions],
-  }))
+  const topics = new Map<string, TopicImage>()
+  const topicsById = new Map<TopicId, TopicImage>()
+  for (const { topicId, name, partitions } of image.topics.values()) {
+    const topic = { topicId, name, partitions: partitions.slice() }
+    topics.set(name, topic)
+    topicsById.set(topicId, topic)
+  }
   return {
     clusterId: image.clusterId,
     brokers: new Map(image.brokers),
@@ -131,8 +134,8 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     controllers: new Map(image.controllers),
     staticConfigs: new Map(image.staticConfigs),
     storageGenerations: new Map(image.storageGenerations),
-    topics: new Map(topics.map((topic) => [topic.name, topic])),
-    topicsById: new Map(topics.map((topic) => [topic.topicId, topic])),
+    topics,
+    topicsById,
     normalizedTopicNames: new Map(image.normalizedTopicNames),
     configs: new Map(image.configs),
     deletedTopics: new Map(image.deletedTopics),
