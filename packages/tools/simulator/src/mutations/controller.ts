@@ -93,8 +93,8 @@ export const controllerMutations: readonly Mutation[] = [
     },
   ),
   rule('an inactive broker is not a candidate', 'partitions/unclean-elections', {
-    from: "activityOf(state, id) === 'active'",
-    to: "activityOf(state, id) !== 'stopping'",
+    from: 'isAvailable(image, state, id)',
+    to: 'image.brokers.get(id)?.isShuttingDown !== true',
   }),
   rule(
     'the per-broker config of the controller overrides the cluster default',

@@ -128,8 +128,8 @@ const leaderRules: readonly Mutation[] = [
   {
     rule: 'early subscriptions are retried on becoming leader',
     file: replication('serving-stream'),
-    from: '    for (const subscription of deferred) this.#subscribe(subscription)\n',
-    to: '    deferred.length = 0\n',
+    from: '      if (subscription !== undefined) this.#subscribe(subscription)\n',
+    to: '',
   },
   {
     rule: 'early subscriptions are retried when the replica set changes',
