@@ -9,7 +9,9 @@ import { TestCluster } from '../support/test-cluster.ts'
 const limitBytes = 256 << 10
 /** Each counts as 2 KB or more, so a broker's part is at least twice its limit. */
 const ids = Array.from({ length: 600 }, (_, index) => `${index}`.padStart(1_000, '0'))
-const offsetsOf = (id: string) => [{ topic: 'orders', partition: 0, offset: BigInt(id) }]
+const offsetsOf = (id: string) => [
+  { topic: 'orders', partition: 0, offset: BigInt(id), leaderEpoch: -1, metadata: '' },
+]
 const storeOf = (broker: ClusterBroker) => `${broker.dataDirectory}/__cluster_metadata/coordinators`
 
 let cluster: TestCluster
