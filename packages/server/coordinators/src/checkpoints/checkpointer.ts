@@ -24,11 +24,10 @@ const retryDelayMs = 30_000
  */
 export class Checkpointer<R, S> {
   readonly #options: CheckpointerOptions<R, S>
-  /** By partition. A null replica means that the store is known to have nothing. */
-  readonly #checkpoints = new Map<
-    number,
-    { replica: LocalReplica; checkpoint: Checkpoint<R, S> } | { replica: null }
-  >()
+  /** By partition. */
+  readonly #checkpoints = new Map<number, { replica: LocalReplica; checkpoint: Checkpoint<R, S> }>()
+  /** The partitions without a local replica of which the store is known to have nothing. */
+  readonly #deleted = new Set<number>()
   readonly #stopped = new AbortController()
 
   constructor(options: CheckpointerOptions<R, S>) {
@@ -41,6 +40,7 @@ export class Checkpointer<R, S> {
     if (existing?.replica === replica) return existing.checkpoint
     const checkpoint = new Checkpoint({ ...this.#options, log: checkpointedLog(replica) })
     this.#checkpoints.set(replica.partition, { replica, checkpoint })
+    this.#deleted.delete(replica.partition)
     return checkpoint
   }
 
@@ -71,15 +71,16 @@ export class Checkpointer<R, S> {
   #maintain(partition: number): Promise<void> | undefined {
     const { partitions, topic } = this.#options
     const replica = partitions.get(topic.name, partition)
-    if (replica === undefined) return this.#delete(partition)
+    if (replica === undefined)
+      return this.#deleted.has(partition) ? undefined : this.#delete(partition)
     const checkpoint = this.checkpointOf(replica)
     return checkpoint.needsUpdate() ? checkpoint.update() : undefined
   }
 
-  #delete(partition: number): Promise<void> | undefined {
-    if (this.#checkpoints.get(partition)?.replica === null) return undefined
+  async #delete(partition: number): Promise<void> {
     const { topic, storage } = this.#options
-    this.#checkpoints.set(partition, { replica: null })
-    return storage.writes.run(() => deleteCheckpoint(storage.store, `${topic.name}-${partition}`))
+    this.#checkpoints.delete(partition)
+    await storage.writes.run(() => deleteCheckpoint(storage.store, `${topic.name}-${partition}`))
+    if (!this.#checkpoints.has(partition)) this.#deleted.add(partition)
   }
 }
