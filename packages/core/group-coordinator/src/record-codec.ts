@@ -14,6 +14,8 @@ export const groupRecordCodec = {
   },
 
   idOf: ({ groupId }: GroupRecord) => groupId,
+
+  showsUse: ({ type, value }: GroupRecord) => type === 'consumerMember' && value !== null,
 }
 
 function toStored(record: GroupRecord): StoredGroupRecord {

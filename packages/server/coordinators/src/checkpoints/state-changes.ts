@@ -70,7 +70,7 @@ export async function mergeState<R, S>(
     lastWriteMs = Math.max(lastWriteMs, timestampMs)
   }
   const writes: StoreChange[] = stored ? [[format.indexKey(stored.idleSinceMs, id), undefined]] : []
-  const decoded = await decodeRecords(records, context)
+  const decoded = await decodeRecords(records, context, codec.showsUse)
   if (decoded.length === 0) {
     if (stored !== undefined) writes.push([format.stateKey(id), undefined])
     return { writes, retainedBytes }
@@ -87,16 +87,19 @@ export async function mergeState<R, S>(
   return { writes, retainedBytes }
 }
 
-/** Omits records of unknown versions. */
+/** Omits records of unknown versions, and those after the first that `isLast` accepts. */
 export async function decodeRecords<R, S>(
   records: readonly StoredRecord[],
   { codec, slicer }: Pick<MergeContext<R, S>, 'codec' | 'slicer'>,
+  isLast?: (record: R) => boolean,
 ): Promise<R[]> {
   const decoded: R[] = []
   for (const { key, value } of records) {
     if (slicer.shouldYield()) await slicer.yield()
     const record = codec.decode(key, value)
-    if (record !== undefined) decoded.push(record)
+    if (record === undefined) continue
+    decoded.push(record)
+    if (isLast?.(record)) break
   }
   return decoded
 }

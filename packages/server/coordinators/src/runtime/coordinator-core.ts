@@ -63,6 +63,8 @@ export interface RecordCodec<R, S> {
   /** Returns undefined for an unknown record type or version. */
   decode(key: Buffer, value: Buffer | null): R | undefined
   idOf(record: R): string
+  /** Whether the record shows that its id is in use. `summarize` then gets no later records. */
+  showsUse?(record: R): boolean
   /** `records` has the last record of each key of one id, in log order and without tombstones. */
   summarize(records: readonly R[], lastWriteMs: number): StateSummary<S>
 }
