@@ -32,6 +32,8 @@ function project(options: TestProjectInlineConfiguration['test'], { canMockModul
       experimental: { viteModuleRunner: false, nodeLoader: canMockModules },
       execArgv: process.env['NARU_MUTATION'] === undefined ? [] : ['--import', mutationHook],
       setupFiles,
+      // The default of one second would make each `expect.poll` a timed assertion.
+      expect: { poll: { timeout: 20_000 } },
       ...options,
     },
   }
