@@ -60,7 +60,7 @@ const followUps: Record<string, readonly string[]> = {
   ConsumerGroupHeartbeat: ['ConsumerGroupHeartbeat', 'ConsumerGroupHeartbeat', 'OffsetCommit'],
   ShareGroupHeartbeat: ['ShareFetch'],
   ShareFetch: ['ShareAcknowledge', 'ShareAcknowledge', 'ShareFetch'],
-  ShareAcknowledge: ['ShareFetch'],
+  ShareAcknowledge: ['ShareFetch', 'ShareAcknowledge'],
   OffsetCommit: ['OffsetFetch', 'ConsumerGroupHeartbeat'],
   InitProducerId: ['Produce', 'AddPartitionsToTxn', 'AddOffsetsToTxn'],
   AddPartitionsToTxn: ['Produce', 'Produce', 'AddOffsetsToTxn', 'EndTxn'],

@@ -139,7 +139,8 @@ export class Session {
         return this.#shareSession.sent
       case 'acknowledgementBatches':
         // The request that opens a session must not acknowledge.
-        return this.#shareSession.sent === 0 ? [] : undefined
+        // Later ones sometimes do not, because most generated batches are rejected.
+        return this.#shareSession.sent === 0 || random.chance(0.5) ? [] : undefined
       case 'instanceId':
         return this.#instanceId
       case 'transactionalId':
