@@ -92,6 +92,21 @@ describe.each(symptoms)('%s', (reason, symptom, detectionMs) => {
     expect(controller.run(skewMs)).toEqual([])
   })
 
+  it('demotes at once when a new controller finds another disk demoted for it', () => {
+    const controller = new Controller()
+    const demotion = { directoryId: idOf(2), path: '/metadata', reason }
+    const command = {
+      type: 'setDemotion',
+      nodeId: 2,
+      demotion,
+      isDemoted: true,
+      cause: '',
+    } as const
+    controller.cluster.runOrThrow(command)
+    controller.disks.set(2, symptom)
+    expect(controller.run(3 * heartbeatMs)).toEqual([`2 ${reason}`, `2 ${reason}`])
+  })
+
   it('keeps the demotion while the broker or all its peers are fenced', () => {
     const controller = new Controller()
     controller.disks.set(2, symptom)

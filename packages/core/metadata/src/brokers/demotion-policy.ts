@@ -129,18 +129,25 @@ export class DemotionPolicy {
   /** A broker without a diagnosis keeps its demotions, and its probation starts again. */
   #discrepancies(
     nodeId: NodeId,
-    { discrepancies }: BrokerHistory,
+    { discrepancies, returnedMs }: BrokerHistory,
     diagnosis: readonly Demotion[] | undefined,
   ): Discrepancy[] {
     if (diagnosis === undefined) return []
     const current = this.#image.demotions.get(nodeId) ?? []
     const automatic = current.filter(({ reason }) => reason !== 'operator')
-    const track = (demotion: Demotion, isDemoted: boolean) =>
+    // A controller whose disks all fall sick may resign before it has demoted the last of them.
+    // Its successor does not wait again for a symptom that has already demoted another disk.
+    const isInherited = ({ reason }: Demotion) =>
+      this.#observedMs - returnedMs <= maxReportAgeMs &&
+      automatic.some((other) => other.reason === reason)
+    const track = (demotion: Demotion, isDemoted: boolean, sinceMs = this.#observedMs) =>
       discrepancies.find(
         (known) => known.isDemoted === isDemoted && isSameDemotion(known.demotion, demotion),
-      ) ?? { demotion, isDemoted, sinceMs: this.#observedMs }
+      ) ?? { demotion, isDemoted, sinceMs }
     return [
-      ...without(diagnosis, automatic).map((demotion) => track(demotion, false)),
+      ...without(diagnosis, automatic).map((demotion) =>
+        track(demotion, false, isInherited(demotion) ? Number.NEGATIVE_INFINITY : undefined),
+      ),
       ...without(automatic, diagnosis).map((demotion) => track(demotion, true)),
     ]
   }
