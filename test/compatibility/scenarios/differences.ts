@@ -150,6 +150,11 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     scenario: 'DescribeConfigs: broker keys',
+    path: /^\/max\.incremental\.fetch\.session\.cache\.slots$/,
+    reason: 'An idle consumer is cheaper with a session, and the cache is also bounded in bytes.',
+  },
+  {
+    scenario: 'DescribeConfigs: broker keys',
     path: /^\/(super\.users|allow\.everyone\.if\.no\.acl\.found)$/,
     kafka: undefined,
     reason: 'In Kafka they belong to the authorizer plugin, which does not describe its keys.',
