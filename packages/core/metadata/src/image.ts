@@ -118,6 +118,23 @@ export function emptyImage(): MetadataImage {
   }
 }
 
+/**
+ * Moves the contents of `source`, which must not be used afterwards, into `image`. The collections
+ * of `image` keep their identity, because other components hold references to them.
+ */
+export function replaceImage(image: MetadataImage, source: MetadataImage): void {
+  for (const [field, value] of Object.entries(source)) {
+    const target: unknown = image[field as keyof MetadataImage]
+    if (target instanceof Map) {
+      target.clear()
+      for (const [key, entry] of value) target.set(key, entry)
+    } else if (target instanceof Set) {
+      target.clear()
+      for (const entry of value) target.add(entry)
+    } else Object.assign(image, { [field]: value })
+  }
+}
+
 /** Returns an independently replayable copy. Immutable decoded values are shared. */
 export function cloneImage(image: MetadataImage): MetadataImage {
   const topics = new Map<string, TopicImage>()

@@ -44,7 +44,7 @@ export type {
   QuorumRecovery,
   TopicImage,
 } from './image.ts'
-export { cloneImage, configKey, emptyImage } from './image.ts'
+export { cloneImage, configKey, emptyImage, replaceImage } from './image.ts'
 export { sharedNodes } from './node-lists.ts'
 export type { PartitionImage } from './partition-image.ts'
 export type { AlteredPartition, ProposedIsr } from './partitions/alter-partition.ts'
@@ -84,6 +84,7 @@ export {
   encodeMetadataRecords,
   MetadataRecordsWriter,
   NewerMetadataError,
+  readMetadataRecords,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
 export { isRestoring, loadingPartitions } from './restore/cluster-restore.ts'

@@ -1,6 +1,6 @@
 import { encodeMetadataRecords, type MetadataRecord, type TimelineEvent } from '@naru/metadata'
 import { systemClock } from '@naru/platform'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { type EventRecorder, MetadataStateMachine } from './metadata-state-machine.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
@@ -76,9 +76,25 @@ it('reports the snapshot index to the recorder', async () => {
   const state = await copy.snapshot(4n)
   expect(calls.at(-1)).toEqual(['checkpoint', 4n])
   const other = setup({ hasRecorder: true, hasListener: true })
-  other.copy.restore(state, 4n)
+  const restore = await other.copy.prepareRestore(state, 4n)
+  restore()
   expect(other.calls.map(([name]) => name)).toEqual(['restored', 'applied'])
   expect(other.calls[0]).toEqual(['restored', 4n])
+})
+
+it.each([4_000, 12_000])('restores %i records in steps, and all at once', async (count) => {
+  const { copy } = setup({ hasRecorder: false, hasListener: false })
+  copy.apply(encodeMetadataRecords(created), 4n)
+  const features = Array.from({ length: count }, (_, index): MetadataRecord => {
+    return { type: 'feature', name: `f${index}`, level: 1 }
+  })
+  using pauses = vi.spyOn(systemClock, 'setImmediate')
+  const restore = await copy.prepareRestore(encodeMetadataRecords(features), 9n)
+  expect(pauses).toHaveBeenCalledTimes(count / 2_000)
+  const sizes = () => [copy.image.topics.size, copy.image.features.size, copy.followedIndex]
+  expect(sizes()).toEqual([1, 0, 4n])
+  restore()
+  expect(sizes()).toEqual([0, count, 9n])
 })
 
 it('advances followedIndex in order across coalesced entries and a snapshot', async () => {
@@ -105,7 +121,8 @@ it('advances followedIndex in order across coalesced entries and a snapshot', as
   copy.apply(encodeMetadataRecords(deleted), 5n)
   copy.apply(encodeMetadataRecords(created), 6n)
   const state = await copy.snapshot(6n)
-  copy.restore(state, 9n)
+  const restore = await copy.prepareRestore(state, 9n)
+  restore()
   copy.apply(encodeMetadataRecords(deleted), 10n)
   expect([
     await completeNext(),

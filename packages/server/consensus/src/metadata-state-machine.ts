@@ -13,8 +13,10 @@ import {
   type MetadataImage,
   type MetadataRecord,
   MetadataRecordsWriter,
+  readMetadataRecords,
+  replaceImage,
+  replay,
   replayWithEvents,
-  restoreImage,
   type TimelineEvent,
 } from '@naru/metadata'
 import { logClusterEvents } from './event-log.ts'
@@ -45,7 +47,7 @@ interface PendingRecords {
   index: bigint
 }
 
-/** Snapshot records encoded per event-loop tick. */
+/** Snapshot records that are encoded or decoded per event-loop tick. */
 const recordsPerTick = 2_000
 
 export interface MetadataStateMachineOptions {
@@ -116,15 +118,25 @@ export class MetadataStateMachine implements StateMachine {
     const writer = new MetadataRecordsWriter(encodingLevel(this.image, []))
     for (const record of captureImage(this.image)) {
       writer.add(record)
-      if (writer.count % recordsPerTick === 0)
-        await new Promise<void>((resolve) => this.#options.clock.setImmediate(resolve))
+      if (writer.count % recordsPerTick === 0) await this.#nextTick()
     }
     return writer.finish()
   }
 
-  restore(state: Buffer, index: bigint): void {
-    const records = decodeMetadataRecords(state)
-    restoreImage(this.image, records)
+  /** Builds a second image, so that no reader of the first sees a part of the snapshot. */
+  async prepareRestore(state: Buffer, index: bigint): Promise<() => void> {
+    const image = emptyImage()
+    const records: MetadataRecord[] = []
+    for (const record of readMetadataRecords(state)) {
+      replay(image, record)
+      records.push(record)
+      if (records.length % recordsPerTick === 0) await this.#nextTick()
+    }
+    return () => this.#restore(image, records, index)
+  }
+
+  #restore(image: MetadataImage, records: readonly MetadataRecord[], index: bigint): void {
+    replaceImage(this.image, image)
     this.#options.recorder?.restored(index)
     this.#appliedIndex = index
     // Later records must not be coalesced into a batch that precedes the snapshot.
@@ -133,6 +145,10 @@ export class MetadataStateMachine implements StateMachine {
     if (follower === undefined) this.#followedIndex = index
     else void this.#enqueue(() => follower.applySnapshot().then(() => index))
     this.#options.onApplied(records)
+  }
+
+  #nextTick(): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.setImmediate(resolve))
   }
 
   /**

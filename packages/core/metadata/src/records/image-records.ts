@@ -1,6 +1,6 @@
 /** Converts an image to records for a snapshot, and back. */
 import { quotaRecord } from '../access/client-quotas.ts'
-import type { MetadataImage, TopicImage } from '../image.ts'
+import { emptyImage, type MetadataImage, replaceImage, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
 
@@ -121,26 +121,9 @@ export function isSnapshot(records: readonly MetadataRecord[]): boolean {
   return records.some(({ type }) => type === 'cluster')
 }
 
-/** Replaces the image's contents in place, because other components hold references to it. */
+/** Replaces the image's contents with those of a snapshot. */
 export function restoreImage(image: MetadataImage, records: readonly MetadataRecord[]): void {
-  image.clusterId = ''
-  image.nextProducerId = 0n
-  image.recovery = undefined
-  image.remoteStoreId = undefined
-  image.backupGeneration = -1n
-  image.restore = undefined
-  image.remoteLogIds.clear()
-  image.remoteManifests.clear()
-  image.deletedRemoteLogs.clear()
-  image.normalizedTopicNames.clear()
-  image.demotions.clear()
-  image.controllers.clear()
-  image.staticConfigs.clear()
-  image.pendingVoters.clear()
-  image.storageGenerations.clear()
-  const { brokers, topics, topicsById, configs, deletedTopics, deletedIds, features } = image
-  const collections = [brokers, topics, topicsById, configs, deletedTopics, deletedIds, features]
-  const security = [image.acls, image.clientQuotas, image.scramCredentials]
-  for (const collection of [...collections, ...security]) collection.clear()
-  for (const record of records) replay(image, record)
+  const restored = emptyImage()
+  for (const record of records) replay(restored, record)
+  replaceImage(image, restored)
 }

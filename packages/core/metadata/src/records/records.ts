@@ -304,9 +304,13 @@ export class NewerMetadataError extends DecodeError {
 
 /** Throws DecodeError if the bytes are corrupt or have a newer version. */
 export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
+  return [...readMetadataRecords(bytes)]
+}
+
+/** {@link decodeMetadataRecords}, one record at a time. */
+export function* readMetadataRecords(bytes: Buffer): Generator<MetadataRecord> {
   const reader = new ByteReader(bytes)
   const count = reader.unsignedVarint()
-  const records: MetadataRecord[] = []
   for (let i = 0; i < count; i++) {
     const index = reader.unsignedVarint()
     const version = reader.unsignedVarint()
@@ -316,9 +320,8 @@ export function decodeMetadataRecords(bytes: Buffer): MetadataRecord[] {
       throw new NewerMetadataError(type ?? `type ${index}`, version)
     }
     // Mutates the decoded object: a copy would account for a third of the decoding time.
-    records.push(Object.assign(codec.read(reader), { type }) as MetadataRecord)
+    yield Object.assign(codec.read(reader), { type }) as MetadataRecord
   }
   if (reader.remaining > 0)
     throw new DecodeError(`Metadata batch has ${reader.remaining} trailing bytes`)
-  return records
 }

@@ -28,7 +28,7 @@ it('applies a long log completely and in order, in bounded batches per tick', as
     stateMachine: {
       apply: (_, index) => applied.push(index),
       snapshot: async () => Buffer.alloc(0),
-      restore() {},
+      prepareRestore: async () => () => {},
     },
     clock,
     random: new SeededRandom(1),

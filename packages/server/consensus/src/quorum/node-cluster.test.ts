@@ -25,8 +25,10 @@ class Register implements StateMachine {
     return Buffer.from(JSON.stringify(this.values))
   }
 
-  restore(state: Buffer): void {
-    this.values = JSON.parse(state.toString())
+  async prepareRestore(state: Buffer): Promise<() => void> {
+    return () => {
+      this.values = JSON.parse(state.toString())
+    }
   }
 }
 

@@ -419,14 +419,15 @@ export class RaftNode implements AsyncDisposable {
 /** Loads the stored snapshot, if any, and resolves with its size. Throws SNAPSHOT_LOST. */
 export async function restoreSnapshot(
   storage: RaftStorage,
-  stateMachine: Pick<StateMachine, 'restore'>,
+  stateMachine: Pick<StateMachine, 'prepareRestore'>,
 ): Promise<number> {
   const { snapshot } = storage.stored
   if (snapshot === undefined) return 0
   const state = await storage.loadSnapshot(snapshot.index)
   if (state === undefined)
     throw new ConsensusError('SNAPSHOT_LOST', `Cannot read snapshot ${snapshot.index}`)
-  stateMachine.restore(state, snapshot.index)
+  const restore = await stateMachine.prepareRestore(state, snapshot.index)
+  restore()
   return state.length
 }
 

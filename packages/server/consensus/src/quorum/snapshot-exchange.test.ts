@@ -34,6 +34,7 @@ let core: FakeRaft
 let disk: MemoryDisk
 let state: string
 let restored: string[]
+let whileDecoding: () => void
 let storage: MemoryRaftStorage
 let exchange: SnapshotExchange
 
@@ -42,6 +43,7 @@ beforeEach(() => {
   disk = new MemoryDisk()
   state = 'nine'
   restored = []
+  whileDecoding = () => {}
   storage = new MemoryRaftStorage(disk)
   exchange = new SnapshotExchange({
     raft: core as unknown as Raft,
@@ -49,7 +51,10 @@ beforeEach(() => {
     stateMachine: {
       apply() {},
       snapshot: async () => Buffer.from(state),
-      restore: (bytes) => restored.push(bytes.toString()),
+      async prepareRestore(bytes) {
+        whileDecoding()
+        return () => restored.push(bytes.toString())
+      },
     },
     chunkBytes: 100,
     stateBytes: 0,
@@ -78,11 +83,8 @@ it('a received snapshot replaces older state', async () => {
 })
 
 it('a received snapshot below the commit index does not roll back the state', async () => {
-  const { finishReceived } = storage
-  // The commit index advances while the last chunk is verified and installed.
-  storage.finishReceived = (snapshot) => {
+  whileDecoding = () => {
     core.commitIndex = 25n
-    return finishReceived.call(storage, snapshot)
   }
   receive(20n)
   await flushMicrotasks()

@@ -95,9 +95,10 @@ export class SnapshotExchange {
       raft.chunkStored(chunk, false)
       return
     }
+    const restore = await stateMachine.prepareRestore(state, snapshot.index)
     // The snapshot is obsolete if the commit index has passed it in the meantime.
     if (snapshot.index > raft.log.commitIndex) {
-      stateMachine.restore(state, snapshot.index)
+      restore()
       this.#stateBytes = state.length
       onRestored(snapshot.index)
     }

@@ -4,6 +4,9 @@ export interface StateMachine {
   apply(payload: Buffer, index: bigint): void
   /** Serializes the state as of the entry at `index`. May span several event-loop ticks. */
   snapshot(index: bigint): Promise<Buffer>
-  /** Restores a state produced by `snapshot`. */
-  restore(state: Buffer, index: bigint): void
+  /**
+   * Decodes a state produced by `snapshot`. May span several event-loop ticks, in which entries are
+   * still applied. Nothing changes until the result is called, which restores the state at once.
+   */
+  prepareRestore(state: Buffer, index: bigint): Promise<() => void>
 }

@@ -43,7 +43,7 @@ export async function readOfflineLog(
   const { stored } = storage
   const image = emptyImage()
   await restoreSnapshot(storage, {
-    restore: (state) => restoreImage(image, decodeMetadataRecords(state)),
+    prepareRestore: async (state) => () => restoreImage(image, decodeMetadataRecords(state)),
   })
   let lastChangeMs: number | undefined
   for (const entry of stored.entries) {
