@@ -108,6 +108,13 @@ it('lists a leader that is fenced while the response is built', async () => {
   expect(brokers.map(({ nodeId }) => nodeId)).toEqual([1, 2])
 })
 
+it('omits a topic that is deleted while all topics are described', async () => {
+  const { image, loop, describeAll } = setUp(100, 100)
+  loop.onPause = () => void image.topics.delete('t99')
+  const { topics } = await describeAll()
+  expect(topics.map(({ name }) => name)).toEqual([...image.topics.keys()])
+})
+
 it('does not build the responses of clients that have disconnected', async () => {
   const { loop, send, describeAll } = setUp(100, 100)
   const disconnects: (() => void)[] = []

@@ -60,9 +60,12 @@ export function metadata(
       )
     const missing = createsTopics ? creatable(ports, requested).filter(mayCreate) : []
     const creationErrors = missing.length > 0 ? await autoCreate(caller, missing) : undefined
+    // A topic that is deleted during a pause is omitted: its error would fail a client's listing.
+    const isListed = (name: string) =>
+      image.topics.has(name) && (ports.access?.mayDescribe(caller, name) ?? true)
     const summarize = (requestedTopic: RequestedTopic): TopicSummary | undefined => {
       const { name, topicId } = requestedTopic
-      if (isAll && ports.access?.mayDescribe(caller, name ?? '') === false) return undefined
+      if (isAll && !isListed(name ?? '')) return undefined
       const denial = isAll ? undefined : checkAccess(ports, caller, requestedTopic, createsTopics)
       if (denial !== undefined) return errorTopic(name, topicId, denial)
       const topic = find(image, requestedTopic, creationErrors)
