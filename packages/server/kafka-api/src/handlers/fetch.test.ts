@@ -24,12 +24,13 @@ async function startSession(partitionCount = 1) {
     isClosed: false,
     onClose() {},
   }
+  const fetchSessions = new FetchSessions({ clock, random: new SeededRandom(1), slots: 1 })
   const handler = fetch({
     clock,
     metadata: state,
     partitions: { getReplica: () => replica },
     access: { check: () => state.denial },
-    fetchSessions: new FetchSessions({ clock, random: new SeededRandom(1), slots: 1 }),
+    fetchSessions,
     fetchSlicers: new FetchSlicers(clock),
     replicaSelector: leaderSelector,
     memory: new MemoryPool(256 << 20, clock),
@@ -74,8 +75,16 @@ async function startSession(partitionCount = 1) {
     const record = { key: null, value: Buffer.from('v'), headers: [], timestamp: 0n }
     appendFromCoordinator(replica, encodeBatch([record]))
   }
+  /** Overtakes a parked poll with a request from another connection. */
+  const overtake = (change: Partial<Parameters<FetchSessions['plan']>[0]>) => {
+    const { sessionId, sessionEpoch } = session
+    const unchanged = { principal: context.principal, usesTopicIds: false, forgotten: [] }
+    const next = { sessionId, sessionEpoch: sessionEpoch + 1, partitions: [] }
+    fetchSessions.plan({ ...unchanged, ...next, ...change })
+    session.sessionEpoch++
+  }
   await settle(0n)
-  return { clock, replica, state, poll, settle, append }
+  return { clock, replica, state, poll, settle, append, overtake }
 }
 
 it.each([1, 1_000])('polls an idle session without visiting its %i partitions', async (count) => {
@@ -141,4 +150,30 @@ it('ends the poll of an idle session when its connection closes', async () => {
     state.onClose()
   }
   expect(await poll({ during })).toEqual({ waitedMs: 100 })
+})
+
+it('stops watching the replicas of a session that is closed during a poll', async () => {
+  const { replica, poll, overtake } = await startSession()
+  const watchers = new Set<() => void>()
+  vi.spyOn(replica, 'watch').mockImplementation((callback) => {
+    watchers.add(callback)
+    return () => watchers.delete(callback)
+  })
+  await poll({ during: () => overtake({ sessionEpoch: -1 }) })
+  expect(watchers.size).toBe(0)
+})
+
+it('reads from a position that was set during an earlier poll', async () => {
+  const { poll, settle, append, overtake } = await startSession()
+  await poll({ during: append })
+  await settle(1n)
+  const position = {
+    fetchOffset: 0n,
+    maxBytes: 1 << 20,
+    currentLeaderEpoch: -1,
+    lastFetchedEpoch: -1,
+  }
+  const partitions = [{ topic: 'orders', topicId: zeroTopicId, partition: 0, ...position }]
+  await poll({ during: () => overtake({ partitions }) })
+  expect((await poll()).first?.records?.length).toBeGreaterThan(0)
 })

@@ -35,7 +35,8 @@ interface Session {
   >
   /** Caches the requests of `partitions`, in their order. */
   requests: readonly SessionPartition[] | undefined
-  readonly idle: IdleSession
+  /** Replaced whenever the partitions or their positions change. */
+  idle: IdleSession
 }
 
 export interface SessionRequest {
@@ -156,7 +157,8 @@ export class FetchSessions {
     if (isUnchanged && session.partitions.size > 0) {
       return incrementalPlan(id, session, session.idle)
     }
-    session.idle.reset()
+    session.idle.close()
+    session.idle = new IdleSession()
     session.requests = undefined
     for (const partition of request.forgotten) session.partitions.delete(keyOf(partition))
     for (const partition of request.partitions) {
@@ -205,7 +207,7 @@ export class FetchSessions {
 
   #remove(id: number): void {
     const { principal, sizeBytes, idle } = this.#sessions.get(id) as Session
-    idle.reset()
+    idle.close()
     this.#slots.charge(principal, -1)
     this.#bytes.charge(principal, -sizeBytes)
     this.#sessions.delete(id)

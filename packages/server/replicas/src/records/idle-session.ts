@@ -23,6 +23,7 @@ export class IdleSession {
   #watch: ReplicaWatch | undefined
   /** Set once the read that began with `#watch` has found nothing. */
   #conditions: FetchConditions | undefined
+  #isClosed = false
 
   /** Returns the watch to wait on, or undefined if the partitions must be read. */
   watchIfIdle(current: FetchConditions): ReplicaWatch | undefined {
@@ -39,12 +40,15 @@ export class IdleSession {
   /**
    * Must be called before the partitions are read, so that no change during the read is missed.
    * The result is to be called with whether the read found nothing to report or to wait for.
+   * Returns undefined once closed.
    */
   observe(
     partitions: readonly WatchedPartition[],
     conditions: FetchConditions,
-  ): (isIdle: boolean) => void {
-    this.reset()
+  ): ((isIdle: boolean) => void) | undefined {
+    if (this.#isClosed) return undefined
+    this.#watch?.end()
+    this.#conditions = undefined
     const watch = new ReplicaWatch(partitions)
     this.#watch = watch
     return (isIdle) => {
@@ -53,10 +57,13 @@ export class IdleSession {
     }
   }
 
-  /** Called when the session's partitions or positions change, and when it is removed. */
-  reset(): void {
+  /**
+   * Called when the session's partitions or positions change, and when it is removed. This wakes a
+   * poll that began earlier, whose read must not start another watch: it would cover the former
+   * partitions, and could outlive the session.
+   */
+  close(): void {
+    this.#isClosed = true
     this.#watch?.end()
-    this.#watch = undefined
-    this.#conditions = undefined
   }
 }
