@@ -142,6 +142,14 @@ it.each([100, 1_000])('ignores %i unrelated ACLs in the search for any resource'
   expect(authorize).toHaveBeenCalledTimes(2)
 })
 
+it.each([100, 1_000])('decides once on a pattern that allows %i other hosts', (count) => {
+  const hosts = Array.from({ length: count }, (_, index) => `10.9.${index >> 8}.${index & 255}`)
+  const authorizer = authorizerOf(hosts.map((host) => allow({ host })))
+  const authorize = vi.spyOn(authorizer, 'authorize')
+  expect(authorizer.authorizeAny(request)).toBe(false)
+  expect(authorize).toHaveBeenCalledTimes(2)
+})
+
 it('applies Group:* to the members of any group, and to no other user', () => {
   const authorizer = new AclAuthorizer({ superUsers: [], allowsByDefault: false })
   const write = { resourceType: 'TOPIC', resourceName: 't', host: '*', operation: 'WRITE' } as const

@@ -60,7 +60,13 @@ export class AclAuthorizer {
     // Only the wildcard covers the empty name.
     if (isAllowed('')) return true
     const index = this.#indexOf(request.resourceType)
-    return index.sampleNames(aclPrincipalsOf(request), request.operation).some(isAllowed)
+    // A pattern may have an ACL for each of thousands of hosts, and a decision visits all of them.
+    const denied = new Set<string>()
+    for (const name of index.sampleNames(aclPrincipalsOf(request), request.operation)) {
+      if (!denied.has(name) && isAllowed(name)) return true
+      denied.add(name)
+    }
+    return false
   }
 
   #indexOf(resourceType: AclResourceType): PatternIndex {

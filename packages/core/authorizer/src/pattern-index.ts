@@ -50,7 +50,10 @@ export class PatternIndex {
     return found.filter((acls) => acls !== undefined)
   }
 
-  /** For each ACL that allows the operation to one of the principals, a name that it covers. */
+  /**
+   * For each ACL that allows the operation to one of the principals, a name that it covers. ACLs
+   * of the same pattern repeat the name.
+   */
   *sampleNames(principals: readonly string[], operation: AclOperation): Generator<string> {
     for (const [allowed, byPrincipal] of this.#allowances) {
       if (!allowsOperation(allowed, operation)) continue
