@@ -25,6 +25,8 @@ const denials: Partial<Record<AclResourceType, KafkaError>> = {
 
 /** Further changes of a request share events, so that the log grows no faster than requests. */
 const maxSeparateChanges = 1_000
+/** The log writes each event synchronously. */
+const eventsPerStep = 100
 
 /** A change may take effect despite these errors. */
 const ambiguousErrors: ReadonlySet<string> = new Set([
@@ -39,8 +41,6 @@ const ambiguousErrors: ReadonlySet<string> = new Set([
 interface AuditedOperation {
   /** The name of the Kafka API. */
   readonly api: string
-  /** Must not contain config values, which may be secrets. */
-  readonly changes: readonly string[]
   readonly errors: readonly KafkaError[]
   /** Whether every change has one of the errors. */
   readonly hasFailed: boolean
@@ -76,7 +76,7 @@ export class AccessControl {
       this.#openStreams.add(request)
       exchange.onComplete(() => this.#openStreams.delete(request))
     }
-    // A Kafka request is audited by its route, with `auditChanges`.
+    // A Kafka request is audited by its route, with `auditInSteps`.
     const change =
       protocol !== 'kafka' && actions.find(({ operation }) => changeOperations.has(operation))
     if (change) {
@@ -87,14 +87,27 @@ export class AccessControl {
     return undefined
   }
 
-  /** Audits each change of an operation. Only one that has changed nothing may be suppressed. */
-  auditChanges(context: RequestContext, operation: AuditedOperation): void {
-    const { api, changes, errors, hasFailed } = operation
+  /**
+   * `change` must not contain config values, which may be secrets. The event may be suppressed only
+   * if the operation has changed nothing.
+   */
+  auditChange(context: RequestContext, operation: AuditedOperation, change: string): void {
+    const { api, errors, hasFailed } = operation
     const outcome = [...new Set(errors.map(({ name }) => name))].join(', ') || 'completed'
     const isRejected = hasFailed && !errors.some(({ name }) => ambiguousErrors.has(name))
-    for (const change of packed(changes)) {
-      if (isRejected) this.#audit.record('admin-change', context, { api, outcome, change })
-      else this.#audit.recordChange(context, { api, outcome, change })
+    if (isRejected) this.#audit.record('admin-change', context, { api, outcome, change })
+    else this.#audit.recordChange(context, { api, outcome, change })
+  }
+
+  /** {@link auditChange} for any number of changes. Yields only if there are many. */
+  *auditInSteps(
+    context: RequestContext,
+    operation: AuditedOperation,
+    changes: readonly string[],
+  ): Generator<void, void> {
+    for (const [index, change] of packed(changes).entries()) {
+      if (index > 0 && index % eventsPerStep === 0) yield
+      this.auditChange(context, operation, change)
     }
   }
 

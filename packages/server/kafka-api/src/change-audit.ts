@@ -7,9 +7,6 @@ import type { BatchExecutor } from './batch-executor.ts'
 
 type ApiName = keyof typeof apis
 
-/** More changes are audited in a step of their own, not in the one that has applied them. */
-const maxInlineChanges = 1_000
-
 const topicNames = ({ topics }: { topics: readonly { name: string }[] }) =>
   topics.map(({ name }) => name)
 /** Omits the values, which may be secrets. */
@@ -70,15 +67,15 @@ export function withChangeAudit(
     async handle(request, context) {
       const response = await route.handle(request, context)
       if ((request as { validateOnly?: boolean }).validateOnly) return response
-      const described = describe(request as never)
-      if (described.length > maxInlineChanges) await executor.yield()
       const codes = errorCodesOf(response)
-      access.auditChanges(context, {
+      const operation = {
         api: route.api.name,
-        changes: described,
         errors: [...codes].filter((code) => code !== 0).map(kafkaErrorByCode),
         hasFailed: codes.size > 0 && !codes.has(0),
-      })
+      }
+      const steps = access.auditInSteps(context, operation, describe(request as never))
+      // Not `executor.build`, which stops when the caller disconnects.
+      while (!steps.next().done) await executor.yield()
       return response
     },
   }

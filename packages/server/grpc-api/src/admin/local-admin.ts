@@ -306,12 +306,9 @@ export class LocalAdmin {
     const result = await operation.run()
     const { audit, validateOnly } = operation
     if (audit !== undefined && !validateOnly) {
-      localMetadata.access?.auditChanges(this.#context, {
-        api: audit.api,
-        changes: [audit.change],
-        errors: isError(result) ? [result] : (operation.itemErrors?.(result) ?? []),
-        hasFailed: isError(result),
-      })
+      const errors = isError(result) ? [result] : (operation.itemErrors?.(result) ?? [])
+      const audited = { api: audit.api, errors, hasFailed: isError(result) }
+      localMetadata.access?.auditChange(this.#context, audited, audit.change)
     }
     return result
   }

@@ -198,12 +198,9 @@ function autoCreator({ topics, defaultPartitions, access, logger }: CreationPort
   async function create(caller: HandlerContext, name: string): Promise<KafkaError | undefined> {
     const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], configs: [] }
     const created = await topics.create(topic, false, autoCreateTimeoutMs)
-    access?.auditChanges(caller, {
-      api: apis.metadata.name,
-      changes: [name],
-      errors: isError(created) ? [created] : [],
-      hasFailed: isError(created),
-    })
+    const errors = isError(created) ? [created] : []
+    const operation = { api: apis.metadata.name, errors, hasFailed: isError(created) }
+    access?.auditChange(caller, operation, name)
     if (!isError(created) || created.code === kafkaErrors.TOPIC_ALREADY_EXISTS.code)
       return undefined
     if (created.code !== kafkaErrors.REPLICA_NOT_AVAILABLE.code) return created
