@@ -47,13 +47,15 @@ export class ClassicTotals {
   }
 }
 
-/** An upper bound for the size of a member in the record of its group, without its assignment. */
+/**
+ * An upper bound for the size of a member in the record of its group, without its assignment. The
+ * record has the metadata of only one protocol.
+ */
 export function storedMemberBytes(member: ClassicMemberFields): number {
   const { memberId, groupInstanceId, clientId, protocols } = member
   let bytes = overheadBytes
   for (const id of [memberId, groupInstanceId ?? '', clientId]) bytes += storedStringBytes(id)
-  for (const { name, metadata } of protocols) bytes += storedStringBytes(name) + metadata.length
-  return bytes
+  return bytes + protocols.reduce((largest, { metadata }) => Math.max(largest, metadata.length), 0)
 }
 
 export function storedStringBytes(value: string): number {

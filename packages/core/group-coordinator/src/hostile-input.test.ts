@@ -39,13 +39,33 @@ it('stores an offset with the longest retention', () => {
 
 it('rejects members and assignments that would make the group record too large', () => {
   const harness = new CoordinatorHarness({ initialRebalanceDelayMs: 0 })
-  const protocols = [{ name: 'range', metadata: Buffer.alloc(9 << 20) }]
-  harness.join({ newMemberId: 'a', protocols })
-  expect(harness.join({ protocols }).result).toBe(kafkaErrors.GROUP_MAX_SIZE_REACHED)
-  expect(harness.join({ memberId: 'a', protocols }).result).toHaveProperty('generationId', 1)
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(11 << 20) }]
+  const full = kafkaErrors.GROUP_MAX_SIZE_REACHED
+  expect(harness.join({ protocols: [...protocols, ...protocols] }).result).toBe(full)
+  for (const newMemberId of ['a', 'b']) harness.join({ newMemberId, protocols })
+  expect(harness.join({ protocols }).result).toBe(full)
+  expect(harness.join({ memberId: 'a', protocols }).result).toHaveProperty('generationId', 2)
   const assignments = new Map([['a', Buffer.alloc(17 << 20)]])
   expect(harness.sync({ memberId: 'a', assignments }).result).toBe(kafkaErrors.INVALID_REQUEST)
   expect(harness.records).toHaveLength(0)
+})
+
+it('stores a classic group of 1,000 members with 1,000 topics and two assignors', () => {
+  const harness = new CoordinatorHarness()
+  const topics = Array.from({ length: 1_000 }, (_, index) => `${index}`.padStart(24, 'orders-'))
+  const metadata = consumerSubscription.encode(3, {
+    topics,
+    userData: null,
+    ownedPartitions: topics.slice(0, 30).map((topic) => ({ topic, partitions: [0] })),
+    generationId: 1,
+    rackId: null,
+  })
+  const protocols = ['range', 'cooperative-sticky'].map((name) => ({ name, metadata }))
+  for (let index = 0; index < 1_000; index++) harness.join({ protocols, principal: 'User:app' })
+  harness.advance(6_000)
+  harness.sync({ memberId: 'm1', assignments: new Map([['m1', Buffer.from('all')]]) })
+  harness.failOver()
+  expect(harness.heartbeat('m1000')).toBe('ok')
 })
 
 it('rejects a small commit that would write huge records', () => {

@@ -12,18 +12,25 @@ import { type ConsumerHeartbeat, classicFieldsOf } from '../consumer/index.ts'
 import type { Group } from '../group.ts'
 import type { CommitRequest } from '../offsets/index.ts'
 
-/** For each of: the subscriptions of a group, its assignments, and one offset commit. */
+/** For each of: the subscription of a member, the assignments of a group, and one offset commit. */
 const maxBytes = 16 << 20
+/** For the members of a classic group. 1,000 subscriptions to 1,000 topics take about 22 MB. */
+const maxMembersBytes = 32 << 20
 /** Upper bound for the fixed-size fields of an offset. */
 const overheadBytes = 128
 
 /** Also counts the classic members of a consumer group, which a downgrade puts into one record. */
 export function isJoinTooLarge(group: Group | undefined, request: JoinRequest): boolean {
+  const protocolBytes = sum(
+    request.protocols,
+    ({ name, metadata }) => storedStringBytes(name) + metadata.length,
+  )
+  if (protocolBytes > maxBytes) return true
   const totals = group?.kind === 'classic' ? group.totals : group?.subscriptions.classic
   const replaced = group && replacedMember(group, request)
   const others = (totals?.storedBytes ?? 0) - (replaced ? storedMemberBytes(replaced) : 0)
   const memberId = request.memberId || request.newMemberId
-  return others + storedMemberBytes({ ...request, memberId }) > maxBytes
+  return others + storedMemberBytes({ ...request, memberId }) > maxMembersBytes
 }
 
 export function isSyncTooLarge({ assignments }: SyncRequest): boolean {
