@@ -133,8 +133,8 @@ export function offsetExpiry(
 }
 
 /**
- * Retention runs from the time the group became empty, or from the commit time if no member
- * subscribes to the topic (KIP-211). An explicit expiration time takes precedence.
+ * Retention runs from the commit time, or from the time the group became empty if that is later
+ * (KIP-211). An explicit expiration time takes precedence.
  */
 export function retentionStartMs(
   group: Group,
@@ -143,7 +143,7 @@ export function retentionStartMs(
 ): number {
   if (expireTimestamp >= 0n) return Number(expireTimestamp) - offsetsRetentionMs
   const isEmptied = group.members.size === 0 && group.protocolType !== null
-  return isEmptied ? group.stateTimestampMs : Number(commitTimestamp)
+  return Math.max(Number(commitTimestamp), isEmptied ? group.stateTimestampMs : 0)
 }
 
 /** The topics whose offsets do not expire. Undefined for all topics. */

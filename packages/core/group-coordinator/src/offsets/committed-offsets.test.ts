@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { Consumer } from '../testing/consumer.ts'
 import { CoordinatorHarness, stableGroup, topicIdOf } from '../testing/coordinator-harness.ts'
 
 const days = 24 * 60 * 60_000
@@ -80,6 +81,19 @@ describe('expiry', () => {
     harness.advance(5 * days)
     expect(harness.committed()).toBe(2)
     harness.advance(3 * days)
+    expect(harness.committed()).toBeUndefined()
+  })
+
+  it.each(['classic', 'consumer'])('retains a commit to an empty %s group in full', (protocol) => {
+    const harness = new CoordinatorHarness()
+    if (protocol === 'classic') stableGroup(harness, ['a'])
+    else new Consumer(harness, 'a').heartbeat()
+    harness.commit(1, { memberId: 'a', generationId: protocol === 'classic' ? 1 : 2 })
+    harness.advance(6 * days)
+    expect(harness.commit(2)).toBe('ok')
+    harness.advance(6 * days)
+    expect(harness.committed()).toBe(2)
+    harness.advance(2 * days)
     expect(harness.committed()).toBeUndefined()
   })
 
