@@ -68,6 +68,18 @@ export function downgrade(group: ConsumerGroup, context: GroupContext): ClassicG
   return classic
 }
 
+/**
+ * Stores the classic group at once, because the join that needs it may never complete. Offsets
+ * without a group record would expire by their commit times.
+ */
+export function downgradeEmpty(group: ConsumerGroup, { outbox }: GroupContext): ClassicGroup {
+  const classic = new ClassicGroup(group.groupId, group.stateTimestampMs)
+  classic.protocolType = group.protocolType
+  for (const record of groupTombstones(group)) outbox.write(record)
+  outbox.write(toGroupRecord(classic))
+  return classic
+}
+
 /** Decodes a member's subscribed topics and owned partitions. */
 function decodeMemberState({ state }: ClassicGroup, member: ClassicMember) {
   const { protocols, awaitingJoin, assignment } = member

@@ -8,7 +8,7 @@ import {
   joinEpoch,
 } from './consumer/index.ts'
 import type { GroupContext } from './context.ts'
-import { downgrade, upgrade } from './conversion.ts'
+import { downgrade, downgradeEmpty, upgrade } from './conversion.ts'
 import { type Group, groupTombstones } from './group.ts'
 import type { GroupRecord } from './records.ts'
 
@@ -51,7 +51,8 @@ export class Groups {
    */
   resolveForJoin(groupId: string, context: GroupContext): Group {
     const existing = this.#groups.get(groupId)
-    if (existing?.kind === 'consumer' && existing.state === 'Empty') this.delete(existing, context)
+    if (existing?.kind === 'consumer' && existing.state === 'Empty')
+      this.add(downgradeEmpty(existing, context))
     return this.#groups.get(groupId) ?? new ClassicGroup(groupId, context.timestampMs)
   }
 

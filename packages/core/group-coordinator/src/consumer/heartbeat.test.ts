@@ -453,6 +453,25 @@ describe('offsets', () => {
 })
 
 describe('an empty group', () => {
+  it.each([
+    ['is rejected', { memberId: 'unknown' }],
+    ['is abandoned', { requireKnownMemberId: true }],
+  ])('keeps its offsets for their retention after a classic join that %s', (_, request) => {
+    const harness = new CoordinatorHarness({ offsetsRetentionMs: 30_000, retentionCheckMs: 1_000 })
+    const member = new Consumer(harness, 'a')
+    member.heartbeat()
+    harness.commit(1, { memberId: 'a', generationId: member.epoch })
+    harness.advance(40_000)
+    member.leave()
+    harness.join(request)
+    expect(harness.state).toBe('Empty')
+    harness.failOver()
+    harness.advance(29_000)
+    expect(harness.committed()).toBe(1)
+    harness.advance(2_000)
+    expect(harness.committed()).toBeUndefined()
+  })
+
   it('can switch between the classic and consumer protocols', () => {
     const harness = createHarness()
     const member = new Consumer(harness, 'a')
