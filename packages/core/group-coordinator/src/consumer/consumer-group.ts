@@ -148,6 +148,7 @@ export class ConsumerGroup {
 
   #subscribe(member: ConsumerMember, subscription: MemberSubscription): void {
     const { instanceId } = subscription
+    this.#releaseInstanceId(member)
     if (instanceId !== null) this.#staticMembers.set(instanceId, member.memberId)
     const hasSamePattern = subscription.topicPattern === member.subscription.topicPattern
     const matches = hasSamePattern ? member.visibleMatches : undefined
@@ -181,11 +182,14 @@ export class ConsumerGroup {
   #remove(memberId: string): void {
     const member = this.#members.get(memberId)
     if (member === undefined) return
-    const { instanceId } = member.subscription
     this.#release(member)
+    this.#releaseInstanceId(member)
     this.subscriptions.remove(member)
     this.#members.delete(memberId)
     if (this.#members.size === 0) this.earliestDeadline.reset()
+  }
+
+  #releaseInstanceId({ memberId, subscription: { instanceId } }: ConsumerMember): void {
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
       this.#staticMembers.delete(instanceId)
     }

@@ -345,6 +345,20 @@ describe('static members (KIP-345)', () => {
     expect(b.heartbeat()).toBe('4 orders:0,1,2,3')
   })
 
+  it('release their instance id when they rejoin with another', () => {
+    const harness = createHarness()
+    for (const instanceId of ['one', 'two']) new Consumer(harness, 'a', { instanceId }).heartbeat()
+    expect(new Consumer(harness, 'b', { instanceId: 'one' }).heartbeat()).toMatch(/^\d/)
+  })
+
+  it('leave no partition unassigned when they rejoin with the id of another member', () => {
+    const harness = createHarness()
+    const members = ['a', 'b'].map((id) => new Consumer(harness, id, { instanceId: id }))
+    for (const member of [...members, ...members]) member.reconcile()
+    members[0]?.leave(-2)
+    expect(new Consumer(harness, 'b', { instanceId: 'a' }).reconcile()).toBe('orders:0,1,2,3')
+  })
+
   it('cannot claim an unreleased instance id', () => {
     const harness = createHarness()
     new Consumer(harness, 'a', staticMember).heartbeat()

@@ -78,6 +78,9 @@ export function replaceMember(
 ): ConsumerMember {
   const { subscription, target, assignment } = oldMember
   deleteMember(group, oldMember, context)
+  // If the new id is in use, the target of that member would be overwritten and never reassigned.
+  const displaced = group.members.get(memberId)
+  if (displaced !== undefined) removeMembers(group, [displaced], context)
   const member = { groupId: group.groupId, memberId }
   const value = stableAssignment(joinEpoch, assignment.assigned)
   group.append({ type: 'consumerMember', ...member, value: subscription }, context)
