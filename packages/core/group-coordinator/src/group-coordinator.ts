@@ -98,7 +98,7 @@ export class GroupCoordinator {
   ) {
     this.#owners = new GroupOwners(quota, (groupId) => {
       const group = this.#groups.get(groupId)
-      return group && groupBytes(group, this.#offsets)
+      return group && groupBytes(group, this.#offsets, topics)
     })
     this.#isTopicDeleted = isTopicDeleted
     this.#settings = settings
@@ -216,10 +216,11 @@ export class GroupCoordinator {
     respond: Responder<consumer.ConsumerHeartbeatResult>,
     time: ClockReading,
   ): void {
-    const resolve = (context: GroupContext) =>
-      consumer.validateHeartbeat(request, context) ??
-      this.#groups.resolveForHeartbeat(request, context)
-    this.#heartbeat(request, resolve, respond, time)
+    const context = this.#context(time)
+    const error = consumer.validateHeartbeat(request, context)
+    const resolve = () => this.#groups.resolveForHeartbeat(request, context)
+    if (error === undefined) this.#heartbeat(request, resolve, respond, context)
+    else this.#outbox.respond(respond, error)
   }
 
   /** Handles ShareGroupHeartbeat (KIP-932), including joins and leaves. */
@@ -228,9 +229,10 @@ export class GroupCoordinator {
     respond: Responder<consumer.ConsumerHeartbeatResult>,
     time: ClockReading,
   ): void {
-    const resolve = (context: GroupContext) =>
+    const context = this.#context(time)
+    const resolve = () =>
       share.validateHeartbeat(request) ?? this.#shareGroups.resolveForHeartbeat(request, context)
-    this.#heartbeat(share.toConsumerHeartbeat(request), resolve, respond, time)
+    this.#heartbeat(share.toConsumerHeartbeat(request), resolve, respond, context)
   }
 
   /** Whether share-partition state may be created for the group. */
@@ -259,18 +261,17 @@ export class GroupCoordinator {
 
   #heartbeat(
     request: consumer.ConsumerHeartbeat & GroupCaller,
-    resolve: (context: GroupContext) => Result<consumer.ConsumerGroup>,
+    resolve: () => Result<consumer.ConsumerGroup>,
     respond: Responder<consumer.ConsumerHeartbeatResult>,
-    time: ClockReading,
+    context: GroupContext,
   ): void {
     if (isSubscriptionTooLarge(request)) {
       this.#outbox.respond(respond, kafkaErrors.INVALID_REQUEST)
       return
     }
-    const growth = heartbeatGrowth(this.#groups.get(request.groupId), request)
-    if (!this.#admit(request, growth, respond, time)) return
-    const context = this.#context(time)
-    const group = resolve(context)
+    const growth = heartbeatGrowth(this.#groups.get(request.groupId), request, this.#topics)
+    if (!this.#admit(request, growth, respond, context)) return
+    const group = resolve()
     if (isError(group)) {
       this.#outbox.respond(respond, group)
       return

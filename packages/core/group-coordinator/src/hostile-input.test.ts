@@ -99,6 +99,17 @@ it('accepts a pattern with ordinary repetitions', () => {
   expect(validatePattern('\\w{1,200}-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')).toBeUndefined()
 })
 
+it('counts the matches of each distinct pattern toward the state limit', () => {
+  const harness = new CoordinatorHarness({ maxStateBytes: 200_000 })
+  for (let index = 0; index < 1_000; index++) harness.setTopic(`t${index}`, 1)
+  const members = [...'abcdef'].map((id) => new Consumer(harness, id, { topicNames: [] }))
+  for (const member of members) member.heartbeat()
+  const subscribe = (member: Consumer, topicPattern: string) =>
+    member.heartbeat({ topicPattern }) !== 'COORDINATOR_NOT_AVAILABLE'
+  expect(members.filter((member) => subscribe(member, 't.*'))).toHaveLength(6)
+  expect(members.filter((member) => subscribe(member, `t.*|${member.memberId}`))).toHaveLength(1)
+})
+
 it('bounds large members across groups, and admits them again once others expire', () => {
   const harness = new CoordinatorHarness({ initialRebalanceDelayMs: 0, maxStateBytes: 2 << 20 })
   const protocols = [{ name: 'range', metadata: Buffer.alloc(1 << 20) }]

@@ -25,10 +25,13 @@ export class GroupSubscriptions {
   /** The names of the topics that any member subscribes to; some may not exist. */
   topicNames(topics: GroupTopics): ReadonlySet<string> {
     const names = new Set(this.lists.names())
-    for (const pattern of this.#patterns.counts.keys()) {
-      for (const name of topics.matching(pattern).names) names.add(name)
-    }
+    for (const matches of this.patternMatches(topics)) for (const name of matches) names.add(name)
     return names
+  }
+
+  /** The matches of each distinct pattern, apart from those that are in `lists`. */
+  patternMatches(topics: GroupTopics): Iterable<ReadonlySet<string>> {
+    return this.#patterns.counts.keys().map((pattern) => topics.matching(pattern).names)
   }
 
   /** Gives the member a subscription, in which the topic lists are replaced by shared ones. */

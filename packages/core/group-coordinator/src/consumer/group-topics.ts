@@ -23,6 +23,8 @@ interface CachedPattern extends PatternMatches {
 /** Total expanded size of the cached patterns. Each counts as at least `minEntrySize`. */
 const maxCacheSize = 500_000
 const minEntrySize = 50
+/** The part of the cache that one match takes, in the units of `maxCacheSize`. */
+const matchSize = 1 / 8
 
 /** Cluster topic metadata and regex matches, shared by all groups on a broker. */
 export class GroupTopics {
@@ -86,7 +88,7 @@ export class GroupTopics {
       this.#matching.clear()
       this.#cacheSize = 0
     }
-    this.#cacheSize += Math.max(minEntrySize, expandedSize(text))
+    this.#cacheSize += Math.max(minEntrySize, expandedSize(text)) + names.size * matchSize
     const matches = { pattern, names, version: this.#version }
     this.#matching.set(text, matches)
     return matches

@@ -1,6 +1,6 @@
 /** Estimates the memory that a group holds, and how much a request would add. */
 import type { ClassicGroup, JoinRequest, MemberProtocol, SyncRequest } from '../classic/index.ts'
-import { type ConsumerHeartbeat, toTopicList } from '../consumer/index.ts'
+import { type ConsumerHeartbeat, type GroupTopics, toTopicList } from '../consumer/index.ts'
 import type { Group } from '../group.ts'
 import type { CommitRequest, CommittedOffsets, GroupOffsets } from '../offsets/index.ts'
 import { sum } from './size-limits.ts'
@@ -10,10 +10,16 @@ const entityBytes = 2_048
 /** An offset, a protocol or an assigned partition. */
 const entryBytes = 200
 const stringBytes = 24
+/** A topic that matches a pattern, in the cache of matches and in the input of an assignor. */
+const matchBytes = 64
 /** An existing member may always hold this much, so that its group can rebalance at the limit. */
 const allowanceBytes = 1_024
 
-export function groupBytes(group: Group, allOffsets: CommittedOffsets): number {
+export function groupBytes(
+  group: Group,
+  allOffsets: CommittedOffsets,
+  topics: GroupTopics,
+): number {
   const offsets = allOffsets.get(group.groupId)
   const pendingMembers = group.kind === 'classic' ? group.pendingMembers.size : 0
   const initialTopics = group.kind === 'share' ? group.initialTopicIds?.keys() : undefined
@@ -22,7 +28,7 @@ export function groupBytes(group: Group, allOffsets: CommittedOffsets): number {
     (group.kind === 'classic' ? group.reservedBytes : 0) +
     textBytes([group.groupId, group.protocolType]) +
     sum(initialTopics ?? [], (name) => entryBytes + name.length) +
-    topicListBytes(group) +
+    subscribedTopicBytes(group, topics) +
     sum(group.members.keys(), (memberId) => memberBytes(group, memberId)) +
     sum(allOffsets.pending.ofGroup(group.groupId), ({ value }) => entryBytes + offsetBytes(value)) +
     sum(offsets.values(), (partitions) => entryBytes + sum(partitions.values(), offsetBytes))
@@ -35,12 +41,19 @@ export function joinGrowth(group: Group | undefined, request: JoinRequest): numb
   return memberGrowth(group, { groupId, memberId }, bytes)
 }
 
-export function heartbeatGrowth(group: Group | undefined, request: ConsumerHeartbeat): number {
+/** The pattern of the request must be valid. */
+export function heartbeatGrowth(
+  group: Group | undefined,
+  request: ConsumerHeartbeat,
+  topics: GroupTopics,
+): number {
   const { memberEpoch, clientId, instanceId, rackId, topicPattern } = request
   // Leaving frees memory, and a fenced member must learn that it is fenced.
   if (memberEpoch < 0 || (memberEpoch > 0 && !group?.members.has(request.memberId))) return 0
   const bytes =
-    textBytes([clientId, instanceId, rackId, topicPattern]) + topicListGrowth(group, request)
+    textBytes([clientId, instanceId, rackId, topicPattern]) +
+    topicListGrowth(group, request) +
+    patternGrowth(group, request, topics)
   return memberGrowth(group, request, bytes)
 }
 
@@ -90,10 +103,23 @@ function topicListGrowth(group: Group | undefined, request: ConsumerHeartbeat): 
   return textBytes(topicNames) - freedBytes
 }
 
-function topicListBytes(group: Group): number {
+/** Like {@link topicListGrowth}, assumes that no other member has the new pattern. */
+function patternGrowth(
+  group: Group | undefined,
+  request: ConsumerHeartbeat,
+  topics: GroupTopics,
+): number {
+  const { memberId, topicPattern } = request
+  const member = group?.kind === 'classic' ? undefined : group?.members.get(memberId)
+  if (!topicPattern || topicPattern === member?.subscription.topicPattern) return 0
+  return matchBytes * topics.matching(topicPattern).names.size
+}
+
+function subscribedTopicBytes(group: Group, topics: GroupTopics): number {
   if (group.kind === 'classic') return 0
   const { names, characters } = group.subscriptions.lists.size
-  return stringBytes * names + characters
+  const matches = sum(group.subscriptions.patternMatches(topics), ({ size }) => size)
+  return stringBytes * names + characters + matchBytes * matches
 }
 
 /** Excludes the topic lists, which members share. */
