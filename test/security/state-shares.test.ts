@@ -55,28 +55,30 @@ async function join(wire: WireClient, name: string | number): Promise<number> {
   return requireResponse(response).errorCode
 }
 
-function commitOverGrpc(
-  user: string,
-  name: string,
-  options: grpc.CallOptions = {},
-): Promise<unknown> {
+/** `outcome` resolves with the error of the call, or with null. */
+function commitOverGrpc(user: string, name: string) {
   const channel = new grpc.Client(broker.addresses.GRPC, grpc.credentials.createInsecure())
   resources.defer(() => channel.close())
   const { path, requestSerialize, responseDeserialize } =
     methodsOf('ConsumerService')['CommitOffsets']!
   const metadata = grpc.Metadata.fromHttp2Headers(basicAuth(user))
   const request = { group: idOf(name), offsets: [{ topic: 'orders', partition: 0, offset: 0 }] }
-  return new Promise((done) =>
-    channel.makeUnaryRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      request,
-      metadata,
-      options,
-      done,
-    ),
+  const { promise: outcome, resolve } = Promise.withResolvers<grpc.ServiceError | null>()
+  const call = channel.makeUnaryRequest(
+    path,
+    requestSerialize,
+    responseDeserialize,
+    request,
+    metadata,
+    resolve,
   )
+  return { call, outcome }
+}
+
+/** The principals that the broker has rejected for their share of the group state. */
+function rejectedPrincipals(): string[] {
+  const warnings = broker.process.log.matchAll(/^.*"group-state-limit-reached".*$/gm)
+  return Array.from(warnings, ([line]) => JSON.parse(line).principal)
 }
 
 /** An open transaction keeps its id in memory. */
@@ -102,10 +104,14 @@ it("groups in use take up their user's share on every transport, and not another
   // Half of the limit holds 15 of these groups.
   for (let index = 0; index < 15; index++)
     await eventually('a join', async () => (await join(alice, index)) === accepted || undefined)
+  expect(await commitOverGrpc('bob', 'other').outcome).toBeNull()
+  expect(rejectedPrincipals()).toEqual([])
+  // The gateway retries a rejected commit until its deadline, so only the log shows the rejection.
+  const { call, outcome } = commitOverGrpc('alice', 'new')
+  expect(await eventually('a rejection', () => rejectedPrincipals()[0])).toBe('User:alice')
+  call.cancel()
+  expect(await outcome).toMatchObject({ code: grpc.status.CANCELLED })
   expect(await join(alice, 'new')).toBe(rejected)
-  expect(await commitOverGrpc('bob', 'other')).toBeNull()
-  // The gateway retries a refused commit until the deadline.
-  expect(await commitOverGrpc('alice', 'new', { deadline: Date.now() + 2_000 })).not.toBeNull()
   expect(await join(bob, 'new')).toBe(accepted)
 })
 
