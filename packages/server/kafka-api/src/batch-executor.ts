@@ -1,5 +1,6 @@
 import { Semaphore } from '@naru/async'
 import { type Clock, TimeSlicer } from '@naru/base'
+import { kafkaErrors, type Result } from '@naru/model'
 import { type HandlerContext, RequestLimitError } from '@naru/network'
 
 /** Enough for the controller and the coordinators to commit many changes with one flush. */
@@ -12,6 +13,9 @@ const objectBytes = 96
 
 /** Runs `task` for each item of a request. Results are in the order of the items. */
 export type MapItems = <T, R>(items: Iterable<T>, task: (item: T) => R | Promise<R>) => Promise<R[]>
+
+/** Counts a part of a response, and resolves with it once the response may grow. */
+type Charge = <R>(part: R) => Promise<R>
 
 /** Processes the topics, partitions or groups of a request concurrently, in time slices. */
 export class BatchExecutor {
@@ -32,32 +36,22 @@ export class BatchExecutor {
    * For tasks whose results can be far larger than the request, which may name one item many times.
    * Large responses are built one at a time. Rejects with RequestLimitError if one is too large.
    */
-  readonly query: MapItems = async (items, task) => {
-    const finished = Promise.withResolvers<void>()
-    let permit: Promise<void> | undefined
-    let bytes = 0
+  readonly query: MapItems = (items, task) =>
+    this.#bounded((charge) =>
+      this.#map(items, async (item) => charge(await task(item)), maxConcurrentQueries),
+    )
+
+  /**
+   * Like `query`, for a listing of stored state, of which `collect` passes each entry through
+   * `charge`. Resolves with POLICY_VIOLATION if it is too large: after a closed connection, the
+   * client would have it read again.
+   */
+  async list<R>(collect: (charge: Charge) => Promise<Result<R[]>>): Promise<Result<R[]>> {
     try {
-      return await this.#map(
-        items,
-        async (item) => {
-          const result = await task(item)
-          bytes += estimateBytes(result)
-          if (bytes > maxResponseBytes) {
-            throw new RequestLimitError(
-              `Response must take at most ${maxResponseBytes} bytes of memory`,
-            )
-          }
-          if (permit === undefined && bytes > largeResponseBytes) {
-            permit = this.#largeResponses.acquire()
-            void Promise.all([permit, finished.promise]).then(() => this.#largeResponses.release())
-          }
-          await permit
-          return result
-        },
-        maxConcurrentQueries,
-      )
-    } finally {
-      finished.resolve()
+      return await this.#bounded(collect)
+    } catch (error) {
+      if (error instanceof RequestLimitError) return kafkaErrors.POLICY_VIOLATION
+      throw error
     }
   }
 
@@ -95,6 +89,29 @@ export class BatchExecutor {
   /** Resolves in a later time slice. */
   yield(): Promise<void> {
     return this.#slicer.yield()
+  }
+
+  async #bounded<T>(build: (charge: Charge) => Promise<T>): Promise<T> {
+    const finished = Promise.withResolvers<void>()
+    let permit: Promise<void> | undefined
+    let bytes = 0
+    try {
+      return await build(async (part) => {
+        bytes += estimateBytes(part)
+        if (bytes > maxResponseBytes)
+          throw new RequestLimitError(
+            `Response must take at most ${maxResponseBytes} bytes of memory`,
+          )
+        if (permit === undefined && bytes > largeResponseBytes) {
+          permit = this.#largeResponses.acquire()
+          void Promise.all([permit, finished.promise]).then(() => this.#largeResponses.release())
+        }
+        await permit
+        return part
+      })
+    } finally {
+      finished.resolve()
+    }
   }
 
   async #map<T, R>(

@@ -66,7 +66,8 @@ export class TransactionAdmin {
 
   /**
    * Lists transactional ids, sorted. Omits those whose coordinator is offline or moving. Rejects
-   * with NARU_INVALID if `filter` has an unknown state.
+   * with NARU_INVALID if `filter` has an unknown state, and with POLICY_VIOLATION if more ids match
+   * on a broker than fit in a response.
    */
   async list(filter: TransactionFilter = {}): Promise<TransactionListing[]> {
     const rules = { states: is.arrayOf(is.string), producerIds: is.arrayOf(is.bigint) }
@@ -211,7 +212,11 @@ async function listOn(
     durationFilter: -1n,
     transactionalIdPattern: null,
   })
-  checkErrorCode(response.errorCode, 'list transactions', { address: connection.address })
+  const isTooLarge = response.errorCode === kafkaErrors.POLICY_VIOLATION.code
+  checkErrorCode(response.errorCode, 'list transactions', {
+    address: connection.address,
+    ...(isTooLarge && { message: 'Too many transactional ids match; filter them by state' }),
+  })
   const [unknown] = response.unknownStateFilters
   if (unknown !== undefined)
     throw new NaruError(

@@ -123,7 +123,11 @@ export class ScriptedBroker {
       FindCoordinator: (_, errorCode) => ({
         coordinators: [{ key: '', nodeId: 1, ...address, errorCode, errorMessage: null }],
       }),
-      ListTransactions: () => ({ unknownStateFilters: [], transactionStates: [] }),
+      ListTransactions: (_, errorCode) => ({
+        errorCode,
+        unknownStateFilters: [],
+        transactionStates: [],
+      }),
       InitProducerId: (_, errorCode) => this.#identity(errorCode === 0),
       EndTxn: (_, errorCode, version) => this.#identity(errorCode === 0 && version >= 5),
       AddPartitionsToTxn: (_, partitionErrorCode) => ({

@@ -97,12 +97,12 @@ class Broker {
   }
 
   async list(): Promise<Result<string[]>> {
-    const groups = await this.runtime.list<Pick<GroupSummary, 'groupId'>>(
+    const groups = await this.runtime.list<Pick<GroupSummary, 'groupId'>, string>(
       (core, respond) => core.listGroups(respond),
       ({ id }) => ({ groupId: id }),
-      () => true,
+      ({ groupId }) => groupId,
     )
-    return isError(groups) ? groups : groups.map(({ groupId }) => groupId).sort()
+    return isError(groups) ? groups : groups.sort()
   }
 
   /** Commits one offset each for new groups, and lets them leave memory. */

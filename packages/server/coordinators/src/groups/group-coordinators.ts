@@ -33,7 +33,7 @@ import {
   type CoordinatorMemory,
 } from '../hosting/coordinator-host.ts'
 import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
-import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
+import type { CoordinatorRuntime, Selector } from '../runtime/coordinator-runtime.ts'
 
 export interface GroupCoordinatorsOptions extends CoordinatorHostOptions {
   readonly metadata: Pick<MetadataRuntime, 'image'>
@@ -118,15 +118,15 @@ export class GroupCoordinators {
     return this.#host.getRuntime(partition)
   }
 
-  /** The groups that `matches` accepts, of all partitions that this broker leads. */
-  async list(matches: (group: GroupSummary) => boolean): Promise<Result<GroupSummary[]>> {
-    const lists: GroupSummary[][] = []
+  /** The groups that `select` accepts, of all partitions that this broker leads. */
+  async list<L>(select: Selector<GroupSummary, L>): Promise<Result<L[]>> {
+    const lists: L[][] = []
     for (const { partition } of this.#options.topic.image?.partitions ?? []) {
       const runtime = await this.#host.getRuntime(partition)
-      const listed = await runtime?.list<GroupSummary>(
+      const listed = await runtime?.list<GroupSummary, L>(
         (core, respond) => core.listGroups(respond),
         ({ id, summary }) => ({ groupId: id, ...summary, state: 'Empty' }),
-        matches,
+        select,
       )
       if (listed === undefined) continue
       if (!isError(listed)) lists.push(listed)
@@ -135,7 +135,7 @@ export class GroupCoordinators {
       else if (await this.#host.getRuntime(partition))
         return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
     }
-    return ([] as GroupSummary[]).concat(...lists)
+    return ([] as L[]).concat(...lists)
   }
 
   /**

@@ -30,6 +30,12 @@ export interface CoordinatorRuntimeOptions<C, R, S>
   readonly onFailed: (error: unknown, phase: 'loading' | 'running') => void
 }
 
+/**
+ * Returns the entry of a listing for an item, or undefined to omit it. The listing waits for a
+ * promise, and rejects with it.
+ */
+export type Selector<T, L> = (item: T) => L | Promise<L> | undefined
+
 type Command<C, T> = (core: C, respond: Responder<T>, time: ClockReading) => void
 
 /**
@@ -106,14 +112,14 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
   }
 
   /**
-   * Lists the ids that `matches` accepts. `listResident` describes those in memory, and `describe`
+   * Lists the ids that `select` accepts. `listResident` describes those in memory, and `describe`
    * each of the others.
    */
-  async list<T>(
+  async list<T, L>(
     listResident: Command<C, readonly T[]>,
     describe: (entry: IndexEntry<S>) => T,
-    matches: (item: T) => boolean,
-  ): Promise<Result<T[]>> {
+    select: Selector<T, L>,
+  ): Promise<Result<L[]>> {
     const { slicer } = this.#options
     let stored: Pages<S> = []
     const resident = await this.#submit<readonly T[]>(undefined, (core, respond, time) => {
@@ -121,11 +127,12 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
       listResident(core, respond, time)
     })
     if (isError(resident)) return resident
-    const listed: T[] = []
+    const listed: L[] = []
     const add = async (items: readonly T[]) => {
       for (const item of items) {
         if (slicer.shouldYield()) await slicer.yield()
-        if (matches(item)) listed.push(item)
+        const selected = select(item)
+        if (selected !== undefined) listed.push(await selected)
       }
     }
     for await (const entries of this.#unlessFailed(stored)) await add(entries.map(describe))

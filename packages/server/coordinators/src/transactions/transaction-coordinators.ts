@@ -35,6 +35,7 @@ import {
   type ShardContext,
 } from '../hosting/coordinator-host.ts'
 import { enforceRetention, type Retention } from '../hosting/idle-state.ts'
+import type { Selector } from '../runtime/coordinator-runtime.ts'
 import type { MarkerChannel } from './marker-channel.ts'
 import type { PartitionErrors } from './partitions-operation.ts'
 import type { ProducerIds } from './producer-ids.ts'
@@ -146,23 +147,21 @@ export class TransactionCoordinators {
   }
 
   /** Never omits a partition that this broker leads: its transactions would appear to hang. */
-  async list(
-    matches: (listing: TransactionListing) => boolean,
-  ): Promise<Result<TransactionListing[]>> {
+  async list<L>(select: Selector<TransactionListing, L>): Promise<Result<L[]>> {
     const { topic, nodeId } = this.#options
-    const lists: TransactionListing[][] = []
+    const lists: L[][] = []
     for (const { partition, leader } of topic.image?.partitions ?? []) {
       if (leader !== nodeId) continue
       const runtime = await this.#host.getRuntime(partition)
-      const result = await runtime?.list<TransactionListing>(
+      const result = await runtime?.list<TransactionListing, L>(
         (core, respond) => core.list(respond),
         ({ id, summary }) => toListing(id, summary),
-        matches,
+        select,
       )
       if (result === undefined || isError(result)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
       lists.push(result)
     }
-    return ([] as TransactionListing[]).concat(...lists)
+    return ([] as L[]).concat(...lists)
   }
 
   /** Loads the coordinators eagerly at startup, so that unfinished transactions complete. */

@@ -1,3 +1,4 @@
+import type { GroupSummary } from '@naru/group-coordinator'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { either, onCluster, onGroup } from '@naru/pipeline'
@@ -15,21 +16,18 @@ export function listGroups({
     const kinds = new Set(typesFilter.map((type) => type.toLowerCase()))
     const mayDescribe = (groupId: string) =>
       access?.allows(context, either(onGroup('DESCRIBE', groupId), onCluster('DESCRIBE'))) ?? true
-    const listed = await groups.list(
-      ({ groupId, state, kind }) =>
-        (states.size === 0 || states.has(state.toLowerCase())) &&
-        (kinds.size === 0 || kinds.has(kind)) &&
-        mayDescribe(groupId),
+    const matches = ({ groupId, state, kind }: GroupSummary) =>
+      (states.size === 0 || states.has(state.toLowerCase())) &&
+      (kinds.size === 0 || kinds.has(kind)) &&
+      mayDescribe(groupId)
+    const listed = await executor.list((charge) =>
+      groups.list((group) => (matches(group) ? charge(toEntry(group)) : undefined)),
     )
     if (isError(listed)) return { errorCode: listed.code, groups: [] }
-    return {
-      errorCode: kafkaErrors.NONE.code,
-      groups: await executor.query(listed, ({ groupId, protocolType, state, kind }) => ({
-        groupId,
-        protocolType,
-        groupState: state,
-        groupType: kind,
-      })),
-    }
+    return { errorCode: kafkaErrors.NONE.code, groups: listed }
   })
+}
+
+function toEntry({ groupId, protocolType, state, kind }: GroupSummary) {
+  return { groupId, protocolType, groupState: state, groupType: kind }
 }

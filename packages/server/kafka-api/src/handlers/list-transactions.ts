@@ -23,18 +23,18 @@ export function listTransactions({
     if (isError(matches)) return errorResponse(matches)
     const mayDescribe = (id: string) =>
       access?.allows(context, onTransactionalId('DESCRIBE', id)) ?? true
-    const listed = await transactions.list(
-      (listing) => mayDescribe(listing.transactionalId) && matches(listing),
+    const listed = await executor.list((charge) =>
+      transactions.list((listing) =>
+        mayDescribe(listing.transactionalId) && matches(listing)
+          ? charge(toEntry(listing))
+          : undefined,
+      ),
     )
     if (isError(listed)) return errorResponse(listed)
     return {
       errorCode: kafkaErrors.NONE.code,
       unknownStateFilters: request.stateFilters.filter((state) => !knownStates.has(state)),
-      transactionStates: await executor.query(listed, ({ transactionalId, producerId, state }) => ({
-        transactionalId,
-        producerId,
-        transactionState: state,
-      })),
+      transactionStates: listed,
     }
   })
 }
@@ -55,6 +55,10 @@ function filterOf(
     (producerIds.size === 0 || producerIds.has(producerId)) &&
     (durationFilter < 0n || nowMs - startTimestampMs > durationFilter) &&
     (pattern?.matches(transactionalId) ?? true)
+}
+
+function toEntry({ transactionalId, producerId, state }: TransactionListing) {
+  return { transactionalId, producerId, transactionState: state }
 }
 
 function errorResponse({ code }: KafkaError) {
