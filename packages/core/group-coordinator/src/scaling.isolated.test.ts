@@ -168,3 +168,17 @@ describe.each(Object.entries(assignors))('the %s assignor', (_, assignor) => {
     expect(growth(operationsAt, 100, 400)).toBeLessThan(5)
   })
 })
+
+it('the uniform assignor does not visit partitions times subscriptions', () => {
+  const operationsAt = (size: number) => {
+    const counts = new Map(Object.entries({ shared: 4 * size, private: 1 }))
+    const members = times(size, (index): AssignorMember => {
+      const topics = new Set(['shared'])
+      return { memberId: `m${index}`, instanceId: null, topics, target: noPartitions }
+    })
+    const target = new Map([['shared', new Set(times(2 * size, (partition) => partition))]])
+    members.push({ memberId: 'first', instanceId: null, topics: new Set(counts.keys()), target })
+    return countOperations(() => assignors.uniform(members, counts))
+  }
+  expect(growth(operationsAt, 100, 400)).toBeLessThan(5)
+})

@@ -2,11 +2,40 @@
 import type { TopicId } from '@naru/model'
 import type { AssignorMember } from './assignor.ts'
 
-export interface Topic {
+export class Topic {
   readonly topicId: TopicId
-  readonly subscribers: Cohort[]
+  readonly subscribers: Cohort[] = []
   /** Indexed by partition number. */
-  readonly partitions: Partition[]
+  readonly partitions: Partition[] = []
+  /** The subscribers that had the least load at the last search, the first one last. */
+  #candidates: Cohort[] = []
+  #leastLoad = 0
+
+  constructor(topicId: TopicId, count: number) {
+    this.topicId = topicId
+    for (let index = 0; index < count; index++)
+      this.partitions.push({ topic: this, index, owner: undefined, isRetained: false })
+  }
+
+  /**
+   * The subscriber that has the least loaded member. The loads of recipients only rise, so one
+   * search serves until all that it found have received.
+   */
+  leastLoadedSubscriber(): Cohort | undefined {
+    for (let cohort = this.#candidates.at(-1); cohort; cohort = this.#candidates.at(-1)) {
+      if (cohort.leastLoaded.load <= this.#leastLoad) return cohort
+      this.#candidates.pop()
+    }
+    this.#leastLoad = Number.POSITIVE_INFINITY
+    for (const cohort of this.subscribers) {
+      const { load } = cohort.leastLoaded
+      if (load > this.#leastLoad) continue
+      if (load < this.#leastLoad) this.#candidates = []
+      this.#leastLoad = load
+      this.#candidates.push(cohort)
+    }
+    return this.#candidates.reverse().at(-1)
+  }
 }
 
 export interface Partition {
@@ -60,13 +89,7 @@ export function createGraph(
   assignorMembers: readonly AssignorMember[],
   counts: ReadonlyMap<TopicId, number>,
 ): Graph {
-  const topics = new Map<TopicId, Topic>()
-  for (const [topicId, count] of counts) {
-    const topic: Topic = { topicId, subscribers: [], partitions: [] }
-    for (let index = 0; index < count; index++)
-      topic.partitions.push({ topic, index, owner: undefined, isRetained: false })
-    topics.set(topicId, topic)
-  }
+  const topics = new Map(counts.entries().map(([id, count]) => [id, new Topic(id, count)]))
   const cohorts = new Map<ReadonlySet<TopicId>, Cohort>()
   const members = assignorMembers.map(({ memberId, instanceId, topics: topicIds, target }) => {
     const cohort = cohorts.get(topicIds) ?? createCohort(topicIds, topics)
@@ -87,17 +110,4 @@ function createCohort(topicIds: ReadonlySet<TopicId>, topics: Graph['topics']): 
     cohort.topics.push(topic)
   }
   return cohort
-}
-
-/** The cohort that has the least loaded member. */
-export function leastLoadedOf(cohorts: readonly Cohort[]): Cohort | undefined {
-  let least: Cohort | undefined
-  let leastLoad = Number.POSITIVE_INFINITY
-  for (const cohort of cohorts) {
-    const { load } = cohort.leastLoaded
-    if (load >= leastLoad) continue
-    least = cohort
-    leastLoad = load
-  }
-  return least
 }

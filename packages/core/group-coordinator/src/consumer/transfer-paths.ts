@@ -1,11 +1,4 @@
-import {
-  type Cohort,
-  type Graph,
-  leastLoadedOf,
-  type Member,
-  type Partition,
-  type Topic,
-} from './subscription-graph.ts'
+import type { Cohort, Graph, Member, Partition, Topic } from './subscription-graph.ts'
 
 /** The steps from a node toward a recipient. A step that has failed or is used up is dropped. */
 interface Steps<T> {
@@ -57,7 +50,7 @@ export class TransferPaths {
       if (steps === undefined) {
         path.pop()
       } else if (steps.distance === 0) {
-        const cohort = leastLoadedOf(steps.next)
+        const cohort = topic?.leastLoadedSubscriber()
         if (cohort && cohort.leastLoaded.load <= maxLoad) return this.#shift(donor, path, cohort)
         partitions.pop()
       } else {

@@ -7,7 +7,7 @@
 import type { TopicId } from '@naru/model'
 import type { Assignor } from './assignor.ts'
 import { addPartition } from './partitions.ts'
-import { createGraph, type Graph, leastLoadedOf, type Member } from './subscription-graph.ts'
+import { createGraph, type Graph, type Member } from './subscription-graph.ts'
 import { TransferPaths } from './transfer-paths.ts'
 
 export const uniform: Assignor = (members, counts) => {
@@ -55,8 +55,9 @@ function maxQuota({ topics, cohorts, members }: Graph): number {
 function distribute({ topics, cohorts }: Graph): void {
   for (const cohort of cohorts) cohort.sortByLoad()
   const sorted = [...topics.values()].sort((a, b) => a.subscribers.length - b.subscribers.length)
-  for (const { partitions, subscribers } of sorted) {
-    for (const partition of partitions) partition.owner ??= leastLoadedOf(subscribers)?.receive()
+  for (const topic of sorted) {
+    for (const partition of topic.partitions)
+      partition.owner ??= topic.leastLoadedSubscriber()?.receive()
   }
 }
 
