@@ -231,6 +231,40 @@ describe('static members (KIP-345)', () => {
     expect(synced.result).toMatchObject({ assignment: Buffer.from('mine') })
   })
 
+  describe('of a large group', () => {
+    const protocols = [{ name: 'range', metadata: Buffer.alloc(200_000) }]
+    const instanceIds = Array.from({ length: 100 }, (_, index) => `instance-${index}`)
+
+    function largeGroup(): CoordinatorHarness {
+      const harness = new CoordinatorHarness()
+      for (const groupInstanceId of instanceIds)
+        harness.join({ groupInstanceId, protocols, sessionTimeoutMs: 600_000 })
+      harness.advance(6_000)
+      for (const [index] of instanceIds.entries()) harness.sync({ memberId: `m${index + 1}` })
+      return harness
+    }
+
+    it('restart one after another without a rebalance', () => {
+      const harness = largeGroup()
+      for (const groupInstanceId of instanceIds) {
+        const request = { groupInstanceId, protocols, sessionTimeoutMs: 600_000 }
+        expect(joined(harness.join(request))).toMatchObject({ generationId: 1 })
+        harness.advance(3_000)
+      }
+    })
+
+    it('rebalance if they restart at once, instead of storing the group for each', () => {
+      const harness = largeGroup()
+      const joins = instanceIds.map((groupInstanceId) =>
+        harness.join({ groupInstanceId, protocols }),
+      )
+      expect(harness.records).toHaveLength(1 + 3)
+      for (const join of joins.slice(0, 3))
+        harness.join({ memberId: joined(join).memberId, protocols })
+      expect(joins.slice(3).map((join) => joined(join).generationId)).toEqual(Array(97).fill(2))
+    })
+  })
+
   it('are not reported as leader if they cannot skip assignment (KIP-814)', () => {
     const rejoin = joined(restart(groupWithStaticMember(), { canSkipAssignment: false }))
     expect(rejoin).toMatchObject({ leaderId: 'one-1', skipsAssignment: false, members: [] })

@@ -9,6 +9,7 @@ import { EarliestDeadline } from '../earliest-deadline.ts'
 import type { MemberProtocol } from '../member-protocol.ts'
 import { Tally } from '../tally.ts'
 import { type ClassicMember, type MemberSettings, memberDeadline } from './classic-member.ts'
+import { RewriteBudget } from './rewrite-budget.ts'
 
 /**
  * State transitions:
@@ -49,6 +50,7 @@ export class ClassicGroup {
   /** The size of the assignments that a rebalance has cleared, which it may always replace. */
   reservedBytes = 0
   readonly totals = new ClassicTotals()
+  readonly rewriteBudget = new RewriteBudget()
   /** Covers the members and the pending members. */
   readonly earliestDeadline = new EarliestDeadline(() => [
     ...this.pendingMembers.values(),
@@ -154,6 +156,12 @@ export class ClassicGroup {
       longestMs = Math.max(longestMs, rebalanceTimeoutMs)
     }
     return longestMs
+  }
+
+  /** An upper bound for the size of the members in the group's record. */
+  get storedBytes(): number {
+    const assignments = this.#members.values().map(({ assignment }) => assignment.length)
+    return assignments.reduce((sum, bytes) => sum + bytes, this.totals.storedBytes)
   }
 
   /** Whether a member with these protocols has one in common with all others. */

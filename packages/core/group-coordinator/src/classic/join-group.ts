@@ -142,7 +142,8 @@ function awaitRebalance(member: ClassicMember, [group, , respond, context]: Join
 /**
  * Replaces a static member that was restarted: it gets a new id, and the old one is fenced. In a
  * stable group it keeps its partitions without a rebalance, unless the group would now choose
- * another protocol (KIP-345).
+ * another protocol (KIP-345). A large group also rebalances if many members restart at once, which
+ * stores all their new ids with one record.
  */
 function replaceStaticMember(oldMember: ClassicMember, args: JoinArgs): void {
   const [group, request, respond, context] = args
@@ -155,7 +156,8 @@ function replaceStaticMember(oldMember: ClassicMember, args: JoinArgs): void {
   if (wasLeader) group.leaderId = member.memberId
   group.update(member, request)
   group.renewSession(member, nowMs)
-  if (group.state !== 'Stable' || group.selectProtocol() !== group.protocolName) {
+  const isUnchanged = group.state === 'Stable' && group.selectProtocol() === group.protocolName
+  if (!isUnchanged || !group.rewriteBudget.take(group.storedBytes, nowMs)) {
     awaitRebalance(member, args)
     return
   }
