@@ -12,6 +12,8 @@ import { CoordinatorClient } from './coordinator-client.ts'
 
 /** These hash to the first of two partitions, so a broker lists all of them or none. */
 export const idleGroupIds = ['idle0', 'idle2', 'idle4', 'idle6']
+/** All groups of that partition. The one with members stays in memory while the others do not. */
+const neighborIds = [...idleGroupIds, 'g1']
 
 const noOffset = -1n
 
@@ -142,7 +144,7 @@ export class IdleGroup {
         const ids = groups.map(({ groupId }) => groupId)
         checkInvariant(new Set(ids).size === ids.length, 'a group is listed once', () => `${ids}`)
         // The broker may no longer be the coordinator.
-        if (ids.some((id) => idleGroupIds.includes(id)))
+        if (ids.some((id) => neighborIds.includes(id)))
           this.#checkExistence(ids.includes(this.groupId))
       },
       onError: () => {

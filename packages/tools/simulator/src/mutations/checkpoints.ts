@@ -1,4 +1,4 @@
-/** Mutations of the rules K1 to K4, which keep a coordinator's checkpoint equal to its log. */
+/** Mutations of a coordinator's checkpoint, mostly of the rules K1 to K4. */
 import type { Mutation } from './mutation.ts'
 
 const source = (name: string) => `packages/server/coordinators/src/${name}.ts`
@@ -35,6 +35,12 @@ export const groupCheckpointMutations: readonly Mutation[] = [
     file: residentState,
     from: 'if (endOffset > checkpoint.offset) {',
     to: 'if (false) {',
+  },
+  {
+    rule: 'a listing includes the ids that have left memory',
+    file: source('runtime/coordinator-runtime'),
+    from: '      stored = this.#resident.list()\n',
+    to: '',
   },
   {
     rule: 'K3: a checkpoint has the id of its log',
