@@ -39,6 +39,19 @@ describe('the preferred leader', () => {
     expect(elect('preferred')).toBe(0)
     expect(cluster.partition).toMatchObject({ leader: 1, leaderEpoch: 2 })
   })
+
+  it('is recorded as a change of state, which brokers apply to active partitions first', () => {
+    cluster.image.features.set('naru.version', 2)
+    cluster.topic([1, 2, 3])
+    cluster.fence(1)
+    cluster.unfence(1)
+    cluster.propose([2, 3, 1])
+    elect('preferred')
+    expect(cluster.records.at(-1)).toMatchObject({
+      type: 'partitionStates',
+      partitions: [{ partition: 0, leader: 1 }],
+    })
+  })
 })
 
 describe('an unclean election', () => {

@@ -4,6 +4,7 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { PartitionImage } from '../partition-image.ts'
+import { partitionRecords } from '../records/partition-records.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { applyPartitionChange } from './partition-change.ts'
 import { decideEach, type PartitionResult } from './partition-results.ts'
@@ -57,7 +58,7 @@ function electPreferred(
   }
   const context = changeContext(image, topic, { settings })
   const after = applyPartitionChange(before, { preferred: first }, context)
-  if (after.leader === first) return [{ type: 'partition', ...after }]
+  if (after.leader === first) return partitionRecords(image, [{ before, after }])
   const isDemoted = replicaImpairment(image, before, first) !== impairments.none
   const reason = isDemoted ? 'demoted' : 'unavailable or not in the ISR'
   const message = `Preferred replica ${first} of ${topic}-${before.partition} is ${reason}`
@@ -75,7 +76,7 @@ function electUnclean(
   }
   const context = changeContext(image, topic, { settings })
   const clean = applyPartitionChange(before, {}, context)
-  if (clean.leader !== -1) return [{ type: 'partition', ...clean }]
+  if (clean.leader !== -1) return partitionRecords(image, [{ before, after: clean }])
   const usable = candidates.filter(
     ({ nodeId, brokerEpoch }) =>
       before.replicas.includes(nodeId) &&
