@@ -134,8 +134,11 @@ describe('group records', () => {
   test('have the versions of Apache Kafka 4.3', () => {
     expect(encodeGroupRecord(offset).key.readInt16BE()).toBe(1)
     expect(encodeGroupRecord(offset).value?.readInt16BE()).toBe(4)
+  })
+
+  test('keep the topic id of an offset that has an expiration time', () => {
     const expiring = { ...offset, value: { ...offset.value, expireTimestamp: 9n } }
-    expect(encodeGroupRecord(expiring as StoredGroupRecord).value?.readInt16BE()).toBe(1)
+    expect(decodeGroupRecord(encodeGroupRecord(expiring as StoredGroupRecord))).toEqual(expiring)
   })
 
   test('of unsupported types are skipped', () => {

@@ -406,8 +406,9 @@ export class GroupCoordinator {
     this.#outbox.respond(respond, this.#groups.all().map(toGroupSummary))
   }
 
-  /** Deletes the group's offsets of deleted topics. */
+  /** Deletes the group's offsets of deleted topics, and gives the others a topic id. */
   deleteOrphanedOffsets(groupId: string): void {
+    this.#offsets.assignTopicIds(groupId, (topic) => this.#topics.get(topic)?.topicId)
     this.#offsets.deleteIf(groupId, ({ value }) => this.#isTopicDeleted(value.topicId))
   }
 
@@ -432,7 +433,8 @@ export class GroupCoordinator {
     if (this.#offsets.pending.hasGroup(groupId) || this.#shareGroups.isChanging(groupId))
       return false
     const group = this.#groups.get(groupId)
-    return group === undefined || isEmpty(group)
+    // On disk, an offset without a topic id would be taken for one of a recreated topic.
+    return (group === undefined || isEmpty(group)) && !this.#offsets.lacksTopicIds(groupId)
   }
 
   evict(groupId: string): void {
@@ -460,6 +462,8 @@ export class GroupCoordinator {
     // As in Kafka, a share group keeps its position until it is deleted.
     const group = this.#groups.getUnlessShare(groupId)
     if (group === undefined) return
+    // An open transaction may have kept an offset from getting its topic id.
+    this.deleteOrphanedOffsets(groupId)
     const { pending } = this.#offsets
     const isExpired = offsetExpiry(group, this.#context(time))
     this.#offsets.deleteIf(

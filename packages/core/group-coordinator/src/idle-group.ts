@@ -1,5 +1,6 @@
 /** Describes a group by its records, so that it can be listed and expired while it is on disk. */
 import { assert } from '@naru/base'
+import { zeroTopicId } from '@naru/model'
 import { retentionStartMs } from './group.ts'
 import { type GroupSummary, toGroupSummary } from './group-view.ts'
 import { Groups } from './groups.ts'
@@ -10,8 +11,8 @@ export type IdleGroupSummary = Pick<GroupSummary, 'kind' | 'protocolType'>
 
 /**
  * `records` are the compacted records of one group, of which there is at least one. `idleSinceMs`
- * is undefined while the group has members. Otherwise nothing expires before
- * `offsets.retention.minutes` after it.
+ * is undefined while the group has members, or offsets that await their topic id. Otherwise nothing
+ * expires before `offsets.retention.minutes` after it.
  */
 export function summarizeGroup(
   records: readonly GroupRecord[],
@@ -24,13 +25,13 @@ export function summarizeGroup(
   assert(group !== undefined, () => 'A group must have a record to be summarized')
   const { kind, protocolType } = toGroupSummary(group)
   const summary = { kind, protocolType }
-  if (group.members.size > 0) return { idleSinceMs: undefined, summary }
+  const offsets = records.flatMap((record) => (record.type === 'offset' && record.value) || [])
+  const lacksTopicIds = offsets.some(({ topicId }) => topicId === zeroTopicId)
+  if (group.members.size > 0 || lacksTopicIds) return { idleSinceMs: undefined, summary }
   // As in Kafka, a share group keeps its position until it is deleted.
   if (group.kind === 'share') return { idleSinceMs: Number.POSITIVE_INFINITY, summary }
   if (group.kind === 'consumer') group.stateTimestampMs = lastWriteMs
-  const startsMs = records.flatMap((record) =>
-    record.type === 'offset' && record.value ? retentionStartMs(group, record.value, settings) : [],
-  )
+  const startsMs = offsets.map((offset) => retentionStartMs(group, offset, settings))
   // A group without offsets is deleted by the next check.
   return { idleSinceMs: startsMs.reduce((a, b) => Math.min(a, b), startsMs[0] ?? 0), summary }
 }

@@ -13,6 +13,7 @@ export interface CommittedOffset {
   readonly commitTimestamp: bigint
   /** Explicit expiration time from OffsetCommit v4 or earlier; otherwise -1. */
   readonly expireTimestamp: bigint
+  /** Zero in an old record with an expiration time, until the coordinator has rewritten it. */
   readonly topicId: TopicId
 }
 

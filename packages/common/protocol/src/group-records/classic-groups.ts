@@ -9,19 +9,31 @@ export const offsetCommitKey = new VersionedMessage({
   type: s.struct({ group: s.string, topic: s.string, partition: s.int32 }),
 })
 
+const offsetCommitFields = (expireTimestamp: s.Type<bigint>) =>
+  s.struct({
+    offset: s.int64,
+    leaderEpoch: s.since(3, s.int32, -1),
+    metadata: s.string,
+    commitTimestamp: s.int64,
+    expireTimestamp,
+    topicId: s.tagged(0, 4, s.uuid, zeroTopicId),
+  })
+
+const kafkaExpireTimestamp = s.between(1, 1, s.int64, -1n)
+/** An extension that Kafka skips. None of its versions has both this field and the topic id. */
+const taggedExpireTimestamp = s.tagged(0x6e62, 4, s.int64, -1n)
+
 // Versions: 1 explicit expire timestamp; 2 broker-controlled expiry; 3 leader epoch; 4 topic id.
 export const offsetCommitValue = new VersionedMessage({
   name: 'OffsetCommitValue',
   versions: [0, 4],
   flexibleSince: 4,
-  type: s.struct({
-    offset: s.int64,
-    leaderEpoch: s.since(3, s.int32, -1),
-    metadata: s.string,
-    commitTimestamp: s.int64,
-    expireTimestamp: s.between(1, 1, s.int64, -1n),
-    topicId: s.tagged(0, 4, s.uuid, zeroTopicId),
-  }),
+  type: {
+    resolve(version) {
+      const expireTimestamp = version.isFlexible ? taggedExpireTimestamp : kafkaExpireTimestamp
+      return offsetCommitFields(expireTimestamp).resolve(version)
+    },
+  },
 })
 
 export const groupMetadataKey = new VersionedMessage({

@@ -9,22 +9,20 @@ import * as share from './share-groups.ts'
 interface Kind<K, V> {
   readonly key: VersionedMessage<K>
   readonly value: VersionedMessage<V>
-  readonly versionFor: (value: V) => number
+  readonly version: number
 }
 
 function kind<K, V>(
   key: VersionedMessage<K>,
   value: VersionedMessage<V>,
-  versionFor: (value: V) => number = () => value.definition.versions[1],
+  version = value.definition.versions[1],
 ): Kind<K, V> {
-  return { key, value, versionFor }
+  return { key, value, version }
 }
 
 const kinds = {
-  offsetCommit: kind(classic.offsetCommitKey, classic.offsetCommitValue, (value) =>
-    value.expireTimestamp === -1n ? 4 : 1,
-  ),
-  groupMetadata: kind(classic.groupMetadataKey, classic.groupMetadataValue, () => 3),
+  offsetCommit: kind(classic.offsetCommitKey, classic.offsetCommitValue),
+  groupMetadata: kind(classic.groupMetadataKey, classic.groupMetadataValue, 3),
   consumerGroupMetadata: kind(consumer.metadataKey, consumer.metadataValue),
   consumerGroupPartitionMetadata: kind(
     consumer.partitionMetadataKey,
@@ -70,10 +68,10 @@ export interface KeyAndValue {
 }
 
 export function encodeGroupRecord({ type, key, value }: StoredGroupRecord): KeyAndValue {
-  const { key: keys, value: values, versionFor } = kinds[type] as Kind<unknown, unknown>
+  const { key: keys, value: values, version } = kinds[type] as Kind<unknown, unknown>
   return {
     key: keys.encode(keys.definition.versions[1], key),
-    value: value === null ? null : values.encode(versionFor(value), value),
+    value: value === null ? null : values.encode(version, value),
   }
 }
 

@@ -1,4 +1,7 @@
+import { zeroTopicId } from '@naru/model'
 import { describe, expect, it } from 'vitest'
+import { summarizeGroup } from '../idle-group.ts'
+import { defaultGroupSettings } from '../settings.ts'
 import { Consumer } from '../testing/consumer.ts'
 import { CoordinatorHarness, stableGroup, topicIdOf } from '../testing/coordinator-harness.ts'
 
@@ -107,6 +110,52 @@ describe('expiry', () => {
   })
 })
 
+describe('an offset without a topic id', () => {
+  const topicId = topicIdOf('orders')
+  const isIdle = (harness: CoordinatorHarness) =>
+    harness.execute((coordinator, respond) => respond(coordinator.isIdle('g'))).result
+
+  function setup(): CoordinatorHarness {
+    const harness = new CoordinatorHarness()
+    harness.topics.set('orders', { topicId, partitions: { length: 1 } })
+    const offset = { topic: 'orders', partition: 0, offset: 1n, leaderEpoch: -1, metadata: '' }
+    harness.commit(1, { retentionMs: BigInt(days), offsets: [{ ...offset, topicId: zeroTopicId }] })
+    return harness
+  }
+
+  it('keeps its group in use until the load has rewritten it', () => {
+    const harness = setup()
+    const { records } = harness
+    expect(isIdle(harness)).toBe(false)
+    expect(summarizeGroup(records, 0, defaultGroupSettings).idleSinceMs).toBeUndefined()
+    const expected = { ...records[0]?.value, topicId }
+    harness.failOver()
+    expect(isIdle(harness)).toBe(true)
+    harness.compact()
+    expect(records.map(({ value }) => value)).toEqual([expected])
+    expect(summarizeGroup(records, 0, defaultGroupSettings).idleSinceMs).toBeDefined()
+  })
+
+  it('is deleted if its topic is', () => {
+    const harness = setup()
+    harness.topics.clear()
+    harness.failOver()
+    expect(harness.committed()).toBeUndefined()
+  })
+
+  it.each([
+    [true, 2],
+    [false, 1],
+  ])('is rewritten only after an open transaction (commit: %s)', (isCommit, expected) => {
+    const harness = setup()
+    harness.commit(2, { producerId: 7n })
+    harness.execute((coordinator) => coordinator.deleteOrphanedOffsets('g'))
+    harness.execute((coordinator) => coordinator.completeTransaction(7n, isCommit))
+    harness.advance(defaultGroupSettings.retentionCheckMs)
+    expect([harness.committed(), isIdle(harness)]).toEqual([expected, true])
+  })
+})
+
 describe('deletion', () => {
   it('removes the offsets of a deleted topic', () => {
     const harness = new CoordinatorHarness()
@@ -115,6 +164,15 @@ describe('deletion', () => {
     harness.execute((coordinator) => coordinator.deleteOrphanedOffsets('g'))
     harness.deletedTopics.clear()
     expect(harness.committed()).toBeUndefined()
+    harness.failOver()
+    expect(harness.committed()).toBeUndefined()
+  })
+
+  it('removes an offset with a retention time whose topic was recreated before the load', () => {
+    const harness = new CoordinatorHarness()
+    harness.commit(1, { retentionMs: 3_600_000n })
+    harness.deletedTopics.add(topicIdOf('orders'))
+    harness.topics.set('orders', { topicId: topicIdOf('recreated'), partitions: { length: 1 } })
     harness.failOver()
     expect(harness.committed()).toBeUndefined()
   })

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '@naru/model'
+import { type TopicId, type TopicPartition, zeroTopicId } from '@naru/model'
 import type { Outbox } from '../outbox.ts'
 import type { CommittedOffset, OffsetRecord } from '../records.ts'
 import { type OffsetKey, PendingOffsets } from './pending-offsets.ts'
@@ -65,6 +65,27 @@ export class CommittedOffsets {
       const { topic, partition, isSuperseded } = offset
       if (isSuperseded || !predicate(offset)) continue
       this.#append({ type: 'offset', groupId, topic, partition, value: null })
+    }
+  }
+
+  /** Whether the group has an offset without a topic id. */
+  lacksTopicIds(groupId: string): boolean {
+    for (const partitions of this.get(groupId).values())
+      for (const { topicId } of partitions.values()) if (topicId === zeroTopicId) return true
+    return false
+  }
+
+  /** Rewrites the offsets without a topic id, or deletes them if `topicIdOf` finds no topic. */
+  assignTopicIds(groupId: string, topicIdOf: (topic: string) => TopicId | undefined): void {
+    for (const [topic, partitions] of this.get(groupId)) {
+      for (const [partition, value] of partitions) {
+        if (value.topicId !== zeroTopicId) continue
+        const key = { groupId, topic, partition }
+        const topicId = topicIdOf(topic)
+        if (topicId === undefined) this.delete(key)
+        // The new record would supersede the offset of an open transaction.
+        else if (!this.#pending.has(key)) this.commit(key, { ...value, topicId })
+      }
     }
   }
 

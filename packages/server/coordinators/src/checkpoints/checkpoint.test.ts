@@ -12,7 +12,7 @@ import {
   type IdleGroupSummary,
   summarizeGroup,
 } from '@naru/group-coordinator'
-import { isError, type Result, zeroTopicId } from '@naru/model'
+import { isError, type Result } from '@naru/model'
 import { describe, expect, it, vi } from 'vitest'
 import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
 import type { RecordCodec } from '../runtime/coordinator-core.ts'
@@ -22,6 +22,7 @@ import { MemoryStateStore, memoryStorage } from '../testing/memory-state-store.t
 import { Checkpoint } from './checkpoint.ts'
 
 const settings = { ...defaultGroupSettings, offsetsRetentionMs: 3_600_000 }
+const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 class Broker {
   readonly clock = new SimulatedClock()
@@ -71,7 +72,7 @@ class Broker {
   }
 
   commit(groupId: string, partition: number, offset: number, producerId?: bigint) {
-    const common = { topic: 't', topicId: zeroTopicId, leaderEpoch: -1, metadata: '' }
+    const common = { topic: 't', topicId, leaderEpoch: -1, metadata: '' }
     const request = {
       groupId,
       memberId: '',
