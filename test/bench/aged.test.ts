@@ -35,7 +35,7 @@ it(
       expect(row).toMatchObject({
         waitMs: aNumber,
         cpuS: aNumber,
-        residentMb: aNumber,
+        residentMib: aNumber,
         rejection: null,
       })
     for (const name of ['reconnect', 'group-deployment', 'classic-start', 'delete-committed-topic'])

@@ -78,7 +78,7 @@ export const agedView: View<Row> = {
       value: ({ brokers }) => brokers.map((broker) => rounded(broker.cpuS)),
     },
     { name: 'clientCpuS', type: 'double', in: 'wide', value: (row) => rounded(row.clientCpuS) },
-    { name: 'residentMb', type: 'int32: the peak of the largest broker', value: residentMb },
+    { name: 'residentMib', type: 'int32: the peak of the largest broker', value: residentMb },
     ...(['write', 'commit', 'transaction'] as const).map(
       (kind): Field<Row> => ({
         name: `${kind}StallMs`,
