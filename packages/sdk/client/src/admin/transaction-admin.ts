@@ -131,7 +131,8 @@ export class TransactionAdmin {
 
   /**
    * Lists the idempotent and transactional producers that have recently written to a partition, in
-   * no particular order. Rejects with UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
+   * no particular order. Naru lists the 10,000 highest ids, and all with an open transaction.
+   * Rejects with UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
    */
   describeProducers(target: TopicPartition): Promise<ProducerView[]> {
     return this.#withLeader(target, async (connection) => {

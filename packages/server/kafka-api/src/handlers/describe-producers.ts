@@ -9,8 +9,8 @@ import type { Ports } from '../ports.ts'
 type Topics = ResponseOf<typeof apis.describeProducers>['topics']
 type PartitionResult = Topics[number]['partitions'][number]
 
-/** Per partition. A response is encoded in one step, and a partition can have millions. */
-const maxDescribedProducers = 100_000
+/** A partition can have millions of producers, and a response is encoded in one step. */
+const maxProducers = { partition: 10_000, response: 50_000 }
 
 export function describeProducers({
   executor,
@@ -21,11 +21,13 @@ export function describeProducers({
       name,
       partitions: partitionIndexes,
     }))
+    const count = requested.reduce((sum, topic) => sum + topic.partitions.length, 0)
+    const limit = Math.min(maxProducers.partition, Math.floor(maxProducers.response / count))
     const topics = await mapPartitions(executor.query, requested, (name, partitionIndex) => {
       const replica = partitions.getLeader(name, partitionIndex)
       return isError(replica) && validateTopicName(name) !== undefined
         ? errorResult(partitionIndex, kafkaErrors.INVALID_TOPIC_EXCEPTION)
-        : describe(replica, partitionIndex)
+        : describe(replica, partitionIndex, limit)
     })
     return { topics }
   })
@@ -34,12 +36,13 @@ export function describeProducers({
 async function describe(
   replica: Result<LocalReplica>,
   partitionIndex: number,
+  limit: number,
 ): Promise<PartitionResult> {
   if (isError(replica)) return errorResult(partitionIndex, replica)
   try {
     const producers = await replica.producers()
     const { size } = producers
-    const entries = await runSliced(producers.latest(maxDescribedProducers), replica.deps.slicer)
+    const entries = await runSliced(producers.latest(limit), replica.deps.slicer)
     const activeProducers = entries.map((entry) => ({
       producerId: entry.producerId,
       producerEpoch: entry.epoch,
@@ -49,7 +52,7 @@ async function describe(
       currentTxnStartOffset: entry.transactionFirstOffset ?? -1n,
     }))
     const errorMessage =
-      size > maxDescribedProducers ? `Listed ${activeProducers.length} of ${size} producers` : null
+      size > entries.length ? `Listed ${entries.length} of ${size} producers` : null
     return { partitionIndex, errorCode: kafkaErrors.NONE.code, errorMessage, activeProducers }
   } catch (error) {
     return errorResult(partitionIndex, storageError(error))
