@@ -257,6 +257,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruProducerStateHigh"}', value: 1 }
 
+  - name: coordinators that fail or keep loading, unlike one that has loaded
+    interval: 1m
+    input_series:
+      - { series: 'naru_coordinator_partitions{coordinator="group",state="loading"}', values: 1x3 0x6 }
+      - { series: 'naru_coordinator_partitions{coordinator="group",state="failed"}', values: 0x3 1x6 }
+      - { series: 'naru_coordinator_partitions{coordinator="share",state="loading"}', values: 1x3 0x6 }
+      - { series: 'naru_coordinator_partitions{coordinator="share",state="active"}', values: 0x3 1x6 }
+    promql_expr_test:
+      - expr: count by (alertname, coordinator) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruCoordinatorUnavailable",coordinator="group"}', value: 1 }
+
   - name: coordinator memory beyond what idle state takes
     interval: 1m
     input_series:

@@ -146,6 +146,13 @@ groups:
         annotations:
           summary: '{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.instance }} has expired'
 
+      - alert: NaruCoordinatorUnavailable
+        expr: sum without (state) (naru_coordinator_partitions{state!="active"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} partitions of the {{ $labels.coordinator }} coordinator on {{ $labels.instance }} serve no clients'
+
       - alert: NaruCoordinatorMemoryHigh
         # Idle state takes at most 25%, and one user is refused from 37.5% on.
         expr: naru_coordinator_memory_used_bytes / naru_coordinator_memory_limit_bytes > 0.35

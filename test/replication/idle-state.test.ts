@@ -1,10 +1,11 @@
 // Idle groups and transactional ids exceed the memory limits several times, on real brokers.
-import { existsSync, rmSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
-import { TestCluster } from '../support/test-cluster.ts'
+import { scrape, startScrapedCluster } from '../support/scraped-cluster.ts'
+import type { TestCluster } from '../support/test-cluster.ts'
 
 const limitBytes = 256 << 10
 /** Each counts as 2 KB or more, so a broker's part is at least twice its limit. */
@@ -38,7 +39,7 @@ async function expectAllState(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({
+  cluster = await startScrapedCluster({
     settings: {
       'naru.group.state.max.bytes': `${limitBytes}`,
       'naru.transaction.state.max.bytes': `${limitBytes}`,
@@ -85,4 +86,20 @@ it('rebuilds a deleted store from the logs', async () => {
   await cluster.startAll()
   await expectAllState()
   await eventually('stores', () => cluster.brokers.map(storeOf).every(existsSync) || undefined)
+})
+
+it('reports the coordinators that cannot load without their store', async () => {
+  await cluster.killAll()
+  for (const store of cluster.brokers.map(storeOf)) {
+    rmSync(store, { recursive: true })
+    writeFileSync(store, '')
+  }
+  await cluster.startAll()
+  const nodeId = await eventually('a symptom', async () => {
+    const { symptoms = [] } = await client.admin.cluster.describe({ symptoms: true })
+    return /broker (\d) cannot serve \d partitions? of the group /.exec(symptoms.join())?.[1]
+  })
+  expect(await scrape(cluster.broker(Number(nodeId)))).toMatch(
+    /^naru_coordinator_partitions\{coordinator="group",state="failed"\} [1-3]$/m,
+  )
 })

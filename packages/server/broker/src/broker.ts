@@ -221,7 +221,12 @@ async function startBroker(
   gate.open()
   // Without an internal listener there can be no peers.
   if (options.config.internal !== undefined) disposables.use(services.isolation).start()
-  health.onJoined({ ...services, storageProblems: () => services.storageAdmin.problems() })
+  const { groups: group, transactions: transaction, shareCoordinators: share } = services
+  health.onJoined({
+    ...services,
+    coordinators: { group, transaction, share },
+    storageProblems: () => services.storageAdmin.problems(),
+  })
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
   services.tiering.startBackups(services.partitions, services.storageAdmin)

@@ -9,6 +9,7 @@ export {
   CoordinatorHost,
   type CoordinatorHostOptions,
   type CoordinatorMemory,
+  type PartitionCounts,
 } from './hosting/coordinator-host.ts'
 export { CoordinatorTopic } from './hosting/coordinator-topic.ts'
 export { preload } from './hosting/idle-state.ts'

@@ -44,6 +44,11 @@ const requests = {
     'subject',
   ),
   naru_memory_pool_used_bytes: gauge('Memory held for requests and responses.'),
+  naru_coordinator_partitions: gauge(
+    'Partitions of the internal topics that this broker coordinates: `loading`, `active`, or `failed` until they have loaded again. Only active ones serve clients.',
+    'coordinator',
+    'state',
+  ),
   naru_coordinator_memory_used_bytes: gauge(
     'Estimated memory of the `group`, `transaction` or `share` coordinators. Idle state takes at most a quarter of the limit; the rest of it is on disk.',
     'coordinator',

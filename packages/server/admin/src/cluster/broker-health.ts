@@ -14,7 +14,12 @@ import { describeImpairedVoter, type ImpairedVoter, isError } from '@naru/model'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { describeDemotions } from './demotion-reasons.ts'
 import { shutdownBlockers } from './stop-safety.ts'
-import { describeSymptoms, type Measurements } from './symptoms.ts'
+import {
+  type Coordinators,
+  describeFailedCoordinators,
+  describeSymptoms,
+  type Measurements,
+} from './symptoms.ts'
 
 export interface HealthReport {
   readonly isHealthy: boolean
@@ -56,6 +61,7 @@ interface ClusterAccess {
   readonly metadata: Pick<MetadataRuntime, 'image' | 'isRegistered' | 'impairedVoters'>
   readonly cluster: Pick<ClusterAdmin, 'health' | 'quorum'>
   readonly isolation?: Pick<IsolationMonitor, 'rivals'>
+  readonly coordinators?: Coordinators
   /** Describes the failures of tiered storage in the whole cluster. */
   readonly storageProblems?: () => Promise<readonly string[]>
 }
@@ -178,9 +184,12 @@ export class BrokerHealth {
 
   /** The faults that this broker has measured, and for which no broker is demoted. */
   get symptoms(): string[] {
-    const image = this.#access?.metadata.image
-    if (image === undefined) return []
-    return describeSymptoms(this.#nodeId, this.measurements, (id) => demotionsOf(image, id))
+    if (this.#access === undefined) return []
+    const { metadata, coordinators = {} } = this.#access
+    return [
+      ...describeSymptoms(this.#nodeId, this.measurements, (id) => demotionsOf(metadata.image, id)),
+      ...describeFailedCoordinators(this.#nodeId, coordinators),
+    ]
   }
 
   /**

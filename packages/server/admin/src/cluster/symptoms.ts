@@ -2,6 +2,7 @@
  * The faults that a broker measures itself. They matter where no demotion follows: on a single
  * broker, if all brokers share the fault, or if one link is broken.
  */
+import { pluralize } from '@naru/base'
 import { type DiskReport, hungDiskMs } from '@naru/metadata'
 import { type BrokerDemotion, describeFault, type NodeId } from '@naru/model'
 import { array, string, struct } from '@naru/protocol'
@@ -12,6 +13,11 @@ export interface Measurements {
   /** The brokers with which this one cannot exchange records. */
   readonly unreachablePeers: readonly NodeId[]
 }
+
+/** A broker's coordinators, by type. */
+export type Coordinators = Readonly<
+  Record<string, { readonly partitionCounts: { readonly failed: number } }>
+>
 
 const symptoms = defineOperation({
   name: 'symptoms',
@@ -43,6 +49,15 @@ export function describeSymptoms(
       described.push(describeFault(nodeId, `cannot reach broker ${peer}`, network))
   }
   return described
+}
+
+/** The partitions of a failed coordinator keep their leader, so the metadata shows no fault. */
+export function describeFailedCoordinators(nodeId: NodeId, coordinators: Coordinators): string[] {
+  return Object.entries(coordinators).flatMap(([type, { partitionCounts }]) => {
+    if (partitionCounts.failed === 0) return []
+    const partitions = pluralize(partitionCounts.failed, 'partition')
+    return `broker ${nodeId} cannot serve ${partitions} of the ${type} coordinator: see coordinator-failed in its log`
+  })
 }
 
 /**

@@ -43,13 +43,13 @@ it.each([
   expect(leader).toBe(partition + 1)
 })
 
-it('reloads a coordinator after an exception, and refuses listings until then', async () => {
-  const clock = new SimulatedClock()
+/** Elects the coordinator of one partition. `overrides` change its empty log. */
+function elect(clock: SimulatedClock, overrides = {}): GroupCoordinators {
   const replica = {
     topic: offsetsTopic,
     partition: 0,
     leader: {},
-    log: { logStartOffset: 0n, logEndOffset: 0n, sizeBytes: 0 },
+    log: { logStartOffset: 0n, logEndOffset: 0n, sizeBytes: 0, ...overrides },
     watch: () => () => {},
     whenAcknowledged: (_offset: bigint, _wait: object, done: () => void) => done(),
   }
@@ -63,6 +63,12 @@ it('reloads a coordinator after an exception, and refuses listings until then', 
     logger: silentLogger,
   } as never)
   groups.onElection(replica as never)
+  return groups
+}
+
+it('reloads a coordinator after an exception, and refuses listings until then', async () => {
+  const clock = new SimulatedClock()
+  const groups = elect(clock)
   const list = () => groups.execute('g', (coordinator, respond) => coordinator.listGroups(respond))
   const failed = groups.execute('g', () => {
     throw new Error('bug')
@@ -72,6 +78,28 @@ it('reloads a coordinator after an exception, and refuses listings until then', 
   expect(await groups.list(() => true)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   await clock.drive(clock.sleep(1_000))
   expect(await list()).toEqual([])
+})
+
+it('counts a partition as failed until it has loaded again', async () => {
+  const clock = new SimulatedClock()
+  let isBroken = true
+  const read = async () => {
+    await clock.sleep(3_000)
+    if (isBroken) throw new Error('EIO')
+    return Buffer.alloc(0)
+  }
+  const groups = elect(clock, { logEndOffset: 1n, read })
+  const none = { loading: 0, active: 0, failed: 0 }
+  expect(groups.partitionCounts).toEqual({ ...none, loading: 1 })
+  await clock.drive(clock.sleep(4_000))
+  // Spans several attempts, and the delays between them.
+  for (let second = 0; second < 20; second++) {
+    expect(groups.partitionCounts).toEqual({ ...none, failed: 1 })
+    await clock.drive(clock.sleep(1_000))
+  }
+  isBroken = false
+  await clock.drive(clock.sleep(10_000))
+  expect(groups.partitionCounts).toEqual({ ...none, active: 1 })
 })
 
 it('evicts deleted topics from cached regex matches', () => {

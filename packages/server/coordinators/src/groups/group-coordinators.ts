@@ -31,6 +31,7 @@ import {
   CoordinatorHost,
   type CoordinatorHostOptions,
   type CoordinatorMemory,
+  type PartitionCounts,
 } from '../hosting/coordinator-host.ts'
 import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
 import type { CoordinatorRuntime, Selector } from '../runtime/coordinator-runtime.ts'
@@ -77,6 +78,10 @@ export class GroupCoordinators {
 
   get memory(): CoordinatorMemory {
     return this.#host.memory
+  }
+
+  get partitionCounts(): PartitionCounts {
+    return this.#host.partitionCounts
   }
 
   /** Generates a member id prefixed with the client id, as Kafka does. */

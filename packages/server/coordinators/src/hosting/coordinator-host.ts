@@ -44,6 +44,8 @@ export interface CoordinatorShard<C extends CoordinatorCore<R>, R, S> {
   readonly runtime: CoordinatorRuntime<C, R, S>
   readonly leader: LocalReplica['leader']
   readonly lifetime: AbortController
+  /** Whether the shard replaces one that has failed. */
+  readonly isRetry: boolean
 }
 
 /** What distinguishes the types of coordinators. */
@@ -61,6 +63,12 @@ export interface CoordinatorMemory {
   readonly usedBytes: number
   readonly maxBytes: number
 }
+
+/**
+ * The partitions of a broker's coordinators of one type, by state. One that has failed counts as
+ * `failed` until it has loaded again.
+ */
+export type PartitionCounts = Readonly<Record<'loading' | 'active' | 'failed', number>>
 
 /** The part of the limit that idle state may take. One principal may hold more than that. */
 const cacheShare = 1 / 4
@@ -96,6 +104,16 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     return { usedBytes: this.#cache.sizeBytes, maxBytes: this.#type.maxStateBytes }
   }
 
+  get partitionCounts(): PartitionCounts {
+    const counts = { loading: 0, active: 0, failed: 0 }
+    for (const { runtime, isRetry } of this.#shards.values()) {
+      if (runtime.isActive) counts.active++
+      else if (isRetry || runtime.signal.aborted) counts.failed++
+      else counts.loading++
+    }
+    return counts
+  }
+
   /** Runs `command` on the coordinator of `key`, or returns NOT_COORDINATOR. */
   async execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
     const runtime = await this.getRuntime(this.#options.topic.partitionFor(key))
@@ -119,22 +137,7 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
 
   /** Called when a local replica becomes leader or its assignment changes. */
   onElection(replica: LocalReplica): void {
-    const { leader, topic, partition } = replica
-    if (topic !== this.#options.topic.name || leader === undefined || this.#isStopped) return
-    if (this.#shards.get(partition)?.leader === leader) return
-    this.#unload(partition)
-    const lifetime = new AbortController()
-    const { signal } = lifetime
-    const unwatch = replica.watch(() => {
-      if (replica.leader !== leader) this.#unload(partition)
-    })
-    signal.addEventListener('abort', unwatch)
-    const { leaderEpoch } = leader
-    const { logEndOffset } = replica.log
-    const core = this.#type.createCore({ partition, leaderEpoch, logEndOffset, signal })
-    const runtime = this.#createRuntime(replica, core)
-    this.#shards.set(partition, { core, runtime, leader, lifetime })
-    this.#type.onCreated?.(runtime)
+    if (replica.topic === this.#options.topic.name) this.#load(replica, { isRetry: false })
   }
 
   stop(): void {
@@ -154,6 +157,25 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
       storageError(error)
     }
     return this.#shards.get(partition)?.runtime
+  }
+
+  #load(replica: LocalReplica, { isRetry }: { isRetry: boolean }): void {
+    const { leader, partition } = replica
+    if (leader === undefined || this.#isStopped) return
+    if (this.#shards.get(partition)?.leader === leader) return
+    this.#unload(partition)
+    const lifetime = new AbortController()
+    const { signal } = lifetime
+    const unwatch = replica.watch(() => {
+      if (replica.leader !== leader) this.#unload(partition)
+    })
+    signal.addEventListener('abort', unwatch)
+    const { leaderEpoch } = leader
+    const { logEndOffset } = replica.log
+    const core = this.#type.createCore({ partition, leaderEpoch, logEndOffset, signal })
+    const runtime = this.#createRuntime(replica, core)
+    this.#shards.set(partition, { core, runtime, leader, lifetime, isRetry })
+    this.#type.onCreated?.(runtime)
   }
 
   #createRuntime(replica: LocalReplica, core: C): CoordinatorRuntime<C, R, S> {
@@ -179,7 +201,7 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
   #reload(replica: LocalReplica, failed: CoordinatorRuntime<C, R, S>): void {
     if (this.#shards.get(replica.partition)?.runtime !== failed) return
     this.#unload(replica.partition)
-    this.onElection(replica)
+    this.#load(replica, { isRetry: true })
   }
 
   #unload(partition: number): void {

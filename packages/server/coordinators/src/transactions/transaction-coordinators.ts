@@ -32,6 +32,7 @@ import {
   CoordinatorHost,
   type CoordinatorHostOptions,
   type CoordinatorMemory,
+  type PartitionCounts,
   type ShardContext,
 } from '../hosting/coordinator-host.ts'
 import { enforceRetention, type Retention } from '../hosting/idle-state.ts'
@@ -92,6 +93,10 @@ export class TransactionCoordinators {
 
   get memory(): CoordinatorMemory {
     return this.#host.memory
+  }
+
+  get partitionCounts(): PartitionCounts {
+    return this.#host.partitionCounts
   }
 
   /** The broker that coordinates a transactional id. */

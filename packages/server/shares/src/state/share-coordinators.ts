@@ -9,6 +9,7 @@ import {
   type CoordinatorHostOptions,
   type CoordinatorMemory,
   type CoordinatorRuntime,
+  type PartitionCounts,
   preload,
 } from '@naru/coordinators'
 import type { TimelineEvent } from '@naru/metadata'
@@ -93,6 +94,10 @@ export class ShareCoordinators {
 
   get memory(): CoordinatorMemory {
     return this.#host.memory
+  }
+
+  get partitionCounts(): PartitionCounts {
+    return this.#host.partitionCounts
   }
 
   async load(request: StateLoad): Promise<Result<LoadResult>> {
