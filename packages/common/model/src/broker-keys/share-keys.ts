@@ -211,7 +211,7 @@ export const shareKeys = [
     default: '4194304',
     min: 1_048_576,
     documentation:
-      'Segment size of `__share_group_state`. Smaller than in Kafka (100 MiB), because a new coordinator must replay the active segment, which is not compacted.',
+      'Segment size of `__share_group_state`. Smaller than in Kafka (100 MiB), because the active segment is not compacted, and a replica that rebuilds its checkpoint reads all of it.',
   },
   {
     name: 'share.coordinator.write.timeout.ms',
