@@ -1,4 +1,5 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { silentLogger, TimeSlicer } from '@naru/base'
 import { nodeFileSystem, systemClock } from '@naru/platform'
@@ -78,6 +79,21 @@ it.each([
   await writeFile(path, (await readFile(path)).fill(0xff, 20, 24))
   await using store = open(directory)
   await store.getMany(['a']).catch(() => {})
+  await store.write([['c', one]])
+  expect(await keysOf(store, { gte: 'a', lt: 'z' })).toEqual(['c'])
+})
+
+it('starts empty after a table was truncated', async () => {
+  const directory = await temporaryDirectory()
+  // Opening a database turns its log into a table.
+  for (const key of ['a', 'b']) {
+    await using store = open(directory)
+    await store.write([[key, randomBytes(40_000)]])
+  }
+  const table = (await readdir(directory)).find((name) => name.endsWith('.ldb'))
+  await truncate(`${directory}/${table}`, 10_000)
+  await using store = open(directory)
+  await expect(store.getMany(['a'])).rejects.toThrow()
   await store.write([['c', one]])
   expect(await keysOf(store, { gte: 'a', lt: 'z' })).toEqual(['c'])
 })

@@ -26,6 +26,8 @@ const bytesPerPage = 256 << 10
 const maxConcurrentOperations = 4
 /** LevelDB's minimum. It maps each open table of 2 MB, which counts as resident memory. */
 const maxOpenFiles = 74
+/** How LevelDB reports a table that was truncated, damaged or removed. No retry would help. */
+const unreadableTable = /\.ldb: (Invalid argument|Input\/output error|No such file or directory)/
 const levelFileName = /^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.(log|ldb|dbtmp))$/
 
 /**
@@ -167,5 +169,6 @@ function isClosedError(error: unknown): boolean {
 
 function isCorruption(error: unknown): boolean {
   if (!(error instanceof Error)) return false
-  return (error as NodeJS.ErrnoException).code === 'LEVEL_CORRUPTION' || isCorruption(error.cause)
+  if ((error as NodeJS.ErrnoException).code === 'LEVEL_CORRUPTION') return true
+  return unreadableTable.test(error.message) || isCorruption(error.cause)
 }
