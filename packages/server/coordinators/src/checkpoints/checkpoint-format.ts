@@ -1,6 +1,7 @@
 /**
  * The entries of one partition's checkpoint in the store. Keys begin with `<topic>-<partition>/`:
  *
+ *     b<number>               a bucket of the checksum tree
  *     i                       the position in the log that the other entries reflect
  *     i<idle since><id>       the summary of an id; the time has 12 hexadecimal digits
  *     s<id>                   the state of an id: the last record of each of its keys
@@ -11,7 +12,7 @@ import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
 import type { KeyRange, StoreChange, StoreEntry } from './state-store.ts'
 
 /** A checkpoint of another version is rebuilt. */
-const formatVersion = 1
+const formatVersion = 2
 const timeDigits = 12
 const checksumBytes = 4
 /** The index time of ids that are in use. They sort first. */
@@ -19,7 +20,16 @@ export const inUse = 0
 /** The index time of ids that never expire. They sort last. */
 export const neverExpires = 16 ** timeDigits - 2
 
-export interface CheckpointPosition {
+/** What a read is checked against. */
+export interface CheckpointContents {
+  /** The sum of {@link indexChecksum} over all keys of the index, and over those of ids in use. */
+  readonly indexSum: number
+  readonly inUseSum: number
+  /** The root of the checksum tree. */
+  readonly root: Buffer
+}
+
+export interface CheckpointPosition extends CheckpointContents {
   /** Identifies the replica's log, in hex. */
   readonly logId: string
   /** The checkpoint reflects the committed records below this offset. */
@@ -79,6 +89,10 @@ export class CheckpointFormat {
     return `${this.#prefix}s${id}`
   }
 
+  bucketKey(bucket: number): string {
+    return `${this.#prefix}b${bucket}`
+  }
+
   indexKey(idleSinceMs: number, id: string): string {
     return `${this.#prefix}i${idleSinceMs.toString(16).padStart(timeDigits, '0')}${id}`
   }
@@ -95,6 +109,10 @@ export class CheckpointFormat {
       writer.int64(position.highWatermark)
       writer.int32(position.leaderEpoch)
       writer.int64(position.compactedOffset)
+      writer.int32(position.indexSum)
+      writer.int32(position.inUseSum)
+      writer.int32(position.root.length)
+      writer.bytes(position.root)
       writer.bytes(Buffer.from(position.logId, 'hex'))
     })
     return [this.positionKey, value]
@@ -118,34 +136,44 @@ export class CheckpointFormat {
     return [this.stateKey(id), value]
   }
 
+  deleteState(id: string): StoreChange {
+    return [this.stateKey(id), undefined]
+  }
+
+  putBucket(bucket: number, entries: Buffer): StoreChange {
+    return [this.bucketKey(bucket), seal((writer) => writer.bytes(entries))]
+  }
+
   putSummary(id: string, idleSinceMs: number, summary: unknown): StoreChange {
     const value = seal((writer) => writer.bytes(Buffer.from(JSON.stringify(summary))))
     return [this.indexKey(idleSinceMs, id), value]
   }
 
   decodeIndexEntry<S>([key, value]: StoreEntry): IndexEntry<S> {
-    const reader = unseal(value)
-    const summary = JSON.parse(reader.bytes(reader.remaining).toString()) as S
+    const summary = JSON.parse(unseal(value).toString()) as S
     return { id: key.slice(this.#prefix.length + 1 + timeDigits), summary }
   }
 }
 
 /** Undefined for another format version. */
 export function decodePosition(value: Buffer): CheckpointPosition | undefined {
-  const reader = unseal(value)
+  const reader = new ByteReader(unseal(value))
   if (reader.int16() !== formatVersion) return undefined
   return {
     offset: reader.int64(),
     highWatermark: reader.int64(),
     leaderEpoch: reader.int32(),
     compactedOffset: reader.int64(),
+    indexSum: reader.int32(),
+    inUseSum: reader.int32(),
+    root: reader.bytes(reader.int32()),
     logId: reader.bytes(reader.remaining).toString('hex'),
   }
 }
 
 /** The records are views of `value`. */
 export function decodeState(value: Buffer): StoredState {
-  const reader = unseal(value)
+  const reader = new ByteReader(unseal(value))
   const idleSinceMs = Number(reader.int64())
   const lastWriteMs = Number(reader.int64())
   const readBytes = () => reader.bytes(reader.unsignedVarint())
@@ -165,9 +193,24 @@ function seal(write: (writer: ByteWriter) => void): Buffer {
   return value
 }
 
-function unseal(value: Buffer): ByteReader {
-  const isIntact =
-    value.length >= checksumBytes && value.readUInt32BE() === crc32c(value.subarray(checksumBytes))
-  if (!isIntact) throw new ChecksumError('An entry of a coordinator checkpoint is corrupt')
-  return new ByteReader(value, checksumBytes)
+/** Sums of these wrap around as int32. */
+export function indexChecksum(indexKey: string): number {
+  return crc32c(Buffer.from(indexKey))
+}
+
+/** The checksum that a value claims. Undefined if there is no value. */
+export function checksumOf(value: Buffer | undefined): number | undefined {
+  if (value !== undefined && value.length < checksumBytes) throw corruptEntry()
+  return value?.readUInt32BE()
+}
+
+/** Returns the rest of a value, after checking it against its checksum. */
+export function unseal(value: Buffer): Buffer {
+  const content = value.subarray(checksumBytes)
+  if (checksumOf(value) !== crc32c(content)) throw corruptEntry()
+  return content
+}
+
+function corruptEntry(): ChecksumError {
+  return new ChecksumError('An entry of a coordinator checkpoint is corrupt')
 }

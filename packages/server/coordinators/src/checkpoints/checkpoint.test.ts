@@ -20,9 +20,12 @@ import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
 import { MemoryPartition } from '../testing/memory-partition.ts'
 import { MemoryStateStore, memoryStorage } from '../testing/memory-state-store.ts'
 import { Checkpoint } from './checkpoint.ts'
+import { CheckpointFormat } from './checkpoint-format.ts'
 
 const settings = { ...defaultGroupSettings, offsetsRetentionMs: 3_600_000 }
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
+const format = new CheckpointFormat(new MemoryPartition(new SimulatedClock()).name)
+const stateKey = format.stateKey('g0')
 
 class Broker {
   readonly clock = new SimulatedClock()
@@ -164,7 +167,21 @@ it.each(Array.from({ length: 30 }, (_, seed) => seed))(
     const corrupt = () => {
       for (const value of store.entries.values()) if (random.chance(0.1)) value.reverse()
     }
+    let older = new Map<string, Buffer>()
+    // A lost block or table hides its entries, and uncovers those that they had replaced.
+    const loseWrites = () => {
+      const current = new Map(store.entries)
+      for (const key of new Set([...current.keys(), ...older.keys()])) {
+        const value = older.get(key)
+        if (!random.chance(0.1)) continue
+        if (value === undefined) store.entries.delete(key)
+        else store.entries.set(key, value)
+      }
+      older = current
+    }
     const faults = [
+      loseWrites,
+      () => broker.restart(loseWrites),
       () => log.compact(),
       () => broker.elect(),
       () => broker.restart(),
@@ -191,7 +208,9 @@ it.each(Array.from({ length: 30 }, (_, seed) => seed))(
     }
     expect(checks).toBeGreaterThan(30)
     for (const failure of broker.failures)
-      expect(String(failure)).toMatch(/store has failed|corrupt|must be at offset|has changed/)
+      expect(String(failure)).toMatch(
+        /store has failed|corrupt|outdated|must be at offset|has changed/,
+      )
   },
 )
 
@@ -337,6 +356,40 @@ it('fails a load instead of missing the ids in use when the store has lost its c
   broker.elect()
   await broker.clock.drive(broker.runtime.whenLoaded)
   expect(String(broker.failures)).toMatch(/must be at offset >= 20, got 0/)
+})
+
+describe.each<[string, (entries: Map<string, Buffer>, older: Map<string, Buffer>) => void]>([
+  ['a state is missing', (entries) => entries.delete(stateKey)],
+  ['a state is outdated', (entries, older) => entries.set(stateKey, older.get(stateKey) as Buffer)],
+  [
+    'only the position is left',
+    (entries) => {
+      for (const key of entries.keys()) if (key !== format.positionKey) entries.delete(key)
+    },
+  ],
+])('if %s in the store', (_, damage) => {
+  it('a request fails, and the next leader has the offsets of the log', async () => {
+    const broker = new Broker()
+    const { clock, store } = broker
+    await broker.abandonGroups(20)
+    const older = new Map(store.entries)
+    await clock.drive(broker.commit('g0', 0, 7))
+    await broker.abandonGroups(20, 'other')
+    damage(store.entries, older)
+    expect(isError(await clock.drive(broker.fetch('g0')))).toBe(true)
+    broker.elect()
+    await clock.drive(broker.runtime.whenLoaded)
+    expect(await clock.drive(broker.fetch('g0'))).toEqual(new Map([[0, 7n]]))
+  })
+})
+
+it('fails a listing instead of omitting an id that the index has lost', async () => {
+  const broker = new Broker()
+  await broker.abandonGroups(20)
+  const { entries } = broker.store
+  entries.delete(entries.keys().find((key) => /\/i.*g0$/.test(key)) as string)
+  expect(isError(await broker.clock.drive(broker.list()))).toBe(true)
+  expect(String(broker.failures)).toMatch(/index .* is incomplete/)
 })
 
 it('loads the whole log while the store is unusable', async () => {

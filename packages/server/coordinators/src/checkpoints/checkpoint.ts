@@ -15,12 +15,15 @@ import {
   decodeState,
   type IndexEntry,
   type IndexRange,
+  indexChecksum,
+  inUse,
   neverExpires,
-  type StoredState,
 } from './checkpoint-format.ts'
+import { CheckpointWrite, type StoredId } from './checkpoint-write.ts'
 import type { CheckpointedLog } from './checkpointed-log.ts'
-import { changesById, type MergeContext, mergeState } from './state-changes.ts'
-import type { StateStore, StoreChange } from './state-store.ts'
+import { ChecksumTree, slotOf } from './checksum-tree.ts'
+import { type Changes, changesById, type MergeContext, mergeState } from './state-changes.ts'
+import type { StateStore } from './state-store.ts'
 
 /** What the checkpoints of a broker share. */
 export interface CheckpointStorage {
@@ -40,6 +43,8 @@ export interface CheckpointOptions<R, S> {
   readonly minTailBytes: number
   readonly logger: Logger
 }
+
+export type Selection = 'all' | 'in-use'
 
 /** The log that one write covers, unless the write is expensive. */
 const minStepBytes = 1 << 20
@@ -62,7 +67,7 @@ export class Checkpoint<R, S> {
   constructor(options: CheckpointOptions<R, S>) {
     this.#options = options
     this.#format = new CheckpointFormat(options.log.name)
-    this.#context = { format: this.#format, codec: options.codec, slicer: options.storage.slicer }
+    this.#context = { codec: options.codec, slicer: options.storage.slicer }
   }
 
   /** The committed records below this offset are stored. Zero if there is no checkpoint. */
@@ -85,7 +90,7 @@ export class Checkpoint<R, S> {
 
   /**
    * Updates the checkpoint, and keeps it at its offset while `load` runs. If the store has failed,
-   * `load` gets the offset zero and the error.
+   * `load` also gets the error, and the offset may be zero.
    */
   freeze(load: (offset: bigint, storeError?: unknown) => Promise<void>): Promise<void> {
     return this.#access.run(async () => {
@@ -96,38 +101,53 @@ export class Checkpoint<R, S> {
         storeError = error
         await this.#verify().catch(() => {})
       }
-      await (this.#isVerified ? load(this.offset) : load(0n, storeError))
+      await load(this.#isVerified ? this.offset : 0n, storeError)
     })
   }
 
   /**
-   * Reads the states of `ids`. Rejects unless the checkpoint has reached `minOffset` (rule K4): one
-   * that is being rebuilt would report an id as unknown, or with old offsets.
+   * Reads the states of `ids`. Rejects unless the checkpoint is intact and has reached `minOffset`
+   * (rule K4). Otherwise it would report an id as unknown, or with old offsets.
    */
-  async read(ids: readonly string[], minOffset: bigint): Promise<(StoredState | undefined)[]> {
-    const keys = [this.#format.positionKey, ...ids.map((id) => this.#format.stateKey(id))]
-    const [position, ...values] = await this.#options.storage.store.getMany(keys)
+  async read(ids: readonly string[], minOffset: bigint): Promise<StoredId[]> {
+    const { log, storage } = this.#options
+    const format = this.#format
+    const { logId } = log
+    const slots = ids.map((id) => ({ id, slot: slotOf(logId, id) }))
+    const keys = slots.flatMap(({ id, slot }) => [
+      format.bucketKey(slot.bucket),
+      format.stateKey(id),
+    ])
+    const [position, ...found] = await storage.store.getMany([format.positionKey, ...keys])
     return this.#decoding(() => {
-      this.#checkOffset(position, minOffset)
-      return values.map((value) => value && decodeState(value))
+      const tree = new ChecksumTree(this.#checkPosition(position, minOffset)?.root)
+      return slots.map(({ id, slot }, index) => {
+        const values = { slot, bucket: found[2 * index], state: found[2 * index + 1] }
+        tree.verify(values)
+        return { id, values, state: values.state && decodeState(values.state) }
+      })
     })
   }
 
-  /** Yields the summaries of the ids up to an index time, in pages. Rejects like `read`. */
-  async *list(minOffset: bigint, toMs = neverExpires): AsyncGenerator<IndexEntry<S>[]> {
+  /** Yields the summaries of ids in pages. Rejects like `read`, at the latest after the last. */
+  async *list(minOffset: bigint, selection: Selection): AsyncGenerator<IndexEntry<S>[]> {
     const { positionKey } = this.#format
+    const toMs = selection === 'all' ? neverExpires : inUse
     const range = { ...this.#format.indexRange({ toMs }), gte: positionKey }
-    let isChecked = false
+    let position: Buffer | undefined
+    let sum = 0
     for await (const page of this.#options.storage.store.scan(range)) {
-      yield this.#decoding(() => {
-        const [key, value] = page[0] ?? []
-        if (!isChecked) this.#checkOffset(key === positionKey ? value : undefined, minOffset)
-        const entries = isChecked ? page : page.slice(1)
-        isChecked = true
-        return entries.map((entry) => this.#format.decodeIndexEntry<S>(entry))
-      })
+      const hasPosition = page[0]?.[0] === positionKey
+      if (hasPosition) position = page[0]?.[1]
+      const entries = hasPosition ? page.slice(1) : page
+      for (const [key] of entries) sum = (sum + indexChecksum(key)) | 0
+      yield this.#decoding(() => entries.map((entry) => this.#format.decodeIndexEntry<S>(entry)))
     }
-    if (!isChecked) this.#checkOffset(undefined, minOffset)
+    this.#decoding(() => {
+      const { indexSum = 0, inUseSum = 0 } = this.#checkPosition(position, minOffset) ?? {}
+      if (sum !== (selection === 'all' ? indexSum : inUseSum))
+        throw new ChecksumError('The index of a coordinator checkpoint is incomplete or outdated')
+    })
   }
 
   /** Like `list`, for part of the index. Misses ids if the checkpoint is being rebuilt. */
@@ -208,8 +228,15 @@ export class Checkpoint<R, S> {
     if (read === undefined || log.truncationCount !== truncationCount) return false
     const highWatermark = max(read.endOffset, log.highWatermark)
     const leaderEpoch = log.epochOf(highWatermark - 1n)
-    const position = { logId, offset: read.endOffset, highWatermark, leaderEpoch, compactedOffset }
-    const writes = await this.#merge(read.batches, offset)
+    const { writes, contents } = await this.#merge(read.batches, previous ?? undefined)
+    const position = {
+      ...contents,
+      logId,
+      offset: read.endOffset,
+      highWatermark,
+      leaderEpoch,
+      compactedOffset,
+    }
     writes.push(this.#format.putPosition(position))
     // If the store has lost its content meanwhile, the position would vouch for missing state.
     const expected = previous ? this.#format.putPosition(previous) : this.#format.deletePosition()
@@ -218,22 +245,21 @@ export class Checkpoint<R, S> {
     return true
   }
 
-  async #merge(batches: readonly Buffer[], offset: bigint): Promise<StoreChange[]> {
-    const changed = [...(await changesById(batches, this.#context))]
-    const writes: StoreChange[] = []
-    let retainedBytes = 0
-    for (let from = 0; from < changed.length; from += idsPerRead) {
-      const page = changed.slice(from, from + idsPerRead)
-      const ids = page.map(([id]) => id)
-      const states = await this.read(ids, offset)
-      for (const [index, [id, changes]] of page.entries()) {
-        const merged = await mergeState({ id, stored: states[index], changes }, this.#context)
-        writes.push(...merged.writes)
-        retainedBytes += merged.retainedBytes
+  async #merge(batches: readonly Buffer[], previous: CheckpointPosition | undefined) {
+    const changed = await changesById(batches, this.#context)
+    const ids = [...changed.keys()]
+    const write = new CheckpointWrite(this.#format, previous)
+    this.#retainedBytes = 0
+    for (let from = 0; from < ids.length; from += idsPerRead) {
+      const page = ids.slice(from, from + idsPerRead)
+      for (const stored of await this.read(page, previous?.offset ?? 0n)) {
+        const changes = changed.get(stored.id) as Changes
+        const { merged, retainedBytes } = await mergeState(stored.state, changes, this.#context)
+        write.replace(stored, merged)
+        this.#retainedBytes += retainedBytes
       }
     }
-    this.#retainedBytes = retainedBytes
-    return writes
+    return write.finish()
   }
 
   /** Compaction must not remove a tombstone that the checkpoint has yet to apply. */
@@ -242,9 +268,10 @@ export class Checkpoint<R, S> {
     this.#options.log.limitCompaction(position?.offset)
   }
 
-  #checkOffset(position: Buffer | undefined, minOffset: bigint): void {
-    const offset = (position && decodePosition(position)?.offset) ?? 0n
-    if (offset >= minOffset) return
+  #checkPosition(value: Buffer | undefined, minOffset: bigint): CheckpointPosition | undefined {
+    const position = value && decodePosition(value)
+    const offset = position?.offset ?? 0n
+    if (offset >= minOffset) return position
     this.#setPosition(undefined)
     const { name } = this.#options.log
     throw new Error(`Checkpoint of ${name} must be at offset >= ${minOffset}, got ${offset}`)

@@ -1,14 +1,7 @@
 import type { TimeSlicer } from '@naru/base'
 import { readBatchHeader, recordsOf } from '@naru/records'
 import type { RecordCodec } from '../runtime/coordinator-core.ts'
-import {
-  type CheckpointFormat,
-  inUse,
-  neverExpires,
-  type StoredRecord,
-  type StoredState,
-} from './checkpoint-format.ts'
-import type { StoreChange } from './state-store.ts'
+import { inUse, neverExpires, type StoredRecord, type StoredState } from './checkpoint-format.ts'
 
 interface Change {
   readonly key: Buffer
@@ -19,8 +12,11 @@ interface Change {
 /** By the bytes of the key as Latin-1, in the order of the last writes. */
 export type Changes = Map<string, Change>
 
+export interface MergedState extends StoredState {
+  readonly summary: unknown
+}
+
 export interface MergeContext<R, S> {
-  readonly format: CheckpointFormat
   readonly codec: RecordCodec<R, S>
   readonly slicer: TimeSlicer
 }
@@ -54,14 +50,15 @@ export async function changesById<R, S>(
 }
 
 /**
- * Applies changes to the state of an id, as compaction would. `retainedBytes` is the size of the
- * unchanged records, which are written again.
+ * Applies changes to the state of an id, as compaction would. `merged` is undefined if no record
+ * remains. `retainedBytes` is the size of the unchanged records, which are written again.
  */
 export async function mergeState<R, S>(
-  { id, stored, changes }: { id: string; stored: StoredState | undefined; changes: Changes },
+  stored: StoredState | undefined,
+  changes: Changes,
   context: MergeContext<R, S>,
-): Promise<{ writes: StoreChange[]; retainedBytes: number }> {
-  const { format, codec } = context
+): Promise<{ merged: MergedState | undefined; retainedBytes: number }> {
+  const { codec } = context
   const records = stored?.records.filter(({ key }) => !changes.has(key.toString('latin1'))) ?? []
   const retainedBytes = records.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
   let lastWriteMs = stored?.lastWriteMs ?? 0
@@ -69,28 +66,20 @@ export async function mergeState<R, S>(
     if (value !== null) records.push({ key, value })
     lastWriteMs = Math.max(lastWriteMs, timestampMs)
   }
-  const writes: StoreChange[] = stored ? [[format.indexKey(stored.idleSinceMs, id), undefined]] : []
   const decoded = await decodeRecords(records, context, codec.showsUse)
-  if (decoded.length === 0) {
-    if (stored !== undefined) writes.push([format.stateKey(id), undefined])
-    return { writes, retainedBytes }
-  }
-  const described = codec.summarize(decoded, lastWriteMs)
+  if (decoded.length === 0) return { merged: undefined, retainedBytes }
+  const { summary, ...described } = codec.summarize(decoded, lastWriteMs)
   const idleSinceMs =
     described.idleSinceMs === undefined
       ? inUse
       : Math.min(neverExpires, Math.max(inUse + 1, Math.floor(described.idleSinceMs)))
-  writes.push(
-    format.putState(id, { idleSinceMs, lastWriteMs, records }),
-    format.putSummary(id, idleSinceMs, described.summary),
-  )
-  return { writes, retainedBytes }
+  return { merged: { idleSinceMs, lastWriteMs, records, summary }, retainedBytes }
 }
 
 /** Omits records of unknown versions, and those after the first that `isLast` accepts. */
 export async function decodeRecords<R, S>(
   records: readonly StoredRecord[],
-  { codec, slicer }: Pick<MergeContext<R, S>, 'codec' | 'slicer'>,
+  { codec, slicer }: MergeContext<R, S>,
   isLast?: (record: R) => boolean,
 ): Promise<R[]> {
   const decoded: R[] = []

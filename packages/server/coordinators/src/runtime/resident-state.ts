@@ -12,8 +12,8 @@ import {
   readBatchHeader,
   recordsOf,
 } from '@naru/records'
-import type { Checkpoint } from '../checkpoints/checkpoint.ts'
-import { type IndexEntry, type IndexRange, inUse } from '../checkpoints/checkpoint-format.ts'
+import type { Checkpoint, Selection } from '../checkpoints/checkpoint.ts'
+import type { IndexEntry, IndexRange } from '../checkpoints/checkpoint-format.ts'
 import { decodeRecords } from '../checkpoints/state-changes.ts'
 import type { CoordinatorCore, CoordinatorLog, RecordCodec } from './coordinator-core.ts'
 
@@ -93,7 +93,7 @@ export class ResidentState<R, S> {
     await checkpoint.freeze(async (checkpointOffset, storeError) => {
       this.#storedOffset = checkpointOffset
       // An id that a scan missed would have no timeouts, and its transaction would never end.
-      for await (const entries of this.list(inUse))
+      for await (const entries of this.list('in-use'))
         await this.#restoreAll(new Set(entries.map(({ id }) => id)), lastWrites)
       let offset = max(checkpointOffset, log.logStartOffset)
       while (offset < log.logEndOffset) {
@@ -122,7 +122,7 @@ export class ResidentState<R, S> {
       const page = ids.slice(from, from + idsPerRead)
       const states = this.#storedOffset > 0n ? await checkpoint.read(page, this.#storedOffset) : []
       for (const [index, id] of page.entries()) {
-        const { records = [], lastWriteMs = 0 } = states[index] ?? {}
+        const { records = [], lastWriteMs = 0 } = states[index]?.state ?? {}
         if (slicer.shouldYield()) await slicer.yield()
         yield { id, records: await decodeRecords(records, this.#options), lastWriteMs }
       }
@@ -136,10 +136,10 @@ export class ResidentState<R, S> {
   }
 
   /** Yields the summaries of the ids that are not in memory at the time of the call. */
-  list(toMs?: number): Pages<S> {
+  list(selection: Selection = 'all'): Pages<S> {
     if (this.#storedOffset === 0n) return []
     const resident = new Set(this.#endOffsets.keys())
-    return without(this.#options.checkpoint.list(this.#storedOffset, toMs), resident)
+    return without(this.#options.checkpoint.list(this.#storedOffset, selection), resident)
   }
 
   /** Yields the summaries of ids in the index that are not in memory. May miss some. */

@@ -4,6 +4,7 @@ import type { Mutation } from './mutation.ts'
 const source = (name: string) => `packages/server/coordinators/src/${name}.ts`
 const checkpoint = source('checkpoints/checkpoint')
 const checkpointedLog = source('checkpoints/checkpointed-log')
+const checksumTree = source('checkpoints/checksum-tree')
 const residentState = source('runtime/resident-state')
 const detectedBy = source('checkpoints/checkpoint.test')
 
@@ -87,14 +88,35 @@ export const groupCheckpointMutations: readonly Mutation[] = [
   {
     rule: 'K4: a read checks the position of the checkpoint',
     file: checkpoint,
-    from: '      this.#checkOffset(position, minOffset)\n',
-    to: '',
+    from: 'new ChecksumTree(this.#checkPosition(position, minOffset)?.root)',
+    to: 'new ChecksumTree(this.#checkPosition(position, 0n)?.root)',
+  },
+  {
+    rule: 'K4: a bucket has the checksum that the position gives',
+    file: checksumTree,
+    from: "throw new ChecksumError('A bucket of a coordinator checkpoint is missing or outdated')",
+    to: 'return',
+    detectedBy,
+  },
+  {
+    rule: 'K4: a state has the checksum that its bucket gives',
+    file: checksumTree,
+    from: 'checksumOf(state) !== expected',
+    to: 'false',
+    detectedBy,
+  },
+  {
+    rule: 'K4: a listing has the ids that the position vouches for',
+    file: checkpoint,
+    from: "sum !== (selection === 'all' ? indexSum : inUseSum)",
+    to: 'false',
+    detectedBy,
   },
   {
     rule: 'K4: a load checks the position of the checkpoint',
     file: residentState,
-    from: 'this.list(inUse)',
-    to: 'this.scan({ toMs: inUse })',
+    from: "this.list('in-use')",
+    to: 'this.scan({ toMs: 0 })',
     detectedBy,
   },
   {
