@@ -3,7 +3,7 @@
  * takes the whole directory offline, because the kernel may have discarded the dirty pages.
  */
 
-import { KeyedQueue } from '@naru/async'
+import { KeyedQueue, pLimit } from '@naru/async'
 import { assert, crashOnAssertion, FileSystemError } from '@naru/base'
 import { Compaction, type CompactionJob, type CompactionOutcome } from './compaction/compaction.ts'
 import type { Compactor } from './compaction/compactor.ts'
@@ -31,10 +31,16 @@ import type { LogOptions } from './log-options.ts'
 import { join } from './paths.ts'
 import { openDirectory } from './recovery/open-directory.ts'
 import type { RecoveredDirectory } from './recovery/recovery.ts'
-import { DiskQueue } from './resources/disk-queue.ts'
+import { DiskQueue, diskQueueDepth } from './resources/disk-queue.ts'
 import type { DiskReserve } from './resources/disk-reserve.ts'
 import { replayBytesOf } from './snapshotter.ts'
 import { WritePipeline } from './write-pipeline.ts'
+
+/**
+ * The disk queue is FIFO. Without a limit, each write would wait behind the loads of all the logs
+ * that a fleet of consumers has just asked for.
+ */
+const maxConcurrentLoads = 4 * diskQueueDepth
 
 interface LogState {
   readonly topicId: string
@@ -60,6 +66,7 @@ export class LogDirectory implements AsyncDisposable {
   readonly #logs = new Map<string, Log>()
   readonly #states = new Map<Log, LogState>()
   readonly #mutations = new KeyedQueue<Log>()
+  readonly #limitLoads = pLimit(maxConcurrentLoads)
   readonly #health: DirectoryHealth
   readonly #deletion: LogDeletion
   readonly #removals: DelayedRemovals
@@ -388,7 +395,7 @@ export class LogDirectory implements AsyncDisposable {
 
   async #load(log: Log, derived: DerivedState, state: LogState): Promise<void> {
     try {
-      await loadLog(log, derived)
+      await this.#limitLoads(loadLog, log, derived)
       this.#pipeline.snapshotter.record(replayBytesOf(log))
     } catch (error) {
       if (error instanceof FileSystemError && error.isResourceExhausted) {

@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { describeSegments } from './segment-metadata.ts'
 import { defaultSnapshotLimits, replayBytesOf, type SnapshotLimits } from './snapshotter.ts'
-import { LogEnvironment } from './testing/log-environment.ts'
+import { config, LogEnvironment, topicId } from './testing/log-environment.ts'
+import { NewestBatches } from './testing/newest-batches.ts'
 
 const large = 1 << 20
 const journal = { fileCount: 3, fileBytes: large, maxFileBytes: large, maxFileCount: 3 }
@@ -93,4 +94,26 @@ it('dating the closed segments reads each time index once, and retains no index'
   expect(closed.length).toBeGreaterThan(2)
   expect(operations).toHaveLength(closed.length)
   expect(closed.filter(({ indexes }) => indexes !== undefined)).toEqual([])
+})
+
+it('loads a limited number of logs at a time, so that writes do not wait for all', async () => {
+  const env = await setup(0, () => 0)
+  const request = { topicId, firstOffset: 0n, flushMode: 'ack', config } as const
+  const logs = await env.clock.drive(
+    Promise.all(
+      Array.from({ length: 100 }, (_, i) =>
+        env.directory.createLog({ ...request, name: `b-${i}` }),
+      ),
+    ),
+  )
+  const list = env.disk.list.bind(env.disk)
+  let [pending, peak] = [0, 0]
+  env.disk.list = (path) => {
+    peak = Math.max(peak, ++pending)
+    return list(path).finally(() => pending--)
+  }
+  await env.clock.drive(
+    Promise.all(logs.map((log) => env.directory.load(log, new NewestBatches()))),
+  )
+  expect(peak).toBe(32)
 })

@@ -10,7 +10,7 @@ import { LogModel } from './log-model.ts'
 import { randomSizes, type Sizes } from './log-sizes.ts'
 import { type AppendedRecord, RandomInputs } from './random-inputs.ts'
 
-const config = {
+export const config = {
   segmentBytes: 6_000,
   segmentMs: 604_800_000,
   segmentIndexBytes: 10_485_760,
@@ -20,7 +20,7 @@ const config = {
   fileDeleteDelayMs: 50,
 }
 const flushModes: readonly FlushMode[] = ['ack', 'async', 'never']
-const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
+export const topicId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
 interface AppendedBatch {
   /** Maximum value size per record. */
