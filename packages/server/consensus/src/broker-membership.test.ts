@@ -118,15 +118,9 @@ it('repeats its controlled shutdown request until it is granted', async () => {
 })
 
 describe('leadership lease', () => {
-  const receiveResponse = () => {
-    const { brokerEpoch } = cluster.key(1)
-    const state = {
-      brokerEpoch,
-      isFenced: false,
-      shouldShutDown: false,
-      sequence: 1n,
-      isStale: false,
-    }
+  const receiveResponse = ({ heartbeat } = membership.nextHeartbeat()) => {
+    const { brokerEpoch, sequence } = heartbeat as SessionHeartbeat
+    const state = { brokerEpoch, sequence, isFenced: false, shouldShutDown: false, isStale: false }
     membership.handleSessionState(state)
   }
 
@@ -142,6 +136,13 @@ describe('leadership lease', () => {
     expect(membership.hasValidLease).toBe(false)
     receiveResponse()
     expect(membership.hasValidLease).toBe(true)
+  })
+
+  it('is not renewed by a response that was delayed for longer than the lease', async () => {
+    const frame = membership.nextHeartbeat()
+    await advanceTime(1_600)
+    receiveResponse(frame)
+    expect(membership.hasValidLease).toBe(false)
   })
 
   it('is not renewed while the image lacks the fencing that the controller reports', () => {

@@ -53,8 +53,8 @@ const shutdownTimeoutMs = 10_000
 /** A controlled shutdown is abandoned if no controller is known at one of these checks. */
 const controllerCheckIntervalMs = 1_000
 /**
- * The broker's lease as a fraction of the session timeout. Less than 1, because the controller may
- * have started its timer one heartbeat earlier.
+ * The broker's lease as a fraction of the session timeout. The rest is a margin for the different
+ * clocks of the broker and the controllers.
  */
 export const leaseFraction = 0.75
 

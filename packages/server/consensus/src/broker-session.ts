@@ -55,7 +55,6 @@ export class BrokerSession {
   readonly #options: BrokerSessionOptions
   #brokerEpoch = -1n
   #lastContactMs = Number.NEGATIVE_INFINITY
-  #sequence = 0n
   #wantFence = true
   #wantShutdown = false
   #isRegistering = false
@@ -70,7 +69,7 @@ export class BrokerSession {
     return this.#brokerEpoch
   }
 
-  /** Time since the controller last confirmed this session. */
+  /** Time since the sending of the last heartbeat that the controller has confirmed. */
   get msSinceLastContact(): number {
     return this.#options.clock.monotonic() - this.#lastContactMs
   }
@@ -115,14 +114,16 @@ export class BrokerSession {
       wantShutdown: this.#wantShutdown,
       offlineDirectories: this.#offlineDirectories,
       peersDown: [],
-      sequence: ++this.#sequence,
+      sequence: BigInt(Math.floor(this.#options.clock.monotonic())),
     }
   }
 
   /** Handles the controller's heartbeat response. */
   handleSessionState(state: SessionState): void {
     if (state.brokerEpoch !== this.#brokerEpoch) return
-    this.#lastContactMs = this.#options.clock.monotonic()
+    // The sequence is the time of the heartbeat. The response may have waited in a socket while
+    // this process was paused, and fenced.
+    this.#lastContactMs = Math.max(this.#lastContactMs, Number(state.sequence))
     if (state.shouldShutDown) this.#onShutdownAllowed()
     if (state.isStale && !this.#isRegistering) {
       this.register().catch((error: unknown) => this.#options.onLost(error as SessionError))

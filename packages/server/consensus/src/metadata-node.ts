@@ -248,6 +248,7 @@ export class MetadataNode implements AsyncDisposable {
       sessions: {
         timing,
         appliedIndex: () => node.appliedIndex,
+        leadsMajority: (withinMs) => node.leadsMajority(withinMs),
         post: (to, frame) => this.#startedMember.links.post(to, frame),
         piggyback: (to, frame) => this.#startedMember.links.piggyback(to, frame),
         probe: (id) => this.#startedMember.links.handshake(id),

@@ -119,6 +119,7 @@ export class BrokerLiveness {
       if (session.broker.isFenced && !broker.isFenced) session.lastHeartbeatMs = nowMs
       session.broker = broker
       if (broker.isFenced) session.suspicion = undefined
+      else session.fencedIndex = undefined
     }
   }
 
@@ -309,8 +310,12 @@ export class BrokerLiveness {
       this.#submit(session, { ...command, directories: failed })
     }
     if (broker.isFenced) {
-      // The broker must have caught up to its registration, or it could act as a stale leader.
-      const hasCaughtUp = heartbeat.metadataOffset >= brokerEpoch
+      // The broker must have caught up to its registration and its fencing, or it could act as a
+      // stale leader.
+      session.fencedIndex ??= this.#committedIndex
+      const { metadataOffset, health } = heartbeat
+      const knowsFencing = health === undefined || health.appliedIndex >= session.fencedIndex
+      const hasCaughtUp = metadataOffset >= brokerEpoch && knowsFencing
       if (wantFence || wantShutdown || !hasCaughtUp) return
       this.#submit(session, { type: 'unfenceBroker', nodeId, brokerEpoch })
     } else if (wantFence) {

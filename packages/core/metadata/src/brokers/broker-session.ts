@@ -18,6 +18,7 @@ export interface SessionHeartbeat {
   readonly peersDown: readonly NodeId[]
   /** Absent until the broker has opened its directories, and from older versions. */
   readonly health?: HealthReport
+  /** Means nothing to the controller, which repeats it in its response. */
   readonly sequence: bigint
 }
 
@@ -56,6 +57,8 @@ export interface BrokerSession {
   metadataOffset: bigint
   /** Set while the broker lacks committed metadata: its last entry, and since when. */
   lag: { readonly appliedIndex: bigint; readonly sinceMs: number } | undefined
+  /** While the broker is fenced: an entry at or after its fencing. */
+  fencedIndex: bigint | undefined
   suspicion: Suspicion | undefined
   /** The broker disconnected gracefully and is fenced as soon as possible. */
   hasStopped: boolean
@@ -83,6 +86,7 @@ export function newSession(
     closedMs: undefined,
     metadataOffset: -1n,
     lag: undefined,
+    fencedIndex: undefined,
     suspicion: undefined,
     hasStopped: false,
     isPending: false,

@@ -92,6 +92,7 @@ class TestEnvironment {
         piggyback() {},
         respondLocally() {},
         appliedIndex: () => 0n,
+        leadsMajority: () => true,
         closedStreams: () => [],
         probe: async () => 'lost' as const,
       },

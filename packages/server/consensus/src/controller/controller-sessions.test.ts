@@ -1,16 +1,12 @@
-// Tests broker sessions while the controller rejects commands.
-
 import { SimulatedClock } from '@naru/fakes'
 import { defaultTiming } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { ConsensusError } from '../errors.ts'
-import { ControllerSessions } from './controller-sessions.ts'
+import { ControllerSessions, type ControllerSessionsOptions } from './controller-sessions.ts'
 
-it('retries rejected commands with backoff during a leadership transfer', async () => {
-  const clock = new SimulatedClock()
-  let submitCount = 0
-  const sessions = new ControllerSessions({
+function createSessions(clock: SimulatedClock, changes: Partial<ControllerSessionsOptions>) {
+  return new ControllerSessions({
     nodeId: 1,
     clock,
     image: new TestCluster(1, 2).image,
@@ -19,8 +15,39 @@ it('retries rejected commands with backoff during a leadership transfer', async 
     piggyback() {},
     respondLocally() {},
     appliedIndex: () => 0n,
+    leadsMajority: () => true,
     closedStreams: () => [],
     probe: async () => 'lost' as const,
+    submit: async () => ({ index: 0n, result: {} }),
+    ...changes,
+  })
+}
+
+it.each([true, false])('responds to a heartbeat only if it leads a majority (%s)', (isLeading) => {
+  const cluster = new TestCluster(1, 2)
+  const piggyback = vi.fn()
+  const sessions = createSessions(new SimulatedClock(), {
+    image: cluster.image,
+    piggyback,
+    leadsMajority: () => isLeading,
+  })
+  sessions.heartbeat(2, {
+    brokerEpoch: cluster.key(2).brokerEpoch,
+    metadataOffset: cluster.index,
+    wantFence: false,
+    wantShutdown: false,
+    offlineDirectories: [],
+    peersDown: [],
+    sequence: 1n,
+  })
+  sessions.stop()
+  expect(piggyback).toHaveBeenCalledTimes(isLeading ? 1 : 0)
+})
+
+it('retries rejected commands with backoff during a leadership transfer', async () => {
+  const clock = new SimulatedClock()
+  let submitCount = 0
+  const sessions = createSessions(clock, {
     submit: async () => {
       submitCount++
       throw new ConsensusError('REFUSED', 'Leadership transfer in progress', 'transferInProgress')

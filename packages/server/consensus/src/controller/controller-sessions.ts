@@ -28,6 +28,8 @@ export interface SessionPorts {
   readonly timing: LivenessTiming
   /** The last entry in the controller's image. */
   readonly appliedIndex: () => bigint
+  /** Whether a majority of the voters has responded within `withinMs`. */
+  readonly leadsMajority: (withinMs: number) => boolean
   readonly post: (nodeId: number, frame: Frame) => void
   /** Queues a frame to be sent with the next message to the node. */
   readonly piggyback: (nodeId: number, frame: Frame) => void
@@ -163,7 +165,9 @@ export class ControllerSessions {
   }
 
   #respond(to: number, response: SessionState): void {
-    const { nodeId, post, piggyback, respondLocally } = this.#options
+    const { nodeId, timing, leadsMajority, post, piggyback, respondLocally } = this.#options
+    // A response renews the lease of a broker, which a successor may have fenced.
+    if (!leadsMajority(timing.sessionTimeoutMs * leaseFraction)) return
     const unreachablePeers = this.#demotions.unreachablePeersOf(to)
     const session = unreachablePeers.length > 0 ? { ...response, unreachablePeers } : response
     // Routine responses are piggybacked on the next Raft heartbeat, which halves the message count

@@ -2,7 +2,7 @@
  * The I/O shell of a replica, which processes each `Ready` from the Raft core. Inputs are batched
  * per event-loop tick, at most one write is in flight, and a disk error is fatal.
  */
-import type { Clock, Logger, Random } from '@naru/base'
+import { type Clock, crashOnAssertion, type Logger, type Random } from '@naru/base'
 import {
   defaultLimits,
   type Entry,
@@ -87,6 +87,8 @@ export class RaftNode implements AsyncDisposable {
     { resolve: (index: bigint) => void; reject: (error: unknown) => void }
   >()
   #nextReadId = 0
+  /** The pauses of this process after which a majority has yet to confirm its leadership. */
+  #unconfirmedPauses = 0
   #appliedIndex: bigint
   #appliedBytes = 0
   #snapshotDueMs: number | undefined
@@ -119,6 +121,7 @@ export class RaftNode implements AsyncDisposable {
       onPause: (durationMs) => {
         this.#raft.paused(durationMs)
         this.#monitor.onPause(durationMs)
+        if (this.isLeader && durationMs >= electionBaseMs) void this.#confirmLeadership()
       },
       onWake: () => this.#schedule(),
     })
@@ -169,12 +172,12 @@ export class RaftNode implements AsyncDisposable {
     if (!this.isLeader) return false
     const { voters, progress } = this.#raft
     const { self } = this.#options
+    const nowMs = this.#nowMs
+    const contacts = this.#unconfirmedPauses === 0 ? progress : undefined
     const lastContactMs = reachedByMajority(voters, (voter) =>
-      voter === self
-        ? this.#nowMs
-        : (progress.get(voter)?.lastContactMs ?? Number.NEGATIVE_INFINITY),
+      voter === self ? nowMs : (contacts?.get(voter)?.lastContactMs ?? Number.NEGATIVE_INFINITY),
     )
-    return lastContactMs !== undefined && this.#nowMs - lastContactMs < withinMs
+    return lastContactMs !== undefined && nowMs - lastContactMs < withinMs
   }
 
   get appliedIndex(): bigint {
@@ -279,6 +282,17 @@ export class RaftNode implements AsyncDisposable {
 
   get #nowMs(): number {
     return this.#timer.now()
+  }
+
+  /**
+   * The responses that waited in a socket during a pause look fresh, although their senders may
+   * have elected another leader since.
+   */
+  async #confirmLeadership(): Promise<void> {
+    this.#unconfirmedPauses++
+    // The read fails if this node has to step down.
+    await this.readBarrier().catch(crashOnAssertion)
+    this.#unconfirmedPauses--
   }
 
   #trackProposal(result: { index: bigint; term: bigint } | RejectionReason): PendingProposal {

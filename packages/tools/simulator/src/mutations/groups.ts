@@ -3,6 +3,7 @@ import type { Mutation } from './mutation.ts'
 
 const core = (name: string) => `packages/core/group-coordinator/src/${name}.ts`
 const runtime = 'packages/server/coordinators/src/runtime/coordinator-runtime.ts'
+const frozenLeader = 'packages/tools/simulator/src/replication/frozen-leader.test.ts'
 
 export const groupMutations: readonly Mutation[] = [
   {
@@ -22,6 +23,27 @@ export const groupMutations: readonly Mutation[] = [
     file: 'packages/server/replicas/src/partitions/partitions.ts',
     from: '    if (!this.#options.deps.isTrusted()) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
     to: '',
+  },
+  {
+    rule: 'a lease counts from the heartbeat, not from the response',
+    file: 'packages/server/consensus/src/broker-session.ts',
+    from: 'Math.max(this.#lastContactMs, Number(state.sequence))',
+    to: 'this.#options.clock.monotonic()',
+    detectedBy: frozenLeader,
+  },
+  {
+    rule: 'a paused controller confirms its leadership before it renews a lease',
+    file: 'packages/server/consensus/src/quorum/raft-node.ts',
+    from: 'this.#unconfirmedPauses === 0 ? progress : undefined',
+    to: 'progress',
+    detectedBy: frozenLeader,
+  },
+  {
+    rule: 'a broker is unfenced only once it knows of its fencing',
+    file: 'packages/core/metadata/src/brokers/broker-liveness.ts',
+    from: ' && knowsFencing',
+    to: '',
+    detectedBy: frozenLeader,
   },
   {
     rule: 'an offset commit requires the current generation',

@@ -3,6 +3,7 @@
 // the same scenario with real processes.
 import { randomId } from '@naru/base'
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
+import type { MetadataImage } from '@naru/metadata'
 import { expect, it } from 'vitest'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
@@ -86,3 +87,31 @@ it.each([
   },
   60_000,
 )
+
+it.each([
+  ['a broker', false],
+  ['the controller', true],
+])('%s has no lease after a stall until it knows its successors', async (_, isController) => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const { cluster, until } = await start(seed)
+    const controller = cluster.leader?.node.id
+    const { node, runtime } = cluster.ready.find(
+      ({ node }) => (node.id === controller) === isController,
+    ) as (typeof cluster.ready)[number]
+    const hasLeaderships = (image: MetadataImage | undefined) =>
+      image?.topics.get(topic)?.partitions.some(({ leader }) => leader === node.id)
+    // With this latency, responses are always in flight, and then wait for the stopped process.
+    cluster.network.faults = { ...healthyNetwork, delayMs: 150 }
+    await cluster.runUntil(cluster.clock.monotonic() + 1_000)
+    cluster.network.stop(node.host)
+    await until(() => !hasLeaderships(cluster.committedMetadata.image))
+    cluster.network.resume(node.host)
+    let hadLease = false
+    await until(() => {
+      if (!hasLeaderships(runtime?.image)) return true
+      hadLease ||= runtime?.membership.hasValidLease === true
+      return false
+    })
+    expect(hadLease, `seed ${seed}`).toBe(false)
+  }
+})
