@@ -371,10 +371,8 @@ export class GroupCoordinator {
 
   describeGroup(groupId: string, respond: Responder<GroupView>): void {
     const group = this.#groups.get(groupId)
-    this.#outbox.respond(
-      respond,
-      group?.kind === 'classic' ? toGroupView(group) : kafkaErrors.GROUP_ID_NOT_FOUND,
-    )
+    const view = group?.kind === 'classic' ? toGroupView(group) : kafkaErrors.GROUP_ID_NOT_FOUND
+    this.#outbox.respond(respond, view)
   }
 
   describeConsumerGroup(
@@ -435,6 +433,10 @@ export class GroupCoordinator {
     const group = this.#groups.get(groupId)
     // On disk, an offset without a topic id would be taken for one of a recreated topic.
     return (group === undefined || isEmpty(group)) && !this.#offsets.lacksTopicIds(groupId)
+  }
+
+  sizeOf(groupId: string): number {
+    return this.#owners.bytesOf(groupId)
   }
 
   evict(groupId: string): void {

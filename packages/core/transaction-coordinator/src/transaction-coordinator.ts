@@ -221,6 +221,10 @@ export class TransactionCoordinator {
     return transaction === undefined || !isOpen(transaction)
   }
 
+  sizeOf(transactionalId: string): number {
+    return sizeOf(this.#transactions.get(transactionalId))
+  }
+
   evict(transactionalId: string): void {
     this.#store({ transactionalId, transaction: null })
   }

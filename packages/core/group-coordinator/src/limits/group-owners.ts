@@ -33,6 +33,11 @@ export class GroupOwners {
     return this.#totalBytes
   }
 
+  bytesOf(groupId: string): number {
+    this.#measureChanged()
+    return this.#holdings.get(groupId)?.bytes ?? 0
+  }
+
   /** One entry for each principal. */
   holdings(): Holding[] {
     this.#measureChanged()

@@ -214,6 +214,10 @@ export class ShareCoordinator {
     return this.archiving(groupId).next().done === true
   }
 
+  sizeOf(groupId: string): number {
+    return this.#statesOf(groupId).reduce((sum, [, state]) => sum + sizeBytes(groupId, state), 0)
+  }
+
   evict(groupId: string): void {
     for (const [key] of this.#statesOf(groupId)) this.replay({ key, state: null })
     this.#forgetVersion(groupId)

@@ -223,11 +223,11 @@ describe('idle groups', () => {
     expect(await broker.clock.drive(broker.list())).toHaveLength(100)
   })
 
-  it('wait for the checkpoint in a burst, instead of filling memory', async () => {
+  it.each([0, 500])('wait for the checkpoint in a burst after %i others', async (earlier) => {
     const broker = new Broker()
     broker.capacityBytes = 1_000_000
     await broker.restart()
-    await broker.abandonGroups(500)
+    await broker.abandonGroups(earlier)
     let peakBytes = 0
     const commits = Array.from({ length: 2_000 }, async (_, index) => {
       await broker.commit(`burst${index}`, 0, 0)

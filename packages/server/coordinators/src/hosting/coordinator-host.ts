@@ -3,6 +3,7 @@ import type { Clock, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
 import type { CheckpointStorage } from '../checkpoints/checkpoint.ts'
+import { checkpointedLog } from '../checkpoints/checkpointed-log.ts'
 import { Checkpointer } from '../checkpoints/checkpointer.ts'
 import type {
   ClockReading,
@@ -72,10 +73,13 @@ export type PartitionCounts = Readonly<Record<'loading' | 'active' | 'failed', n
 
 /** The part of the limit that idle state may take. One principal may hold more than that. */
 const cacheShare = 1 / 4
+/** The part of the limit that idle state may take in addition while checkpoints are stalled. */
+const pinnedShare = 1 / 8
 /** The part of the cache that the log of one partition may fill until it is checkpointed. */
 const tailShare = 1 / 256
 /** Delay before a failed coordinator is reloaded. A failed load is likely to fail again. */
 const reloadDelayMs = { running: 100, loading: 5_000 }
+const warningIntervalMs = 10_000
 
 export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
   readonly #options: CoordinatorHostOptions
@@ -90,7 +94,8 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     this.#type = type
     const capacityBytes = options.cacheBytes ?? type.maxStateBytes * cacheShare
     const shards = () => Array.from(this.#shards.values(), ({ runtime }) => runtime)
-    this.#cache = new StateCache({ capacityBytes, shards, clock: options.clock })
+    const maxPinnedBytes = type.maxStateBytes * pinnedShare
+    this.#cache = new StateCache({ capacityBytes, maxPinnedBytes, shards, clock: options.clock })
     const minTailBytes = capacityBytes * tailShare
     this.#checkpointer = new Checkpointer({ ...options, codec: type.codec, minTailBytes })
   }
@@ -180,6 +185,7 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
 
   #createRuntime(replica: LocalReplica, core: C): CoordinatorRuntime<C, R, S> {
     const { storage, clock, logger, commitTimeoutMs } = this.#options
+    let lastWarningMs = Number.NEGATIVE_INFINITY
     const runtime = new CoordinatorRuntime({
       core,
       codec: this.#type.codec,
@@ -190,6 +196,13 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
       isOverLimit: () => this.#cache.sizeBytes > this.#type.maxStateBytes,
       clock,
       logger: logger.child(`${replica.topic}-${replica.partition}`),
+      onBlocked: (err) => {
+        if (clock.monotonic() < lastWarningMs + warningIntervalMs) return
+        lastWarningMs = clock.monotonic()
+        const { topic, partition } = replica
+        const reason = err === undefined ? stallReason(replica, storage) : 'store-failed'
+        logger.warn('coordinator-checkpoint-stalled', { topic, partition, reason, err })
+      },
       onFailed: (err, phase) => {
         logger.error('coordinator-failed', { partition: replica.partition, phase, err })
         clock.setTimer(reloadDelayMs[phase], () => this.#reload(replica, runtime))
@@ -211,4 +224,11 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     shard.lifetime.abort()
     shard.runtime.close()
   }
+}
+
+/** Why the checkpoint of a replica does not advance, although its store works. */
+function stallReason(replica: LocalReplica, storage: CheckpointStorage): string {
+  if (!storage.hasSpace()) return 'disk-full'
+  const { lastStableOffset, highWatermark } = checkpointedLog(replica)
+  return lastStableOffset < highWatermark ? 'open-transaction' : 'log-stalled'
 }

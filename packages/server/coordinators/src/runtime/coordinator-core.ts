@@ -39,6 +39,8 @@ export interface CoordinatorCore<R> {
   expire(time: ClockReading): void
   /** Whether the id has no timeout and no waiting request, so that its records describe it. */
   isIdle(id: string): boolean
+  /** The part of `sizeBytes` that an id takes. */
+  sizeOf(id: string): number
   /** Forgets an idle id, without writing records. */
   evict(id: string): void
 }

@@ -37,6 +37,10 @@ class SumStateMachine {
     return false
   }
 
+  sizeOf(): number {
+    return 0
+  }
+
   evict(): void {}
 
   onLoaded(_id: string, _lastWriteMs: number, { nowMs }: { nowMs: number }): void {

@@ -23,6 +23,8 @@ export interface CoordinatorRuntimeOptions<C, R, S>
   readonly cache: StateCache
   readonly clock: Clock
   readonly logger: Logger
+  /** Called when ids are refused for a stalled checkpoint, with any error of the store. */
+  readonly onBlocked: (storeError: unknown) => void
   /**
    * Called once, after an exception has ended this instance. The core may be half updated, but none
    * of that has reached the log, so a new instance can load from it.
@@ -38,12 +40,20 @@ export type Selector<T, L> = (item: T) => L | Promise<L> | undefined
 
 type Command<C, T> = (core: C, respond: Responder<T>, time: ClockReading) => void
 
+interface PendingRequest {
+  readonly run: () => void
+  readonly respond: Responder<never>
+}
+
 /**
  * How long requests are queued during loading. Most loads finish sooner than a client would retry.
  */
 const maxLoadWaitMs = 500
 /** The ids that are fetched between two checks of the cache. */
 const maxFetches = 256
+const checkpointStalled = kafkaErrors.COORDINATOR_NOT_AVAILABLE.withMessage(
+  "Waiting for the checkpoint of the coordinator's partition, to move idle state to disk",
+)
 
 export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
   /** Resolves when loading has ended, whether or not it succeeded. */
@@ -57,7 +67,7 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
   #loadQueue: (() => void)[] | undefined = []
   #canQueue = true
   /** Requests that wait for their id to be read from the checkpoint. */
-  readonly #fetchQueue = new Map<string, (() => void)[]>()
+  readonly #fetchQueue = new Map<string, PendingRequest[]>()
   #records: EncodedRecord[] = []
   /** The ids of `#records`. */
   readonly #changedIds = new Set<string>()
@@ -66,6 +76,8 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
   /** End offset of the last batch that this coordinator loaded or appended. */
   #endOffset: bigint
   #timer: { readonly deadlineMs: number; readonly timer: Timer } | undefined
+  /** Why the last shrinking could not update the checkpoint, if it failed. */
+  #storeError: unknown
   #isClosed = false
 
   constructor(options: CoordinatorRuntimeOptions<C, R, S>) {
@@ -155,16 +167,23 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
     }
   }
 
-  /** Evicts idle ids until at most `targetBytes` remain, with a checkpoint if that takes one. */
-  async shrink(targetBytes: number): Promise<void> {
+  /**
+   * Evicts idle ids until at most `targetBytes` remain, with a checkpoint if that takes one.
+   * Resolves with the idle bytes that remain because the checkpoint is stalled.
+   */
+  async shrink(targetBytes: number): Promise<number> {
     const evict = () => {
       this.#write()
       return this.isActive && this.#resident.evict(targetBytes)
     }
-    if (!this.isActive || !evict()) return
-    // The Checkpointer reports a failed store.
-    await this.#options.checkpoint.update({ force: true }).catch(crashOnAssertion)
-    evict()
+    if (!this.isActive || !evict()) return 0
+    const endOffset = this.#endOffset
+    this.#storeError = undefined
+    await this.#options.checkpoint.update({ force: true }).catch((error: unknown) => {
+      crashOnAssertion(error)
+      this.#storeError = error
+    })
+    return evict() ? this.#resident.pinnedBytes(endOffset) : 0
   }
 
   /** Like `execute`, but writes the records of `command` in transactional batches of their own. */
@@ -237,22 +256,26 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
       }
       this.#inFlight.add(respond)
       const run = () => this.#run(() => command(this.#options.core, respond, this.#time), respond)
-      const start = id === undefined ? run : () => this.#whenResident(id, run)
+      const start = id === undefined ? run : () => this.#whenResident(id, { run, respond })
       if (this.#loadQueue === undefined) start()
       else this.#loadQueue.push(start)
     })
   }
 
   /** The commands of an id keep their order, because they all run as soon as it is fetched. */
-  #whenResident(id: string, run: () => void): void {
-    if (this.#resident.use(id)) {
-      run()
+  #whenResident(id: string, request: PendingRequest): void {
+    const { cache } = this.#options
+    const isFetching = this.#fetchQueue.size > 0
+    // While nothing is on disk, a new id needs no read, and is queued only to wait for the cache.
+    const mayRun =
+      this.#resident.has(id) || (!isFetching && cache.admits(this) && !cache.isThrottling)
+    if (mayRun && this.#resident.use(id)) {
+      request.run()
       return
     }
-    const isFetching = this.#fetchQueue.size > 0
     const waiting = this.#fetchQueue.get(id)
-    if (waiting === undefined) this.#fetchQueue.set(id, [run])
-    else waiting.push(run)
+    if (waiting === undefined) this.#fetchQueue.set(id, [request])
+    else waiting.push(request)
     if (!isFetching) this.#fetchQueued().catch((error: unknown) => this.#fail(error, 'running'))
   }
 
@@ -260,6 +283,7 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
     const { core, cache } = this.#options
     do {
       await cache.throttle()
+      if (!cache.admits(this)) return this.#rejectFetches()
       for await (const state of this.#resident.fetch([
         ...this.#fetchQueue.keys().take(maxFetches),
       ])) {
@@ -271,11 +295,17 @@ export class CoordinatorRuntime<C extends CoordinatorCore<R>, R, S> {
         const waiting = this.#fetchQueue.get(state.id) ?? []
         this.#fetchQueue.delete(state.id)
         const isLast = this.#fetchQueue.size === 0
-        for (const run of waiting) run()
+        for (const { run } of waiting) run()
         // The next request starts another loop.
         if (isLast) return
       }
     } while (!this.#isClosed)
+  }
+
+  #rejectFetches(): void {
+    for (const { respond } of [...this.#fetchQueue.values()].flat()) respond(checkpointStalled)
+    this.#fetchQueue.clear()
+    this.#options.onBlocked(this.#storeError)
   }
 
   #rejectQueued(): void {

@@ -168,6 +168,17 @@ export class ResidentState<R, S> {
     return isCheckpointBehind
   }
 
+  /** The memory of the idle ids that wait for the checkpoint to reach `offset`. */
+  pinnedBytes(offset: bigint): number {
+    const { core, checkpoint } = this.#options
+    let bytes = 0
+    for (const [id, endOffset] of this.#endOffsets) {
+      if (checkpoint.offset < endOffset && endOffset <= offset && core.isIdle(id))
+        bytes += entryBytes + id.length + core.sizeOf(id)
+    }
+    return bytes
+  }
+
   async #replayBatches(
     batches: readonly DecodedBatch<R>[],
     lastWrites: Map<string, number>,

@@ -183,17 +183,21 @@ export class MemoryPartition implements CoordinatorLog, CheckpointedLog {
     storage?: CheckpointStorage
     checkpoint?: Checkpoint<R, S>
     capacityBytes?: number
+    /** Replaces a cache of `capacityBytes` for this coordinator alone. */
+    cache?: StateCache
   }): CoordinatorRuntime<C, R, S> {
     const clock = this.#clock
     const { storage = memoryStorage(clock), capacityBytes = 1 << 20 } = options
     const shared = { ...options, log: this, storage, clock, logger: silentLogger }
+    const limits = { capacityBytes, maxPinnedBytes: Number.POSITIVE_INFINITY }
     this.leaderEpoch++
     const runtime: CoordinatorRuntime<C, R, S> = new CoordinatorRuntime({
       ...shared,
       checkpoint: options.checkpoint ?? new Checkpoint({ ...shared, minTailBytes: 1 << 20 }),
-      cache: new StateCache({ capacityBytes, shards: () => [runtime], clock }),
+      cache: options.cache ?? new StateCache({ ...limits, shards: () => [runtime], clock }),
       slicer: storage.slicer,
       isOverLimit: () => false,
+      onBlocked: () => {},
     })
     return runtime
   }
