@@ -19,12 +19,14 @@ export const throughputFlags: readonly string[] = process.versions.node.startsWi
     ]
   : []
 
-/**
- * Environment variables of a broker. A disk that hangs keeps up to 8 threads of libuv's pool, which
- * also serves the other disks, DNS and password hashing, and has 4 by default. The pool reads its
- * size when it is first used, which loading a module may do.
- */
-export const brokerVariables: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '32' }
+/** Environment variables of a broker. They are read before any of its code can set them. */
+export const brokerVariables: Readonly<Record<string, string>> = {
+  // A disk that hangs keeps up to 8 threads of libuv's pool, which also serves the other disks, DNS
+  // and password hashing, and has 4 by default.
+  UV_THREADPOOL_SIZE: '32',
+  // glibc gives these threads up to 8 arenas per core, and each keeps what LevelDB has freed in it.
+  MALLOC_ARENA_MAX: '2',
+}
 
 /** Flags that keep the resident size of a service low. */
 export const serviceFlags: readonly string[] = process.versions.node.startsWith('24.')
