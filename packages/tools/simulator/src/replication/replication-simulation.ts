@@ -177,6 +177,8 @@ class ReplicationSimulation implements ClusterSimulation {
     let sample = await this.#sampleIdle()
     while (sample.events > maxEvents && cluster.clock.monotonic() < drainDeadlineMs)
       sample = await this.#sampleIdle()
+    // Each disk operation in flight has a timer. Only a leak grows in the next sample too.
+    if (sample.after.timers > sample.before.timers + 2 * nodes) sample = await this.#sampleIdle()
     const { before, after, events } = sample
     const detail = () => JSON.stringify({ before, after, events, nodes })
     checkInvariant(events <= maxEvents, 'bounded event rate when idle', detail)
