@@ -177,13 +177,14 @@ class ReplicationSimulation implements ClusterSimulation {
     let sample = await this.#sampleIdle()
     while (sample.events > maxEvents && cluster.clock.monotonic() < drainDeadlineMs)
       sample = await this.#sampleIdle()
-    // Each disk operation in flight has a timer. Only a leak grows in the next sample too.
-    if (sample.after.timers > sample.before.timers + 2 * nodes) sample = await this.#sampleIdle()
     const { before, after, events } = sample
     const detail = () => JSON.stringify({ before, after, events, nodes })
     checkInvariant(events <= maxEvents, 'bounded event rate when idle', detail)
     checkInvariant(after.streams <= before.streams, 'no stream leak when idle', detail)
-    checkInvariant(after.timers <= before.timers + 2 * nodes, 'no timer leak when idle', detail)
+    // Each disk operation in flight has a timer. Unlike leaked ones, those are gone a sample later.
+    const maxTimers = before.timers + 2 * nodes
+    const { timers } = after.timers <= maxTimers ? after : (await this.#sampleIdle()).after
+    checkInvariant(timers <= maxTimers, 'no timer leak when idle', detail)
     checkInvariant(
       after.messages <= before.messages + 2 * nodes,
       'no queue growth when idle',
