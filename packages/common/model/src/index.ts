@@ -71,6 +71,7 @@ export {
   parseShareOffsetReset,
   validateGroupConfig,
 } from './group-config.ts'
+export { firstLeaderEpochOf, historyOf, LEADER_EPOCHS_PER_HISTORY } from './history.ts'
 export { countHosts, type HostedBroker, type HostKey, hostKeyOf, nodeIdStride } from './hosts.ts'
 export type { NodeId, TopicId, TopicPartition } from './ids.ts'
 export { topicIdFromBytes, topicIdToBytes, topicPartitionKey, zeroTopicId } from './ids.ts'

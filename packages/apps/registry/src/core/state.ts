@@ -1,3 +1,4 @@
+import { historyOf } from '@naru/model'
 import type { CompatibilityLevel } from '@naru/schemas'
 import { ContextIds } from './context-ids.ts'
 import { contextOf, defaultContext, encloses, isContext, resolveSubject } from './contexts.ts'
@@ -24,8 +25,6 @@ export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'repl
 
 /** A rough cost of the objects and index entries of one record or reference. */
 const entryBytes = 1024
-/** Leader epochs skip at least this many when a cluster is restored or its quorum is recovered. */
-const epochsPerGeneration = 1_000_000
 const skippedIdsPerGeneration = 1000
 const noIds: ReadonlyIds = new ContextIds()
 
@@ -127,7 +126,7 @@ export class RegistryState {
 
   /** Takes a leader epoch that the topic has reached. */
   observeEpoch(leaderEpoch: number): void {
-    this.#generation = Math.max(this.#generation, Math.floor(leaderEpoch / epochsPerGeneration))
+    this.#generation = Math.max(this.#generation, historyOf(leaderEpoch))
   }
 
   reserveId(scope: Scope, id: number): void {
