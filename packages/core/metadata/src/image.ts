@@ -48,7 +48,7 @@ export interface MetadataImage {
   /** By broker, in the order of their last change. */
   readonly staticConfigs: Map<NodeId, StaticConfigs>
   /** Outlive a registration, because the next one is checked against them. */
-  readonly storageGenerations: Map<NodeId, RecordOf<'storageGenerations'>['generations']>
+  readonly storageStamps: Map<NodeId, RecordOf<'storageStamps'>['stamps']>
   readonly topics: Map<string, TopicImage>
   readonly topicsById: Map<TopicId, TopicImage>
   /** The names of the topics, keyed by `normalizeTopicName`. */
@@ -95,7 +95,7 @@ export function emptyImage(): MetadataImage {
     demotions: new Map(),
     controllers: new Map(),
     staticConfigs: new Map(),
-    storageGenerations: new Map(),
+    storageStamps: new Map(),
     topics: new Map(),
     topicsById: new Map(),
     normalizedTopicNames: new Map(),
@@ -150,7 +150,7 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     demotions: new Map(image.demotions),
     controllers: new Map(image.controllers),
     staticConfigs: new Map(image.staticConfigs),
-    storageGenerations: new Map(image.storageGenerations),
+    storageStamps: new Map(image.storageStamps),
     topics,
     topicsById,
     normalizedTopicNames: new Map(image.normalizedTopicNames),

@@ -17,7 +17,7 @@ export type { DiskReport, HealthReport } from './brokers/health-report.ts'
 export { hostHasOtherVoter, siblingsOf } from './brokers/hosts.ts'
 export type { RegisteredDirectory, ShutdownKind } from './brokers/registration.ts'
 export { validateFeatureLevels } from './brokers/registration.ts'
-export { metadataStorageId, reportedGeneration } from './brokers/storage-generations.ts'
+export { metadataStorageId, reportedStamp } from './brokers/storage-stamps.ts'
 export {
   decodeCommand,
   decodeResult,

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { isError } from '@naru/model'
 import { encodeBatch, identityOfKey, isKeyed, readBatchHeader } from '@naru/records'
 import { expect, it } from 'vitest'
-import { keyRetentionMs, keysPerGeneration } from './keyed-batches.ts'
+import { keyRetentionMs, keysPerTable } from './keyed-batches.ts'
 import { ProducerState } from './producer-state.ts'
 import { runSteps, snapshotOf, stateOf } from './testing/producers.ts'
 
@@ -52,12 +52,12 @@ it('the number of retained keys is bounded, and the oldest are evicted', () => {
   const state = new ProducerState()
   const template = batch('a')
   const first = template.producerId
-  for (let n = 0; n < 2 * keysPerGeneration + 1; n++) {
+  for (let n = 0; n < 2 * keysPerTable + 1; n++) {
     state.append({ ...template, producerId: first + BigInt(n) })
   }
-  expect([...state.entries()].length).toBe(keysPerGeneration + 1)
+  expect([...state.entries()].length).toBe(keysPerTable + 1)
   expect(state.check(template)).toMatchObject({ kind: 'append' })
-  const producerId = first + BigInt(keysPerGeneration)
+  const producerId = first + BigInt(keysPerTable)
   expect(state.check({ ...template, producerId })).toMatchObject({ kind: 'duplicate' })
 })
 

@@ -10,10 +10,10 @@ import { ProducerTable } from './producer-table.ts'
  * arbitrary.
  */
 export const keyRetentionMs = 120_000n
-/** Keys per generation. Up to two generations are retained. */
-export const keysPerGeneration = 50_000
+/** The capacity of each of the two tables. */
+export const keysPerTable = 50_000
 
-/** A two-generation cache: rotation evicts the entire older generation. */
+/** A cache of two tables: rotation evicts the entire older table. */
 export class KeyedBatches {
   #older = new ProducerTable()
   #newer = new ProducerTable()
@@ -34,10 +34,10 @@ export class KeyedBatches {
 
   /** Must precede the addition of a key. */
   makeRoom(): void {
-    if (this.#newer.size >= keysPerGeneration) this.#rotate()
+    if (this.#newer.size >= keysPerTable) this.#rotate()
   }
 
-  /** Drops the older generation when it is due. */
+  /** Drops the older table when it is due. */
   expire(nowMs: bigint): void {
     if (nowMs - this.#rotatedMs < keyRetentionMs) return
     this.#rotatedMs = nowMs

@@ -165,7 +165,7 @@ export class ProducerState {
     const open: ProducerEntry[] = []
     let count = 0
     for (const entry of entries) {
-      // A snapshot does not record the age of keys, so all of them join the newer generation.
+      // A snapshot does not record the age of keys, so all of them join the newer table.
       restored.#tableOf(entry.producerId).set(entry)
       if (entry.transactionFirstOffset !== undefined && !isKeyed(entry.producerId)) open.push(entry)
       if (++count % entriesPerStep === 0) yield

@@ -46,7 +46,7 @@ import { createServices, type Services } from './services.ts'
 import { shutDown } from './shutdown.ts'
 import { createStartupTopics } from './startup-topics.ts'
 import { BrokerStorage, checkStorage } from './storage/broker-storage.ts'
-import { StorageGenerations } from './storage/storage-generations.ts'
+import { StorageStamps } from './storage/storage-stamps.ts'
 
 export interface Broker extends AsyncDisposable {
   readonly nodeId: number
@@ -126,18 +126,18 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   const { storage, identity } = await acquireStorage(options, disposables)
   const http = await startHttpListener(options, disposables)
   const history = new PartitionHistory()
-  const generations = await StorageGenerations.open(options, identity.directoryId)
-  const hooks = metadataHooks(options, components, { history, generations })
+  const stamps = await StorageStamps.open(options, identity.directoryId)
+  const hooks = metadataHooks(options, components, { history, stamps })
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   components.metadata = metadata
-  disposables.use(generations)
+  disposables.use(stamps)
   options.policy.load(metadata.image)
   options.security.useCredentialsOf(metadata.image)
   checkVotersBeforeRestart(options, metadata)
   metrics.attachMetadata(metadata)
 
   const { directoryId } = identity
-  const node = { metadata, disposables, storage, generations }
+  const node = { metadata, disposables, storage, stamps }
   const isController = config.role === 'controller'
   const role = isController
     ? new ControllerRole(options, { ...node, directoryId })
@@ -156,7 +156,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
       return shutDown(options, {
         prepare: async () => {
           await Promise.all([...options.diskReserves.values()].map((reserve) => reserve.stop()))
-          await generations.flush()
+          await stamps.flush()
         },
         leave: () => role.leave(),
         close: () => stop.disposeAsync(),
@@ -179,7 +179,7 @@ async function startBroker(
   { metadata, directoryId, history, http, ...dependencies }: BrokerDependencies,
 ): Promise<BoundAddresses> {
   const { fileSystem, logger, health, metrics, operations } = options
-  const { components, disposables, storage, generations } = dependencies
+  const { components, disposables, storage, stamps } = dependencies
   health.stage = 'recovering'
   const local = await startPartitions(options, metadata, dependencies)
   const monitored = { ...local, metadata, links: local.replication.links }
@@ -210,7 +210,7 @@ async function startBroker(
     grpc: addresses.grpc?.advertised,
     directories: services.directories,
     offlineIds: storage.offlineIds,
-    generations,
+    stamps,
     onRegistered: async (brokerEpoch) => {
       await services.partitions.settleDirectories()
       await services.replication.onRegistered(brokerEpoch)
@@ -283,10 +283,10 @@ async function startClientListeners(
 function metadataHooks(
   { config, policy, security, metrics, operations }: BrokerContext,
   components: BrokerComponents,
-  { history, generations }: { history: PartitionHistory; generations: StorageGenerations },
+  { history, stamps }: { history: PartitionHistory; stamps: StorageStamps },
 ): Parameters<typeof openMetadata>[2] {
   return {
-    localGeneration: generations,
+    localStamp: stamps,
     configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
     onEvents: (events) => {
       history.record(events)
@@ -298,7 +298,7 @@ function metadataHooks(
     onApplied: (records) => {
       policy.onMetadataRecords(records)
       security.onMetadataRecords(records)
-      generations.onMetadataRecords(records)
+      stamps.onMetadataRecords(records)
       components.role?.onMetadataRecords(records)
       components.groups?.onMetadataRecords(records)
       components.watches?.onMetadataRecords(records)

@@ -11,7 +11,7 @@ import { isAssignedLog, type TopicConfigs } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import { markCleanShutdown } from './membership.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
-import type { StorageGenerations } from './storage/storage-generations.ts'
+import type { StorageStamps } from './storage/storage-stamps.ts'
 import { earlierFormat } from './storage/validation.ts'
 
 /** Opens the log directories, keyed by id. `onFailed` is called if one fails after startup. */
@@ -21,14 +21,14 @@ export async function openLogDirectories(
     readonly metadata: MetadataRuntime
     readonly topicConfigs: TopicConfigs
     readonly storage: BrokerStorage
-    readonly generations: StorageGenerations
+    readonly stamps: StorageStamps
     readonly disposables: AsyncDisposableStack
     readonly onRecovering: (progress: RecoveryProgress) => void
     readonly onFailed: (directory: LogDirectory) => void
   },
 ): Promise<ReadonlyMap<string, LogDirectory>> {
   const { config, logger, fileSystem, descriptors } = options
-  const { metadata, topicConfigs, storage, generations, disposables } = components
+  const { metadata, topicConfigs, storage, stamps, disposables } = components
   const { onRecovering, onFailed } = components
   const { image } = metadata
   const { nodeId } = config
@@ -74,7 +74,7 @@ export async function openLogDirectories(
       onRecovering,
       onSync: (kind, durationMs) => {
         options.metrics.onSync(kind, durationMs)
-        generations.onWrite(id)
+        stamps.onWrite(id)
       },
       onOffline: (error) => handleFailure(directory, error),
     })
@@ -85,7 +85,7 @@ export async function openLogDirectories(
         await storage.markDrained(id, image.clusterId)
     })
     directories.set(id, directory)
-    generations.onOpened(image, id, directory)
+    stamps.onOpened(image, id, directory)
   }
   for (const [id, path] of paths) await storage.attempt(path, () => open(id, path))
   if (storage.offlineIds.length > 0) metadata.membership.directoriesFailed(storage.offlineIds)

@@ -14,7 +14,7 @@ import {
   writeSession,
 } from './session-file.ts'
 import { awaitFirstShard, hostIdToRegister } from './shards/host-registration.ts'
-import type { StorageGenerations } from './storage/storage-generations.ts'
+import type { StorageStamps } from './storage/storage-stamps.ts'
 
 const retryBackoffMs = 200
 
@@ -31,13 +31,13 @@ export async function joinCluster(
     readonly directories: Directories
     /** Log directories that were not opened. */
     readonly offlineIds: readonly string[]
-    readonly generations: StorageGenerations
+    readonly stamps: StorageStamps
     /** Called after the initial registration and after each re-registration. */
     readonly onRegistered: (brokerEpoch: bigint) => Promise<void>
   },
 ): Promise<void> {
   const { config, fileSystem, bootId } = options
-  const { listeners, grpc, directories, offlineIds, generations, onRegistered } = components
+  const { listeners, grpc, directories, offlineIds, stamps, onRegistered } = components
   const internal = config.internal === undefined ? undefined : metadata.internalAddress
   const endpoints = [
     ...advertisedEndpoints(config, listeners),
@@ -58,18 +58,18 @@ export async function joinCluster(
       })),
       ...offlineIds.map(offlineDirectory),
     ].map((directory): RegisteredDirectory => {
-      const isRestored = generations.restoredIds.has(directory.directoryId)
+      const isRestored = stamps.restoredIds.has(directory.directoryId)
       return isRestored ? { ...directory, shutdownKind: 'restored' } : directory
     }),
   })
   if (options.supervisor !== undefined) await awaitFirstShard(config, metadata.image, options.clock)
   // The registration erases the evidence of a restore, so a crash cannot omit this step.
-  if (generations.restoredReason !== undefined) await skipProducerIds(metadata, options.clock)
+  if (stamps.restoredReason !== undefined) await skipProducerIds(metadata, options.clock)
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
     for (const [, { path }] of onlineDirectories(directories))
       await writeSession(fileSystem, path, session)
-    await generations.onRegistered(metadata)
+    await stamps.onRegistered(metadata)
     await onRegistered(brokerEpoch)
   })
   await metadata.membership.requestUnfence()

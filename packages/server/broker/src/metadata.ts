@@ -28,12 +28,7 @@ import { metadataLogMissing } from './storage/validation.ts'
 interface MetadataDependencies
   extends Pick<
     MetadataNodeOptions,
-    | 'acceptReplication'
-    | 'handlePeerCall'
-    | 'logEnds'
-    | 'onEvents'
-    | 'onApplied'
-    | 'localGeneration'
+    'acceptReplication' | 'handlePeerCall' | 'logEnds' | 'onEvents' | 'onApplied' | 'localStamp'
   > {
   readonly configDefault: (name: string) => string
 }
@@ -59,7 +54,7 @@ export async function openMetadata(
     ? [controllerRegistration(options, directoryId, quorum.advertised)]
     : []
   const openLog = () => openMetadataStorage({ fileSystem, directory, self, logger, ensureSpace })
-  const isRestored = callbacks.localGeneration?.restoredReason !== undefined
+  const isRestored = callbacks.localStamp?.restoredReason !== undefined
   return open({
     nodeId,
     directoryId,

@@ -22,7 +22,7 @@ import { type CoordinatorComponents, createCoordinators } from './coordinators.t
 import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
-import type { StorageGenerations } from './storage/storage-generations.ts'
+import type { StorageStamps } from './storage/storage-stamps.ts'
 import { startTiering, type Tiering } from './tiering.ts'
 
 export interface PartitionComponents extends CoordinatorComponents {
@@ -40,7 +40,7 @@ interface Dependencies {
   readonly components: BrokerComponents
   readonly disposables: AsyncDisposableStack
   readonly storage: BrokerStorage
-  readonly generations: StorageGenerations
+  readonly stamps: StorageStamps
   readonly schemas: SchemaValidator | undefined
 }
 
@@ -48,7 +48,7 @@ interface Dependencies {
 export async function startPartitions(
   options: BrokerContext,
   metadata: MetadataRuntime,
-  { components, disposables, storage, generations, schemas }: Dependencies,
+  { components, disposables, storage, stamps, schemas }: Dependencies,
 ): Promise<PartitionComponents> {
   const { config, logger, health, metrics, operations } = options
   const dynamicConfig = new DynamicConfig(config, metadata.image)
@@ -58,12 +58,12 @@ export async function startPartitions(
     topicConfigs,
     disposables,
     storage,
-    generations,
+    stamps,
     onRecovering: (progress) => health.onRecoveryProgress(progress),
     onFailed: (directory) => components.partitions?.onDirectoryFailure(directory),
   })
   await startDiskReserves(options, directories, disposables)
-  const highWatermarks = await openHighWatermarks(options, generations)
+  const highWatermarks = await openHighWatermarks(options, stamps)
   disposables.defer(() =>
     unlessStalled(options, config.metadataDir, highWatermarks[Symbol.asyncDispose]()),
   )
@@ -123,7 +123,7 @@ export async function startPartitions(
 
 async function openHighWatermarks(
   options: BrokerContext,
-  { restoredIds }: StorageGenerations,
+  { restoredIds }: StorageStamps,
 ): Promise<HighWatermarkCheckpoint> {
   const { config } = options
   const intervalMs = config.get('replica.high.watermark.checkpoint.interval.ms')

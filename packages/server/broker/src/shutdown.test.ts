@@ -24,7 +24,7 @@ async function stepsOfShutdown(operationMs: number): Promise<string[]> {
   return steps
 }
 
-it('a broker writes its last generation before it hands over', async () => {
+it('a broker writes its last stamp before it hands over', async () => {
   expect(await stepsOfShutdown(10)).toEqual(['prepare', 'leave', 'close'])
 })
 

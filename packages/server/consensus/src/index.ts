@@ -9,7 +9,7 @@ export { noNetwork } from './peers/no-network.ts'
 export type { QuorumChange } from './quorum/quorum-operations.ts'
 export { internalListener, type QuorumSettings } from './quorum/quorum-settings.ts'
 export { type LogLimits, RaftNode } from './quorum/raft-node.ts'
-export type { LocalGeneration } from './quorum/restore-detector.ts'
+export type { LocalStamp } from './quorum/restore-detector.ts'
 export type { StateMachine } from './quorum/state-machine.ts'
 export {
   clearOfflineLog,

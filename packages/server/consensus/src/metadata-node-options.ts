@@ -10,7 +10,7 @@ import type {
 import type { PeerHandshake } from './peers/frame.ts'
 import type { QuorumSettings } from './quorum/quorum-settings.ts'
 import type { LogLimits } from './quorum/raft-node.ts'
-import type { LocalGeneration } from './quorum/restore-detector.ts'
+import type { LocalStamp } from './quorum/restore-detector.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
 import type { TimelineFiles } from './timeline/timeline.ts'
 
@@ -22,7 +22,7 @@ export interface MetadataNodeOptions {
   readonly directoryClusterId?: string | undefined
   readonly openStorage: () => Promise<RaftStorage>
   /** Recognizes a metadata log that was restored from a copy. */
-  readonly localGeneration?: LocalGeneration
+  readonly localStamp?: LocalStamp
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
   /** Called when a peer shows that the quorum was recovered without this node's metadata log. */

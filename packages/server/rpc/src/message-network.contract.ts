@@ -218,7 +218,7 @@ export function messageNetworkContract(create: () => NetworkUnderTest): void {
           from: '',
           to: '',
           term: '0',
-          toGeneration: '0',
+          toStamp: '0',
           appendReply: {
             matchIndex: '0',
             rejected: undefined,

@@ -27,7 +27,7 @@ export class SimulatedDisk implements FileSystem {
   readonly #random: SeededRandom
   readonly #root = new SimulatedDirectory()
   /** Incremented at each crash, so that the crashed process's operations never complete. */
-  #generation = 0
+  #incarnation = 0
   readonly #directWrites = new Set<{ file: SimulatedFile; position: number; bytes: Buffer }>()
   fault: Fault = () => undefined
   /** The operations that failed from injected faults since the last crash. */
@@ -253,7 +253,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #endProcess(): void {
-    this.#generation++
+    this.#incarnation++
     this.#directWrites.clear()
     this.#clock.clear()
     this.failures = []
@@ -312,10 +312,10 @@ export class SimulatedDisk implements FileSystem {
     effect: () => T,
     { onFault = () => {}, isDurable = operation === 'sync' } = {},
   ): Promise<T> {
-    const generation = this.#generation
+    const incarnation = this.#incarnation
     return new Promise((resolve, reject) => {
       this.#clock.setTimer(this.#latencyMs() + this.delay(operation, path, isDurable), () => {
-        if (generation !== this.#generation) return
+        if (incarnation !== this.#incarnation) return
         try {
           this.#maybeInjectFault(operation, path)
         } catch (error) {

@@ -179,7 +179,7 @@ export interface RaftMessage {
   readonly timeoutNow?: TimeoutNow | undefined
   readonly observe?: Observe | undefined
   readonly redirect?: Redirect | undefined
-  readonly toGeneration: string
+  readonly toStamp: string
 }
 
 export interface RecoveryTarget {

@@ -4,7 +4,7 @@ import { uncleanElectionCandidates } from '../partitions/unclean-elections.ts'
 import { imageRecords } from '../records/image-records.ts'
 import { encodeMetadataRecords } from '../records/records.ts'
 import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
-import { reportedGeneration } from './storage-generations.ts'
+import { reportedStamp } from './storage-stamps.ts'
 
 let cluster: TestCluster
 
@@ -82,12 +82,12 @@ describe('a follower that has committed records beyond its leader (rule D5)', ()
   })
 })
 
-describe('a storage generation', () => {
+describe('a storage stamp', () => {
   const storageId = directoryOfBroker(1)
-  const report = (generation: bigint) => {
-    const generations = [{ storageId, generation }]
-    cluster.runOrThrow({ type: 'reportStorageGenerations', ...cluster.key(1), generations })
-    return reportedGeneration(cluster.image, 1, storageId)
+  const report = (stamp: bigint) => {
+    const stamps = [{ storageId, stamp }]
+    cluster.runOrThrow({ type: 'reportStorageGenerations', ...cluster.key(1), stamps })
+    return reportedStamp(cluster.image, 1, storageId)
   }
 
   it('only rises, and outlives the registration', () => {

@@ -21,7 +21,7 @@ import {
 } from '../brokers/brokers.ts'
 import { decideLostReplicas, lossKinds } from '../brokers/lost-replicas.ts'
 import { decideRegisterBroker, shutdownKinds } from '../brokers/registration.ts'
-import { decideStorageGenerations } from '../brokers/storage-generations.ts'
+import { decideStorageStamps } from '../brokers/storage-stamps.ts'
 import { enumeration } from '../enumeration.ts'
 import { decideDirectoryAssignment } from '../partitions/directory-assignment.ts'
 import { decideDivergedReplicas } from '../partitions/diverged-replicas.ts'
@@ -133,14 +133,15 @@ export const brokerCommands = {
     isIdempotent: true,
     decide: decideDivergedReplicas,
   }),
+  /** Reports storage stamps. Commands are encoded by name, so this one keeps its earlier name. */
   reportStorageGenerations: defineCommand({
     request: struct({
       ...key,
-      generations: array(struct({ storageId: string, generation: int64 })),
+      stamps: array(struct({ storageId: string, stamp: int64 })),
     }),
     response: struct({}),
     isIdempotent: true,
-    decide: decideStorageGenerations,
+    decide: decideStorageStamps,
   }),
   unregisterBroker: defineCommand({
     request: struct({ nodeId: int32 }),

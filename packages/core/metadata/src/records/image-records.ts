@@ -56,8 +56,8 @@ function clusterRecords(image: MetadataImage): MetadataRecord[] {
   for (const [nodeId, configs] of image.staticConfigs) {
     records.push({ type: 'staticConfigs', nodeId, configs })
   }
-  for (const [nodeId, generations] of image.storageGenerations) {
-    records.push({ type: 'storageGenerations', nodeId, generations })
+  for (const [nodeId, stamps] of image.storageStamps) {
+    records.push({ type: 'storageStamps', nodeId, stamps })
   }
   return records
 }

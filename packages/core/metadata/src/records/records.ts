@@ -133,10 +133,10 @@ const schemas = {
     /** Lower producer ids predate the recovery. */
     firstProducerId: int64,
   }),
-  /** Replaces all storage generations of the broker. */
-  storageGenerations: struct({
+  /** Replaces all storage stamps of the broker. */
+  storageStamps: struct({
     nodeId: int32,
-    generations: array(struct({ storageId: string, generation: int64 })),
+    stamps: array(struct({ storageId: string, stamp: int64 })),
   }),
   /** The registration of a dedicated controller, with the address of its internal listener. */
   controller: struct({
@@ -206,7 +206,7 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   removeScramCredential: [4],
   pendingVoter: [6],
   quorumRecovery: [6],
-  storageGenerations: [6],
+  storageStamps: [6],
   controller: [8],
   unregisterController: [8],
   staticConfigs: [8],

@@ -49,7 +49,7 @@ const handlers: ReplayHandlers = {
     image.staticConfigs.delete(nodeId)
     image.pendingVoters.delete(nodeId)
     image.demotions.delete(nodeId)
-    image.storageGenerations.delete(nodeId)
+    image.storageStamps.delete(nodeId)
     // An unregistered broker will never confirm its deletions.
     for (const deleted of [...image.deletedTopics.values()]) confirmTopic(image, deleted, nodeId)
     for (const topic of image.topics.values()) {
@@ -62,7 +62,7 @@ const handlers: ReplayHandlers = {
   },
   unregisterController(image, { nodeId }) {
     image.controllers.delete(nodeId)
-    image.storageGenerations.delete(nodeId)
+    image.storageStamps.delete(nodeId)
   },
   staticConfigs({ staticConfigs }, { nodeId, configs }) {
     staticConfigs.delete(nodeId)
@@ -130,15 +130,15 @@ const handlers: ReplayHandlers = {
   feature(image, { name, level }) {
     image.features.set(name, level)
     // A snapshot at a lower level cannot hold them.
-    if (!isRecoveryEnabled(image)) image.storageGenerations.clear()
+    if (!isRecoveryEnabled(image)) image.storageStamps.clear()
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
     if (validateTieringEnabled(image) === undefined) return
     image.remoteStoreId = undefined
     image.backupGeneration = -1n
     image.restore = undefined
   },
-  storageGenerations(image, { nodeId, generations }) {
-    image.storageGenerations.set(nodeId, generations)
+  storageStamps(image, { nodeId, stamps }) {
+    image.storageStamps.set(nodeId, stamps)
   },
   acl(image, { acl }) {
     image.acls.set(aclKey(acl), acl)

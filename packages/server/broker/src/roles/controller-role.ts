@@ -8,7 +8,7 @@ import { isError, kafkaErrors } from '@naru/model'
 import type { BrokerContext } from '../context.ts'
 import { skipProducerIds } from '../membership.ts'
 import type { BrokerStorage } from '../storage/broker-storage.ts'
-import type { StorageGenerations } from '../storage/storage-generations.ts'
+import type { StorageStamps } from '../storage/storage-stamps.ts'
 import type { NodeRole } from './node-role.ts'
 import { roleError } from './role-error.ts'
 
@@ -19,7 +19,7 @@ interface Dependencies {
   readonly metadata: MetadataRuntime
   readonly directoryId: string
   readonly storage: BrokerStorage
-  readonly generations: StorageGenerations
+  readonly stamps: StorageStamps
   readonly disposables: AsyncDisposableStack
 }
 
@@ -47,7 +47,7 @@ export class ControllerRole implements NodeRole {
   /** Rejects before it changes the directories if this node cannot be a dedicated controller. */
   async start(): Promise<void> {
     const { config, clock, fileSystem, diskReserves, health, metrics } = this.#context
-    const { metadata, storage, generations, disposables } = this.#dependencies
+    const { metadata, storage, stamps, disposables } = this.#dependencies
     health.stage = 'joining'
     this.#validate()
     await storage.claim(metadata.image)
@@ -56,10 +56,10 @@ export class ControllerRole implements NodeRole {
     await reserve?.start()
     const directories = [{ path: config.metadataDir, offline: undefined }]
     metrics.attachDisks(diskCollector({ clock, fileSystem, directories, failedPaths: [] }))
-    // The new generation erases the evidence of a restore, so a crash cannot omit this step.
-    if (generations.restoredReason !== undefined) await skipProducerIds(metadata, clock)
+    // The new stamp erases the evidence of a restore, so a crash cannot omit this step.
+    if (stamps.restoredReason !== undefined) await skipProducerIds(metadata, clock)
     await this.#register()
-    await generations.onRegistered(metadata)
+    await stamps.onRegistered(metadata)
     const sources = { metadata, operations: this.#context.operations }
     const storageProblems = async () =>
       usesRemoteStorage(metadata.image) ? (await fetchStorageStatus(sources)).problems : []

@@ -12,7 +12,7 @@ import {
   parseManifest,
   parseMetaProperties,
 } from './directory-files.ts'
-import { generationName } from './generation-file.ts'
+import { stampName } from './stamp-file.ts'
 
 interface Contents {
   readonly path: string
@@ -110,7 +110,7 @@ async function readContents(
       (name) => !metadataSubdirectories.includes(name),
     ),
     unsupportedFormat: isNewer ? 'newer' : checkpoint && unsupportedCheckpointFormat(checkpoint),
-    hasSupportedVersionFile: names.includes(manifestName) || names.includes(generationName),
+    hasSupportedVersionFile: names.includes(manifestName) || names.includes(stampName),
     kafkaFile: kafkaFiles.find((name) => names.includes(name)) ?? kafkaLock ?? kafkaMeta,
   }
 }

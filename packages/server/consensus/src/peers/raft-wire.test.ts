@@ -76,7 +76,7 @@ it.each<[string, Partial<RaftMessage>]>([
     },
   ],
 ])('rejects a message with %s', (_, body) => {
-  expect(() => transmit({ from: 'a', to: 'b', term: '1', toGeneration: '0', ...body })).toThrow(
+  expect(() => transmit({ from: 'a', to: 'b', term: '1', toStamp: '0', ...body })).toThrow(
     DecodeError,
   )
 })

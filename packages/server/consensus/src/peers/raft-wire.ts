@@ -127,13 +127,13 @@ const codecs: { readonly [T in MessageType]: Codec<T> } = {
 }
 const types = Object.keys(codecs) as MessageType[]
 
-/** A Raft message with the latest storage generation of `to` that the sender knows of. */
-export type PeerMessage = Message & { readonly toGeneration?: bigint }
+/** A Raft message with the latest storage stamp of `to` that the sender knows of. */
+export type PeerMessage = Message & { readonly toStamp?: bigint }
 
 export function raftToWire(message: PeerMessage): proto.RaftMessage {
-  const { from, to, term, type, toGeneration = 0n } = message
+  const { from, to, term, type, toStamp = 0n } = message
   const codec = codecs[type] as Codec<MessageType>
-  const envelope = { from, to, term: `${term}`, toGeneration: `${toGeneration}` }
+  const envelope = { from, to, term: `${term}`, toStamp: `${toStamp}` }
   return { ...envelope, [type]: codec.toWire(message) }
 }
 
@@ -143,8 +143,8 @@ export function raftFromWire(wire: proto.RaftMessage): PeerMessage {
   if (type === undefined)
     throw new DecodeError(`Raft message from ${wire.from} has no body of a known type`)
   const { from, to } = wire
-  const toGeneration = BigInt(wire.toGeneration)
-  const envelope = { from, to, term: BigInt(wire.term), ...(toGeneration > 0n && { toGeneration }) }
+  const toStamp = BigInt(wire.toStamp)
+  const envelope = { from, to, term: BigInt(wire.term), ...(toStamp > 0n && { toStamp }) }
   const codec = codecs[type] as Codec<MessageType>
   return { ...envelope, type, ...codec.fromWire(required(wire[type], type)) } as Message
 }

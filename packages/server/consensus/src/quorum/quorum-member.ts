@@ -243,8 +243,8 @@ export class QuorumMember implements AsyncDisposable {
       stateMachine,
       transport: {
         send: (message) => {
-          const toGeneration = detector.generationOf(message.to)
-          const frame = { raft: [{ ...message, toGeneration }], ...this.#piggybackFor(message) }
+          const toStamp = detector.stampOf(message.to)
+          const frame = { raft: [{ ...message, toStamp }], ...this.#piggybackFor(message) }
           this.links.post(nodeOf(message.to), frame, directoryIdOf(message.to))
         },
       },
@@ -260,7 +260,7 @@ export class QuorumMember implements AsyncDisposable {
       },
       onFatal,
     })
-    const reason = this.#options.localGeneration?.restoredReason
+    const reason = this.#options.localStamp?.restoredReason
     if (reason !== undefined) this.#markRestored(reason)
     this.links.updateDiscovery()
   }

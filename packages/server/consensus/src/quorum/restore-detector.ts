@@ -3,23 +3,23 @@
  * same evidence to peers (R15).
  */
 import { max } from '@naru/base'
-import { decodeMetadataRecords, type MetadataImage, reportedGeneration } from '@naru/metadata'
+import { decodeMetadataRecords, type MetadataImage, reportedStamp } from '@naru/metadata'
 import type { Entry, ReplicaKey } from '@naru/raft'
 import type { PeerMessage } from '../peers/raft-wire.ts'
 import type { RaftNode } from './raft-node.ts'
 import { nodeOf } from './replica-key.ts'
 
 /** What the files of the local metadata log say about its age. */
-export interface LocalGeneration {
-  /** The current storage generation, or 0. */
-  readonly generation: bigint
+export interface LocalStamp {
+  /** The current storage stamp, or 0. */
+  readonly stamp: bigint
   /** Why the log was known at startup to be a copy, if it was. */
   readonly restoredReason: string | undefined
 }
 
 export interface RestoreDetectorOptions {
-  /** If omitted, the log is never compared with the generation that peers know. */
-  readonly localGeneration?: LocalGeneration | undefined
+  /** If omitted, the log is never compared with the stamp that peers know. */
+  readonly localStamp?: LocalStamp | undefined
   readonly image: MetadataImage
 }
 
@@ -30,28 +30,28 @@ export class RestoreDetector {
   readonly #options: RestoreDetectorOptions
   /** The stored entries are not applied until there is a leader, but elections depend on them. */
   readonly #stored: ReadonlyMap<ReplicaKey, bigint>
-  /** The generation stays low until the broker registers, which must not restart the recovery. */
+  /** The stamp stays low until the broker registers, which must not restart the recovery. */
   #isDetected: boolean
 
   constructor(options: RestoreDetectorOptions, storedEntries: readonly Entry[]) {
     this.#options = options
-    this.#stored = new Map(generationsIn(storedEntries))
-    this.#isDetected = options.localGeneration?.restoredReason !== undefined
+    this.#stored = new Map(stampsIn(storedEntries))
+    this.#isDetected = options.localStamp?.restoredReason !== undefined
   }
 
-  /** The latest generation that `replica` is known to have reached. */
-  generationOf(replica: ReplicaKey): bigint {
-    const applied = reportedGeneration(this.#options.image, nodeOf(replica), replica)
+  /** The latest stamp that `replica` is known to have reached. */
+  stampOf(replica: ReplicaKey): bigint {
+    const applied = reportedStamp(this.#options.image, nodeOf(replica), replica)
     return max(applied, this.#stored.get(replica) ?? 0n)
   }
 
   /** Returns how a message to this replica proves that its log is an older copy, if it does. */
   inspect(message: PeerMessage, raft: RaftNode['raft']): string | undefined {
-    const { from, toGeneration = 0n } = message
-    const generation = this.#options.localGeneration?.generation ?? toGeneration
-    if (generation < toGeneration && !this.#isDetected) {
+    const { from, toStamp = 0n } = message
+    const stamp = this.#options.localStamp?.stamp ?? toStamp
+    if (stamp < toStamp && !this.#isDetected) {
       this.#isDetected = true
-      return `its generation is ${generation}, but ${from} has seen generation ${toGeneration}`
+      return `its stamp is ${stamp}, but ${from} has seen stamp ${toStamp}`
     }
     if (message.type !== 'heartbeat' || message.term < raft.term || raft.isRecovering)
       return undefined
@@ -62,13 +62,13 @@ export class RestoreDetector {
   }
 }
 
-/** Yields each reported storage id with its generation, oldest first. */
-function* generationsIn(entries: readonly Entry[]): Generator<readonly [string, bigint]> {
+/** Yields each reported storage id with its stamp, oldest first. */
+function* stampsIn(entries: readonly Entry[]): Generator<readonly [string, bigint]> {
   for (const entry of entries) {
     if (entry.kind !== 'data' || entry.payload.length > maxReportBytes) continue
     for (const record of decodeMetadataRecords(entry.payload)) {
-      if (record.type !== 'storageGenerations') continue
-      for (const { storageId, generation } of record.generations) yield [storageId, generation]
+      if (record.type !== 'storageStamps') continue
+      for (const { storageId, stamp } of record.stamps) yield [storageId, stamp]
     }
   }
 }

@@ -9,7 +9,7 @@ import type { Record } from '@naru/records'
 import type { ProduceRequest } from './codec-types.ts'
 import type { WriteOptions } from './write-options.ts'
 
-const recentKeysPerGeneration = 25_000
+const recentKeysPerTable = 25_000
 
 /** The writes of one Produce call that has an idempotency key. */
 export class KeyedWrite {
@@ -98,7 +98,7 @@ export class RecentKeys {
   }
 
   set(id: string, fingerprint: number, principal: Principal): void {
-    if (this.#newer.size >= recentKeysPerGeneration) this.#rotate()
+    if (this.#newer.size >= recentKeysPerTable) this.#rotate()
     this.#newer.set(id, {
       principal,
       fingerprint,
@@ -106,7 +106,7 @@ export class RecentKeys {
     })
   }
 
-  /** Retains one generation of the latest keys, with max-min fairness between the principals. */
+  /** Retains one table of the latest keys, with max-min fairness between the principals. */
   #rotate(): void {
     const nowMs = this.#clock.monotonic()
     const older = this.#older.entries().filter(([id]) => !this.#newer.has(id))
@@ -115,7 +115,7 @@ export class RecentKeys {
     this.#older = new Map()
     this.#newer = new Map()
     for (const [index, keys] of lists.sort((a, b) => a.length - b.length).entries()) {
-      const share = Math.ceil((recentKeysPerGeneration - this.#older.size) / (lists.length - index))
+      const share = Math.ceil((recentKeysPerTable - this.#older.size) / (lists.length - index))
       for (const [id, key] of keys.slice(Math.max(0, keys.length - share))) this.#older.set(id, key)
     }
   }

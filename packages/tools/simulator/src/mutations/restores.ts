@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 
 const raft = (name: string) => `packages/core/raft/src/${name}.ts`
 const metadata = (name: string) => `packages/core/metadata/src/${name}.ts`
-const generations = 'packages/server/broker/src/storage/storage-generations.ts'
+const stamps = 'packages/server/broker/src/storage/storage-stamps.ts'
 const scenarios = 'packages/tools/simulator/src/replication/storage-restores.test.ts'
 
 export const restoredRaftMutations: readonly Mutation[] = [
@@ -45,21 +45,21 @@ export const restoredBrokerMutations: readonly Mutation[] = [
   },
   {
     rule: 'a copied directory is recognized as restored',
-    file: generations,
+    file: stamps,
     from: "    return isCopy ? 'its files are copies' : undefined\n",
     to: '    return undefined\n',
   },
   {
-    rule: 'a log directory with an outdated generation is recognized as restored',
-    file: generations,
-    from: 'found.generation < reported',
+    rule: 'a log directory with an outdated stamp is recognized as restored',
+    file: stamps,
+    from: 'found.stamp < reported',
     to: 'false',
     detectedBy: scenarios,
   },
   {
-    rule: 'a metadata log with an outdated generation is recognized by its peers',
+    rule: 'a metadata log with an outdated stamp is recognized by its peers',
     file: 'packages/server/consensus/src/quorum/restore-detector.ts',
-    from: 'generation < toGeneration && ',
+    from: 'stamp < toStamp && ',
     to: 'false && ',
     detectedBy: scenarios,
   },

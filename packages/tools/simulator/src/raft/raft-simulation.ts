@@ -21,7 +21,7 @@ class RaftSimulation {
   readonly actions: readonly Action[]
   /** Maps each replica whose disk was replaced to its replacement. */
   readonly replaced = new Map<string, string>()
-  #generation = 0
+  #replacedDisks = 0
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed ^ 0x5eed)
@@ -58,7 +58,7 @@ class RaftSimulation {
   }
 
   nextKey(key: string): string {
-    return `${key.split('/')[0]}/${String.fromCharCode(98 + this.#generation++)}`
+    return `${key.split('/')[0]}/${String.fromCharCode(98 + this.#replacedDisks++)}`
   }
 
   runUntil(endMs: number, action: () => void): void {

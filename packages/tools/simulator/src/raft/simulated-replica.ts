@@ -42,7 +42,7 @@ export class SimulatedReplica {
   stableSinceMs = 0
   readonly #env: ReplicaEnvironment
   /** Incremented at each crash and startup, to invalidate pending callbacks. */
-  #generation = 0
+  #incarnation = 0
   #role: Raft['role'] | undefined
   #hash = 0
   #appliedIndex = 0n
@@ -66,7 +66,7 @@ export class SimulatedReplica {
   start(): void {
     const { queue, contacts, random } = this.#env
     const stored = this.disk.load()
-    this.#generation++
+    this.#incarnation++
     this.#hash = stored.snapshot?.hash ?? 0
     this.#appliedIndex = stored.snapshot?.index ?? 0n
     this.#commitIndex = this.#appliedIndex
@@ -89,7 +89,7 @@ export class SimulatedReplica {
   }
 
   crash(): void {
-    this.#generation++
+    this.#incarnation++
     this.raft = undefined
   }
 
@@ -117,9 +117,9 @@ export class SimulatedReplica {
 
   /** Runs `action` unless the process has died by then. */
   #schedule(delayMs: number, action: () => void): void {
-    const generation = this.#generation
+    const incarnation = this.#incarnation
     this.#env.queue.schedule(delayMs, () => {
-      if (generation === this.#generation && this.raft !== undefined) action()
+      if (incarnation === this.#incarnation && this.raft !== undefined) action()
     })
   }
 

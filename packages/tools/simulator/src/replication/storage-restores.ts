@@ -52,7 +52,7 @@ export function restore(
 export function restoreStorage(cluster: ReplicationCluster, random: SeededRandom): void {
   const node = random.pick(cluster.nodes)
   // A broker that has never registered has nothing to back up.
-  if (cluster.committedMetadata.image.storageGenerations.get(node.id) === undefined) return
+  if (cluster.committedMetadata.image.storageStamps.get(node.id) === undefined) return
   const backup = backUp(cluster, node)
   const others = cluster.nodes.filter((other) => other !== node)
   const ageMs = random.pick([50, 500, 1_500, 2_500])
@@ -89,7 +89,7 @@ function canRestore(
 }
 
 /**
- * Whether every other node has stored a later generation of `disk` than the backup has. Otherwise a
+ * Whether every other node has stored a later stamp of `disk` than the backup has. Otherwise a
  * snapshot of the volume is indistinguishable from a crash.
  */
 function isKnownToBeOutdated(
@@ -101,14 +101,14 @@ function isKnownToBeOutdated(
   const isMetadata = disk === cluster.metadataDiskOf(node)
   const storageId = isMetadata ? node.disk.key : disk.id
   const path = `${disk.path}${isMetadata ? '/__cluster_metadata' : ''}/naru-generation`
-  const generation = BigInt(volumes.get(disk)?.file(path)?.cached.toString().split(' ')[0] ?? 0)
+  const stamp = BigInt(volumes.get(disk)?.file(path)?.cached.toString().split(' ')[0] ?? 0)
   for (let index = from + 1n; index <= committedMetadata.lastIndex; index++) {
     const entry = committedMetadata.at(index)?.entry
     if (entry?.kind !== 'data') continue
     const isLater = decodeMetadataRecords(entry.payload).some(
       (record) =>
-        record.type === 'storageGenerations' &&
-        record.generations.some((it) => it.storageId === storageId && it.generation > generation),
+        record.type === 'storageStamps' &&
+        record.stamps.some((it) => it.storageId === storageId && it.stamp > stamp),
     )
     if (isLater) return nodes.every((it) => it === node || it.disk.contains(index, entry.term))
   }

@@ -3,43 +3,43 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { nodeFileSystem } from '@naru/platform'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { readGeneration, writeGeneration } from './generation-file.ts'
+import { readStamp, writeStamp } from './stamp-file.ts'
 
 let root: string
 let data: string
 let backup: string
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'naru-generation-'))
+  root = mkdtempSync(join(tmpdir(), 'naru-stamp-'))
   data = join(root, 'data')
   backup = join(root, 'backup')
   mkdirSync(data)
   const createdMs = statSync(data).ctimeMs
   // As in a broker, the directory is older than the resolution of its timestamps.
-  do await writeGeneration(nodeFileSystem, data, 4n)
+  do await writeStamp(nodeFileSystem, data, 4n)
   while (statSync(data).ctimeMs === createdMs)
-  await writeGeneration(nodeFileSystem, data, 5n)
+  await writeStamp(nodeFileSystem, data, 5n)
 })
 
 afterEach(() => rmSync(root, { recursive: true }))
 
 it('a moved directory is not a copy', async () => {
   renameSync(data, backup)
-  expect(await readGeneration(nodeFileSystem, backup)).toEqual({ generation: 5n, isCopy: false })
+  expect(await readStamp(nodeFileSystem, backup)).toEqual({ stamp: 5n, isCopy: false })
 })
 
 it('a copied directory is a copy', async () => {
   cpSync(data, backup, { recursive: true, preserveTimestamps: true })
-  expect(await readGeneration(nodeFileSystem, backup)).toEqual({ generation: 5n, isCopy: true })
+  expect(await readStamp(nodeFileSystem, backup)).toEqual({ stamp: 5n, isCopy: true })
 })
 
 it('a file that was overwritten in place with its backup is a copy', async () => {
   cpSync(data, backup, { recursive: true })
-  await writeGeneration(nodeFileSystem, data, 6n)
+  await writeStamp(nodeFileSystem, data, 6n)
   copyFileSync(join(backup, 'naru-generation'), join(data, 'naru-generation'))
-  expect(await readGeneration(nodeFileSystem, data)).toEqual({ generation: 5n, isCopy: true })
+  expect(await readStamp(nodeFileSystem, data)).toEqual({ stamp: 5n, isCopy: true })
 })
 
-it('a directory without the file has no generation', async () => {
-  expect(await readGeneration(nodeFileSystem, root)).toEqual({ generation: 0n, isCopy: false })
+it('a directory without the file has no stamp', async () => {
+  expect(await readStamp(nodeFileSystem, root)).toEqual({ stamp: 0n, isCopy: false })
 })

@@ -1,5 +1,5 @@
 /**
- * Raises and reports the generations of this broker's directories, and recognizes at startup those
+ * Raises and reports the stamps of this broker's directories, and recognizes at startup those
  * that are older copies. See docs/internals/RESTORED-STORAGE.md.
  */
 
@@ -12,27 +12,27 @@ import {
   max,
   type Timer,
 } from '@naru/base'
-import type { LocalGeneration, MetadataRuntime } from '@naru/consensus'
+import type { LocalStamp, MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import {
   isRecoveryEnabled,
   type MetadataImage,
   type MetadataRecord,
   metadataStorageId,
-  reportedGeneration,
+  reportedStamp,
 } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
 import { metadataLogName } from './directory-files.ts'
-import { readGeneration, type StoredGeneration, writeGeneration } from './generation-file.ts'
 import { isDiskFailure } from './inspection.ts'
+import { readStamp, type StoredStamp, writeStamp } from './stamp-file.ts'
 
 /** The pause between two reports. It grows with the cluster, whose metadata log takes them all. */
 const minIntervalMs = 1_000
 const intervalMsPerBroker = 100
 const reportTimeoutMs = 2_000
 
-export interface StorageGenerationsOptions {
+export interface StorageStampsOptions {
   readonly config: BrokerConfig
   readonly fileSystem: FileSystem
   readonly clock: Clock
@@ -42,18 +42,18 @@ export interface StorageGenerationsOptions {
 type Directory = Pick<LogDirectory, 'path' | 'start' | 'offline' | 'disk'>
 type Metadata = Pick<MetadataRuntime, 'image' | 'submit' | 'membership'>
 
-export class StorageGenerations implements LocalGeneration, AsyncDisposable {
-  /** The generation of the metadata log, which is raised first and is therefore the highest. */
-  generation: bigint
+export class StorageStamps implements LocalStamp, AsyncDisposable {
+  /** The stamp of the metadata log, which is raised first and is therefore the highest. */
+  stamp: bigint
   readonly restoredReason: string | undefined
-  readonly #options: StorageGenerationsOptions
+  readonly #options: StorageStampsOptions
   readonly #metadataId: string
-  /** The generation files as found at startup, by directory path. */
-  readonly #found: ReadonlyMap<string, StoredGeneration>
+  /** The stamp files as found at startup, by directory path. */
+  readonly #found: ReadonlyMap<string, StoredStamp>
   /** The open log directories, by id. */
   readonly #directories = new Map<string, Directory>()
   readonly #restoredIds = new Set<string>()
-  /** The storage ids that were written to since their generation was raised. */
+  /** The storage ids that were written to since their stamp was raised. */
   readonly #written = new Set<string>()
   /** The writes to log directories that are in progress, by id. */
   readonly #writes = new Map<string, Promise<unknown>>()
@@ -64,37 +64,37 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   #isBusy = false
 
   private constructor(
-    options: StorageGenerationsOptions,
+    options: StorageStampsOptions,
     metadataDirectoryId: string,
-    { metadataLog, found }: { metadataLog: StoredGeneration; found: Map<string, StoredGeneration> },
+    { metadataLog, found }: { metadataLog: StoredStamp; found: Map<string, StoredStamp> },
   ) {
     this.#options = options
     this.#metadataId = metadataStorageId(options.config.nodeId, metadataDirectoryId)
     this.#found = found
-    this.generation = metadataLog.generation
-    const isBehind = found.values().some(({ generation }) => generation > this.generation)
+    this.stamp = metadataLog.stamp
+    const isBehind = found.values().some(({ stamp }) => stamp > this.stamp)
     this.restoredReason =
       this.#copyReason(metadataLog) ??
-      (isBehind && this.generation > 0n ? 'it is older than a log directory' : undefined)
+      (isBehind && this.stamp > 0n ? 'it is older than a log directory' : undefined)
   }
 
-  /** Reads the generation files of the locked directories. */
+  /** Reads the stamp files of the locked directories. */
   static async open(
-    options: StorageGenerationsOptions,
+    options: StorageStampsOptions,
     metadataDirectoryId: string,
-  ): Promise<StorageGenerations> {
+  ): Promise<StorageStamps> {
     const { config, fileSystem } = options
-    const found = new Map<string, StoredGeneration>()
+    const found = new Map<string, StoredStamp>()
     for (const path of config.logDirs) {
       try {
-        found.set(path, await readGeneration(fileSystem, path))
+        found.set(path, await readStamp(fileSystem, path))
       } catch (error) {
         if (!isDiskFailure(error)) throw error
-        found.set(path, { generation: 0n, isCopy: true })
+        found.set(path, { stamp: 0n, isCopy: true })
       }
     }
-    const metadataLog = await readGeneration(fileSystem, metadataLogPath(config))
-    return new StorageGenerations(options, metadataDirectoryId, { metadataLog, found })
+    const metadataLog = await readStamp(fileSystem, metadataLogPath(config))
+    return new StorageStamps(options, metadataDirectoryId, { metadataLog, found })
   }
 
   /** The ids of the log directories that may lack acknowledged records. Empty once registered. */
@@ -109,15 +109,15 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     const { path, start } = directory
     const found = this.#found.get(path)
     if (found === undefined || start.kind === 'new' || !isRecoveryEnabled(image)) return
-    const reported = reportedGeneration(image, config.nodeId, directoryId)
-    const isOutdated = found.generation < reported
+    const reported = reportedStamp(image, config.nodeId, directoryId)
+    const isOutdated = found.stamp < reported
     // A copy of a cleanly closed directory is complete unless its broker has run since. Restored
     // metadata may have forgotten such a run, whose uploads remain in the remote logs (T6).
     const mayTrailRemoteLogs = this.restoredReason !== undefined && image.remoteLogIds.size > 0
     const isComplete = start.kind === 'clean' && !mayTrailRemoteLogs
     const copyReason = isComplete ? undefined : this.#copyReason(found)
     const reason = isOutdated
-      ? `its generation is ${found.generation}, but the cluster has seen generation ${reported}`
+      ? `its stamp is ${found.stamp}, but the cluster has seen stamp ${reported}`
       : copyReason
     if (reason === undefined) return
     this.#restoredIds.add(directoryId)
@@ -125,7 +125,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     logger.warn('log-directory-restored', { directory: path, reason, hint })
   }
 
-  /** Starts a new generation everywhere. That erases the evidence of a restore. */
+  /** Raises every stamp. That erases the evidence of a restore. */
   async onRegistered(metadata: Metadata): Promise<void> {
     this.#restoredIds.clear()
     this.#metadata = metadata
@@ -143,8 +143,8 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   /** Called after records are applied, which were written to the metadata log before. */
   onMetadataRecords(records: readonly MetadataRecord[]): void {
     if (records.some(({ type }) => type === 'feature')) this.#markAllWritten()
-    // If reports of generations counted as writes, each report would cause another.
-    if (records.every(({ type }) => type === 'change' || type === 'storageGenerations')) return
+    // If reports of stamps counted as writes, each report would cause another.
+    if (records.every(({ type }) => type === 'change' || type === 'storageStamps')) return
     this.onWrite(this.#metadataId)
   }
 
@@ -161,7 +161,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     await Promise.all(this.#writes.values())
   }
 
-  #copyReason({ isCopy }: StoredGeneration): string | undefined {
+  #copyReason({ isCopy }: StoredStamp): string | undefined {
     if (this.#options.config.get('naru.storage.restored')) return 'naru.storage.restored is set'
     return isCopy ? 'its files are copies' : undefined
   }
@@ -175,7 +175,7 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     const metadata = this.#metadata
     if (this.#isBusy || metadata === undefined) return
     const { image } = metadata
-    // Generations protect the replicas of other nodes.
+    // Stamps protect the replicas of other nodes.
     if (image.brokers.size + image.controllers.size < 2 || !isRecoveryEnabled(image)) return
     if (this.#written.size + this.#unreported.size === 0) return
     this.#isBusy = true
@@ -196,8 +196,8 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
   }
 
   /**
-   * A generation is reported only once it is durable, so an intact directory is never behind. It is
-   * based on the time, because a restored broker has forgotten the generations that it used.
+   * A stamp is reported only once it is durable, so an intact directory is never behind. It is
+   * based on the time, because a restored broker has forgotten the stamps that it used.
    */
   async #writeFiles(image: MetadataImage): Promise<void> {
     if (this.#written.size === 0 || !isRecoveryEnabled(image)) return
@@ -206,32 +206,32 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
       ([id, { offline }]) => this.#written.has(id) && offline === undefined,
     )
     this.#written.clear()
-    const reported = reportedGeneration(image, config.nodeId, this.#metadataId)
-    const generation = max(max(this.generation, reported) + 1n, BigInt(Math.floor(clock.now())))
-    if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), generation))) return
-    this.generation = generation
+    const reported = reportedStamp(image, config.nodeId, this.#metadataId)
+    const stamp = max(max(this.stamp, reported) + 1n, BigInt(Math.floor(clock.now())))
+    if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), stamp))) return
+    this.stamp = stamp
     for (const [id, { path, disk }] of written) {
-      // A stalled disk keeps its earlier write, and must not hold back the other generations.
+      // A stalled disk keeps its earlier write, and must not hold back the other stamps.
       if (this.#writes.has(id)) {
         this.#written.add(id)
         continue
       }
-      const write = this.#writeFile(id, path, generation).finally(() => this.#writes.delete(id))
+      const write = this.#writeFile(id, path, stamp).finally(() => this.#writes.delete(id))
       this.#writes.set(id, write)
       await disk.unlessStalled(write)
     }
   }
 
   /** Returns false if the disk has failed or is full, which its other users report. */
-  async #writeFile(storageId: string, path: string, generation: bigint): Promise<boolean> {
+  async #writeFile(storageId: string, path: string, stamp: bigint): Promise<boolean> {
     const { fileSystem, logger } = this.#options
     try {
-      await writeGeneration(fileSystem, path, generation)
-      this.#unreported.set(storageId, generation)
+      await writeStamp(fileSystem, path, stamp)
+      this.#unreported.set(storageId, stamp)
       return true
     } catch (error) {
       if (!(error instanceof FileSystemError)) throw error
-      logger.warn('storage-generation-not-written', { directory: path, err: error })
+      logger.warn('storage-stamp-not-written', { directory: path, err: error })
       return false
     }
   }
@@ -240,14 +240,14 @@ export class StorageGenerations implements LocalGeneration, AsyncDisposable {
     const { nodeId, role } = this.#options.config
     const brokerEpoch = role === 'controller' ? -1n : metadata.membership.brokerEpoch
     if (brokerEpoch === undefined || this.#unreported.size === 0) return
-    const generations = [...this.#unreported].map(([storageId, generation]) => ({
+    const stamps = [...this.#unreported].map(([storageId, stamp]) => ({
       storageId,
-      generation,
+      stamp,
     }))
-    const report = { type: 'reportStorageGenerations', nodeId, brokerEpoch, generations } as const
+    const report = { type: 'reportStorageGenerations', nodeId, brokerEpoch, stamps } as const
     if (isError(await metadata.submit(report, reportTimeoutMs))) return
-    for (const { storageId, generation } of generations) {
-      if (this.#unreported.get(storageId) === generation) this.#unreported.delete(storageId)
+    for (const { storageId, stamp } of stamps) {
+      if (this.#unreported.get(storageId) === stamp) this.#unreported.delete(storageId)
     }
   }
 }
