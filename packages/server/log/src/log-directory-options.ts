@@ -1,3 +1,4 @@
+import type { Slicer } from '@naru/async'
 import type { Clock, FileSystem, Logger, Random } from '@naru/base'
 import type { LogDirectoryError } from './errors.ts'
 import type { MaxDirtyBytes } from './flusher.ts'
@@ -28,6 +29,8 @@ export interface LogDirectoryOptions {
   readonly reserve?: DiskReserve | undefined
   /** The queue in which `fileSystem` runs the operations. Without one, no stall is noticed. */
   readonly disk?: DiskQueue | undefined
+  /** Paces the work that visits every log. Default: a `TimeSlicer` of the directory's own. */
+  readonly slicer?: Slicer
   readonly journal: JournalSize
   readonly maxDirtyBytes?: MaxDirtyBytes
   readonly snapshotLimits?: SnapshotLimits

@@ -73,6 +73,7 @@ export class LogDirectory implements AsyncDisposable {
   readonly #onPending = (log: Log): void => {
     if (this.#health.offline === undefined) this.#pipeline.groupCommit.add(log)
   }
+  #isReclaiming = false
   #isClosing = false
 
   private constructor(
@@ -136,7 +137,7 @@ export class LogDirectory implements AsyncDisposable {
     )
     for (const path of recovered.deleted) this.#removals.add(0, path)
     this.#pipeline.checkpointer.start()
-    this.reserve?.watch(() => this.#reclaimSpace())
+    this.reserve?.watch(() => void this.#reclaimSpace())
   }
 
   /** Recovers the directory and opens it for appends. */
@@ -421,16 +422,27 @@ export class LogDirectory implements AsyncDisposable {
   }
 
   /** Frees the space of deleted records now, also in active segments that hold nothing else. */
-  #reclaimSpace(): void {
-    if (this.#health.offline !== undefined || this.#isClosing) return
+  async #reclaimSpace(): Promise<void> {
+    const isStopped = () => this.#health.offline !== undefined || this.#isClosing
+    if (isStopped()) return
     this.#removals.expedite()
+    if (this.#isReclaiming) return
+    this.#isReclaiming = true
+    const { slicer } = this.#pipeline
     for (const log of this.#logs.values()) {
-      if (!log.isLoaded || log.isTruncating) continue
-      if (log.logStartOffset === log.logEndOffset) log.roll()
-      if (!log.hasSegmentBelowStart) continue
-      this.advanceStartOffset(log, log.logStartOffset).catch((error: unknown) =>
-        this.#health.markOffline(error),
-      )
+      this.#reclaimSpaceOf(log)
+      if (slicer.shouldYield()) await slicer.yield()
+      if (isStopped()) break
     }
+    this.#isReclaiming = false
+  }
+
+  #reclaimSpaceOf(log: Log): void {
+    if (!log.isLoaded || log.isTruncating) return
+    if (log.logStartOffset === log.logEndOffset) log.roll()
+    if (!log.hasSegmentBelowStart) return
+    this.advanceStartOffset(log, log.logStartOffset).catch((error: unknown) =>
+      this.#health.markOffline(error),
+    )
   }
 }

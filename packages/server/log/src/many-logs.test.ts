@@ -1,5 +1,6 @@
 // Counts the disk operations of a directory with many logs.
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import type { DiskReserve } from './resources/disk-reserve.ts'
 import { describeSegments } from './segment-metadata.ts'
 import { defaultSnapshotLimits, replayBytesOf, type SnapshotLimits } from './snapshotter.ts'
 import { config, LogEnvironment, topicId } from './testing/log-environment.ts'
@@ -44,6 +45,31 @@ function logsWithSnapshot(env: LogEnvironment): string[] {
   return paths.map((path) => path.split('/')[2] as string).sort()
 }
 
+/** Returns a count of the reads of `key` in each step. Each takes 5 ms, half of a time slice. */
+function countReads({ clock, directory }: LogEnvironment, key: 'isCorrupt' | 'isLoaded'): number[] {
+  const steps = [0]
+  let total = 0
+  const monotonic = clock.monotonic.bind(clock)
+  const step = clock.step.bind(clock)
+  vi.spyOn(clock, 'monotonic').mockImplementation(() => monotonic() + 5 * total)
+  vi.spyOn(clock, 'step').mockImplementation(() => {
+    steps.unshift(0)
+    return step()
+  })
+  for (const log of directory.logs.values()) {
+    const value = log[key]
+    const get = () => {
+      total++
+      steps[0] = (steps[0] as number) + 1
+      return value
+    }
+    Object.defineProperty(log, key, { get })
+  }
+  return steps
+}
+
+const sum = (counts: readonly number[]) => counts.reduce((a, b) => a + b)
+
 describe.each([5, 20])('with %i logs', (logCount) => {
   it('crash recovery reads the identity, the listing and one size of each idle log', async () => {
     const env = await setup(logCount, () => 3)
@@ -52,6 +78,40 @@ describe.each([5, 20])('with %i logs', (logCount) => {
     env.beginStartup()
     await env.settle()
     expect(operations).toHaveLength(3 * logCount)
+  })
+
+  it('a checkpoint yields to the event loop between logs', async () => {
+    const env = await setup(logCount, () => 0)
+    const reads = countReads(env, 'isCorrupt')
+    await env.clock.drive(env.directory.checkpoint())
+    expect(sum(reads)).toBe(logCount)
+    expect(Math.max(...reads)).toBeLessThanOrEqual(3)
+  })
+
+  it('the search for logs that need a snapshot yields to the event loop', async () => {
+    const env = await setup(logCount, () => 0, { maxReplayBytes: 0, intervalMs: 100 })
+    env.append('a-0', { valueBytes: 10 })
+    await env.waitForConfirmation()
+    const reads = countReads(env, 'isLoaded')
+    await env.idle()
+    expect(sum(reads)).toBeGreaterThanOrEqual(logCount)
+    expect(Math.max(...reads)).toBeLessThanOrEqual(3)
+  })
+
+  it('the search for space on a full disk yields to the event loop', async () => {
+    const env = await setup(logCount, () => 0)
+    await env.close()
+    let onFull = () => {}
+    const watch = (listener: () => void) => {
+      onFull = listener
+    }
+    env.overrides = { reserve: { watch } as DiskReserve }
+    await env.open()
+    const reads = countReads(env, 'isLoaded')
+    onFull()
+    await env.idle()
+    expect(sum(reads)).toBe(logCount)
+    expect(Math.max(...reads)).toBeLessThanOrEqual(3)
   })
 
   it('background snapshots bound the replay after a crash', async () => {

@@ -4,7 +4,7 @@
  * up to most of the disk. A snapshot takes eight fsyncs, so the logs with the most to replay go
  * first, and the pace is limited.
  */
-import { mapConcurrently } from '@naru/async'
+import { mapConcurrently, runSliced, type Slicer } from '@naru/async'
 import { type Clock, sleep } from '@naru/base'
 import type { Log } from './log.ts'
 import type { LogStorage } from './log-storage.ts'
@@ -34,6 +34,7 @@ export interface SnapshotterOptions {
   readonly logs: ReadonlyMap<string, Log>
   readonly storage: LogStorage
   readonly clock: Clock
+  readonly slicer: Slicer
   readonly limits: SnapshotLimits
   /** Snapshots only speed up loading, so they are not worth waiting for disk space. */
   readonly isDiskFull: () => boolean
@@ -64,9 +65,10 @@ export class Snapshotter {
 
   /** Writes the snapshots of a clean shutdown. Any other logs are replayed, as after a crash. */
   async writeFinal(logs: Iterable<Log>): Promise<void> {
-    const { limits, isDiskFull } = this.#options
+    const { slicer, limits, isDiskFull } = this.#options
     if (isDiskFull()) return
-    const selected = longestReplays(logs).slice(0, limits.maxSnapshots)
+    const replays = await runSliced(longestReplays(logs, 0), slicer)
+    const selected = replays.slice(0, limits.maxSnapshots)
     await mapConcurrently(selected, parallelFinalSnapshots, ({ log }) => this.#write(log))
   }
 
@@ -85,8 +87,8 @@ export class Snapshotter {
   }
 
   async #runPass(): Promise<void> {
-    const { logs, clock, limits, isDiskFull } = this.#options
-    const replays = longestReplays(logs.values()).filter(({ bytes }) => bytes >= limits.minLogBytes)
+    const { logs, clock, slicer, limits, isDiskFull } = this.#options
+    const replays = await runSliced(longestReplays(logs.values(), limits.minLogBytes), slicer)
     this.#replayBytes = replays.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const { log, bytes } of replays.slice(0, limits.maxSnapshots)) {
       if (!this.#isDue || isDiskFull()) return
@@ -112,8 +114,12 @@ export function replayBytesOf(log: Log): number {
   return sizeBytes - (indexes?.offset.floorPosition(Number(log.derivedOffset - baseOffset)) ?? 0)
 }
 
-function longestReplays(logs: Iterable<Log>): { log: Log; bytes: number }[] {
-  return Array.from(logs, (log) => ({ log, bytes: replayBytesOf(log) }))
-    .filter(({ bytes }) => bytes > 0)
-    .sort((a, b) => b.bytes - a.bytes)
+function* longestReplays(logs: Iterable<Log>, minBytes: number) {
+  const replays: { log: Log; bytes: number }[] = []
+  for (const log of logs) {
+    const bytes = replayBytesOf(log)
+    if (bytes > 0 && bytes >= minBytes) replays.push({ log, bytes })
+    yield
+  }
+  return replays.sort((a, b) => b.bytes - a.bytes)
 }

@@ -1,3 +1,5 @@
+import type { Slicer } from '@naru/async'
+import { TimeSlicer } from '@naru/base'
 import { defaultMaxDirtyBytes, Flusher } from './flusher.ts'
 import type { LogCheckpoint } from './journal/checkpoint.ts'
 import { Checkpointer, defaultCheckpointBytes } from './journal/checkpointer.ts'
@@ -22,6 +24,8 @@ export interface WritePipelineDependencies {
 
 /** The write path that the logs of a directory share: group commit, flushes and checkpoints. */
 export class WritePipeline {
+  /** Paces the work that visits every log. */
+  readonly slicer: Slicer
   readonly journal: Journal
   readonly storage: LogStorage
   readonly groupCommit: GroupCommit
@@ -32,7 +36,7 @@ export class WritePipeline {
   readonly #logs: ReadonlyMap<string, Log>
 
   constructor(options: LogDirectoryOptions, journal: Journal, deps: WritePipelineDependencies) {
-    const { fileSystem, openFiles, logger, clock } = options
+    const { fileSystem, openFiles, logger, clock, slicer = new TimeSlicer(clock) } = options
     const { hasMissingLogs, isOffline, checkpoint, onError } = deps
     const timed = (kind: 'journal' | 'segment') => (sync: Promise<unknown>) => {
       const { onSync } = options
@@ -45,12 +49,14 @@ export class WritePipeline {
       )
     }
     this.#logs = deps.logs
+    this.slicer = slicer
     this.journal = journal
     this.storage = new LogStorage({ clock, fileSystem, openFiles, logger, onError })
     this.snapshotter = new Snapshotter({
       logs: deps.logs,
       storage: this.storage,
       clock,
+      slicer,
       limits: options.snapshotLimits ?? defaultSnapshotLimits,
       isDiskFull: () => options.reserve?.isFull === true,
       onError,
@@ -86,6 +92,7 @@ export class WritePipeline {
     })
     this.checkpointer = new Checkpointer({
       ...options,
+      slicer,
       checkpointBytes: options.journal.checkpointBytes ?? defaultCheckpointBytes,
       journal,
       groupCommit: this.groupCommit,
@@ -118,13 +125,14 @@ export class WritePipeline {
     await this.checkpointer.writeFinal({ isClean })
   }
 
-  #logCheckpoints(): LogCheckpoint[] {
-    const { pendingResets } = this.truncation
-    const logs = [...this.#logs.values()].map((log) => {
+  /** A log that is being reset has two entries, which must describe the same moment. */
+  *#logCheckpoints(): Generator<LogCheckpoint[]> {
+    for (const log of this.#logs.values()) {
       const { endOffset, segmentBaseOffset, position, coveredLsn } =
         this.flusher.recoveryPointOf(log)
       const { logStartOffset, cleanOffset, compactedOffset } = this.truncation.boundsOf(log)
-      return {
+      const afterReset = this.truncation.pendingResets.get(log)
+      const current = {
         logId: log.logId,
         endOffset,
         segmentBaseOffset,
@@ -135,10 +143,10 @@ export class WritePipeline {
         compactedOffset,
         flushMode: log.flushMode,
         isCorrupt: log.isCorrupt,
-        isResetting: pendingResets.has(log),
+        isResetting: afterReset !== undefined,
       }
-    })
-    return [...logs, ...pendingResets.values()]
+      yield afterReset === undefined ? [current] : [current, afterReset]
+    }
   }
 }
 

@@ -8,6 +8,7 @@ import type { RoundLocation } from './journal-round.ts'
 export const checkpointName = 'naru-checkpoint'
 /** A checkpoint without previous runs omits their count. */
 const magics = { plain: 0x4e434b32, withPreviousRuns: 0x4e434b33 }
+const logEntryBytes = 70
 
 export type FlushMode = 'ack' | 'async' | 'never'
 const flags = { corrupt: 1, resetting: 2 } as const
@@ -58,23 +59,56 @@ export interface ReplayRange {
   readonly durableLsn: bigint
 }
 
-export interface DirectoryCheckpoint extends ReplayRange {
+export interface CheckpointHeader extends ReplayRange {
   readonly isClean: boolean
   /** Stays set until the missing logs are reported. */
   readonly hasMissingLogs: boolean
+}
+
+export interface DirectoryCheckpoint extends CheckpointHeader {
   readonly logs: readonly LogCheckpoint[]
 }
 
 export function encodeCheckpoint(checkpoint: DirectoryCheckpoint): Buffer {
-  const { previousRuns } = checkpoint
-  const writer = new ByteWriter(96 + previousRuns.length * 44 + checkpoint.logs.length * 76)
+  const encoder = new CheckpointEncoder(checkpoint.logs.length)
+  for (const log of checkpoint.logs) encoder.add(log)
+  return encoder.finish(checkpoint)
+}
+
+/** Encodes a checkpoint one log at a time, and its header last. */
+export class CheckpointEncoder {
+  readonly #logs: ByteWriter
+  #logCount = 0
+
+  constructor(expectedLogCount: number) {
+    this.#logs = new ByteWriter(expectedLogCount * logEntryBytes)
+  }
+
+  add(log: LogCheckpoint): void {
+    writeLog(this.#logs, log)
+    this.#logCount++
+  }
+
+  finish(header: CheckpointHeader): Buffer {
+    const logs = this.#logs.finish()
+    const writer = new ByteWriter(96 + header.previousRuns.length * 44 + logs.length)
+    writeHeader(writer, header)
+    writer.int32(this.#logCount)
+    writer.bytes(logs)
+    writer.uint32(crc32c(writer.finish()))
+    return writer.finish()
+  }
+}
+
+function writeHeader(writer: ByteWriter, header: CheckpointHeader): void {
+  const { previousRuns } = header
   writer.uint32(previousRuns.length > 0 ? magics.withPreviousRuns : magics.plain)
-  writer.bytes(checkpoint.runId)
-  writeLocation(writer, checkpoint.first)
-  writer.int64(checkpoint.durableLsn)
+  writer.bytes(header.runId)
+  writeLocation(writer, header.first)
+  writer.int64(header.durableLsn)
   writer.int8(
-    (checkpoint.isClean ? directoryFlags.clean : 0) |
-      (checkpoint.hasMissingLogs ? directoryFlags.hasMissingLogs : 0),
+    (header.isClean ? directoryFlags.clean : 0) |
+      (header.hasMissingLogs ? directoryFlags.hasMissingLogs : 0),
   )
   if (previousRuns.length > 0) writer.int32(previousRuns.length)
   for (const run of previousRuns) {
@@ -82,21 +116,19 @@ export function encodeCheckpoint(checkpoint: DirectoryCheckpoint): Buffer {
     writeLocation(writer, run.first)
     writer.int64(run.endLsn)
   }
-  writer.int32(checkpoint.logs.length)
-  for (const log of checkpoint.logs) {
-    writer.bytes(log.logId)
-    writer.int64(log.endOffset)
-    writer.int64(log.segmentBaseOffset)
-    writer.int32(log.position)
-    writer.int64(log.coveredLsn)
-    writer.int64(log.logStartOffset)
-    writer.int64(log.cleanOffset)
-    writer.int64(log.compactedOffset)
-    writer.int8(flushModes.indexOf(log.flushMode))
-    writer.int8((log.isCorrupt ? flags.corrupt : 0) | (log.isResetting ? flags.resetting : 0))
-  }
-  writer.uint32(crc32c(writer.finish()))
-  return Buffer.from(writer.finish())
+}
+
+function writeLog(writer: ByteWriter, log: LogCheckpoint): void {
+  writer.bytes(log.logId)
+  writer.int64(log.endOffset)
+  writer.int64(log.segmentBaseOffset)
+  writer.int32(log.position)
+  writer.int64(log.coveredLsn)
+  writer.int64(log.logStartOffset)
+  writer.int64(log.cleanOffset)
+  writer.int64(log.compactedOffset)
+  writer.int8(flushModes.indexOf(log.flushMode))
+  writer.int8((log.isCorrupt ? flags.corrupt : 0) | (log.isResetting ? flags.resetting : 0))
 }
 
 function writeLocation(writer: ByteWriter, { lsn, fileNumber, position }: RoundLocation): void {

@@ -3,11 +3,12 @@
  * flushing all at once would stall the journal and every producer. All logs are flushed after one
  * idle second, or when the journal is full. See docs/internals/JOURNAL.md.
  */
+import { runSliced, type Slicer } from '@naru/async'
 import type { Clock, FileSystem, Timer } from '@naru/base'
 import { replaceFile } from '../atomic-file.ts'
 import type { Flusher } from '../flusher.ts'
 import { join } from '../paths.ts'
-import { checkpointName, encodeCheckpoint, type LogCheckpoint } from './checkpoint.ts'
+import { CheckpointEncoder, checkpointName, type LogCheckpoint } from './checkpoint.ts'
 import type { GroupCommit } from './group-commit.ts'
 import type { Journal } from './journal.ts'
 import type { RoundRun } from './round-run.ts'
@@ -27,12 +28,13 @@ export interface CheckpointerOptions {
   readonly path: string
   readonly fileSystem: FileSystem
   readonly clock: Clock
+  readonly slicer: Slicer
   readonly checkpointBytes: number
   readonly journal: Journal
   readonly groupCommit: GroupCommit
   readonly flusher: Flusher
-  /** Returns the current state of all logs. */
-  readonly logs: () => readonly LogCheckpoint[]
+  /** Yields the entries of each log, and reads its state only then. */
+  readonly logs: () => Iterable<readonly LogCheckpoint[]>
   readonly logCount: () => number
   readonly hasMissingLogs: () => boolean
   readonly isOffline: () => boolean
@@ -194,13 +196,13 @@ export class Checkpointer {
   }
 
   async #write({ isClean }: { isClean: boolean }): Promise<void> {
-    const { path, fileSystem, journal, flusher, isOffline, onError } = this.#options
+    const { path, fileSystem, slicer, journal, isOffline, onError } = this.#options
     try {
       do {
         this.#isRequested = false
-        const lsn = flusher.firstNeededLsn
-        const state = { hasMissingLogs: this.#options.hasMissingLogs(), logs: this.#options.logs() }
-        const content = encodeCheckpoint({ ...journal.replayRangeFrom(lsn), isClean, ...state })
+        const { content, lsn } = await runSliced(this.#encode({ isClean }), slicer)
+        // After a failed flush, a log looks flushed, so its entry may claim data that was lost.
+        if (isOffline()) return
         await replaceFile(fileSystem, join(path, checkpointName), content)
         journal.release(lsn)
       } while (this.#isRequested && !isOffline())
@@ -209,5 +211,21 @@ export class Checkpointer {
     } finally {
       this.#writing = undefined
     }
+  }
+
+  /**
+   * Encodes one log in each step, while the logs keep changing. The replay position is chosen
+   * first: a later one could skip rounds that a log flushed after its entry was encoded.
+   */
+  *#encode({ isClean }: { isClean: boolean }): Generator<void, { content: Buffer; lsn: bigint }> {
+    const { journal, flusher, logs, logCount, hasMissingLogs } = this.#options
+    const lsn = flusher.firstNeededLsn
+    const encoder = new CheckpointEncoder(logCount())
+    for (const entries of logs()) {
+      for (const entry of entries) encoder.add(entry)
+      yield
+    }
+    const header = { ...journal.replayRangeFrom(lsn), isClean, hasMissingLogs: hasMissingLogs() }
+    return { content: encoder.finish(header), lsn }
   }
 }

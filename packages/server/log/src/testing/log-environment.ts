@@ -4,6 +4,7 @@ import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { encodeBatch, readBatchHeader } from '@naru/records'
 import type { FlushMode, Log } from '../index.ts'
 import { LogCompactor, LogDirectory, OpenFiles } from '../index.ts'
+import type { LogDirectoryOptions } from '../log-directory-options.ts'
 import { valuesIn } from './log-audit.ts'
 import { LogChecker, type LossTolerance } from './log-checker.ts'
 import { LogModel } from './log-model.ts'
@@ -39,6 +40,8 @@ export class LogEnvironment {
   offline: Error | undefined
   /** Set when faults are injected, so that going offline is not a violation. */
   mayFail = false
+  /** Takes effect at the next startup. */
+  overrides: Pick<LogDirectoryOptions, 'slicer' | 'reserve'> = {}
   readonly #sizes: Sizes
   readonly #checker: LogChecker = new LogChecker(this)
   readonly #inFlight = new Set<Promise<void>>()
@@ -53,6 +56,16 @@ export class LogEnvironment {
     this.#sizes = { ...randomSizes(this.random), ...sizes }
     this.#inputs = new RandomInputs(this.random)
     this.#maxKeyBytes = this.random.pick([12_600, 1 << 20])
+  }
+
+  /** Has the work that visits every log pause at random, for as long as several flushes take. */
+  pauseBetweenLogs(): void {
+    const random = this.random.split()
+    const slicer = {
+      shouldYield: () => random.chance(0.3),
+      yield: () => this.clock.sleep(random.pick([0, 1, 10])),
+    }
+    this.overrides = { ...this.overrides, slicer }
   }
 
   /** Opens and recovers the directory, as a new process would. */
@@ -357,6 +370,7 @@ export class LogEnvironment {
       logger: silentLogger,
       openFiles: new OpenFiles(this.disk, 100),
       ...this.#sizes,
+      ...this.overrides,
       configOf: () => config,
       onOffline: (error) => {
         this.offline = error

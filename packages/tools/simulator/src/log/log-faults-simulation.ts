@@ -15,6 +15,7 @@ const incarnations = 3
 /** Throws if an invariant is violated. */
 export async function simulateLogFaults(seed: number): Promise<void> {
   const env = new LogEnvironment(seed)
+  if (seed % 2 === 1) env.pauseBetweenLogs()
   await env.open()
   for (let incarnation = 1; incarnation <= incarnations; incarnation++) {
     await runWorkload(env)

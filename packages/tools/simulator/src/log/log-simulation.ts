@@ -10,6 +10,7 @@ const incarnations = 5
 /** Throws if an invariant is violated. */
 export async function simulateLog(seed: number): Promise<void> {
   const env = new LogEnvironment(seed)
+  if (seed % 2 === 1) env.pauseBetweenLogs()
   await env.open()
   for (let incarnation = 1; incarnation <= incarnations; incarnation++) {
     await runWorkload(env)
