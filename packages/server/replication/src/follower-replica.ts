@@ -156,6 +156,10 @@ export class FollowerReplica {
     this.#link = link
   }
 
+  get directory(): LogDirectory {
+    return this.#options.directory
+  }
+
   /** False for a full disk, whose replicas must go on learning what the leader has deleted. */
   get isDiskStalled(): boolean {
     const { disk, reserve } = this.#options.directory

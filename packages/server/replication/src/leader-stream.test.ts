@@ -142,12 +142,27 @@ it.each([
   [1 << 20, []],
   [4 << 20, [0, 1]],
 ])('replicas on a stalled disk that hold %i bytes each give up %j', (unwrittenBytes, ended) => {
-  const replicas = [true, true, false].map((isDiskStalled, partition) =>
-    Object.assign(follower(partition, [], false), { isDiskStalled, unwrittenBytes }),
+  const stalled = { directory: {}, isDiskStalled: true, unwrittenBytes }
+  const healthy = { directory: {}, isDiskStalled: false, unwrittenBytes }
+  const replicas = [stalled, stalled, healthy].map((state, partition) =>
+    Object.assign(follower(partition, [], false), state),
   )
   new Harness(replicas).ping(1)
   const cancelled = replicas.filter(({ id }) => id === undefined)
   expect(cancelled.map(({ partition }) => partition)).toEqual(ended)
+})
+
+it.each([10, 1_000])('a ping checks each disk once, with %i replicas', (count) => {
+  const directories = [{}, {}]
+  let checks = 0
+  const replicas = Array.from({ length: count }, (_, partition) =>
+    Object.defineProperties(follower(partition, [], false), {
+      directory: { value: directories[partition % 2] },
+      isDiskStalled: { get: () => void checks++ },
+    }),
+  )
+  new Harness(replicas).ping(1)
+  expect(checks).toBe(directories.length)
 })
 
 it('counts no missed pings while the stream is connecting', () => {

@@ -12,6 +12,7 @@ import {
   type Timer,
   TransientSet,
 } from '@naru/base'
+import type { LogDirectory } from '@naru/log'
 import type {
   Acknowledgement,
   Batches,
@@ -55,6 +56,7 @@ export interface LeaderStreamOptions {
 export class LeaderStream implements LeaderLink, StreamProgress {
   readonly #options: LeaderStreamOptions
   readonly #replicas = new Set<FollowerReplica>()
+  readonly #byDirectory = new Map<LogDirectory, Set<FollowerReplica>>()
   readonly #byId = new Map<number, FollowerReplica>()
   #stream: MessageStream | undefined
   /**
@@ -101,12 +103,15 @@ export class LeaderStream implements LeaderLink, StreamProgress {
 
   add(replica: FollowerReplica): void {
     this.#replicas.add(replica)
+    const { directory } = replica
+    this.#byDirectory.set(directory, (this.#byDirectory.get(directory) ?? new Set()).add(replica))
     replica.attach(this)
     this.subscribe(replica)
   }
 
   remove(replica: FollowerReplica): void {
     this.#replicas.delete(replica)
+    this.#byDirectory.get(replica.directory)?.delete(replica)
     this.#toAcknowledge.delete(replica)
     this.#resubscribe?.replicas.delete(replica)
     this.#cancel(replica)
@@ -146,6 +151,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
 
   stop(): void {
     this.#replicas.clear()
+    this.#byDirectory.clear()
     this.#credits.endAll()
     this.#reconnectTimer?.cancel()
     this.#resubscribe?.timer.cancel()
@@ -273,7 +279,10 @@ export class LeaderStream implements LeaderLink, StreamProgress {
    * with those on other disks. The leader frees the share of a cancelled subscription.
    */
   #suspendStalled(): void {
-    const stalled = [...this.#replicas].filter(({ isDiskStalled }) => isDiskStalled)
+    const stalled = [...this.#byDirectory.values()].flatMap((replicas) => {
+      const [first] = replicas
+      return first?.isDiskStalled ? [...replicas] : []
+    })
     if (stalled.reduce((sum, replica) => sum + replica.unwrittenBytes, 0) < maxStalledBytes) return
     for (const replica of stalled) if (replica.id !== undefined) this.#suspend(replica)
   }
