@@ -148,14 +148,11 @@ async function checkLag(
   partitions: Partitions,
   signal: AbortSignal,
 ): Promise<void> {
-  const slicer = new TimeSlicer(clock)
   while (!signal.aborted) {
     await sleep(clock, maxLagMs / 2, signal)
-    for (const leaderReplica of partitions.replicated()) {
-      if (signal.aborted) return
-      leaderReplica.tick()
-      if (slicer.shouldYield()) await slicer.yield()
-    }
+    await partitions.forEachReplicated((leaderReplica) => {
+      if (!signal.aborted) leaderReplica.tick()
+    })
   }
 }
 

@@ -90,10 +90,10 @@ export class CompactionTask {
   async runOnce(): Promise<void> {
     const due: DirtyLog[] = []
     for (const replica of this.#options.partitions.all()) {
-      const { disk } = replica.directory
-      if (replica.config.compaction === undefined || disk.isStalled) continue
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       if (this.#isStopped) return
+      const { disk } = replica.directory
+      if (replica.config.compaction === undefined || disk.isStalled) continue
       const scan = this.#unlessFailed(replica, () => this.#dirtyLog(replica))
       const dirty = await disk.unlessStalled(scan)
       if (dirty?.range.isDue === true) due.push(dirty)

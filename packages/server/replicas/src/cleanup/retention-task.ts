@@ -1,5 +1,5 @@
 /** Deletes expired segments, every `log.retention.check.interval.ms`. */
-import { mapConcurrently } from '@naru/async'
+import { mapConcurrently, runSliced } from '@naru/async'
 import { type Clock, crashOnAssertion, type Logger, min, type Timer, TimeSlicer } from '@naru/base'
 import {
   describeSegments,
@@ -70,7 +70,7 @@ export class RetentionTask {
   }
 
   async runOnce(): Promise<void> {
-    const byDirectory = Map.groupBy(this.#options.partitions.all(), ({ directory }) => directory)
+    const byDirectory = await runSliced(groupByDirectory(this.#options.partitions), this.#slicer)
     for (const [directory, replicas] of byDirectory) {
       if (this.#checks.has(directory)) continue
       const check = this.#check(replicas).finally(() => this.#checks.delete(directory))
@@ -127,4 +127,15 @@ export class RetentionTask {
     await advanceStartOffset(replica, next.baseOffset)
     this.#options.logger.info('segments-deleted', { log: log.name, count, start: next.baseOffset })
   }
+}
+
+function* groupByDirectory(partitions: Partitions) {
+  const groups = new Map<LogDirectory, LocalReplica[]>()
+  for (const replica of partitions.all()) {
+    const group = groups.get(replica.directory) ?? []
+    group.push(replica)
+    groups.set(replica.directory, group)
+    yield
+  }
+  return groups
 }

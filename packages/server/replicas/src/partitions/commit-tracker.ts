@@ -2,6 +2,11 @@
 import { type Clock, min } from '@naru/base'
 import type { Log } from '@naru/log'
 import type { PartitionLeader } from '@naru/partition'
+import {
+  type ActivePartition,
+  type ActivePartitions,
+  reportIntervalMs,
+} from './active-partitions.ts'
 
 /** The records below `endOffset`. The leader epoch of the last one identifies them (KIP-101). */
 export interface CommittedPrefix {
@@ -10,7 +15,7 @@ export interface CommittedPrefix {
 }
 
 /** The part of a `LocalReplica` that the tracker reads. */
-interface Replica {
+interface Replica extends ActivePartition {
   readonly log: Log
   readonly leader: PartitionLeader | undefined
   readonly deps: { readonly clock: Clock }
@@ -21,21 +26,19 @@ export class CommitTracker {
   /** The high watermark that one role hands to the next. */
   highWatermark: bigint
   readonly #replica: Replica
+  readonly #active: ActivePartitions | undefined
   #prefix: CommittedPrefix | undefined
-  #lastCommitMs = Number.NEGATIVE_INFINITY
+  #reportedMs = Number.NEGATIVE_INFINITY
 
-  constructor(replica: Replica, saved: CommittedPrefix | undefined) {
+  constructor(replica: Replica, saved: CommittedPrefix | undefined, active?: ActivePartitions) {
     this.#replica = replica
+    this.#active = active
     this.#prefix = saved
     this.highWatermark = replica.log.logStartOffset
   }
 
   get prefix(): CommittedPrefix | undefined {
     return this.#prefix
-  }
-
-  get lastCommitMs(): number {
-    return this.#lastCommitMs
   }
 
   /**
@@ -53,13 +56,19 @@ export class CommitTracker {
   advance(endOffset: bigint): void {
     const replica = this.#replica
     const epoch = replica.leader?.isReplicated === false ? -1 : replica.epochOf(endOffset - 1n)
-    if (epoch >= 0 && endOffset !== this.#prefix?.endOffset)
-      this.#lastCommitMs = replica.deps.clock.monotonic()
+    if (epoch >= 0 && endOffset !== this.#prefix?.endOffset) this.#reportCommit()
     this.#prefix = epoch < 0 ? undefined : { epoch, endOffset }
   }
 
   /** Called when the log may lose the records of the prefix. */
   discardPrefix(): void {
     this.#prefix = undefined
+  }
+
+  #reportCommit(): void {
+    const nowMs = this.#replica.deps.clock.monotonic()
+    if (nowMs < this.#reportedMs + reportIntervalMs) return
+    this.#reportedMs = nowMs
+    this.#active?.report(this.#replica)
   }
 }

@@ -102,8 +102,8 @@ export class HighWatermarkCheckpoint implements AsyncDisposable {
     const slicer = new TimeSlicer(clock)
     let content = ''
     for (const { topicId, partition, committed } of replicas) {
-      if (committed === undefined) continue
       if (slicer.shouldYield()) await slicer.yield()
+      if (committed === undefined) continue
       content += `${topicPartitionKey(topicId, partition)} ${committed.epoch} ${committed.endOffset}\n`
     }
     if (content === this.#content) return

@@ -17,6 +17,7 @@ import {
 import { type PartitionLeader, Verifications } from '@naru/partition'
 import type { FollowerReplica, LeaderReplica, WaitCallback } from '@naru/replication'
 import { storageError } from '../storage-error.ts'
+import type { ActivePartitions } from './active-partitions.ts'
 import { CommitTracker, type CommittedPrefix } from './commit-tracker.ts'
 import { demotedEndOffset, truncateDemoted } from './demotion.ts'
 import { PartitionState } from './partition-state.ts'
@@ -93,6 +94,7 @@ export class LocalReplica {
     deps: ReplicaDependencies
     /** The committed prefix of the replica whose log was moved here. */
     committed?: CommittedPrefix | undefined
+    active?: ActivePartitions
   }) {
     this.topic = options.topic
     this.topicId = options.topicId
@@ -104,7 +106,7 @@ export class LocalReplica {
     this.state = new PartitionState(this.deps.slicer)
     this.deps.producerLimit?.track(this)
     const saved = options.committed ?? options.deps.savedPrefix?.(this.topicId, this.partition)
-    this.#commits = new CommitTracker(this, saved)
+    this.#commits = new CommitTracker(this, saved, options.active)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
     options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
     // A deletion may outlast the role that began it.
@@ -132,11 +134,6 @@ export class LocalReplica {
   /** The latest prefix that was known to be committed. Undefined for a sole replica. */
   get committed(): CommittedPrefix | undefined {
     return this.#commits.prefix
-  }
-
-  /** Monotonic time at which `committed` last moved. */
-  get lastCommitMs(): number {
-    return this.#commits.lastCommitMs
   }
 
   /** Whether records below the start of the local log may be in the remote log. */

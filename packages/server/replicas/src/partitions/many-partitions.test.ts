@@ -9,6 +9,7 @@ import { TwoDisks } from '../testing/two-disks.ts'
 import { HighWatermarkCheckpoint } from './high-watermarks.ts'
 import { appendFromCoordinator } from './leader-append.ts'
 import type { LocalReplica } from './local-replica.ts'
+import { ReplicaSet } from './replica-set.ts'
 
 /** Each visit takes a millisecond, so a time slice has room for about 20. */
 const maxVisitsPerStep = 25
@@ -55,7 +56,64 @@ function onRead(replica: LocalReplica, key: 'isRemoved' | 'isOnline', visit: () 
   })
 }
 
+/** Calls `visit` for each replica that an iteration over all replicas reaches. */
+function onIteration({ partitions }: TwoDisks, visit: () => void): void {
+  const all = partitions.all.bind(partitions)
+  vi.spyOn(partitions, 'all').mockImplementation(function* () {
+    for (const replica of all()) {
+      visit()
+      yield replica
+    }
+  })
+}
+
+function cleanerOf(env: TwoDisks): CompactionTask {
+  const limits = { maxKeyBytes: 1, loadFactor: 1, bufferBytes: 1, maxBytesPerSecond: 1 }
+  return new CompactionTask({
+    ...env,
+    logger: silentLogger,
+    cleanerConfig: () => ({ intervalMs: 1, threads: 1, limits }),
+    openCompactor: () => expect.unreachable(),
+  })
+}
+
+function highWatermarksOf(env: TwoDisks): HighWatermarkCheckpoint {
+  const options = { directory: '/a', intervalMs: 1_000, logger: silentLogger }
+  return new HighWatermarkCheckpoint({ ...env, ...options, fileSystem: env.disk })
+}
+
+const tasks: Record<string, (env: TwoDisks) => Promise<void>> = {
+  retention: (env) => retentionOf(env).runOnce(),
+  'the cleaner': (env) => cleanerOf(env).runOnce(),
+  'the lag check': (env) => env.partitions.forEachReplicated(() => {}),
+  'a review of the followers': (env) => env.partitions.reviewFollowers(),
+  'a checkpoint of the high watermarks': async (env) => {
+    await using checkpoint = highWatermarksOf(env)
+    checkpoint.start(() => env.partitions.all())
+  },
+}
+
 describe.each([50, 150])('with %i partitions', (count) => {
+  it.each(Object.entries(tasks))('%s yields between replicas that need nothing', async (_, run) => {
+    const { env, replicas } = await setup(count)
+    const visits = await countVisits(env, (visit) => {
+      onIteration(env, visit)
+      return run(env)
+    })
+    expect(visits).toEqual({ total: replicas.length, isSliced: true })
+  })
+
+  it('a large change of leaders does not look for active replicas among all', async () => {
+    const { env } = await setup(count)
+    const state = env.controller.image.topicsById.get(idOf(2))?.partitions[0]
+    const partitions = Array(300).fill(state)
+    using all = vi.spyOn(ReplicaSet.prototype, 'all')
+    await env.clock.drive(
+      env.partitions.applyRecords([{ type: 'partitionStates', topicId: idOf(2), partitions }]),
+    )
+    expect(all).not.toHaveBeenCalled()
+  })
+
   it('retention yields to the event loop', async () => {
     const { env, replicas } = await setup(count)
     const visits = await countVisits(env, (visit) => {
@@ -87,28 +145,19 @@ describe.each([50, 150])('with %i partitions', (count) => {
     const { env, replicas } = await setup(count)
     const compaction = { minLagMs: 0, maxLagMs: Infinity, minDirtyRatio: 0, deleteRetentionMs: 0 }
     for (const replica of replicas.slice(10)) replica.config = { ...replica.config, compaction }
-    const limits = { maxKeyBytes: 1, loadFactor: 1, bufferBytes: 1, maxBytesPerSecond: 1 }
-    const task = new CompactionTask({
-      ...env,
-      logger: silentLogger,
-      cleanerConfig: () => ({ intervalMs: 1, threads: 1, limits }),
-      openCompactor: () => expect.unreachable(),
-    })
     const visits = await countVisits(env, (visit) => {
       for (const replica of replicas) onRead(replica, 'isOnline', visit)
-      return task.runOnce()
+      return cleanerOf(env).runOnce()
     })
     expect(visits).toEqual({ total: replicas.length - 10, isSliced: true })
   })
 
   it('a checkpoint of the high watermarks yields to the event loop', async () => {
     const { env, replicas } = await setup(count)
-    const options = { directory: '/a', intervalMs: 1_000, logger: silentLogger }
-    const open = () => new HighWatermarkCheckpoint({ ...env, ...options, fileSystem: env.disk })
     const committed = { epoch: 0, endOffset: 7n }
     for (const replica of replicas) vi.spyOn(replica, 'committed', 'get').mockReturnValue(committed)
     const visits = await countVisits(env, async (visit) => {
-      await using checkpoint = open()
+      await using checkpoint = highWatermarksOf(env)
       checkpoint.start(function* () {
         for (const replica of replicas) {
           visit()
@@ -117,7 +166,7 @@ describe.each([50, 150])('with %i partitions', (count) => {
       })
     })
     expect(visits).toEqual({ total: replicas.length, isSliced: true })
-    const restarted = open()
+    const restarted = highWatermarksOf(env)
     await env.clock.drive(restarted.load())
     expect(restarted.take(idOf(2), count - 1)).toEqual(committed)
   })

@@ -344,6 +344,11 @@ describe('a change of leaders and ISRs', () => {
     return { env, partitions, elect, commit, states }
   }
 
+  function ledLogs(partitions: Partitions): string[] {
+    const led = [...partitions.all()].filter((replica) => replica.leaderReplica?.core.isReplicated)
+    return led.map(({ log }) => log.name)
+  }
+
   it('visits only the changed replicas, and loads no log again', async () => {
     const { env, partitions, elect } = await setUp(10)
     using assigned = vi.spyOn(LocalReplica.prototype, 'applyAssignment')
@@ -351,10 +356,7 @@ describe('a change of leaders and ISRs', () => {
     await env.clock.drive(partitions.applyRecords([elect([3, 7])]))
     expect(assigned.mock.contexts).toMatchObject([{ partition: 3 }, { partition: 7 }])
     expect(opened).not.toHaveBeenCalled()
-    expect([...partitions.replicated()].map(({ log }) => log.name)).toEqual([
-      'orders-3',
-      'orders-7',
-    ])
+    expect(ledLogs(partitions)).toEqual(['orders-3', 'orders-7'])
   })
 
   it('yields to the event loop after 250 partitions', async () => {
@@ -374,7 +376,7 @@ describe('a change of leaders and ISRs', () => {
     await env.clock.drive(env.clock.sleep(10_000))
     await commit(2)
     await commit(3)
-    const leading = () => [...partitions.replicated()].map(({ log }) => log.name)
+    const leading = () => ledLogs(partitions)
     const applied = partitions.applyRecords([elect([...Array(1_000).fill(0), 1, 2])])
     const nextTick = () => new Promise<void>((resolve) => env.clock.setImmediate(resolve))
     const ticks = async () => {
@@ -396,7 +398,7 @@ describe('a change of leaders and ISRs', () => {
     await env.clock.drive(partitions.applyRecords([record]))
     // Once for the active replicas, and once for each of the record's two slices.
     expect(configReads).toHaveBeenCalledTimes(3)
-    expect([...partitions.replicated()]).toHaveLength(3)
+    expect(ledLogs(partitions)).toHaveLength(3)
   })
 
   it('removes a replica that a later record has already reassigned in the image', async () => {

@@ -1,6 +1,7 @@
 /** Looks up local replicas for requests, and applies metadata changes to them in order. */
 
 import { SerialQueue } from '@naru/async'
+import { TimeSlicer } from '@naru/base'
 import type { LogDirectory } from '@naru/log'
 import type { MetadataRecord } from '@naru/metadata'
 import { kafkaErrors, type Result, resourceTypes, type TopicId } from '@naru/model'
@@ -14,7 +15,7 @@ import {
   type PartitionsOptions,
   ReplicaSet,
 } from './replica-set.ts'
-import { applyStateChanges, partitionsPerTick, type StateChange } from './state-changes.ts'
+import { applyStateChanges, type StateChange } from './state-changes.ts'
 
 /** Yield to the event loop after this many topics: a snapshot may change thousands. */
 const topicsPerTick = 500
@@ -25,6 +26,7 @@ const brokerRecords = new Set<MetadataRecord['type']>(['broker', 'brokerState', 
 export class Partitions {
   readonly #options: PartitionsOptions
   readonly #replicas: ReplicaSet
+  readonly #slicer: TimeSlicer
   /** Serializes changes to the set of local replicas. */
   readonly #changes = new SerialQueue()
   /** Topics whose overdue disk work has ended, until they are reconciled again. */
@@ -32,6 +34,7 @@ export class Partitions {
 
   constructor(options: PartitionsOptions) {
     this.#options = options
+    this.#slicer = new TimeSlicer(options.deps.clock)
     this.#replicas = new ReplicaSet(options, (topic) => this.#onOverdueEnd(topic))
   }
 
@@ -98,10 +101,12 @@ export class Partitions {
     return replica?.topicId === topicId ? replica.leaderReplica : undefined
   }
 
-  /** Local leaders that have followers. */
-  *replicated(): Generator<LeaderReplica> {
-    for (const { leaderReplica } of this.all())
-      if (leaderReplica?.core.isReplicated) yield leaderReplica
+  /** Calls `visit` for each local leader that has followers, in time slices. */
+  async forEachReplicated(visit: (leaderReplica: LeaderReplica) => void): Promise<void> {
+    for (const { leaderReplica } of this.all()) {
+      if (leaderReplica?.core.isReplicated) visit(leaderReplica)
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+    }
   }
 
   topicName(topicId: TopicId): string | undefined {
@@ -230,12 +235,8 @@ export class Partitions {
   }
 
   /** Has every local leader reconsider its ISR, after the state of a broker has changed. */
-  async reviewFollowers(): Promise<void> {
-    let count = 0
-    for (const leaderReplica of this.replicated()) {
-      leaderReplica.onBrokersChanged()
-      if (++count % partitionsPerTick === 0) await this.#nextTick()
-    }
+  reviewFollowers(): Promise<void> {
+    return this.forEachReplicated((leaderReplica) => leaderReplica.onBrokersChanged())
   }
 
   async #inSlices<T>(topics: Iterable<T>, work: (slice: T[]) => Promise<void>): Promise<void> {

@@ -24,6 +24,7 @@ import {
   type TopicId,
   topicPartitionKey,
 } from '@naru/model'
+import { ActivePartitions } from './active-partitions.ts'
 import type { CommittedPrefix } from './commit-tracker.ts'
 import type { Deletion } from './deletion-confirmations.ts'
 import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
@@ -76,6 +77,7 @@ export interface MissingReplica {
 
 /** Creates, updates and removes the local replicas. The caller serializes all changes. */
 export class ReplicaSet {
+  readonly active: ActivePartitions
   readonly #options: PartitionsOptions
   readonly #replicas = new Map<string, LocalReplica[]>()
   /** Ids of the topics in `#replicas`, by name. */
@@ -95,6 +97,7 @@ export class ReplicaSet {
   /** `onOverdueEnd` must have the topic reconciled and configured. See {@link LogChanges}. */
   constructor(options: PartitionsOptions, onOverdueEnd: (topic: string) => void) {
     this.#options = options
+    this.active = new ActivePartitions(options.deps.clock)
     this.#logChanges = new LogChanges(onOverdueEnd)
     this.#loader = new ReplicaLoader(options.deps.clock, options.logger)
     this.#slicer = new TimeSlicer(options.deps.clock)
@@ -456,6 +459,7 @@ export class ReplicaSet {
         config,
         deps,
         committed,
+        active: this.active,
       })
     } catch (error) {
       if (!(error instanceof LogDirectoryError)) throw error

@@ -8,11 +8,7 @@ import type { ReplicaSet } from './replica-set.ts'
 export type StateChange = Extract<MetadataRecord, { readonly type: 'partitionStates' }>
 
 /** About 2 ms of role changes. Each message of a waiting write may be delayed by that much. */
-export const partitionsPerTick = 250
-/** A replica that has committed records this recently probably has a producer waiting. */
-const activeWithinMs = 5_000
-/** Bounds the work of a tick. If more replicas are active, their order matters little. */
-const maxActiveReplicas = 1_000
+const partitionsPerTick = 250
 
 interface Context {
   readonly replicas: ReplicaSet
@@ -56,10 +52,11 @@ class ActiveReplicas {
 
   constructor(context: Context) {
     this.#context = context
-    const sinceMs = context.clock.monotonic() - activeWithinMs
-    for (const replica of context.replicas.all()) {
-      if (replica.lastCommitMs >= sinceMs) this.#states.set(replica, undefined)
-      if (this.#states.size === maxActiveReplicas) break
+    const { replicas, image } = context
+    for (const { topicId, partition } of replicas.active.list()) {
+      const topic = image.topicsById.get(topicId)
+      const replica = topic && replicas.get(topic.name, partition)
+      if (replica?.topicId === topicId) this.#states.set(replica, undefined)
     }
   }
 
