@@ -1,6 +1,7 @@
 import { ObjectStoreError } from '@naru/base'
+import { SimulatedClock } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { StorageAdmin, type StorageAdminOptions } from './storage-admin.ts'
 
 it('one user cannot take every verification, and an ended one frees its slot', async () => {
@@ -34,3 +35,22 @@ it('one user cannot take every verification, and an ended one frees its slot', a
   for (const result of [...(await Promise.all(running)), await verify('User:alice')])
     expect(result).toMatchObject([{ code: kafkaErrors.KAFKA_STORAGE_ERROR.code }])
 })
+
+it.each([50, 500])(
+  'the search for tiered partitions among %i yields to the event loop',
+  (count) => {
+    const clock = new SimulatedClock()
+    let visits = 0
+    // Each visit takes a millisecond.
+    vi.spyOn(clock, 'monotonic').mockImplementation(() => visits)
+    const replica = Object.defineProperty({}, 'isTiered', { get: () => void visits++ })
+    const admin = new StorageAdmin({
+      clock,
+      hasStore: true,
+      operations: { register() {} },
+      partitions: { all: () => Array(count).fill(replica) },
+    } as unknown as StorageAdminOptions)
+    void admin.ledPartitions()
+    expect(visits).toBe(10)
+  },
+)

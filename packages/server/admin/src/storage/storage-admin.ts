@@ -111,10 +111,10 @@ export class StorageAdmin {
     const slicer = new TimeSlicer(clock)
     const statuses = []
     for (const replica of this.isInUse ? [...partitions.all()] : []) {
+      if (slicer.shouldYield()) await slicer.yield()
       const { topic, topicId, partition, isTiered, isLeading } = replica
       if (!isTiered || !isLeading || (selected !== '' && topic !== selected)) continue
       statuses.push({ topic, topicId, partition, ...(await remoteLogStatus(replica, bucket)) })
-      if (slicer.shouldYield()) await slicer.yield()
     }
     return statuses
   }
