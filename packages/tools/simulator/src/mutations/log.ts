@@ -114,8 +114,21 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a checkpoint starts at the first unflushed round',
     file: log('journal/checkpointer'),
-    from: '        const lsn = flusher.firstNeededLsn\n',
-    to: '        const lsn = this.#options.groupCommit.completedLsn + 1n\n        void flusher\n',
+    from: '    const lsn = flusher.firstNeededLsn\n',
+    to: '    const lsn = this.#options.groupCommit.completedLsn + 1n\n    void flusher\n',
+  },
+  {
+    rule: 'a sliced checkpoint chooses its replay position before its first entry',
+    file: log('journal/checkpointer'),
+    from: 'replayRangeFrom(lsn)',
+    to: 'replayRangeFrom(flusher.firstNeededLsn)',
+  },
+  {
+    rule: 'a sliced checkpoint is discarded if the directory has gone offline',
+    file: log('journal/checkpointer'),
+    from: '        if (isOffline()) return\n',
+    to: '',
+    detectedBy: 'packages/server/log/src/journal/checkpointer.test.ts',
   },
   {
     rule: 'a segment is deleted only after a checkpoint excludes it',
