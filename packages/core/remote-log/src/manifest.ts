@@ -64,6 +64,8 @@ export interface Manifest extends WriterEpoch {
   readonly lastFingerprint: bigint
   /** A leader has lacked these records. Later appends and compaction may hide that in its log. */
   readonly hasDiverged: boolean
+  /** The end offset before a restore has cut off lost segments. 0 from the next append on. */
+  readonly lostEndOffset: bigint
 }
 
 export const noFingerprint = -1n
@@ -94,6 +96,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     losses: tagged(0, 0, array(struct({ name: string, isMissing: boolean })), []),
     lastFingerprint: tagged(1, 0, int64, noFingerprint),
     hasDiverged: tagged(2, 0, boolean, false),
+    lostEndOffset: tagged(3, 0, int64, 0n),
   }),
 )
 

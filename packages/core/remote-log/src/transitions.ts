@@ -26,6 +26,7 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     epochs: [],
     extents: [],
     losses: [],
+    lostEndOffset: 0n,
     ...noLastBatch,
   }
 }
@@ -80,7 +81,7 @@ export function append(manifest: Manifest, segments: readonly UploadedSegment[])
   }
   const extents = [...manifest.extents, ...segments.map(({ extent }) => extent)]
   const { lastFingerprint } = segments.at(-1) ?? manifest
-  return next(manifest, { endOffset, epochs, extents, lastFingerprint })
+  return next(manifest, { endOffset, epochs, extents, lastFingerprint, lostEndOffset: 0n })
 }
 
 /** Deletes the records below `offset`. Beyond the end offset, uploads continue from `offset`. */
@@ -93,7 +94,7 @@ export function advanceStart(manifest: Manifest, offset: bigint): Manifest {
   return next(manifest, { startOffset, endOffset, epochs, extents })
 }
 
-/** Discards the records from `offset` on, when a topic is demoted to a mirror topic. */
+/** Discards the records from `offset` on, for a demotion or because they are lost. */
 export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
   const endOffset = min(manifest.endOffset, offset)
   const startOffset = min(manifest.startOffset, endOffset)

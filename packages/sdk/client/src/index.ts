@@ -73,6 +73,7 @@ export type {
   RecordDeletionRequest,
 } from './admin/record-deletion.ts'
 export type {
+  OffsetRange,
   PartitionStorage,
   StorageAdmin,
   StorageStatus,

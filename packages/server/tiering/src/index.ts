@@ -20,6 +20,7 @@ export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
 export { BackupLoader } from './restore/backup-loader.ts'
 export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'
 export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
+export type { OffsetRange } from './status/damage.ts'
 export {
   type Condition,
   conditionOf,

@@ -38,6 +38,8 @@ const view: View<RestoreReport> = {
     { name: 'emptyTopics', type: 'string[]', value: (it) => topicsWhere(it, isUntiered) },
     { name: 'outdatedTopics', type: 'string[]', value: (it) => topicsWhere(it, isOutdated) },
     { name: 'missingPartitions', type: 'string[]', value: missingPartitions },
+    { name: 'lostTails', type: 'string[]', value: lostTails },
+    { name: 'damagedRanges', type: 'string[]', value: damagedRanges },
     { name: 'unlistedSegments', type: 'string[]', value: unlistedSegments },
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
     { name: 'unknownBackups', type: 'string[]', value: (it) => it.unknownBackupIds },
@@ -89,6 +91,10 @@ function formatReport(report: RestoreReport): string {
   const warnings = Object.entries({
     'not tiered, and therefore empty': topicsWhere(report, isUntiered),
     'missing from the store, and therefore empty': missingPartitions(report),
+    'last records missing or corrupt, and given up (if the store is a replica, let it catch up first)':
+      lostTails(report),
+    'missing or corrupt, so consumers stop there until you put the objects back or run naru storage repair':
+      damagedRanges(report),
     'segments that an interrupted upload or an outdated manifest has left unlisted, to be deleted':
       unlistedSegments(report),
     'outdated or empty, because remote.log.copy.disable was set': topicsWhere(report, isOutdated),
@@ -115,6 +121,22 @@ function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[
 
 function missingPartitions({ partitions }: RestoreReport): string[] {
   return partitions.filter((it) => it.isMissing).map(formatPartition)
+}
+
+function lostTails({ partitions }: RestoreReport): string[] {
+  return partitions.flatMap((it) =>
+    it.lostEndOffset === undefined ? [] : formatOffsets(it, it.endOffset, it.lostEndOffset),
+  )
+}
+
+function damagedRanges({ partitions }: RestoreReport): string[] {
+  return partitions.flatMap((it) =>
+    it.damagedRanges.map(({ startOffset, endOffset }) => formatOffsets(it, startOffset, endOffset)),
+  )
+}
+
+function formatOffsets(partition: RestoredPartition, from: bigint, upTo: bigint): string {
+  return `${formatPartition(partition)} (offsets ${from} to ${upTo - 1n})`
 }
 
 function unlistedSegments({ partitions }: RestoreReport): string[] {

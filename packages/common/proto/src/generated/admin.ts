@@ -368,6 +368,11 @@ export interface MovePartitionResponse {
   readonly operation?: Operation | null | undefined
 }
 
+export interface OffsetRange {
+  readonly startOffset: string
+  readonly endOffset: string
+}
+
 export interface Operation {
   readonly name: string
   readonly isDone: boolean
@@ -497,6 +502,8 @@ export interface RestoredPartition {
   readonly expiredCount: string
   readonly missing: boolean
   readonly unlistedEndOffset: string
+  readonly lostEndOffset: string
+  readonly damagedRanges: readonly OffsetRange[]
 }
 
 export interface RestoredTopic {

@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster.ts'
 import { callAnyBroker } from '../grpc/grpc-broker.ts'
 import { checkOptions, is } from '../validation.ts'
 import { toEpochMs } from './partition-explanation.ts'
+import { type OffsetRange, toOffsetRange } from './storage-admin.ts'
 
 /** Options of `ClusterAdmin.restore`. */
 export interface RestoreOptions {
@@ -38,6 +39,13 @@ export interface RestoredPartition {
    * upload was interrupted, or the manifest is an outdated copy. Undefined if there are none.
    */
   readonly unlistedEndOffset: bigint | undefined
+  /**
+   * The end of the records beyond `endOffset` that were uploaded, but whose objects are missing or
+   * corrupt. The restore gives them up. Undefined if there are none.
+   */
+  readonly lostEndOffset: bigint | undefined
+  /** The offsets below `endOffset` whose objects are missing or corrupt. Consumers fail at them. */
+  readonly damagedRanges: readonly OffsetRange[]
   readonly replicationFactor: number
   /** Higher than `replicationFactor` if the new cluster has too few hosts. */
   readonly previousReplicationFactor: number
@@ -111,6 +119,8 @@ function reportOf(message: ReportMessage): RestoreReport {
       expiredCount: BigInt(entry.expiredCount),
       isMissing: entry.missing,
       unlistedEndOffset: BigInt(entry.unlistedEndOffset) || undefined,
+      lostEndOffset: BigInt(entry.lostEndOffset) || undefined,
+      damagedRanges: entry.damagedRanges.map(toOffsetRange),
       replicationFactor: topic.replicationFactor,
       previousReplicationFactor: topic.previousReplicationFactor,
       isCopyDisabled: topic.copyDisabled,

@@ -1,4 +1,7 @@
-import type { PartitionStorage as PartitionMessage } from '@naru/proto/admin'
+import type {
+  PartitionStorage as PartitionMessage,
+  OffsetRange as RangeMessage,
+} from '@naru/proto/admin'
 import type { Cluster } from '../cluster.ts'
 import { closedError } from '../errors.ts'
 import { callAnyBroker, collectFromAnyBroker } from '../grpc/grpc-broker.ts'
@@ -6,6 +9,13 @@ import type { TopicPartition } from '../partition-views.ts'
 import { checkOptions, checkValue, is } from '../validation.ts'
 
 const service = 'naru.admin.v1.StorageService'
+
+/** Consecutive offsets of a partition. */
+export interface OffsetRange {
+  readonly startOffset: bigint
+  /** The offset after the last one. */
+  readonly endOffset: bigint
+}
 
 /** The local and the remote log of a tiered partition. A number is undefined if it is unknown. */
 export interface PartitionStorage extends TopicPartition {
@@ -131,6 +141,10 @@ export class StorageAdmin {
       operation: 'replace the object store',
     })
   }
+}
+
+export function toOffsetRange({ startOffset, endOffset }: RangeMessage): OffsetRange {
+  return { startOffset: BigInt(startOffset), endOffset: BigInt(endOffset) }
 }
 
 function toPartitionStorage(message: PartitionMessage): PartitionStorage {

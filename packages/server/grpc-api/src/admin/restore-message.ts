@@ -1,11 +1,15 @@
 import type { RecordSource, RestoreClusterResponse } from '@naru/proto/admin'
-import type { RestoreStatus } from '@naru/tiering'
+import type { OffsetRange, RestoreStatus } from '@naru/tiering'
 import { timestampOf } from '../calls/proto-time.ts'
 
 const maxListedPartitions = 10
 const sources: Readonly<Record<string, RecordSource>> = {
   'remote-log': 'RECORD_SOURCE_REMOTE_LOG',
   backup: 'RECORD_SOURCE_BACKUP',
+}
+
+export function offsetRangeMessage({ startOffset, endOffset }: OffsetRange) {
+  return { startOffset: String(startOffset), endOffset: String(endOffset) }
 }
 
 export function restoreMessage({
@@ -35,6 +39,8 @@ export function restoreMessage({
           expiredCount: String(partition.expiredCount),
           missing: partition.isMissing,
           unlistedEndOffset: String(partition.unlistedEndOffset),
+          lostEndOffset: String(partition.lostEndOffset),
+          damagedRanges: partition.damagedRanges.map(offsetRangeMessage),
         })),
       })),
     },

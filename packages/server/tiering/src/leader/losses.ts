@@ -7,7 +7,7 @@ import { type VerificationOptions, verifySegment } from '../status/verify-segmen
 import type { Inventory } from './garbage.ts'
 
 /** Bounds the size of a manifest, and the downloads of a check. */
-const maxLosses = 100
+export const maxLosses = 100
 
 export class Losses {
   readonly #objects: PartitionObjects

@@ -17,6 +17,7 @@ import {
 import { type Manifest, parseObjectName, sealedCodec } from '@naru/remote-log'
 import { retainedRemoteOffset } from '../leader/retention.ts'
 import type { ClusterPorts } from '../ports.ts'
+import type { OffsetRange } from '../status/damage.ts'
 
 const restoredPartition = struct({
   startOffset: int64,
@@ -29,6 +30,10 @@ const restoredPartition = struct({
   isMissing: tagged(1, 0, boolean, false),
   /** The end of the segments beyond the manifest, which the next leader deletes. 0 if none. */
   unlistedEndOffset: tagged(2, 0, int64, 0n),
+  /** The end offset of the manifest, if its last records are missing or corrupt. Otherwise 0. */
+  lostEndOffset: tagged(3, 0, int64, 0n),
+  /** The offsets below `endOffset` whose objects are missing or corrupt. */
+  damagedRanges: tagged(4, 0, array(struct({ startOffset: int64, endOffset: int64 })), []),
 })
 
 const restoredTopic = struct({
@@ -78,15 +83,17 @@ interface PartitionContext {
   readonly authorEpoch: number
   /** The highest end offset of the partition's objects. */
   readonly storedEndOffset: bigint
+  readonly damagedRanges: OffsetRange[]
 }
 
 export function describePartition(
   manifest: Manifest,
-  { retention, nowMs, authorEpoch, storedEndOffset }: PartitionContext,
+  { retention, nowMs, authorEpoch, storedEndOffset, damagedRanges }: PartitionContext,
 ): RestoredPartition {
-  const { startOffset, endOffset, extents, sequence, ownerEpoch } = manifest
+  const { startOffset, endOffset, extents, sequence, ownerEpoch, lostEndOffset } = manifest
   // A demotion may have cut the last segment short.
   const listedEndOffset = parseObjectName(extents.at(-1)?.name ?? '')?.endOffset ?? 0n
+  const knownEndOffset = max(max(endOffset, listedEndOffset), lostEndOffset)
   const last = extents.findLast(({ maxTimestamp }) => maxTimestamp >= 0n)
   return {
     startOffset,
@@ -95,7 +102,9 @@ export function describePartition(
     expiredCount: retainedRemoteOffset(manifest, retention, nowMs) - startOffset,
     // A first version with a later owner epoch was written by the takeover itself.
     isMissing: sequence === 0n || (sequence === 1n && ownerEpoch > authorEpoch),
-    unlistedEndOffset: storedEndOffset > max(endOffset, listedEndOffset) ? storedEndOffset : 0n,
+    unlistedEndOffset: storedEndOffset > knownEndOffset ? storedEndOffset : 0n,
+    lostEndOffset,
+    damagedRanges,
   }
 }
 

@@ -25,6 +25,7 @@ import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
+import { damagedRanges, intactPrefix } from './intact-prefix.ts'
 import {
   compareSettings,
   describePartition,
@@ -43,6 +44,8 @@ const noRecords: RestoredPartition = {
   expiredCount: 0n,
   isMissing: false,
   unlistedEndOffset: 0n,
+  lostEndOffset: 0n,
+  damagedRanges: [],
 }
 
 /** Returns a manifest with the sequence of the given one, and with more segments. */
@@ -88,7 +91,7 @@ export class Takeover {
   }
 
   async #topic(topic: BackupTopic, amend?: Amendment): Promise<RestoredTopic> {
-    const { bucket, metadata, clock } = this.#ports
+    const { bucket, metadata, clock, signal } = this.#ports
     const { topicId, name, remoteLogId, replicationFactor, configs } = topic
     const { backup, authorEpoch } = this.#stored
     const source = recordSourceOf(backup, topic)
@@ -127,6 +130,7 @@ export class Takeover {
       const truncation = truncations[partition]
       // Listed first, so that the manifest has whatever a running cluster has completed.
       const storedEndOffset = await objects.highestEndOffset()
+      const check = (it: Manifest) => (root === logsRoot ? intactPrefix(objects, it, signal) : it)
       const manifest = await this.#partition(objects, async (current) => {
         if (root === backupsRoot) {
           if (this.#isLeftover(current))
@@ -141,10 +145,10 @@ export class Takeover {
           current.sequence > 0n &&
           current.leaderEpoch < truncation.leaderEpoch
         )
-          return truncateEnd(current, truncation.offset)
+          return check(truncateEnd(current, truncation.offset))
         if (amend && this.#writer) return amend(objects, current)
         if (root === backupsRoot) await this.#verifyBackup(objects, current)
-        return current
+        return check(current)
       }).catch((error: unknown) => {
         // Keys have ids in place of topic names, so the remedy names the partition.
         const prefix = `${bucket.store.location}/${objects.keyOf('')}`
@@ -158,6 +162,7 @@ export class Takeover {
         nowMs: clock.now(),
         authorEpoch,
         storedEndOffset,
+        damagedRanges: root === logsRoot ? await damagedRanges(objects, manifest, signal) : [],
       })
       const isExpected = root === logsRoot || !summary.isCopyDisabled
       return { ...restored, isMissing: restored.isMissing && isExpected }

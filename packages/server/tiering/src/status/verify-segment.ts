@@ -15,24 +15,42 @@ export async function verifySegment(
   { isDeep, signal }: VerificationOptions,
 ): Promise<void> {
   const { name, sizeBytes, indexBytes } = segment
-  const getRange = async (position: number, length: number) => {
-    const bytes = await objects.store.getRange(objects.keyOf(name), { position, length })
-    if (bytes === undefined) throw objects.missing(name)
-    return bytes
-  }
   // The extra byte exposes an object that is too long.
-  const tail = await getRange(Number(sizeBytes), indexBytes + 1)
+  const tail = await getRange(objects, name, Number(sizeBytes), indexBytes + 1)
   if (tail.length !== indexBytes)
     throw objects.corrupt(name, `Its size is not ${Number(sizeBytes) + indexBytes} bytes`)
-  const index = objects.decode(name, segmentIndexCodec, tail)
-  const mismatch = findMismatch(segment, index)
-  if (mismatch !== undefined) throw objects.corrupt(name, mismatch)
+  const index = decodeIndex(objects, segment, tail)
   for (const chunk of isDeep ? index.chunks : []) {
     if (signal.aborted) return
-    if (isChunkIntact(chunk, await getRange(chunk.position, chunk.sizeBytes))) continue
-    const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
-    throw objects.corrupt(name, reason)
+    if (!isChunkIntact(chunk, await getRange(objects, name, chunk.position, chunk.sizeBytes))) {
+      const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
+      throw objects.corrupt(name, reason)
+    }
+    // A restore may have cut off the later chunks because they are corrupt.
+    if (chunk.endOffset >= segment.endOffset) return
   }
+}
+
+/** Rejects with RemoteLogError unless the index is intact, and its chunks cover `segment`. */
+export async function readSegmentIndex(
+  objects: PartitionObjects,
+  segment: Extent,
+): Promise<SegmentIndex> {
+  const { name, sizeBytes, indexBytes } = segment
+  return decodeIndex(objects, segment, await getRange(objects, name, Number(sizeBytes), indexBytes))
+}
+
+async function getRange(objects: PartitionObjects, name: string, position: number, length: number) {
+  const bytes = await objects.store.getRange(objects.keyOf(name), { position, length })
+  if (bytes === undefined) throw objects.missing(name)
+  return bytes
+}
+
+function decodeIndex(objects: PartitionObjects, segment: Extent, bytes: Buffer): SegmentIndex {
+  const index = objects.decode(segment.name, segmentIndexCodec, bytes)
+  const mismatch = findMismatch(segment, index)
+  if (mismatch !== undefined) throw objects.corrupt(segment.name, mismatch)
+  return index
 }
 
 function findMismatch(segment: Extent, { name, chunks }: SegmentIndex): string | undefined {
