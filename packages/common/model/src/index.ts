@@ -60,6 +60,8 @@ export {
   parseThrottleRate,
   reassignmentThrottleKey,
 } from './dynamic-broker-config.ts'
+export type { ElectionCause } from './election-cause.ts'
+export { describeElectionCause, electionCauses, isDisaster } from './election-cause.ts'
 export { isServiceLink, keyOfVariable } from './environment.ts'
 export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'

@@ -1,4 +1,4 @@
-import type { NodeId, TopicId } from '@naru/model'
+import type { ElectionCause, NodeId, TopicId } from '@naru/model'
 
 export interface PartitionImage {
   readonly topicId: TopicId
@@ -28,6 +28,11 @@ export interface PartitionImage {
   readonly isFlushed: boolean
   /** Set after an unclean election, when followers may have to truncate committed records. */
   readonly isRecovering: boolean
+  /**
+   * Why the leader's log is not known to be complete, or `clean` if it is. It outlasts a change of
+   * leader, and ends as {@link remainingCause} describes.
+   */
+  readonly electionCause: ElectionCause
   readonly addingReplicas: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
   /** Former replicas that have not confirmed the deletion of their data. */
@@ -39,6 +44,18 @@ export type PartitionState = Pick<
   PartitionImage,
   'partition' | 'leader' | 'leaderEpoch' | 'partitionEpoch' | 'isr' | 'elr' | 'lastKnownElr'
 >
+
+/**
+ * A cause ends with the recovery, or once every eligible replica is in an ISR that a follower has
+ * joined: a leader has then led, and each possible successor has copied its log. Replay applies
+ * this rule too, because older controllers do not.
+ */
+export function remainingCause(
+  { isRecovering, electionCause }: Pick<PartitionImage, 'isRecovering' | 'electionCause'>,
+  { isr, elr }: Pick<PartitionImage, 'isr' | 'elr'>,
+): ElectionCause {
+  return isRecovering && (isr.length <= 1 || elr.length > 0) ? electionCause : 'clean'
+}
 
 /** Copies a partition with a new state. Listing the fields is 3x faster than a spread. */
 export function partitionWith(
@@ -59,6 +76,7 @@ export function partitionWith(
     minIsr: partition.minIsr,
     isFlushed: partition.isFlushed,
     isRecovering: partition.isRecovering,
+    electionCause: remainingCause(partition, state),
     addingReplicas: partition.addingReplicas,
     removingReplicas: partition.removingReplicas,
     removedReplicas: partition.removedReplicas,

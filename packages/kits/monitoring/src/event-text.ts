@@ -1,5 +1,5 @@
 import { type ClusterEvent, formatPartition } from '@naru/client'
-import { formatDemotion } from '@naru/model'
+import { describeElectionCause, formatDemotion } from '@naru/model'
 
 /** Causes that are implied by the event type. */
 const redundantCauses = [
@@ -39,7 +39,7 @@ export function eventText(event: ClusterEvent): string {
     case 'isrExpanded':
       return `ISR expanded to ${nodesText(event.isrIds)}, added ${nodesText(event.joinedIds)}`
     case 'uncleanElection':
-      return `unclean election of ${event.leaderId}, ${event.isManual ? 'requested by an operator' : 'enabled by the topic config'}`
+      return `unclean election of ${event.leaderId}, ${describeElectionCause(event.isManual ? 'operator' : event.electionCause)}`
     case 'reassignmentStarted':
       return `reassignment started, replicas ${nodesText(event.replicaIds)}`
     case 'reassignmentEnded':

@@ -43,6 +43,7 @@ function partition(partitionIndex: number, isr: readonly number[]): MetadataReco
     minIsr: 1,
     isFlushed: true,
     isRecovering: false,
+    electionCause: 'clean',
     addingReplicas: [],
     removingReplicas: [],
     removedReplicas: [],

@@ -282,6 +282,7 @@ describe('PartitionService', () => {
       removedReplicas: [],
       isFlushed: true,
       isRecovering: false,
+      electionCause: 'clean' as const,
     }
     const replica = {
       nodeId: 2,
@@ -292,7 +293,13 @@ describe('PartitionService', () => {
       state: 'eligible' as const,
     }
     const change = { timestampMs: 1_700_000_000_123, cause: 'stopped' }
-    const election = { leader: -1, previous: 0, leaderEpoch: 4, isUnclean: false, ...change }
+    const election = {
+      leader: -1,
+      previous: 0,
+      leaderEpoch: 4,
+      electionCause: 'clean' as const,
+      ...change,
+    }
     const isrChange = { left: [2], joined: [], ...change }
     const lastChanges = { election, isrChange }
     const sentences = ['The partition has no leader.']

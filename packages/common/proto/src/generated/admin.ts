@@ -562,6 +562,7 @@ export interface UncleanElection {
   readonly partition?: EventPartition | null | undefined
   readonly leaderId: number
   readonly isManual: boolean
+  readonly electionCause: string
 }
 
 export interface UnregisterBrokerRequest {

@@ -1,5 +1,5 @@
 /** Registers brokers and determines whether their replicas survived the last shutdown intact. */
-import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
+import { isDisaster, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { BrokerImage, MetadataImage } from '../image.ts'
@@ -203,15 +203,16 @@ function isAheadOfMetadata(
  * partition starts to recover, and waits until the logs of all replicas can be compared.
  */
 function changeOnRestore(
-  { isr, elr }: PartitionImage,
+  { isr, elr, electionCause: cause }: PartitionImage,
   nodeId: NodeId,
 ): PartitionChange | undefined {
   const eligible = [...isr, ...elr]
   if (!eligible.includes(nodeId)) return undefined
   const targetIsr = isr.filter((other) => other !== nodeId)
+  const electionCause = isDisaster(cause) ? cause : 'restored-replicas'
   return eligible.length > 1
     ? { targetIsr, unclean: { nodeId, lost: 'everything' } }
-    : { targetIsr, unclean: { nodeId, lost: 'end' }, isRecovering: true }
+    : { targetIsr, unclean: { nodeId, lost: 'end' }, isRecovering: true, electionCause }
 }
 
 /**

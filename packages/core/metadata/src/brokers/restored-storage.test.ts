@@ -52,6 +52,9 @@ describe('a restored replica (rule D19)', () => {
     expect(automaticElections()).toHaveLength(1)
     expect(elect({ 1: [40, 7n], 2: [0, 5n], 3: [0, 9n] })).toBe(1)
     expect(cluster.partition.leaderEpoch).toBe(41)
+    const cause = { electionCause: 'restored-replicas' }
+    expect(cluster.partition).toMatchObject(cause)
+    expect(cluster.records.find(({ type }) => type === 'uncleanElection')).toMatchObject(cause)
   })
 
   it('still awaits the election after another restart', () => {

@@ -3,6 +3,7 @@
  * once, then each event with its type and version. New fields must be tagged.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import { electionCauses } from '@naru/model'
 import {
   array,
   boolean,
@@ -13,8 +14,10 @@ import {
   string,
   struct,
   type Type,
+  tagged,
   uuid,
 } from '@naru/protocol'
+import { enumeration } from '../enumeration.ts'
 import { demotionFields } from '../records/demotion-codec.ts'
 import type { TimelineEvent } from './events.ts'
 
@@ -32,7 +35,12 @@ const schemas: Readonly<Record<TimelineEvent['type'], object>> = {
   leaderElected: struct({ ...partition, leader: int32, previous: int32, leaderEpoch: int32 }),
   isrShrunk: isr,
   isrExpanded: isr,
-  uncleanElection: struct({ ...partition, leader: int32, isManual: boolean }),
+  uncleanElection: struct({
+    ...partition,
+    leader: int32,
+    isManual: boolean,
+    electionCause: tagged(0, 0, enumeration(electionCauses), 'unknown'),
+  }),
   reassignmentStarted: reassignment,
   reassignmentEnded: reassignment,
   brokerRegistered: struct({ nodeId: int32, brokerEpoch: int64 }),

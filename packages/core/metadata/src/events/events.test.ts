@@ -67,7 +67,7 @@ it('an unclean election emits uncleanElection', () => {
     }),
   )
   expect(elected).toMatchObject([
-    { type: 'uncleanElection', ...orders, leader: 2, isManual: true },
+    { type: 'uncleanElection', ...orders, leader: 2, isManual: true, electionCause: 'operator' },
     { type: 'leaderElected', ...orders, leader: 2, previous: -1 },
     { type: 'isrExpanded', isr: [2], nodes: [2] },
   ])

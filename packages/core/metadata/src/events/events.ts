@@ -1,5 +1,5 @@
 /** Derives cluster events from the metadata log, so every broker sees the same timeline. */
-import type { NodeId, TopicId } from '@naru/model'
+import type { ElectionCause, NodeId, TopicId } from '@naru/model'
 import { isSameDemotion } from '../brokers/demotions.ts'
 import type { Demotion, MetadataImage } from '../image.ts'
 import { sharedNodes } from '../node-lists.ts'
@@ -26,7 +26,12 @@ type EventPayload =
       /** The replicas that left or joined the ISR. */
       nodes: readonly NodeId[]
     } & TopicIdPartition)
-  | ({ type: 'uncleanElection'; leader: NodeId; isManual: boolean } & TopicIdPartition)
+  | ({
+      type: 'uncleanElection'
+      leader: NodeId
+      isManual: boolean
+      electionCause: ElectionCause
+    } & TopicIdPartition)
   | ({
       type: 'reassignmentStarted' | 'reassignmentEnded'
       replicas: readonly NodeId[]
@@ -108,9 +113,11 @@ const emitters: Emitters = {
       }
     }
   },
-  uncleanElection(image, { topicId, partition, leader, isManual }, emit) {
+  uncleanElection(image, record, emit) {
+    const { topicId, partition, leader, isManual } = record
+    const electionCause = isManual ? 'operator' : record.electionCause
     const topic = nameOf(image, topicId)
-    emit({ type: 'uncleanElection', topic, topicId, partition, leader, isManual })
+    emit({ type: 'uncleanElection', topic, topicId, partition, leader, isManual, electionCause })
   },
   broker({ brokers }, { nodeId, brokerEpoch }, emit) {
     if (brokers.get(nodeId)?.isFenced === false) emit({ type: 'brokerFenced', nodeId })

@@ -30,7 +30,7 @@ export function decideDivergedReplicas(
     if (before === undefined || !before.replicas.includes(broker.nodeId)) continue
     // A report about an earlier leader is repeated if the current one lacks the records too.
     if (before.leaderEpoch !== leaderEpoch || before.leader === -1) continue
-    const after = {
+    const after: PartitionImage = {
       ...before,
       leader: -1,
       leaderEpoch: leaderEpoch + 1,
@@ -39,6 +39,7 @@ export function decideDivergedReplicas(
       elr: [],
       lastKnownElr: [broker.nodeId],
       isRecovering: false,
+      electionCause: 'clean',
     }
     changes.set(before, { before, after })
   }

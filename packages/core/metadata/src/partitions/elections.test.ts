@@ -2,6 +2,7 @@ import { kafkaErrors } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { replay } from '../records/replay.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
+import { recoverFromStore } from './elections.ts'
 import type { Candidate } from './unclean-elections.ts'
 
 let cluster: TestCluster
@@ -74,6 +75,7 @@ describe('an unclean election', () => {
     expect(cluster.partition).toMatchObject({ leader: 3, isr: [3], isRecovering: true })
     expect(cluster.records).toContainEqual({
       type: 'uncleanElection',
+      electionCause: 'operator',
       topicId: idOf(1),
       partition: 0,
       leader: 3,
@@ -138,6 +140,40 @@ describe('an unclean election', () => {
     cluster.fence(1)
     cluster.unfence(2)
     expect(cluster.partition).toMatchObject({ leader: -1, elr: [1] })
+  })
+
+  it('keeps its cause across a change of leader, until a follower joins the ISR', () => {
+    crashAll()
+    elect('unclean', [candidate(2, 1, 1n)])
+    cluster.fence(2)
+    cluster.unfence(2)
+    expect(cluster.partition).toMatchObject({ leader: 2, electionCause: 'operator' })
+    cluster.propose([2, 3])
+    cluster.fence(2)
+    expect(cluster.partition).toMatchObject({
+      isr: [3],
+      isRecovering: true,
+      electionCause: 'clean',
+    })
+  })
+
+  it('leaves a leaderless partition that recovers from the store with that cause', () => {
+    crashAll()
+    replay(cluster.image, { ...recoverFromStore(cluster.partition), type: 'partition' })
+    elect('unclean', [candidate(2, 1, 1n)])
+    expect(cluster.partition).toMatchObject({ leader: 2, electionCause: 'store' })
+  })
+
+  it('is replaced by a new epoch of the leader if a partition recovers from the store', () => {
+    cluster.topic([1, 2, 3])
+    const { leader, leaderEpoch } = cluster.partition
+    replay(cluster.image, { ...recoverFromStore(cluster.partition), type: 'partition' })
+    const state = { isr: [leader], elr: [], leaderEpoch: leaderEpoch + 1 }
+    expect(cluster.partition).toMatchObject({
+      ...state,
+      isRecovering: true,
+      electionCause: 'store',
+    })
   })
 
   it('allows ISR expansion during recovery, which the leader ends with AlterPartition', () => {

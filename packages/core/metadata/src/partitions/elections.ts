@@ -1,5 +1,13 @@
 /** Preferred and unclean leader elections. */
-import { impairments, kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
+import { assert } from '@naru/base'
+import {
+  impairments,
+  isDisaster,
+  kafkaErrors,
+  type NodeId,
+  type Result,
+  type TopicId,
+} from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
@@ -95,7 +103,12 @@ function electUnclean(
     const message = `No replica of ${topic}-${before.partition} is available for an unclean election`
     return kafkaErrors.ELIGIBLE_LEADERS_NOT_AVAILABLE.withMessage(message)
   }
-  const change = { targetIsr: [chosen], isRecovering: true }
+  const electionCause = isManual ? 'operator' : isComplete ? 'restored-replicas' : 'topic-config'
+  const change = {
+    targetIsr: [chosen],
+    isRecovering: true,
+    electionCause: isDisaster(before.electionCause) ? before.electionCause : electionCause,
+  } as const
   // The elected log is now authoritative. Other replicas lose eligibility even if they are longer.
   const elected = { ...applyPartitionChange(before, change, context), elr: [], lastKnownElr: [] }
   // A log can be newer than the metadata if both were restored, and its epochs must not be reused.
@@ -103,7 +116,7 @@ function electUnclean(
   const after = { ...elected, leaderEpoch: Math.max(elected.leaderEpoch, unusedEpoch) }
   const { topicId, partition, leader, leaderEpoch } = after
   return [
-    { type: 'uncleanElection', topicId, partition, leader, leaderEpoch, isManual },
+    { type: 'uncleanElection', topicId, partition, leader, leaderEpoch, isManual, electionCause },
     { type: 'partition', ...after },
   ]
 }
@@ -127,4 +140,26 @@ function bestCandidate(
   )
   const preferred = awaitsAllReplicas(partition) ? undefined : ranked.find(isLastKnown)
   return (ranked.find(({ lastEpoch }) => lastEpoch === preferred?.lastEpoch) ?? ranked[0])?.nodeId
+}
+
+/**
+ * Returns the partition in a new leader epoch, whose leader must first obtain its records from the
+ * store (rules T6 and B4). A leader remains as the only eligible replica. Without one, the eligible
+ * replicas remain so, and whichever replica is elected inherits the cause.
+ */
+export function recoverFromStore(
+  before: PartitionImage,
+  leaderEpoch = before.leaderEpoch + 1,
+): PartitionImage {
+  const { leader, isr, elr, partitionEpoch } = before
+  assert(
+    leaderEpoch > before.leaderEpoch,
+    `Leader epoch must be > ${before.leaderEpoch}, got ${leaderEpoch}`,
+  )
+  const eligible =
+    leader === -1
+      ? { isr: [], elr: [...isr, ...elr] }
+      : { isr: [leader], elr: [], lastKnownElr: [] }
+  const epochs = { leaderEpoch, partitionEpoch: partitionEpoch + 1 }
+  return { ...before, ...eligible, ...epochs, isRecovering: true, electionCause: 'store' }
 }

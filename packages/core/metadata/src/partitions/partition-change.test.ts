@@ -22,6 +22,7 @@ const healthy: PartitionImage = {
   minIsr: 2,
   isFlushed: true,
   isRecovering: false,
+  electionCause: 'clean',
   addingReplicas: [],
   removingReplicas: [],
   removedReplicas: [],

@@ -1,7 +1,7 @@
 /** All changes to a partition's ISR, ELR (KIP-966) and leader go through this module. */
-import { type Impairment, impairments, type NodeId } from '@naru/model'
+import { type ElectionCause, type Impairment, impairments, type NodeId } from '@naru/model'
 import { sameOrder, sharedNodes } from '../node-lists.ts'
-import type { PartitionImage } from '../partition-image.ts'
+import { type PartitionImage, remainingCause } from '../partition-image.ts'
 
 /** Whether a broker's replica may lead. `stopping`: only while no other can. */
 export type ReplicaActivity = 'active' | 'stopping' | 'inactive'
@@ -21,6 +21,7 @@ export interface PartitionChange {
   /** Replaces the current leader if it is in the ISR. */
   readonly preferred?: NodeId
   readonly isRecovering?: boolean
+  readonly electionCause?: ElectionCause
   readonly isFlushed?: boolean
   /** `min.insync.replicas` changed, so `minIsr` must be recomputed. */
   readonly isMinIsrChange?: boolean
@@ -72,6 +73,7 @@ export function applyPartitionChange(
     minIsr,
     isFlushed: change.isFlushed ?? before.isFlushed,
     isRecovering: change.isRecovering ?? before.isRecovering,
+    electionCause: change.electionCause ?? before.electionCause,
     isWiped: change.isWiped ?? false,
     bump: change.bump ?? false,
   })
@@ -238,6 +240,7 @@ interface Outcome extends ElectionResult {
   readonly minIsr: number
   readonly isFlushed: boolean
   readonly isRecovering: boolean
+  readonly electionCause: ElectionCause
   readonly isWiped: boolean
   readonly bump: boolean
 }
@@ -261,6 +264,7 @@ function withEpochs(
     after.minIsr !== before.minIsr ||
     after.isFlushed !== before.isFlushed ||
     after.isRecovering !== before.isRecovering ||
+    after.electionCause !== before.electionCause ||
     !sameMembers(after.isr, before.isr) ||
     !sameMembers(after.elr, before.elr) ||
     !sameMembers(after.lastKnownElr, before.lastKnownElr) ||
@@ -280,6 +284,7 @@ function withEpochs(
     minIsr: after.minIsr,
     isFlushed: after.isFlushed,
     isRecovering: after.isRecovering,
+    electionCause: remainingCause(after, after),
     addingReplicas: assigned.addingReplicas,
     removingReplicas: assigned.removingReplicas,
     removedReplicas: assigned.removedReplicas,

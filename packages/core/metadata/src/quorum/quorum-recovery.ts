@@ -127,7 +127,9 @@ function withoutLeader(
   outcome: RecoveryOutcome,
   survivorId: NodeId,
 ): PartitionImage {
-  const offline = { ...before, leader: -1, isr: [], isRecovering: true }
+  // A leader that has yet to obtain its records from the store must still do so.
+  const electionCause = before.electionCause === 'store' ? 'store' : 'quorum-recovery'
+  const offline = { ...before, leader: -1, isr: [], isRecovering: true, electionCause } as const
   if (outcome === 'in-sync' || outcome === 'behind')
     return { ...offline, elr: [survivorId], lastKnownElr: [] }
   return { ...offline, elr: [...before.isr, ...before.elr].filter((id) => id !== survivorId) }

@@ -3,7 +3,7 @@
  * thousands of partitions, and every broker must decode and replay those records.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '@naru/base'
-import type { NodeId, TopicId } from '@naru/model'
+import { electionCauses, type NodeId, type TopicId } from '@naru/model'
 import { type Codec, struct, type Type, type ValueOf } from '@naru/protocol'
 import { noNodes, sharedNodes } from '../node-lists.ts'
 import { type PartitionImage, type PartitionState, partitionWith } from '../partition-image.ts'
@@ -48,6 +48,9 @@ export function compactPartition<F extends Record<keyof PartitionImage, Type<unk
 
 const flushedFlag = 1
 const recoveringFlag = 2
+/** The next three bits hold the election cause of a recovery. Older versions ignore them. */
+const causeShift = 2
+const causeMask = 0b111
 
 const partitionCodec: Codec<PartitionImage> = {
   read(reader) {
@@ -61,6 +64,7 @@ const partitionCodec: Codec<PartitionImage> = {
     const flags = reader.unsignedVarint()
     const isFlushed = (flags & flushedFlag) !== 0
     const isRecovering = (flags & recoveringFlag) !== 0
+    const electionCause = electionCauses[(flags >> causeShift) & causeMask] ?? 'unknown'
     const addingReplicas = readNodes(reader)
     const removingReplicas = readNodes(reader)
     const removedReplicas = readNodes(reader)
@@ -72,6 +76,7 @@ const partitionCodec: Codec<PartitionImage> = {
       minIsr,
       isFlushed,
       isRecovering,
+      electionCause,
       ...reassignment,
     }
     return partitionWith(rest, state)
@@ -84,7 +89,8 @@ const partitionCodec: Codec<PartitionImage> = {
     writer.unsignedVarint(directories.length)
     for (const directory of directories) writeUuid(writer, directory)
     writer.varint(minIsr)
-    const recovering = isRecovering ? recoveringFlag : 0
+    const cause = electionCauses.indexOf(partition.electionCause) << causeShift
+    const recovering = isRecovering ? recoveringFlag | cause : 0
     writer.unsignedVarint((isFlushed ? flushedFlag : 0) | recovering)
     writeNodes(writer, partition.addingReplicas)
     writeNodes(writer, partition.removingReplicas)

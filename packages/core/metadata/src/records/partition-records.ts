@@ -42,6 +42,7 @@ function isStateChange(before: PartitionImage, after: PartitionImage): boolean {
     after.minIsr === before.minIsr &&
     after.isFlushed === before.isFlushed &&
     after.isRecovering === before.isRecovering &&
+    after.electionCause === before.electionCause &&
     after.addingReplicas === before.addingReplicas &&
     after.removingReplicas === before.removingReplicas &&
     after.removedReplicas === before.removedReplicas

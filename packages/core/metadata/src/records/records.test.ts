@@ -1,7 +1,9 @@
 import { DecodeError } from '@naru/base'
+import { electionCauses } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
+import { remainingCause } from '../partition-image.ts'
 import { directoryOfBroker, idOf } from '../testing/cluster.ts'
 import { decodeMetadataRecords, encodeMetadataRecords, type MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
@@ -54,6 +56,7 @@ it('replays version 0 records and leaves the broker fenced', () => {
       minIsr: 1,
       isFlushed: true,
       isRecovering: false,
+      electionCause: 'clean',
       addingReplicas: [],
       removingReplicas: [],
       removedReplicas: [],
@@ -87,19 +90,22 @@ const state = {
   elr: nodes,
   lastKnownElr: nodes,
 }
-const partitions = fc.record({
-  type: fc.constant('partition' as const),
-  topicId: uuids,
-  replicas: nodes,
-  directories: fc.array(uuids, { maxLength: 4 }),
-  minIsr: int32,
-  isFlushed: fc.boolean(),
-  isRecovering: fc.boolean(),
-  addingReplicas: nodes,
-  removingReplicas: nodes,
-  removedReplicas: nodes,
-  ...state,
-})
+const partitions = fc
+  .record({
+    type: fc.constant('partition' as const),
+    topicId: uuids,
+    replicas: nodes,
+    directories: fc.array(uuids, { maxLength: 4 }),
+    minIsr: int32,
+    isFlushed: fc.boolean(),
+    isRecovering: fc.boolean(),
+    electionCause: fc.constantFrom(...electionCauses),
+    addingReplicas: nodes,
+    removingReplicas: nodes,
+    removedReplicas: nodes,
+    ...state,
+  })
+  .map((record) => ({ ...record, electionCause: remainingCause(record, record) }))
 const partitionStates = fc.record({
   type: fc.constant('partitionStates' as const),
   topicId: uuids,
@@ -109,9 +115,10 @@ const partitionStates = fc.record({
 it('partition records round-trip in the compact and full formats', () => {
   fc.assert(
     fc.property(fc.array(partitions), (records) => {
-      for (const level of [1, 2]) {
-        expect(decodeMetadataRecords(encodeMetadataRecords(records, level))).toEqual(records)
-      }
+      const roundTrip = (level: number) =>
+        decodeMetadataRecords(encodeMetadataRecords(records, level))
+      expect(roundTrip(1)).toEqual(records.map((it) => ({ ...it, electionCause: 'unknown' })))
+      expect(roundTrip(2)).toEqual(records)
     }),
   )
   const compact: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)

@@ -3,7 +3,7 @@
  * `naru.version` level selects the versions to write, so that older brokers can read them.
  */
 import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import { zeroTopicId } from '@naru/model'
+import { electionCauses, zeroTopicId } from '@naru/model'
 import {
   array,
   boolean,
@@ -65,6 +65,7 @@ const schemas = {
     minIsr: since(1, int32, 1),
     isFlushed: since(1, boolean, true),
     isRecovering: since(1, boolean, false),
+    electionCause: since(2, enumeration(electionCauses), 'unknown'),
     addingReplicas: since(1, array(int32), []),
     removingReplicas: since(1, array(int32), []),
     removedReplicas: since(1, array(int32), []),
@@ -98,8 +99,9 @@ const schemas = {
     partition: int32,
     leader: int32,
     leaderEpoch: int32,
-    /** True if requested by an operator, false if enabled by the topic config. */
+    /** Whether an operator requested it, which is all that older versions record. */
     isManual: boolean,
+    electionCause: tagged(0, 0, enumeration(electionCauses), 'unknown'),
   }),
   deletionConfirmed: struct({
     topicId: uuid,

@@ -12,7 +12,7 @@ import {
   upgradeTypes,
 } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
+import { configKey, type MetadataImage } from '../image.ts'
 import { isActive } from '../partitions/replicas.ts'
 import { firstProducerIdAfterRestore, recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import { unregisteredVoters } from '../quorum/roles.ts'
@@ -34,12 +34,10 @@ export function isRestoring({ restore }: MetadataImage): boolean {
 /** The names of the partitions that are not known to have a leader with their restored records. */
 export function loadingPartitions({ topics }: MetadataImage): string[] {
   return [...topics.values()].flatMap(({ name, partitions }) =>
-    partitions.filter(isLoading).map(({ partition }) => topicPartitionKey(name, partition)),
+    partitions
+      .filter((it) => it.electionCause !== 'clean')
+      .map(({ partition }) => topicPartitionKey(name, partition)),
   )
-}
-
-function isLoading({ isRecovering, isr }: TopicImage['partitions'][number]): boolean {
-  return isRecovering && isr.length <= 1
 }
 
 /** Rule B4: a leader loads its backup only while the topic's own `cleanup.policy` has compact. */
@@ -51,7 +49,8 @@ export function validateLoadingTopic(
   if (!isRestoring(image) || listOf(nextPolicy).includes('compact')) return undefined
   const policy = image.configs.get(configKey(resourceTypes.topic, topic))?.get('cleanup.policy')
   if (!listOf(policy ?? '').includes('compact')) return undefined
-  if (!image.topics.get(topic)?.partitions.some(isLoading)) return undefined
+  if (!image.topics.get(topic)?.partitions.some((it) => it.electionCause !== 'clean'))
+    return undefined
   return kafkaErrors.INVALID_CONFIG.withMessage(
     `cleanup.policy of topic ${topic} must include compact until naru cluster restore has loaded its records`,
   )

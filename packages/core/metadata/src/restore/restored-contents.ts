@@ -81,8 +81,12 @@ export function decideRestoreTopic(
   for (const [partition, replicas] of assignment.entries()) {
     const created = newPartition(image, { topicId, partition, replicas, settingOf })
     // As after an unclean election, only the leader is complete (rule T6).
-    const recovering = hasRecords && { isr: [created.leader], isRecovering: true }
-    records.push({ ...created, ...recovering, leaderEpoch: restore.leaderEpoch })
+    const recovering = {
+      isr: [created.leader],
+      isRecovering: true,
+      electionCause: 'store',
+    } as const
+    records.push({ ...created, ...(hasRecords && recovering), leaderEpoch: restore.leaderEpoch })
   }
   return records
 }

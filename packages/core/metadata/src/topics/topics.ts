@@ -206,6 +206,7 @@ export function newPartition(
     minIsr: Math.min(Number(settingOf('min.insync.replicas')), replicas.length),
     isFlushed: settingOf('naru.flush') === 'ack',
     isRecovering: false,
+    electionCause: 'clean',
     addingReplicas: [],
     removingReplicas: [],
     removedReplicas: [],

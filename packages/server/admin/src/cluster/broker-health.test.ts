@@ -56,6 +56,7 @@ function addPartition(partition: number, replicas: number[], isr: number[], minI
     lastKnownElr: [],
     isFlushed: true,
     isRecovering: false,
+    electionCause: 'clean',
     addingReplicas: [],
     removingReplicas: [],
     removedReplicas: [],

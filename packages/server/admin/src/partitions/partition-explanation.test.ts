@@ -117,7 +117,9 @@ describe('the leader', () => {
     const partitions = [{ topicId, partition, candidates }]
     const request = { kind: 'unclean', isManual: true, partitions } as const
     recordChange(() => void cluster.runOrThrow({ type: 'electLeaders', ...request }))
-    expect(text()).toMatch(/leader from none to 1 in epoch \d+, uncleanly: .* \(an election was/)
+    expect(text()).toMatch(
+      /leader from none to 1 in epoch \d+, uncleanly: .* \(requested by an operator/,
+    )
     expect(text()).toContain('followers truncate any records beyond its log')
   })
 })

@@ -9,7 +9,7 @@ import {
   type PartitionImage,
   replicaImpairment,
 } from '@naru/metadata'
-import { impairments, type NodeId } from '@naru/model'
+import { describeElectionCause, impairments, type NodeId } from '@naru/model'
 import type { LastChanges } from './partition-history.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
 
@@ -111,7 +111,7 @@ function describeDemoted(demoted: readonly NodeId[]): string[] {
   ]
 }
 
-function describeElr({ elr, isRecovering }: PartitionImage): string[] {
+function describeElr({ elr, isRecovering, electionCause }: PartitionImage): string[] {
   const sentences: string[] = []
   if (elr.length > 0) {
     const reason = 'the high watermark does not advance below min ISR'
@@ -120,8 +120,9 @@ function describeElr({ elr, isRecovering }: PartitionImage): string[] {
     )
   }
   if (isRecovering) {
+    const cause = electionCause === 'clean' ? '' : `, ${describeElectionCause(electionCause)}`
     sentences.push(
-      'The leader was elected uncleanly: followers truncate any records beyond its log.',
+      `The leader was elected uncleanly${cause}: followers truncate any records beyond its log.`,
     )
   }
   return sentences
@@ -139,11 +140,13 @@ function describeReassignment({ addingReplicas, removingReplicas }: PartitionIma
 
 function lastElection({ election }: LastChanges): string[] {
   if (election === undefined) return []
-  const { leader, previous, leaderEpoch, isUnclean } = election
+  const { leader, previous, leaderEpoch, electionCause } = election
   const change = `from ${previous < 0 ? 'none' : previous} to ${leader < 0 ? 'none' : leader}`
+  const isUnclean = electionCause !== 'clean'
+  const cause = isUnclean ? describeElectionCause(electionCause) : describeCause(election)
   const kind = isUnclean ? ', uncleanly: acknowledged records may be lost' : ''
   return [
-    `The last election changed the leader ${change} in epoch ${leaderEpoch}${kind} (${describeCause(election)}).`,
+    `The last election changed the leader ${change} in epoch ${leaderEpoch}${kind} (${cause}).`,
   ]
 }
 

@@ -20,21 +20,26 @@ const elected = (leader: number, previous: number, partition = 0): TimelineEvent
 it('records the last election of each partition and whether it was unclean', () => {
   const history = new PartitionHistory()
   history.record([elected(2, 1), elected(3, 1, 1)])
-  const unclean = { type: 'uncleanElection', leader: 1, isManual: true } as const
+  const unclean = {
+    type: 'uncleanElection',
+    leader: 1,
+    isManual: true,
+    electionCause: 'operator',
+  } as const
   history.record([
     { ...unclean, ...topicPartition(0), ...origin },
     elected(1, -1),
     elected(2, 3, 1),
   ])
   expect(history.of(topicId, 0)).toEqual({
-    election: { leader: 1, previous: -1, leaderEpoch: 4, isUnclean: true, ...origin },
+    election: { leader: 1, previous: -1, leaderEpoch: 4, electionCause: 'operator', ...origin },
   })
-  expect(history.of(topicId, 1).election).toMatchObject({ leader: 2, isUnclean: false })
+  expect(history.of(topicId, 1).election).toMatchObject({ leader: 2, electionCause: 'clean' })
   expect(history.of(topicId, 2)).toEqual({})
   // Events in a later batch belong to a different decision.
   history.record([{ ...unclean, ...topicPartition(0), ...origin }])
   history.record([elected(2, 1)])
-  expect(history.of(topicId, 0).election?.isUnclean).toBe(false)
+  expect(history.of(topicId, 0).election?.electionCause).toBe('clean')
 })
 
 it('does not record an epoch bump with the same leader as an election', () => {

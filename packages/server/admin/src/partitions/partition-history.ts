@@ -3,7 +3,7 @@
  * current state.
  */
 import type { TimelineEvent } from '@naru/metadata'
-import type { NodeId, TopicId } from '@naru/model'
+import type { ElectionCause, NodeId, TopicId } from '@naru/model'
 
 export interface LastElection {
   /** -1 if no replica was eligible. */
@@ -13,8 +13,8 @@ export interface LastElection {
   /** Milliseconds since the Unix epoch; -1 if unknown. */
   readonly timestampMs: number
   readonly cause: string
-  /** Records that were acknowledged may be lost. */
-  readonly isUnclean: boolean
+  /** Unless it is `clean`, records that were acknowledged may be lost. */
+  readonly electionCause: ElectionCause
 }
 
 export interface LastIsrChange {
@@ -38,7 +38,7 @@ type Event = TimelineEvent & { readonly topicId: TopicId; readonly partition: nu
 export class PartitionHistory {
   readonly #changes = new Map<TopicId, Map<number, LastChanges>>()
   /** Marks the `leaderElected` event that follows as unclean. */
-  #unclean: Event | undefined
+  #unclean: (TimelineEvent & { readonly type: 'uncleanElection' }) | undefined
 
   of(topicId: TopicId, partition: number): LastChanges {
     return this.#changes.get(topicId)?.get(partition) ?? {}
@@ -62,10 +62,11 @@ export class PartitionHistory {
     const { leader, previous, leaderEpoch, timestampMs, cause } = event
     // The same leader in a new epoch: a reassignment has ended.
     if (leader === previous) return
-    const isUnclean =
-      this.#unclean?.topicId === event.topicId && this.#unclean.partition === event.partition
+    const unclean = this.#unclean
+    const isUnclean = unclean?.topicId === event.topicId && unclean.partition === event.partition
+    const electionCause = isUnclean ? unclean.electionCause : 'clean'
     const changes = this.#getOrCreate(event)
-    changes.election = { leader, previous, leaderEpoch, timestampMs, cause, isUnclean }
+    changes.election = { leader, previous, leaderEpoch, timestampMs, cause, electionCause }
   }
 
   /** Merges the brokers that left and joined in one decision. */

@@ -46,6 +46,7 @@ function partition(
     minIsr: 1,
     isFlushed: true,
     isRecovering: false,
+    electionCause: 'clean',
     removedReplicas: [],
     directories: [idOf('x'), idOf('y')],
     ...lists,

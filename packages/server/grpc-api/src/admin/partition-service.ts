@@ -87,7 +87,7 @@ function explanationMessage({
       leaderEpoch: election.leaderEpoch,
       time: timestampOf(election.timestampMs),
       cause: formatCause(election.cause),
-      isUnclean: election.isUnclean,
+      isUnclean: election.electionCause !== 'clean',
     },
     lastIsrChange: isrChange && {
       leftIds: isrChange.left,

@@ -118,8 +118,15 @@ const cases: readonly [ClusterEvent, object][] = [
     { partition: topicPartition, isrIds: [1, 2], joinedIds: [2] },
   ],
   [
-    { type: 'uncleanElection', ...topicPartition, leader: 1, isManual: true, ...change },
-    { partition: topicPartition, leaderId: 1, isManual: true },
+    {
+      type: 'uncleanElection',
+      ...topicPartition,
+      leader: 1,
+      isManual: true,
+      electionCause: 'operator',
+      ...change,
+    },
+    { partition: topicPartition, leaderId: 1, isManual: true, electionCause: 'operator' },
   ],
   [
     { type: 'reassignmentStarted', ...topicPartition, replicas: [1, 4], ...change },

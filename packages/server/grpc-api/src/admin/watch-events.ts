@@ -81,8 +81,10 @@ function detailsOf(event: ClusterEvent): Partial<EventMessage> {
         isrExpanded: { partition: partitionOf(event), isrIds: event.isr, joinedIds: event.nodes },
       }
     case 'uncleanElection': {
-      const { leader: leaderId, isManual } = event
-      return { uncleanElection: { partition: partitionOf(event), leaderId, isManual } }
+      const { leader: leaderId, isManual, electionCause } = event
+      return {
+        uncleanElection: { partition: partitionOf(event), leaderId, isManual, electionCause },
+      }
     }
     case 'reassignmentStarted':
       return { reassignmentStarted: { partition: partitionOf(event), replicaIds: event.replicas } }

@@ -455,7 +455,8 @@ export class LocalReplica {
 
   #makeLeader(start: RoleStart): void {
     if (this.#leaderReplica !== undefined) return
-    const loading = start.assignment.isRecovering ? this.deps.loadBackup?.(this) : undefined
+    const loading =
+      start.assignment.electionCause === 'clean' ? undefined : this.deps.loadBackup?.(this)
     if (loading !== undefined) {
       this.#transitionAfter(loading)
       return

@@ -43,6 +43,7 @@ function imageOfOneTopic(): MetadataImage {
     minIsr: 1,
     isFlushed: true,
     isRecovering: false,
+    electionCause: 'clean',
     addingReplicas: [],
     removingReplicas: [],
     removedReplicas: [],

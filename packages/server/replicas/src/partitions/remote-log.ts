@@ -112,8 +112,6 @@ export class RemoteLogHandle {
   readonly #replica: TieredReplica
   readonly #callbacks: RemoteLogCallbacks
   #leaderEpoch = -1
-  /** The latest epoch whose leader is known to have led, and therefore to have passed rule T6. */
-  #ledEpoch = Number.NEGATIVE_INFINITY
 
   constructor(replica: TieredReplica, callbacks: RemoteLogCallbacks) {
     this.#replica = replica
@@ -124,10 +122,8 @@ export class RemoteLogHandle {
    * Closes a remote log that is superseded. Returns true if the id has changed. The id comes from
    * the metadata, because the replica's config may be older than its leader epoch.
    */
-  refresh({ leader, leaderEpoch, isr }: PartitionAssignment): boolean {
-    const { deps, topicId, leader: current } = this.#replica
-    if (leader >= 0 && isr.length > 1) this.#ledEpoch = leaderEpoch
-    else this.#ledEpoch = current?.leaderEpoch ?? this.#ledEpoch
+  refresh({ leader, leaderEpoch }: PartitionAssignment): boolean {
+    const { deps, topicId } = this.#replica
     const previousId = this.id
     this.id = deps.remoteLogs?.idOf(topicId)
     const isSameTerm = leader === deps.nodeId && leaderEpoch === this.#leaderEpoch
@@ -145,14 +141,10 @@ export class RemoteLogHandle {
     return this.log
   }
 
-  /**
-   * Rule T6: opens the remote log, and returns its `recovery` unless the election was clean.
-   * `isRecovering` outlasts that election while a replica stays down. An unclean election follows
-   * an epoch without a leader, so the direct successor of a leader was elected cleanly.
-   */
+  /** Rule T6: opens the remote log, and returns its `recovery` unless the election was clean. */
   recovery(assignment: PartitionAssignment): ReturnType<RemoteLog['recovery']> {
     const log = this.open(assignment)
-    const isClean = !assignment.isRecovering || assignment.leaderEpoch <= this.#ledEpoch + 1
+    const isClean = assignment.electionCause === 'clean'
     return log === undefined || isClean ? 'complete' : log.recovery()
   }
 

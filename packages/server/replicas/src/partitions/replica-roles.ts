@@ -1,8 +1,13 @@
 /** Creates the leader or follower of a local replica for one leader epoch. */
-import { type Clock, clamp, type Logger } from '@naru/base'
+import { type Clock, clamp, type Logger, max } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
-import { recoveryEpochGap } from '@naru/metadata'
-import type { MirrorTruncation, NodeId, TopicId } from '@naru/model'
+import {
+  type ElectionCause,
+  isDisaster,
+  type MirrorTruncation,
+  type NodeId,
+  type TopicId,
+} from '@naru/model'
 import {
   type BrokersView,
   PartitionFollower,
@@ -26,6 +31,7 @@ import type { Truncation } from './superseded-records.ts'
 /** The partition's state in the metadata. */
 export interface PartitionAssignment extends PartitionRegistration {
   readonly leader: NodeId
+  readonly electionCause: ElectionCause
   readonly elr?: readonly NodeId[]
   readonly addingReplicas?: readonly NodeId[]
   /** Set if the topic has been demoted to a mirror topic. */
@@ -103,10 +109,9 @@ export function createLeader(
   onProposalDue: () => void,
 ): LeaderReplica {
   const { nodeId, brokers, maxLagMs, clock, recentBytes } = replica.deps
-  const { logStartOffset, logEndOffset } = replica.log
-  const highWatermark = isRecoveredLog(replica, start.assignment)
-    ? logEndOffset
-    : clamp(start.highWatermark, logStartOffset, logEndOffset)
+  const { logStartOffset, confirmedOffset, logEndOffset } = replica.log
+  const recoveredEnd = isRecoveredLog(start.assignment) ? confirmedOffset : 0n
+  const highWatermark = clamp(max(start.highWatermark, recoveredEnd), logStartOffset, logEndOffset)
   const core = new PartitionLeader({
     nodeId,
     registration: start.assignment,
@@ -127,16 +132,11 @@ export function createLeader(
 }
 
 /**
- * Whether a quorum recovery has made this log the only eligible one. Every later leader then has
- * all of it, so it is readable at once, although the ISR is below the minimum (D9).
+ * Whether a disaster has made this log the only eligible one. Every later leader then has all that
+ * it has confirmed, so that is readable at once, although the ISR is below the minimum (D9).
  */
-function isRecoveredLog(
-  { log, state }: Replica,
-  { leaderEpoch, isr, elr = [] }: PartitionAssignment,
-): boolean {
-  if (isr.length > 1 || elr.length > 0) return false
-  const lastEpoch = state.epochs.epochOf(log.logEndOffset - 1n) ?? leaderEpoch
-  return leaderEpoch - lastEpoch >= recoveryEpochGap
+function isRecoveredLog({ electionCause, isr, elr = [] }: PartitionAssignment): boolean {
+  return isDisaster(electionCause) && isr.length <= 1 && elr.length === 0
 }
 
 export function createFollower(replica: Replica, start: RoleStart): FollowerReplica {

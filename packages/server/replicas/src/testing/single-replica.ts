@@ -2,10 +2,12 @@
  * Fixture: a real replica of one partition on broker 1, on a simulated disk. The test acts as its
  * leader.
  */
+
 import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, type SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
+import type { ElectionCause } from '@naru/model'
 import { BatchCacheBudget, type FollowerReplica } from '@naru/replication'
 import { BatchStreamer } from '../partitions/batch-streamer.ts'
 import { LocalReplica } from '../partitions/local-replica.ts'
@@ -27,6 +29,7 @@ export const assignment = {
   minIsr: 1,
   isFlushed: true,
   isRecovering: false,
+  electionCause: 'clean' as ElectionCause,
 }
 
 export interface SingleReplica {

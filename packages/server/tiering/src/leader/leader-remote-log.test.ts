@@ -231,7 +231,7 @@ it('continues once an unclean election has replaced the leader that lacked recor
   await test.run(await test.lead(1), 1_000)
   expect(test.manifest.hasDiverged).toBe(true)
   await test.write(complete, 2)
-  complete.applyAssignment({ ...soleLeader, leaderEpoch: 3, isRecovering: true })
+  complete.applyAssignment({ ...soleLeader, leaderEpoch: 3, electionCause: 'operator' })
   await test.run(complete, 1_000)
   expect(failureOf(complete)).toBeUndefined()
   expect([complete.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 5n])
@@ -242,7 +242,7 @@ it.each([true, false])(
   async (isRecovering) => {
     const test = new TestPartition()
     await test.write(await test.lead(9), 3)
-    const replica = await test.lead(4, {}, { isRecovering })
+    const replica = await test.lead(4, {}, { electionCause: isRecovering ? 'operator' : 'clean' })
     await test.run(replica, 1_000)
     // A request that has no effect is repeated.
     const request = { leaderEpoch: 4, manifestEpoch: 9 }
@@ -256,7 +256,7 @@ it('a new leader deletes expired records only at a retention check', async () =>
   const previous = await test.lead(1)
   await test.write(previous, 3, 7n)
   previous.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-  const replica = await test.lead(2, { 'retention.ms': 1 }, { isRecovering: true })
+  const replica = await test.lead(2, { 'retention.ms': 1 }, { electionCause: 'operator' })
   await test.clock.drive(test.clock.sleep(10_000))
   expect(test.manifest).toMatchObject({ leaderEpoch: 2, startOffset: 0n, endOffset: 3n })
   await test.run(replica, 1_000)
@@ -381,7 +381,7 @@ it('an unclean leader waits for the manifest, and continues after the remote log
   const test = new TestPartition()
   await test.write(await test.lead(1), 5)
   test.store.isDown = true
-  const replica = await test.lead(2, {}, { isRecovering: true })
+  const replica = await test.lead(2, {}, { electionCause: 'operator' })
   await test.run(replica, 5_000)
   expect(replica.leader).toBeUndefined()
   expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'recovering', lagBytes: -1n })
@@ -410,7 +410,7 @@ it('an unclean leader with a longer log of other records continues after the rem
   test.store.isDown = true
   const replica = await test.lead(2)
   await test.write(replica, 8)
-  replica.applyAssignment({ ...soleLeader, leaderEpoch: 4, isRecovering: true })
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 4, electionCause: 'operator' })
   test.store.isDown = false
   await test.run(replica, 10_000)
   expect(failureOf(replica)).toBeUndefined()

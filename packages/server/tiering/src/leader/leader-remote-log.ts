@@ -209,7 +209,8 @@ export class LeaderRemoteLog implements RemoteLog {
     if (this.#writer.isClaimed) return
     const { bucket, manifests, assignment, onClaimed } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
-    const { leaderEpoch, truncation, isRecovering: isUnclean } = assignment
+    const { leaderEpoch, truncation, electionCause } = assignment
+    const isUnclean = electionCause !== 'clean'
     const hadManifest = manifests.has(this.#key)
     const claimant = { ownerEpoch, leaderEpoch, truncation, isUnclean, hadManifest }
     try {

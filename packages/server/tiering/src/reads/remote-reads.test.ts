@@ -503,7 +503,7 @@ describe('an outage', () => {
     const replica = await broker.fill(9)
     broker.store.fault = () => refused
     replica.applyAssignment({ ...soleLeader, leader: -1, leaderEpoch: 2, isr: [] })
-    replica.applyAssignment({ ...soleLeader, leaderEpoch: 3, isRecovering: true })
+    replica.applyAssignment({ ...soleLeader, leaderEpoch: 3, electionCause: 'operator' })
     for (const offset of [0n, 8n, 100n])
       expect((await broker.fetch(replica, offset)).error).toBe(KAFKA_STORAGE_ERROR)
   })

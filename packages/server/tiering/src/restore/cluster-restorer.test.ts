@@ -32,6 +32,7 @@ it('reaches the same state after an outage from any request on, and a rerun', as
     const partition = {
       leaderEpoch,
       isRecovering: true,
+      electionCause: 'store',
       isr: [expect.any(Number)],
       replicas: { length: 2 },
     }
