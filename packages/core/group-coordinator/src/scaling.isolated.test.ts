@@ -9,6 +9,7 @@ import { assignors } from './consumer/assignors.ts'
 import { noPartitions } from './consumer/partitions.ts'
 import { Consumer } from './testing/consumer.ts'
 import { CoordinatorHarness } from './testing/coordinator-harness.ts'
+import { runAssignor } from './testing/run-assignor.ts'
 
 type Method = (...args: unknown[]) => unknown
 
@@ -155,13 +156,13 @@ describe.each(Object.entries(assignors))('the %s assignor', (_, assignor) => {
     const operationsAt = (size: number) => {
       const subscriptions = layout(topicNames(size)).map((names) => new Set(names))
       const counts = new Map(topicNames(size).map((name) => [name, 4]))
-      const assign = (count: number, previous: ReturnType<typeof assignor>) => {
+      const assign = (count: number, previous: ReturnType<typeof runAssignor>) => {
         const members = times(count, (index): AssignorMember => {
           const topics = subscriptions[index % subscriptions.length] as Set<string>
           const target = previous.get(`m${index}`) ?? noPartitions
           return { memberId: `m${index}`, instanceId: null, topics, target }
         })
-        return assignor(members, counts)
+        return runAssignor(assignor, members, counts)
       }
       return countOperations(() => assign(1.2 * size, assign(size, assign(3, new Map()))))
     }
@@ -178,7 +179,41 @@ it('the uniform assignor does not visit partitions times subscriptions', () => {
     })
     const target = new Map([['shared', new Set(times(2 * size, (partition) => partition))]])
     members.push({ memberId: 'first', instanceId: null, topics: new Set(counts.keys()), target })
-    return countOperations(() => assignors.uniform(members, counts))
+    return countOperations(() => runAssignor(assignors.uniform, members, counts))
   }
   expect(growth(operationsAt, 100, 400)).toBeLessThan(5)
 })
+
+it.each(['uniform', 'range', 'share'])(
+  'no heartbeat visits all topics of all distinct subscriptions: %s',
+  (assignor) => {
+    const names = topicNames(200)
+    const operationsAt = (size: number) => {
+      const harness = new CoordinatorHarness()
+      for (const name of names) harness.setTopic(name, 1)
+      const join = (index: number) => {
+        const memberId = `m${index}`
+        const topicNames = names.toSpliced(index, 1)
+        if (assignor === 'share') {
+          const client = { clientId: '', clientHost: '', rackId: null }
+          const request = { ...client, groupId: 'g', memberId, memberEpoch: 0, topicNames }
+          harness.execute((core, respond, time) => core.shareHeartbeat(request, respond, time))
+        } else {
+          new Consumer(harness, memberId, { assignor, topicNames }).heartbeat()
+        }
+      }
+      times(size, join)
+      harness.advance(1_000)
+      // The interval has kept all but the first member from being assigned.
+      const counts = times(size, (index) => countOperations(() => join(index)))
+      const { result } = harness.execute((core, respond, time) =>
+        assignor === 'share'
+          ? core.describeShareGroup('g', respond, time)
+          : core.describeConsumerGroup('g', respond, time),
+      )
+      expect(result).toMatchObject({ epoch: size + 1, targetEpoch: size + 1 })
+      return Math.max(...counts)
+    }
+    expect(operationsAt(200) / operationsAt(100)).toBeLessThan(1.2)
+  },
+)

@@ -6,13 +6,33 @@ export interface AssignorMember {
   readonly memberId: string
   readonly instanceId: string | null
   /**
-   * Subscribed topics. All of them exist. Members with the same subscription should have the same
-   * set, because an assignor visits each distinct set once.
+   * Subscribed topics, of which those without a count are ignored. Members with the same
+   * subscription should have the same set, because an assignor visits each distinct set once.
    */
   readonly topics: ReadonlySet<TopicId>
   /** The member's previous target assignment. */
   readonly target: Partitions
 }
+
+/** The visits of subscribed topics that are left until the next pause. */
+export class Budget {
+  #visits = 0
+
+  get isSpent(): boolean {
+    return this.#visits <= 0
+  }
+
+  spend(visits: number): void {
+    this.#visits -= visits
+  }
+
+  renew(visits: number): void {
+    this.#visits = visits
+  }
+}
+
+/** A computation that yields when it has used up its {@link Budget}. */
+export type Steps<T = void> = Generator<void, T>
 
 /**
  * Assigns each partition of `counts` to one subscribed member, or in a share group to at least one.
@@ -21,4 +41,5 @@ export interface AssignorMember {
 export type Assignor = (
   members: readonly AssignorMember[],
   counts: ReadonlyMap<TopicId, number>,
-) => ReadonlyMap<string, Partitions>
+  budget: Budget,
+) => Steps<ReadonlyMap<string, Partitions>>

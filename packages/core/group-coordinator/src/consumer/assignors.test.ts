@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatPartitions } from '../testing/consumer.ts'
+import { runAssignor } from '../testing/run-assignor.ts'
 import type { AssignorMember } from './assignor.ts'
 import { type AssignorName, assignors } from './assignors.ts'
 import {
@@ -27,7 +28,7 @@ function assign(
   })
   const subscribed = new Set(Object.values(subscriptions).flatMap((letters) => [...letters]))
   const counts = Object.entries(topics).filter(([topic]) => subscribed.has(topic))
-  return assignors[assignor](members, new Map(counts))
+  return runAssignor(assignors[assignor], members, new Map(counts))
 }
 
 const formatAssignments = (assignments: ReadonlyMap<string, Partitions>) =>
@@ -94,7 +95,8 @@ describe('uniform', () => {
       searches++
       return reducedTopics.values()
     }
-    const assignments = assignors.uniform(
+    const assignments = runAssignor(
+      assignors.uniform,
       [
         { memberId: 'a', instanceId: null, topics, target },
         { memberId: 'b', instanceId: null, topics: reducedTopics, target: noPartitions },

@@ -21,6 +21,7 @@ import {
 import type { ConsumerRecord } from './consumer-records.ts'
 import { GroupSubscriptions } from './group-subscriptions.ts'
 import { noPartitions } from './partitions.ts'
+import type { PendingTarget } from './pending-target.ts'
 
 export type ConsumerState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
@@ -37,6 +38,8 @@ export class ConsumerGroup {
   initialTopicIds: ReadonlyMap<string, TopicId> | undefined
   /** The group epoch for which the targets were computed. */
   targetEpoch = 0
+  /** The target assignment that is being computed. It is not stored. */
+  pendingTarget: PendingTarget | undefined
   /** Monotonic time at which the target assignment was last computed. */
   lastAssignmentMs = Number.NEGATIVE_INFINITY
   /** The `GroupTopics` version for which the metadata hash is current, if any. */
@@ -131,6 +134,7 @@ export class ConsumerGroup {
         return
       case 'consumerTarget':
         this.targetEpoch = record.value?.epoch ?? 0
+        this.pendingTarget = undefined
         return
       case 'consumerMember':
         if (record.value === null) this.#remove(record.memberId)

@@ -5,11 +5,12 @@
 import { assert } from '@naru/base'
 import { isError } from '@naru/model'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { Consumer, formatPartitions } from '../testing/consumer.ts'
 import { CoordinatorHarness } from '../testing/coordinator-harness.ts'
 import type { ConsumerGroupView } from './consumer-view.ts'
 import { countPartitions, noPartitions, type Partitions, union } from './partitions.ts'
+import { PendingTarget } from './pending-target.ts'
 
 const topicNames = ['orders', 'payments'] as const
 
@@ -208,7 +209,14 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   }),
 )
 
-it('no partition has two consumers, and every rebalance converges', () => {
+it('no partition has two consumers, and every rebalance converges', () => simulate())
+
+it('the same holds if the group changes while its assignment is computed', () => {
+  using _ = vi.spyOn(PendingTarget.prototype, 'visitsPerStep', 'get').mockReturnValue(8)
+  simulate()
+})
+
+function simulate(): void {
   fc.assert(
     fc.property(fc.array(steps, { minLength: 20, maxLength: 80 }), (all) => {
       const simulation = new Simulation()
@@ -224,4 +232,4 @@ it('no partition has two consumers, and every rebalance converges', () => {
     }),
     { numRuns: 200 },
   )
-})
+}

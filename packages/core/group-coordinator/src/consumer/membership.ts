@@ -14,13 +14,9 @@ import {
 } from './consumer-member.ts'
 import type { ConsumerRecord } from './consumer-records.ts'
 import type { Partitions } from './partitions.ts'
+import { subscribedTopicIds } from './pending-target.ts'
 import { reconcile } from './reconcile.ts'
-import {
-  bumpGroupEpoch,
-  maybeUpdateTargetAssignment,
-  refreshTopicMetadata,
-  subscribedTopicIds,
-} from './target.ts'
+import { bumpGroupEpoch, maybeUpdateTargetAssignment, refreshTopicMetadata } from './target.ts'
 
 export interface MemberKey {
   readonly memberId: string
@@ -86,7 +82,9 @@ export function replaceMember(
   group.append({ type: 'consumerMember', ...member, value: subscription }, context)
   group.append({ type: 'consumerMemberTarget', ...member, value: target }, context)
   group.append({ type: 'consumerMemberAssignment', ...member, value }, context)
-  return group.getOrCreateMember(memberId)
+  const successor = group.getOrCreateMember(memberId)
+  group.pendingTarget?.onReplaced(oldMember, successor)
+  return successor
 }
 
 /** Removes members and bumps the group epoch so that their partitions are reassigned. */

@@ -3,7 +3,7 @@
  * get the same partition numbers of every topic, as co-partitioned joins require.
  */
 import type { TopicId } from '@naru/model'
-import type { Assignor, AssignorMember } from './assignor.ts'
+import type { Assignor, AssignorMember, Budget, Steps } from './assignor.ts'
 
 /** The assignment being built for one member. */
 interface Allocation {
@@ -13,11 +13,11 @@ interface Allocation {
   readonly partitions: Map<TopicId, Set<number>>
 }
 
-export const range: Assignor = (members, counts) => {
+export const range: Assignor = function* (members, counts, budget) {
   const allocations = members
     .toSorted(compareMembers)
     .map((member, rank): Allocation => ({ member, rank, partitions: new Map() }))
-  for (const [topicId, subscribers] of firstSubscribers(allocations, counts)) {
+  for (const [topicId, subscribers] of yield* firstSubscribers(allocations, counts, budget)) {
     const count = counts.get(topicId) ?? 0
     let next = 0
     for (const [index, { partitions }] of subscribers.entries()) {
@@ -30,10 +30,11 @@ export const range: Assignor = (members, counts) => {
 }
 
 /** The subscribers that get partitions of each topic: at most as many as it has, in order. */
-function firstSubscribers(
+function* firstSubscribers(
   allocations: readonly Allocation[],
   counts: ReadonlyMap<TopicId, number>,
-): Iterable<[TopicId, Allocation[]]> {
+  budget: Budget,
+): Steps<Map<TopicId, Allocation[]>> {
   const candidates = new Map(
     counts.entries().map(([topicId, count]) => [topicId, { count, first: [] as Allocation[] }]),
   )
@@ -42,10 +43,16 @@ function firstSubscribers(
       const topic = candidates.get(topicId)
       topic?.first.push(...cohort.slice(0, topic.count))
     }
+    budget.spend(topics.size)
+    if (budget.isSpent) yield
   }
-  return candidates
-    .entries()
-    .map(([id, { count, first }]) => [id, first.sort((a, b) => a.rank - b.rank).slice(0, count)])
+  const subscribers = new Map<TopicId, Allocation[]>()
+  for (const [topicId, { count, first }] of candidates) {
+    subscribers.set(topicId, first.sort((a, b) => a.rank - b.rank).slice(0, count))
+    budget.spend(first.length)
+    if (budget.isSpent) yield
+  }
+  return subscribers
 }
 
 /** Static members first, since their instance ids survive restarts. */

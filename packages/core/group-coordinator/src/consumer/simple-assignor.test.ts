@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { runAssignor } from '../testing/run-assignor.ts'
 import type { AssignorMember } from './assignor.ts'
 import { countPartitions, difference, noPartitions, type Partitions } from './partitions.ts'
 import { simple } from './simple-assignor.ts'
@@ -22,7 +23,7 @@ function assign(members: Subscriptions, sizes: Counts, previous: Targets = new M
     const target = previous.get(memberId) ?? noPartitions
     return { memberId, instanceId: null, topics: new Set(topics), target }
   }
-  return simple([...members].map(toMember), sizes)
+  return runAssignor(simple, [...members].map(toMember), sizes)
 }
 
 function uniformMembers(count: number, topics = topicIds): Subscriptions {

@@ -25,15 +25,19 @@ interface Share {
 }
 
 const none: ReadonlySet<number> = new Set()
+/** What the share of one worker costs, relative to the visit of a subscribed topic. */
+const visitsPerWorker = 4
 
-export const simple: Assignor = (members, counts) => {
-  const graph = createGraph(members, counts)
+export const simple: Assignor = function* (members, counts, budget) {
+  const graph = yield* createGraph(members, counts, budget)
   const allocations = new Map<AssignorMember, Allocation>(
     graph.members.map((member) => [member, { member, partitions: new Map(), surplus: 0 }]),
   )
-  for (const { topic, workers } of selectWorkers(graph)) {
+  for (const { topic, workers } of yield* selectWorkers(graph)) {
     const working = [...workers].map((member) => allocations.get(member) as Allocation)
     assignTopic(topic.topicId, topic.partitions.length, working)
+    budget.spend(visitsPerWorker * working.length)
+    if (budget.isSpent) yield
   }
   return new Map(
     allocations.values().map(({ member, partitions }) => [member.memberId, partitions]),

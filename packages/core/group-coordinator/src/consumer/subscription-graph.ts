@@ -1,18 +1,20 @@
 /** The graph of members, subscriptions and partitions on which assignors work. */
 import type { TopicId } from '@naru/model'
-import type { AssignorMember } from './assignor.ts'
+import type { AssignorMember, Budget, Steps } from './assignor.ts'
 
 export class Topic {
   readonly topicId: TopicId
   readonly subscribers: Cohort[] = []
   /** Indexed by partition number. */
   readonly partitions: Partition[] = []
+  readonly #budget: Budget
   /** The subscribers that had the least load at the last search, the first one last. */
   #candidates: Cohort[] = []
   #leastLoad = 0
 
-  constructor(topicId: TopicId, count: number) {
+  constructor(topicId: TopicId, count: number, budget: Budget) {
     this.topicId = topicId
+    this.#budget = budget
     for (let index = 0; index < count; index++)
       this.partitions.push({ topic: this, index, owner: undefined, isRetained: false })
   }
@@ -26,6 +28,7 @@ export class Topic {
       if (cohort.leastLoaded.load <= this.#leastLoad) return cohort
       this.#candidates.pop()
     }
+    this.#budget.spend(this.subscribers.length)
     this.#leastLoad = Number.POSITIVE_INFINITY
     for (const cohort of this.subscribers) {
       const { load } = cohort.leastLoaded
@@ -82,23 +85,28 @@ export interface Graph {
   readonly topics: ReadonlyMap<TopicId, Topic>
   readonly cohorts: readonly Cohort[]
   readonly members: readonly Member[]
+  readonly budget: Budget
 }
 
 /** No partition has an owner yet. */
-export function createGraph(
+export function* createGraph(
   assignorMembers: readonly AssignorMember[],
   counts: ReadonlyMap<TopicId, number>,
-): Graph {
-  const topics = new Map(counts.entries().map(([id, count]) => [id, new Topic(id, count)]))
+  budget: Budget,
+): Steps<Graph> {
+  const topics = new Map(counts.entries().map(([id, count]) => [id, new Topic(id, count, budget)]))
   const cohorts = new Map<ReadonlySet<TopicId>, Cohort>()
-  const members = assignorMembers.map(({ memberId, instanceId, topics: topicIds, target }) => {
+  const members: Member[] = []
+  for (const { memberId, instanceId, topics: topicIds, target } of assignorMembers) {
+    if (!cohorts.has(topicIds)) budget.spend(topicIds.size)
     const cohort = cohorts.get(topicIds) ?? createCohort(topicIds, topics)
     const member = { memberId, instanceId, topics: topicIds, target, cohort, load: 0 }
     cohorts.set(topicIds, cohort)
     cohort.members.push(member)
-    return member
-  })
-  return { topics, cohorts: [...cohorts.values()], members }
+    members.push(member)
+    if (budget.isSpent) yield
+  }
+  return { topics, cohorts: [...cohorts.values()], members, budget }
 }
 
 function createCohort(topicIds: ReadonlySet<TopicId>, topics: Graph['topics']): Cohort {

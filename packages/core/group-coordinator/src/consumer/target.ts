@@ -3,34 +3,15 @@ import { crc32c } from '@naru/base'
 import { type TopicId, zeroTopicId } from '@naru/model'
 import type { GroupContext } from '../context.ts'
 import { groupTimeouts } from '../settings.ts'
-import type { AssignorMember } from './assignor.ts'
 import { type AssignorName, assignors, isAssignor } from './assignors.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
 import { noPartitions, partitionsEqual } from './partitions.ts'
+import { PendingTarget } from './pending-target.ts'
 import { simple } from './simple-assignor.ts'
-import { noTopics } from './topic-lists.ts'
 
 /** Keeps a share group's record below 300 KB, whatever its members subscribe to. */
 const maxInitialTopics = 1_000
-
-/** Ids of the subscribed topics that exist. */
-export function subscribedTopicIds(member: ConsumerMember, topics: GroupTopics): Set<TopicId> {
-  const ids = new Set<TopicId>()
-  for (const name of [...member.subscription.topicNames, ...matchesOf(member, topics)]) {
-    const topic = topics.get(name)
-    if (topic !== undefined) ids.add(topic.topicId)
-  }
-  return ids
-}
-
-/** Members with the same matches get the same object. */
-function matchesOf(member: ConsumerMember, topics: GroupTopics): Iterable<string> {
-  const { topicPattern } = member.subscription
-  if (topicPattern === '') return noTopics
-  return member.visibleMatches?.names ?? topics.matching(topicPattern).names
-}
 
 /** Called when members, subscriptions or topics change. */
 export function bumpGroupEpoch(group: ConsumerGroup, context: GroupContext): void {
@@ -53,16 +34,25 @@ export function refreshTopicMetadata(group: ConsumerGroup, context: GroupContext
     appendNextEpoch(group, metadataHash, context)
 }
 
-/** Recomputes a stale target assignment at most once per interval, to coalesce bursts of joins. */
+/**
+ * Recomputes a stale target assignment at most once per interval, to coalesce bursts of joins. A
+ * group with many distinct subscriptions takes several calls, between which it may change.
+ */
 export function maybeUpdateTargetAssignment(group: ConsumerGroup, context: GroupContext): void {
   const { nowMs, timestampMs, settings } = context
   if (group.epoch === group.targetEpoch) return
   const { assignmentIntervalMs } = groupTimeouts(group, settings)
   if (nowMs - group.lastAssignmentMs < assignmentIntervalMs) return
+  group.pendingTarget ??= beginTarget(group, context)
+  const targets = group.pendingTarget.advance()
+  if (targets === undefined) return
   group.lastAssignmentMs = nowMs
-  const { groupId, epoch } = group
-  for (const [memberId, partitions] of computeTargets(group, context)) {
-    if (partitionsEqual(partitions, group.members.get(memberId)?.target ?? noPartitions)) continue
+  const { groupId } = group
+  const { epoch } = group.pendingTarget
+  for (const member of group.members.values()) {
+    const { memberId } = member
+    const partitions = targets.get(member) ?? noPartitions
+    if (partitionsEqual(partitions, member.target)) continue
     group.append({ type: 'consumerMemberTarget', groupId, memberId, value: partitions }, context)
   }
   const value = { epoch, timestamp: BigInt(timestampMs) }
@@ -76,33 +66,15 @@ export function selectAssignor(group: ConsumerGroup, context: GroupContext): Ass
   return context.settings.consumer.assignors[0] as AssignorName
 }
 
-function computeTargets(group: ConsumerGroup, context: GroupContext) {
+function beginTarget(group: ConsumerGroup, context: GroupContext): PendingTarget {
   const { topics } = context
-  const topicIdsOf = sharedTopicIds(topics)
-  const members = [...group.members.values()].map((member): AssignorMember => {
-    const { memberId, subscription, target } = member
-    return { memberId, instanceId: subscription.instanceId, topics: topicIdsOf(member), target }
-  })
   const counts = new Map<TopicId, number>()
   for (const name of group.subscriptions.topicNames(topics)) {
     const topic = topics.get(name)
     if (topic !== undefined) counts.set(topic.topicId, topic.partitions.length)
   }
   const assignor = group.kind === 'share' ? simple : assignors[selectAssignor(group, context)]
-  return assignor(members, counts)
-}
-
-/** Like {@link subscribedTopicIds}, but resolves each distinct subscription only once. */
-function sharedTopicIds(topics: GroupTopics): (member: ConsumerMember) => ReadonlySet<TopicId> {
-  const byNames = new Map<object, Map<object, ReadonlySet<TopicId>>>()
-  return (member) => {
-    const { topicNames } = member.subscription
-    const matches = matchesOf(member, topics)
-    const byMatches = byNames.get(topicNames) ?? new Map<object, ReadonlySet<TopicId>>()
-    const ids = byMatches.get(matches) ?? subscribedTopicIds(member, topics)
-    byNames.set(topicNames, byMatches.set(matches, ids))
-    return ids
-  }
+  return new PendingTarget(group, { assignor, counts, topics })
 }
 
 function appendNextEpoch(group: ConsumerGroup, metadataHash: bigint, context: GroupContext): void {

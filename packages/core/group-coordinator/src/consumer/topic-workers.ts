@@ -4,6 +4,7 @@
  * grow with members times topics.
  */
 import type { TopicId } from '@naru/model'
+import type { Budget, Steps } from './assignor.ts'
 import type { Graph, Member, Topic } from './subscription-graph.ts'
 
 /** Divided evenly among the topics of a group. A topic may also have one worker per partition. */
@@ -16,9 +17,14 @@ interface Team {
 }
 
 /** Every member that has a topic works on one. The `load` of a member becomes its topic count. */
-export function selectWorkers({ topics, members }: Graph): Iterable<Team> {
+export function* selectWorkers({ topics, members, budget }: Graph): Steps<Iterable<Team>> {
   const limit = Math.ceil(maxWorkers / topics.size)
-  const teams = new Map(topics.values().map((topic) => [topic.topicId, createTeam(topic, limit)]))
+  const teams = new Map<TopicId, Team>()
+  for (const topic of topics.values()) {
+    teams.set(topic.topicId, createTeam(topic, limit))
+    budget.spend(topic.subscribers.length)
+    if (budget.isSpent) yield
+  }
   const total = teams.values().reduce((sum, { size }) => sum + size, 0)
   const meanLoad = total / members.length
   for (const member of members) {
@@ -27,9 +33,12 @@ export function selectWorkers({ topics, members }: Graph): Iterable<Team> {
       if (team && team.workers.size < team.size && member.load < meanLoad) enlist(team, member)
     }
   }
-  for (const team of teams.values()) fillVacancies(team)
+  for (const team of teams.values()) yield* fillVacancies(team, budget)
   const quota = Math.max(1, Math.floor(meanLoad))
-  for (const member of members) fillQuota(member, quota, teams)
+  for (const member of members) {
+    fillQuota(member, quota, teams, budget)
+    if (budget.isSpent) yield
+  }
   return teams.values()
 }
 
@@ -43,10 +52,11 @@ function createTeam(topic: Topic, limit: number): Team {
 }
 
 /** Enlists the least loaded subscribers, and among them first the previous workers. */
-function fillVacancies(team: Team): void {
+function* fillVacancies(team: Team, budget: Budget): Steps {
   const { topic, size, workers } = team
   while (workers.size < size) {
-    const candidates = leastLoadedCandidates(team)
+    if (budget.isSpent) yield
+    const candidates = leastLoadedCandidates(team, budget)
     const previous = candidates.filter(({ target }) => target.has(topic.topicId))
     for (const member of previous.concat(candidates)) {
       if (workers.size === size) return
@@ -55,10 +65,11 @@ function fillVacancies(team: Team): void {
   }
 }
 
-function leastLoadedCandidates({ topic, workers }: Team): Member[] {
+function leastLoadedCandidates({ topic, workers }: Team, budget: Budget): Member[] {
   let candidates: Member[] = []
   let leastLoad = Number.POSITIVE_INFINITY
   for (const { members } of topic.subscribers) {
+    budget.spend(members.length)
     for (const member of members) {
       if (member.load > leastLoad || workers.has(member)) continue
       if (member.load < leastLoad) candidates = []
@@ -70,11 +81,17 @@ function leastLoadedCandidates({ topic, workers }: Team): Member[] {
 }
 
 /** Replaces workers that exceed the quota. A member that would be idle joins a full team. */
-function fillQuota(member: Member, quota: number, teams: ReadonlyMap<TopicId, Team>): void {
+function fillQuota(
+  member: Member,
+  quota: number,
+  teams: ReadonlyMap<TopicId, Team>,
+  budget: Budget,
+): void {
   let smallest: Team | undefined
   for (const topicId of member.topics) {
     if (member.load >= quota) return
     const team = teams.get(topicId)
+    budget.spend(team?.workers.size ?? 0)
     if (team === undefined || team.workers.has(member)) continue
     if (smallest === undefined || team.workers.size < smallest.workers.size) smallest = team
     const replaced = team.workers.values().find(({ load }) => load > quota)

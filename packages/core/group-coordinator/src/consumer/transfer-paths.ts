@@ -1,7 +1,8 @@
+import type { Steps } from './assignor.ts'
 import type { Cohort, Graph, Member, Partition, Topic } from './subscription-graph.ts'
 
-/** The steps from a node toward a recipient. A step that has failed or is used up is dropped. */
-interface Steps<T> {
+/** The hops from a node toward a recipient. A hop that has failed or is used up is dropped. */
+interface Hops<T> {
   /** The number of intermediate members on the way. */
   readonly distance: number
   readonly next: T[]
@@ -14,25 +15,38 @@ interface Steps<T> {
  */
 export class TransferPaths {
   /** The partitions that a member can give. */
-  readonly #members = new Map<Member, Steps<Partition>>()
+  readonly #members = new Map<Member, Hops<Partition>>()
   /** The subscribers that can take a partition of a topic. */
-  readonly #topics = new Map<Topic, Steps<Cohort>>()
+  readonly #topics = new Map<Topic, Hops<Cohort>>()
   /** The members of a cohort without recipients that can pass a partition on. */
-  readonly #cohorts = new Map<Cohort, Steps<Member>>()
+  readonly #cohorts = new Map<Cohort, Hops<Member>>()
 
   /** Searches breadth-first, backward from the recipients. */
-  constructor({ cohorts }: Graph, maxLoad: number) {
+  static *search({ cohorts, budget }: Graph, maxLoad: number): Steps<TransferPaths> {
+    const paths = new TransferPaths()
     let frontier = cohorts.filter(({ leastLoaded }) => leastLoaded.load <= maxLoad)
-    for (const cohort of frontier) this.#cohorts.set(cohort, { distance: 0, next: [] })
+    for (const cohort of frontier) paths.#cohorts.set(cohort, { distance: 0, next: [] })
     for (let distance = 0; frontier.length > 0; distance++) {
-      const topics = link(this.#topics, distance, frontier, (cohort) => cohort.topics)
-      // The last steps are taken first, and moving a retained partition costs a revocation.
+      const topics: Topic[] = []
+      for (const cohort of frontier) {
+        for (const topic of cohort.topics)
+          if (link(paths.#topics, topic, cohort, distance)) topics.push(topic)
+        budget.spend(cohort.topics.length)
+        if (budget.isSpent) yield
+      }
+      // The last hops are taken first, and moving a retained partition costs a revocation.
       const partitions = topics
         .flatMap((topic) => topic.partitions)
         .sort((a, b) => Number(b.isRetained) - Number(a.isRetained))
-      const members = link(this.#members, distance, partitions, ({ owner }) => [owner as Member])
-      frontier = link(this.#cohorts, distance + 1, members, ({ cohort }) => [cohort])
+      budget.spend(partitions.length)
+      frontier = []
+      for (const partition of partitions) {
+        const member = partition.owner as Member
+        if (!link(paths.#members, member, partition, distance)) continue
+        if (link(paths.#cohorts, member.cohort, member, distance + 1)) frontier.push(member.cohort)
+      }
     }
+    return paths
   }
 
   /** False if no partition that the member has or gets can ever reach a recipient. */
@@ -46,15 +60,15 @@ export class TransferPaths {
     for (let member = path.at(-1); member !== undefined; member = path.at(-1)) {
       const partitions = this.#partitionsOf(member)
       const topic = partitions.at(-1)?.topic
-      const steps = topic && this.#topics.get(topic)
-      if (steps === undefined) {
+      const hops = topic && this.#topics.get(topic)
+      if (hops === undefined) {
         path.pop()
-      } else if (steps.distance === 0) {
+      } else if (hops.distance === 0) {
         const cohort = topic?.leastLoadedSubscriber()
         if (cohort && cohort.leastLoaded.load <= maxLoad) return this.#shift(donor, path, cohort)
         partitions.pop()
       } else {
-        const intermediate = this.#findIntermediate(steps.next)
+        const intermediate = this.#findIntermediate(hops.next)
         if (intermediate === undefined) partitions.pop()
         else path.push(intermediate)
       }
@@ -90,22 +104,10 @@ export class TransferPaths {
   }
 }
 
-/** Adds steps to `targets` from sources that have no shorter path. Returns the new sources. */
-function link<S, T>(
-  stepsBySource: Map<S, Steps<T>>,
-  distance: number,
-  targets: readonly T[],
-  sourcesOf: (target: T) => readonly S[],
-): S[] {
-  const reached: S[] = []
-  for (const target of targets) {
-    for (const source of sourcesOf(target)) {
-      const steps = stepsBySource.get(source)
-      if (steps?.distance === distance) steps.next.push(target)
-      if (steps !== undefined) continue
-      stepsBySource.set(source, { distance, next: [target] })
-      reached.push(source)
-    }
-  }
-  return reached
+/** Adds a hop, unless `source` has a shorter path. Returns whether it had no path before. */
+function link<S, T>(hopsBySource: Map<S, Hops<T>>, source: S, target: T, distance: number) {
+  const hops = hopsBySource.get(source)
+  if (hops === undefined) hopsBySource.set(source, { distance, next: [target] })
+  else if (hops.distance === distance) hops.next.push(target)
+  return hops === undefined
 }

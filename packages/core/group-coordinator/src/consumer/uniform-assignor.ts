@@ -5,16 +5,16 @@
  * Ladner, Lovász, Tamir, Semi-Matchings for Bipartite Graphs, 2003, theorem 3.1).
  */
 import type { TopicId } from '@naru/model'
-import type { Assignor } from './assignor.ts'
+import type { Assignor, Steps } from './assignor.ts'
 import { addPartition } from './partitions.ts'
 import { createGraph, type Graph, type Member } from './subscription-graph.ts'
 import { TransferPaths } from './transfer-paths.ts'
 
-export const uniform: Assignor = (members, counts) => {
-  const graph = createGraph(members, counts)
+export const uniform: Assignor = function* (members, counts, budget) {
+  const graph = yield* createGraph(members, counts, budget)
   retainCurrent(graph)
-  distribute(graph)
-  balance(graph)
+  yield* distribute(graph)
+  yield* balance(graph)
   const targets = new Map(
     members.map(({ memberId }) => [memberId, new Map<TopicId, Set<number>>()]),
   )
@@ -52,12 +52,14 @@ function maxQuota({ topics, cohorts, members }: Graph): number {
 }
 
 /** Gives the other partitions to their least loaded subscribers, exclusive topics first. */
-function distribute({ topics, cohorts }: Graph): void {
+function* distribute({ topics, cohorts, budget }: Graph): Steps {
   for (const cohort of cohorts) cohort.sortByLoad()
   const sorted = [...topics.values()].sort((a, b) => a.subscribers.length - b.subscribers.length)
   for (const topic of sorted) {
-    for (const partition of topic.partitions)
+    for (const partition of topic.partitions) {
       partition.owner ??= topic.leastLoadedSubscriber()?.receive()
+      if (budget.isSpent) yield
+    }
   }
 }
 
@@ -65,7 +67,7 @@ function distribute({ topics, cohorts }: Graph): void {
  * Lowers the highest load step by step. A member that has given a partition therefore never
  * qualifies as a recipient again, and one that has no path to a recipient never gets one.
  */
-function balance(graph: Graph): void {
+function* balance(graph: Graph): Steps {
   /** A member is also listed under the loads that it had earlier. */
   const byLoad: Member[][] = []
   const list = (member: Member) => {
@@ -73,17 +75,18 @@ function balance(graph: Graph): void {
     byLoad[member.load]?.push(member)
   }
   for (const member of graph.members) list(member)
-  let paths = new TransferPaths(graph, byLoad.length - 3)
+  let paths = yield* TransferPaths.search(graph, byLoad.length - 3)
   for (let load = byLoad.length - 1; load >= 2; load--) {
     let donors = byLoad[load] ?? []
     for (;;) {
       for (const donor of donors) {
         const recipient = donor.load === load ? paths.transfer(donor, load - 2) : undefined
         if (recipient !== undefined) for (const member of [donor, recipient]) list(member)
+        if (graph.budget.isSpent) yield
       }
       donors = donors.filter((donor) => donor.load === load && paths.mayHavePath(donor))
       if (donors.length === 0) break
-      paths = new TransferPaths(graph, load - 2)
+      paths = yield* TransferPaths.search(graph, load - 2)
     }
   }
 }
