@@ -3,16 +3,8 @@
  * and responses; a response may be sent once the preceding records are committed. Replaying the
  * records restores the state after failover.
  */
+import { isError, kafkaErrors, type Result, type TopicId, type TopicPartition } from '@naru/model'
 import {
-  isError,
-  type KafkaError,
-  kafkaErrors,
-  type Result,
-  type TopicId,
-  type TopicPartition,
-} from '@naru/model'
-import {
-  ClassicGroup,
   type JoinedGroup,
   type JoinRequest,
   joinGroup,
@@ -30,11 +22,8 @@ import {
   isEmpty,
   leaveGroup,
   nextDeadline,
-  offsetExpiry,
   restartTimeouts,
-  subscribedTopics,
   validateJoin,
-  validateOffsetCommit,
 } from './group.ts'
 import { GroupDeadlines } from './group-deadlines.ts'
 import {
@@ -46,14 +35,12 @@ import {
 } from './group-view.ts'
 import { Groups } from './groups.ts'
 import {
-  commitGrowth,
   emptyGroupBytes,
   type GroupCaller,
   GroupOwners,
   groupBytes,
   type Holding,
   heartbeatGrowth,
-  isCommitTooLarge,
   isJoinTooLarge,
   isSubscriptionTooLarge,
   isSyncTooLarge,
@@ -61,19 +48,12 @@ import {
   type StateQuota,
   syncGrowth,
 } from './limits/index.ts'
-import {
-  type CommitRequest,
-  CommittedOffsets,
-  type GroupOffsets,
-  toCommittedOffset,
-} from './offsets/index.ts'
+import { OffsetOperations, type Outcomes } from './offset-operations.ts'
+import { type CommitRequest, CommittedOffsets, type GroupOffsets } from './offsets/index.ts'
 import { type GroupOutput, Outbox, type Responder } from './outbox.ts'
 import type { GroupRecord } from './records.ts'
 import type { GroupSettings } from './settings.ts'
 import * as share from './share/index.ts'
-
-/** One error per request item; undefined means success. */
-export type Outcomes = readonly (KafkaError | undefined)[]
 
 interface Ports {
   readonly quota?: StateQuota
@@ -83,7 +63,7 @@ interface Ports {
 export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #topics: consumer.GroupTopics
-  readonly #isTopicDeleted: (topicId: TopicId) => boolean
+  readonly #offsetOperations: OffsetOperations
   readonly #owners: GroupOwners
   readonly #groups = new Groups()
   readonly #shareGroups = new share.ShareGroups(this.#groups)
@@ -100,7 +80,8 @@ export class GroupCoordinator {
       const group = this.#groups.get(groupId)
       return group && groupBytes(group, this.#offsets, topics)
     })
-    this.#isTopicDeleted = isTopicDeleted
+    const state = { groups: this.#groups, offsets: this.#offsets, owners: this.#owners }
+    this.#offsetOperations = new OffsetOperations({ ...state, topics, isTopicDeleted })
     this.#settings = settings
     this.#topics = topics
   }
@@ -282,45 +263,16 @@ export class GroupCoordinator {
     else this.#deadlines.track(group, consumer.memberDeadline(member))
   }
 
-  /** Commits the offsets of a request, rejecting individually those with oversized metadata. */
   commitOffsets(
     request: CommitRequest & GroupCaller,
     respond: Responder<Outcomes>,
     time: ClockReading,
   ): void {
-    if (isCommitTooLarge(request)) {
-      this.#outbox.respond(respond, kafkaErrors.INVALID_COMMIT_OFFSET_SIZE)
-      return
-    }
-    const { groupId, retentionMs, offsets } = request
-    const context = this.#context(time)
-    const group = this.#groups.get(groupId)
-    const error = validateOffsetCommit(group, request, context)
-    if (error !== undefined) {
-      this.#outbox.respond(respond, error)
-      return
-    }
-    const growth = commitGrowth(this.#offsets.get(groupId), request)
-    if (!this.#admit(request, growth, respond, time)) return
-    const outcomes = offsets.map((offset) => {
-      const value = toCommittedOffset(offset, retentionMs, context)
-      if (isError(value)) return value
-      const { topic, partition } = offset
-      this.#offsets.commit({ groupId, topic, partition }, value, request.producerId)
-      return undefined
-    })
-    if (group === undefined) this.#groups.add(new ClassicGroup(groupId, time.timestampMs))
-    this.#outbox.respond(respond, outcomes)
+    this.#outbox.respond(respond, this.#offsetOperations.commit(request, this.#context(time)))
   }
 
-  /** An unknown group has no offsets. `member` identifies the requester, if provided (KIP-848). */
   fetchOffsets(groupId: string, respond: Responder<GroupOffsets>, member?: MemberIdentity): void {
-    const group = this.#groups.get(groupId)
-    const error =
-      group?.kind === 'consumer' && member !== undefined
-        ? consumer.validateOffsetFetch(group, member)
-        : undefined
-    this.#outbox.respond(respond, error ?? this.#offsets.get(groupId))
+    this.#outbox.respond(respond, this.#offsetOperations.fetch(groupId, member))
   }
 
   /** The partitions for which an open transaction has committed an offset. */
@@ -339,21 +291,7 @@ export class GroupCoordinator {
     respond: Responder<Outcomes>,
     time: ClockReading,
   ): void {
-    const group = this.#groups.getUnlessShare(groupId)
-    if (group === undefined) {
-      this.#outbox.respond(respond, kafkaErrors.GROUP_ID_NOT_FOUND)
-      return
-    }
-    const subscribed = subscribedTopics(group, this.#context(time))
-    if (subscribed === undefined) {
-      this.#outbox.respond(respond, kafkaErrors.NON_EMPTY_GROUP)
-      return
-    }
-    const outcomes = partitions.map(({ topic, partition }) => {
-      if (subscribed.has(topic)) return kafkaErrors.GROUP_SUBSCRIBED_TO_TOPIC
-      this.#offsets.delete({ groupId, topic, partition })
-      return undefined
-    })
+    const outcomes = this.#offsetOperations.delete(groupId, partitions, this.#context(time))
     this.#outbox.respond(respond, outcomes)
   }
 
@@ -406,8 +344,7 @@ export class GroupCoordinator {
 
   /** Deletes the group's offsets of deleted topics, and gives the others a topic id. */
   deleteOrphanedOffsets(groupId: string): void {
-    this.#offsets.assignTopicIds(groupId, (topic) => this.#topics.get(topic)?.topicId)
-    this.#offsets.deleteIf(groupId, ({ value }) => this.#isTopicDeleted(value.topicId))
+    this.#offsetOperations.deleteOrphaned(groupId)
   }
 
   replay(record: GroupRecord, producerId?: bigint): void {
@@ -464,14 +401,7 @@ export class GroupCoordinator {
     // As in Kafka, a share group keeps its position until it is deleted.
     const group = this.#groups.getUnlessShare(groupId)
     if (group === undefined) return
-    // An open transaction may have kept an offset from getting its topic id.
-    this.deleteOrphanedOffsets(groupId)
-    const { pending } = this.#offsets
-    const isExpired = offsetExpiry(group, this.#context(time))
-    this.#offsets.deleteIf(
-      groupId,
-      (offset) => isExpired(offset) && !pending.has({ ...offset, groupId }),
-    )
+    this.#offsetOperations.deleteExpired(group, this.#context(time))
     if (this.isIdle(groupId) && this.#offsets.get(groupId).size === 0) this.#deleteGroup(group)
   }
 

@@ -3,11 +3,11 @@ export type { ConsumerGroupView, ConsumerHeartbeatResult, Partitions } from './c
 export { GroupTopics, partitionsOf } from './consumer/index.ts'
 export { compilePattern, validatePattern } from './consumer/topic-pattern.ts'
 export type { ClockReading } from './context.ts'
-export type { Outcomes } from './group-coordinator.ts'
 export { GroupCoordinator } from './group-coordinator.ts'
 export type { GroupProgress, GroupSummary, GroupView } from './group-view.ts'
 export { type IdleGroupSummary, summarizeGroup } from './idle-group.ts'
 export { type GroupCaller, StateQuota } from './limits/index.ts'
+export type { Outcomes } from './offset-operations.ts'
 export type {
   CommitRequest,
   CommittedOffset,

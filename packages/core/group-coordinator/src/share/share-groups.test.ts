@@ -6,9 +6,9 @@ import {
   type ConsumerHeartbeatResult,
   partitionsOf,
 } from '../consumer/index.ts'
-import type { Outcomes } from '../group-coordinator.ts'
 import type { GroupSummary } from '../group-view.ts'
 import type { GroupCaller } from '../limits/index.ts'
+import type { Outcomes } from '../offset-operations.ts'
 import { defaultGroupSettings, type GroupSettings } from '../settings.ts'
 import { CoordinatorHarness, topicIdOf } from '../testing/coordinator-harness.ts'
 import { type ShareHeartbeat, toConsumerHeartbeat } from './heartbeat-request.ts'
