@@ -2,6 +2,7 @@ import { type AccessRequest, type Acl, aclKey, decidingAcl, matchesAclFilter } f
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { AclAuthorizer } from './acl-authorizer.ts'
+import { AclIndex } from './acl-index.ts'
 
 const request: AccessRequest = {
   principal: 'User:alice',
@@ -22,7 +23,7 @@ const prefix = (resourceName: string) => ({ patternType: 'PREFIXED', resourceNam
 
 function authorizerOf(acls: readonly Acl[], allowsByDefault = false): AclAuthorizer {
   const authorizer = new AclAuthorizer({ superUsers: ['User:admin'], allowsByDefault })
-  authorizer.load(acls)
+  authorizer.load(new AclIndex(acls))
   return authorizer
 }
 
@@ -153,7 +154,9 @@ it.each([100, 1_000])('decides once on a pattern that allows %i other hosts', (c
 it('applies Group:* to the members of any group, and to no other user', () => {
   const authorizer = new AclAuthorizer({ superUsers: [], allowsByDefault: false })
   const write = { resourceType: 'TOPIC', resourceName: 't', host: '*', operation: 'WRITE' } as const
-  authorizer.load([{ ...write, patternType: 'LITERAL', principal: 'Group:*', permission: 'ALLOW' }])
+  authorizer.load(
+    new AclIndex([{ ...write, patternType: 'LITERAL', principal: 'Group:*', permission: 'ALLOW' }]),
+  )
   const user = { ...write, principal: 'User:Group:a' }
   const member = { ...user, groups: ['Group:a'] }
   expect([authorizer.authorize(user), authorizer.authorizeAny(user)]).toEqual([false, false])

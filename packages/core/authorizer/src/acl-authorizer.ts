@@ -1,12 +1,11 @@
 import {
   type AccessRequest,
   type Acl,
-  type AclResourceType,
   aclPrincipalsOf,
   decidingAcl,
   isSuperUser,
 } from '@naru/model'
-import { PatternIndex } from './pattern-index.ts'
+import { AclIndex } from './acl-index.ts'
 
 export interface AuthorizerSettings {
   /** `super.users` */
@@ -19,7 +18,7 @@ export interface AuthorizerSettings {
 export class AclAuthorizer {
   readonly #superUsers: ReadonlySet<string>
   readonly #allowsByDefault: boolean
-  readonly #indexes = new Map<AclResourceType, PatternIndex>()
+  #index = new AclIndex()
   #isLoaded = false
 
   constructor({ superUsers, allowsByDefault }: AuthorizerSettings) {
@@ -27,25 +26,24 @@ export class AclAuthorizer {
     this.#allowsByDefault = allowsByDefault
   }
 
-  /** Replaces all ACLs. */
-  load(acls: Iterable<Acl>): void {
-    this.#indexes.clear()
-    for (const acl of acls) this.add(acl)
+  /** Replaces all ACLs with those of `index`, which the authorizer takes over. */
+  load(index: AclIndex): void {
+    this.#index = index
     this.#isLoaded = true
   }
 
   add(acl: Acl): void {
-    this.#indexOf(acl.resourceType).add(acl)
+    this.#index.add(acl)
   }
 
   remove(acl: Acl): void {
-    this.#indexOf(acl.resourceType).remove(acl)
+    this.#index.remove(acl)
   }
 
   authorize(request: AccessRequest): boolean {
     if (isSuperUser(this.#superUsers, request)) return true
     if (!this.#isLoaded) return false
-    const patterns = this.#indexOf(request.resourceType).covering(request.resourceName)
+    const patterns = this.#index.ofType(request.resourceType).covering(request.resourceName)
     if (patterns.length === 0) return this.#allowsByDefault
     const candidates: Acl[] = []
     for (const principal of aclPrincipalsOf(request)) {
@@ -59,7 +57,7 @@ export class AclAuthorizer {
     const isAllowed = (resourceName: string) => this.authorize({ ...request, resourceName })
     // Only the wildcard covers the empty name.
     if (isAllowed('')) return true
-    const index = this.#indexOf(request.resourceType)
+    const index = this.#index.ofType(request.resourceType)
     // A pattern may have an ACL for each of thousands of hosts, and a decision visits all of them.
     const denied = new Set<string>()
     for (const name of index.sampleNames(aclPrincipalsOf(request), request.operation)) {
@@ -67,14 +65,5 @@ export class AclAuthorizer {
       denied.add(name)
     }
     return false
-  }
-
-  #indexOf(resourceType: AclResourceType): PatternIndex {
-    let index = this.#indexes.get(resourceType)
-    if (index === undefined) {
-      index = new PatternIndex()
-      this.#indexes.set(resourceType, index)
-    }
-    return index
   }
 }

@@ -1,1 +1,2 @@
 export { AclAuthorizer, type AuthorizerSettings } from './acl-authorizer.ts'
+export { AclIndex } from './acl-index.ts'

@@ -295,6 +295,7 @@ function metadataHooks(
       components.shareCoordinators?.onEvents(events)
       resetIfNetworkDemoted(config.nodeId, events, components.listeners)
     },
+    prepareSnapshot: (records) => policy.prepareSnapshot(records),
     onApplied: (records) => {
       policy.onMetadataRecords(records)
       security.onMetadataRecords(records)

@@ -28,7 +28,13 @@ import { metadataLogMissing } from './storage/validation.ts'
 interface MetadataDependencies
   extends Pick<
     MetadataNodeOptions,
-    'acceptReplication' | 'handlePeerCall' | 'logEnds' | 'onEvents' | 'onApplied' | 'localStamp'
+    | 'acceptReplication'
+    | 'handlePeerCall'
+    | 'logEnds'
+    | 'onEvents'
+    | 'prepareSnapshot'
+    | 'onApplied'
+    | 'localStamp'
   > {
   readonly configDefault: (name: string) => string
 }

@@ -41,6 +41,8 @@ export interface MetadataNodeOptions {
   readonly bootstrapRecords: () => readonly MetadataRecord[]
   /** Called with cluster events, starting from the beginning of the local log. */
   readonly onEvents?: (events: readonly TimelineEvent[]) => void
+  /** Work on the records of a snapshot that is done in steps, before `onApplied` may get them. */
+  readonly prepareSnapshot?: (records: readonly MetadataRecord[]) => Iterable<void>
   /** Called with newly applied records, or with all records after a snapshot is restored. */
   readonly onApplied?: (records: readonly MetadataRecord[]) => void
   readonly network: MessageNetwork

@@ -55,6 +55,7 @@ export class MetadataNode implements AsyncDisposable {
       clock: options.clock,
       recorder: this.#timeline,
       onEvents: options.onEvents,
+      prepareSnapshot: options.prepareSnapshot,
       onApplied: (records) => {
         this.#controller?.onMetadataApplied(records)
         events.applied(records)

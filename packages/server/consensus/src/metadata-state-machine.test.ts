@@ -97,6 +97,22 @@ it.each([4_000, 12_000])('restores %i records in steps, and all at once', async 
   expect(sizes()).toEqual([0, count, 9n])
 })
 
+it('lets the listener prepare for a snapshot, one step per tick', async () => {
+  const onApplied = vi.fn()
+  const prepareSnapshot = vi.fn((_: readonly MetadataRecord[]) => Array<undefined>(3))
+  const copy = new MetadataStateMachine({
+    clock: systemClock,
+    prepareSnapshot,
+    onApplied,
+    onFatal() {},
+  })
+  using pauses = vi.spyOn(systemClock, 'setImmediate')
+  const restore = await copy.prepareRestore(encodeMetadataRecords(created), 9n)
+  expect(pauses).toHaveBeenCalledTimes(3)
+  restore()
+  expect(onApplied.mock.lastCall?.[0]).toBe(prepareSnapshot.mock.lastCall?.[0])
+})
+
 it('advances followedIndex in order across coalesced entries and a snapshot', async () => {
   const { copy } = setup({ hasRecorder: false, hasListener: false })
   const resolvers: (() => void)[] = []

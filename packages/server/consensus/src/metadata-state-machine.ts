@@ -55,6 +55,8 @@ export interface MetadataStateMachineOptions {
   readonly recorder?: EventRecorder | undefined
   /** Called before `onApplied` for the same records. Snapshots produce no events. */
   readonly onEvents?: ((events: readonly TimelineEvent[]) => void) | undefined
+  /** Runs one step per tick before a snapshot is restored. `onApplied` gets the same array. */
+  readonly prepareSnapshot?: ((records: readonly MetadataRecord[]) => Iterable<void>) | undefined
   readonly onApplied: (records: readonly MetadataRecord[]) => void
   /** Called if the follower throws, which violates its contract. */
   readonly onFatal: (error: unknown) => void
@@ -132,6 +134,7 @@ export class MetadataStateMachine implements StateMachine {
       records.push(record)
       if (records.length % recordsPerTick === 0) await this.#nextTick()
     }
+    for (const _step of this.#options.prepareSnapshot?.(records) ?? []) await this.#nextTick()
     return () => this.#restore(image, records, index)
   }
 

@@ -1,4 +1,4 @@
-import { AclAuthorizer } from '@naru/authorizer'
+import { AclAuthorizer, AclIndex } from '@naru/authorizer'
 import type { AuditLog, Clock } from '@naru/base'
 import { isSnapshot, type MetadataImage, type MetadataRecord } from '@naru/metadata'
 import { parseSuperUsers } from '@naru/model'
@@ -7,6 +7,9 @@ import { ClientQuotas } from '@naru/quotas'
 import type { BrokerConfig } from '../config/config.ts'
 import { QuotaMeter } from './quota-meter.ts'
 
+/** A few milliseconds of work. */
+const aclsPerStep = 2_000
+
 /** The ACLs and quotas that the broker enforces, kept current with the metadata. */
 export class ClientPolicy {
   /** Undefined without an authorizer. */
@@ -14,6 +17,8 @@ export class ClientPolicy {
   readonly meter: QuotaMeter
   readonly #authorizer: AclAuthorizer | undefined
   readonly #quotas = new ClientQuotas()
+  /** By the records of a snapshot, which may become obsolete instead of being applied. */
+  readonly #preparedAcls = new WeakMap<readonly MetadataRecord[], AclIndex>()
   #image: MetadataImage | undefined
 
   constructor({ config, clock }: { config: BrokerConfig; clock: Clock }, audit: AuditLog) {
@@ -32,17 +37,30 @@ export class ClientPolicy {
   }
 
   /** Called once the image has caught up with the quorum. */
-  load(image: MetadataImage): void {
+  load(image: MetadataImage, acls?: AclIndex): void {
     this.#image = image
     this.#quotas.load(image.clientQuotas.values())
-    this.#authorizer?.load(image.acls.values())
+    this.#authorizer?.load(acls ?? new AclIndex(image.acls.values()))
     this.access?.onAclsChanged()
+  }
+
+  /** Indexes the ACLs of a snapshot in steps, so that applying it only swaps the index. */
+  *prepareSnapshot(records: readonly MetadataRecord[]): Generator<void> {
+    if (this.#image === undefined || this.#authorizer === undefined) return
+    const acls = new AclIndex()
+    let count = 0
+    for (const record of records) {
+      if (record.type !== 'acl') continue
+      acls.add(record.acl)
+      if (++count % aclsPerStep === 0) yield
+    }
+    this.#preparedAcls.set(records, acls)
   }
 
   /** Called after `records` have been applied to the image. */
   onMetadataRecords(records: readonly MetadataRecord[]): void {
     if (this.#image === undefined) return
-    if (isSnapshot(records)) this.load(this.#image)
+    if (isSnapshot(records)) this.load(this.#image, this.#preparedAcls.get(records))
     else this.#applyChanges(this.#image, records)
   }
 
