@@ -1,7 +1,9 @@
-import { Semaphore } from '@naru/async'
+import { runSliced, Semaphore } from '@naru/async'
 import { type Clock, TimeSlicer } from '@naru/base'
-import { kafkaErrors, type Result } from '@naru/model'
+import { isError, kafkaErrors, type Result } from '@naru/model'
 import { type HandlerContext, RequestLimitError } from '@naru/network'
+import type { ArrayBuilder } from '@naru/protocol'
+import { encodeInSteps } from './response-steps.ts'
 
 /** Enough for the controller and the coordinators to commit many changes with one flush. */
 const maxConcurrentMutations = 128
@@ -43,12 +45,19 @@ export class BatchExecutor {
 
   /**
    * Like `query`, for a listing of stored state, of which `collect` passes each entry through
-   * `charge`. Resolves with POLICY_VIOLATION if it is too large: after a closed connection, the
-   * client would have it read again.
+   * `charge`. The entries are then encoded with `builder`, in time slices. Resolves with
+   * POLICY_VIOLATION if the listing is too large: after a closed connection, the client would have
+   * it read again.
    */
-  async list<R>(collect: (charge: Charge) => Promise<Result<R[]>>): Promise<Result<R[]>> {
+  async list<R>(
+    builder: ArrayBuilder<R>,
+    collect: (charge: Charge) => Promise<Result<R[]>>,
+  ): Promise<Result<R[]>> {
     try {
-      return await this.#bounded(collect)
+      return await this.#bounded(async (charge) => {
+        const entries = await collect(charge)
+        return isError(entries) ? entries : runSliced(encodeInSteps(builder, entries), this.#slicer)
+      })
     } catch (error) {
       if (error instanceof RequestLimitError) return kafkaErrors.POLICY_VIOLATION
       throw error

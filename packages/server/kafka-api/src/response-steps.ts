@@ -1,4 +1,4 @@
-/** Divides the work on a large response into steps, for `BatchExecutor.build`. */
+/** Divides the work on a large response into steps, for `BatchExecutor`. */
 import type { ArrayBuilder } from '@naru/protocol'
 
 /** The topics, partitions or ACLs that are visited without a pause: a few milliseconds of work. */

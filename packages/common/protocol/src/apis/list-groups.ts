@@ -2,6 +2,16 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/** The array of a response that grows with the groups. */
+export const listedGroups = s.incrementalArray(
+  s.struct({
+    groupId: s.string,
+    protocolType: s.string,
+    groupState: s.since(4, s.string, ''),
+    groupType: s.since(5, s.string, ''),
+  }),
+)
+
 export const listGroupsApi = defineApi({
   key: 16,
   name: 'ListGroups',
@@ -15,13 +25,6 @@ export const listGroupsApi = defineApi({
   response: s.struct({
     throttleTimeMs: s.since(1, s.int32, 0),
     errorCode: s.int16,
-    groups: s.array(
-      s.struct({
-        groupId: s.string,
-        protocolType: s.string,
-        groupState: s.since(4, s.string, ''),
-        groupType: s.since(5, s.string, ''),
-      }),
-    ),
+    groups: listedGroups,
   }),
 })

@@ -2,6 +2,11 @@
 import { defineApi } from '../api.ts'
 import * as s from '../schema.ts'
 
+/** The array of a response that grows with the transactional ids. */
+export const listedTransactions = s.incrementalArray(
+  s.struct({ transactionalId: s.string, producerId: s.int64, transactionState: s.string }),
+)
+
 export const listTransactionsApi = defineApi({
   key: 66,
   name: 'ListTransactions',
@@ -18,8 +23,6 @@ export const listTransactionsApi = defineApi({
     throttleTimeMs: s.int32,
     errorCode: s.int16,
     unknownStateFilters: s.array(s.string),
-    transactionStates: s.array(
-      s.struct({ transactionalId: s.string, producerId: s.int64, transactionState: s.string }),
-    ),
+    transactionStates: listedTransactions,
   }),
 })

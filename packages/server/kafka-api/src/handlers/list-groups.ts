@@ -2,7 +2,7 @@ import type { GroupSummary } from '@naru/group-coordinator'
 import { isError, kafkaErrors } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { either, onCluster, onGroup } from '@naru/pipeline'
-import { apis } from '@naru/protocol'
+import { apis, listedGroups } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
 /** Lists the groups that this broker coordinates. Clients query every broker. */
@@ -20,7 +20,8 @@ export function listGroups({
       (states.size === 0 || states.has(state.toLowerCase())) &&
       (kinds.size === 0 || kinds.has(kind)) &&
       mayDescribe(groupId)
-    const listed = await executor.list((charge) =>
+    const builder = listedGroups.builder(apis.listGroups.responseVersion(context.apiVersion))
+    const listed = await executor.list(builder, (charge) =>
       groups.list((group) => (matches(group) ? charge(toEntry(group)) : undefined)),
     )
     if (isError(listed)) return { errorCode: listed.code, groups: [] }

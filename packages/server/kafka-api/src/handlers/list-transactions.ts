@@ -2,7 +2,7 @@ import { compilePattern, validatePattern } from '@naru/group-coordinator'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import { defineHandler } from '@naru/network'
 import { onTransactionalId } from '@naru/pipeline'
-import { apis, type RequestOf } from '@naru/protocol'
+import { apis, listedTransactions, type RequestOf } from '@naru/protocol'
 import { type TransactionListing, transactionStates } from '@naru/transaction-coordinator'
 import type { Ports } from '../ports.ts'
 
@@ -23,7 +23,8 @@ export function listTransactions({
     if (isError(matches)) return errorResponse(matches)
     const mayDescribe = (id: string) =>
       access?.allows(context, onTransactionalId('DESCRIBE', id)) ?? true
-    const listed = await executor.list((charge) =>
+    const version = apis.listTransactions.responseVersion(context.apiVersion)
+    const listed = await executor.list(listedTransactions.builder(version), (charge) =>
       transactions.list((listing) =>
         mayDescribe(listing.transactionalId) && matches(listing)
           ? charge(toEntry(listing))

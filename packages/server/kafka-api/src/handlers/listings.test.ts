@@ -1,15 +1,15 @@
+import { ByteWriter } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { HandlerContext } from '@naru/network'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { listGroups } from './list-groups.ts'
 import { listTransactions } from './list-transactions.ts'
 
 /** A response holds 127 ids of this length. */
-const id = 'x'.repeat(1 << 20)
-const item = { groupId: id, transactionalId: id, kind: 'classic', state: 'Empty' }
-const context = {} as HandlerContext
+const longId = 'x'.repeat(1 << 20)
+const fields = { kind: 'classic', state: 'Empty', protocolType: '', producerId: 1n }
 const filters = {
   statesFilter: [],
   typesFilter: [],
@@ -19,8 +19,13 @@ const filters = {
   transactionalIdPattern: null,
 }
 
+type SlicerClock = ConstructorParameters<typeof BatchExecutor>[0]
+
+const stoppedClock: SlicerClock = { monotonic: () => 0, setImmediate() {} }
+
 /** Coordinators with `count` ids, which count how many they have read. */
-function createPorts(count: number) {
+function createPorts(count: number, id = longId, clock: SlicerClock = stoppedClock) {
+  const item = { ...fields, groupId: id, transactionalId: id }
   const coordinators = {
     readCount: 0,
     async list(select: (listing: typeof item) => unknown) {
@@ -32,17 +37,51 @@ function createPorts(count: number) {
       return listed
     },
   }
-  const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
+  const executor = new BatchExecutor(clock)
   const ports = { executor, groups: coordinators, transactions: coordinators, clock: Date }
   return { coordinators, ports: ports as unknown as Ports }
 }
 
 describe.each(Object.entries({ listGroups, listTransactions }))('%s', (_, createHandler) => {
+  const { api } = createHandler(createPorts(0).ports)
+  const [, apiVersion] = api.definition.versions
+  const context = { apiVersion } as HandlerContext
+
   it('stops reading and returns an error once the response is too large', async () => {
     const { coordinators, ports } = createPorts(1_000)
     const response = await createHandler(ports).handle(filters, context)
     expect(response).toMatchObject({ errorCode: kafkaErrors.POLICY_VIOLATION.code })
     expect(coordinators.readCount).toBe(128)
+  })
+
+  it.each([3_000, 9_000])('encodes %i entries in steps', async (count) => {
+    using utf8 = vi.spyOn(ByteWriter.prototype, 'utf8')
+    const idsByTurn: number[] = []
+    const endTurn = () => {
+      idsByTurn.push(utf8.mock.calls.filter(([text]) => text === 'id').length)
+      utf8.mockClear()
+    }
+    // Time passes only while entries are encoded, and one step uses up a slice.
+    let nowMs = 0
+    const clock: SlicerClock = {
+      monotonic: () => nowMs + utf8.mock.calls.length,
+      setImmediate(callback) {
+        setImmediate(() => {
+          nowMs += utf8.mock.calls.length
+          endTurn()
+          callback()
+        })
+      },
+    }
+    const { handle } = createHandler(createPorts(count, 'id', clock).ports)
+    const response = await handle(filters, context)
+    api.encodeResponse(new ByteWriter(), apiVersion, {
+      throttleTimeMs: 0,
+      ...(response as object),
+    } as never)
+    endTurn()
+    expect(idsByTurn.reduce((sum, ids) => sum + ids)).toBe(count)
+    expect(Math.max(...idsByTurn)).toBeLessThanOrEqual(2_000)
   })
 
   it('builds one large response at a time', async () => {
