@@ -270,6 +270,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="NaruCoordinatorUnavailable",coordinator="group"}', value: 1 }
 
+  - name: checkpoints that keep failing, unlike one that has recovered
+    interval: 1m
+    input_series:
+      - { series: 'naru_coordinator_failed_checkpoints{coordinator="group"}', values: 2x9 }
+      - { series: 'naru_coordinator_failed_checkpoints{coordinator="share"}', values: 1x3 0x6 }
+    promql_expr_test:
+      - expr: count by (alertname, coordinator) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="NaruCoordinatorCheckpointFailing",coordinator="group"}', value: 1 }
+
   - name: coordinator memory beyond what idle state takes
     interval: 1m
     input_series:

@@ -153,6 +153,13 @@ groups:
         annotations:
           summary: '{{ $value }} partitions of the {{ $labels.coordinator }} coordinator on {{ $labels.instance }} serve no clients'
 
+      - alert: NaruCoordinatorCheckpointFailing
+        expr: naru_coordinator_failed_checkpoints > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot checkpoint {{ $value }} partitions of the {{ $labels.coordinator }} coordinator'
+
       - alert: NaruCoordinatorMemoryHigh
         # Idle state takes at most 25%, and one user is refused from 37.5% on.
         expr: naru_coordinator_memory_used_bytes / naru_coordinator_memory_limit_bytes > 0.35

@@ -102,4 +102,7 @@ it('reports the coordinators that cannot load without their store', async () => 
   expect(await scrape(cluster.broker(Number(nodeId)))).toMatch(
     /^naru_coordinator_partitions\{coordinator="group",state="failed"\} [1-3]$/m,
   )
+  await expect
+    .poll(() => scrape(cluster.broker(Number(nodeId))))
+    .toMatch(/^naru_coordinator_failed_checkpoints\{coordinator="group"\} [1-9]/m)
 })

@@ -49,6 +49,10 @@ const requests = {
     'coordinator',
     'state',
   ),
+  naru_coordinator_failed_checkpoints: gauge(
+    'Local replicas of the internal topics whose checkpoint could not be updated at the last attempt. Their idle state stays in memory.',
+    'coordinator',
+  ),
   naru_coordinator_memory_used_bytes: gauge(
     'Estimated memory of the `group`, `transaction` or `share` coordinators. Idle state takes at most a quarter of the limit; the rest of it is on disk.',
     'coordinator',

@@ -61,9 +61,10 @@ export class ClusterMetrics {
   #collectCoordinators(samples: Samples): void {
     const { groups: group, transactions: transaction, shareCoordinators: share } = this.#options
     const coordinators = Object.entries({ group, transaction, share })
-    for (const [coordinator, { memory, partitionCounts }] of coordinators) {
+    for (const [coordinator, { memory, partitionCounts, failedCheckpoints }] of coordinators) {
       for (const [state, count] of Object.entries(partitionCounts))
         samples.add('naru_coordinator_partitions', { coordinator, state }, count)
+      samples.add('naru_coordinator_failed_checkpoints', { coordinator }, failedCheckpoints)
       samples.add('naru_coordinator_memory_used_bytes', { coordinator }, memory.usedBytes)
       samples.add('naru_coordinator_memory_limit_bytes', { coordinator }, memory.maxBytes)
     }

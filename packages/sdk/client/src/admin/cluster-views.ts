@@ -38,8 +38,8 @@ export interface ClusterView {
   readonly usesTieredStorage?: true
   /**
    * Describes the full or hung disks and the broken links for which no broker is demoted, as when
-   * all disks are full, and the coordinators that have failed. Absent if there are none, or without
-   * the option `symptoms`.
+   * all disks are full, and the coordinators and checkpoints that have failed. Absent if there are
+   * none, or without the option `symptoms`.
    */
   readonly symptoms?: readonly string[]
 }

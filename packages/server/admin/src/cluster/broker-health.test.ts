@@ -360,3 +360,14 @@ describe('a sick broker', () => {
     ])
   })
 })
+
+it('has a symptom if only the checkpoints of a coordinator fail', () => {
+  const coordinators = {
+    group: { partitionCounts: { failed: 0 }, failedCheckpoints: 2 },
+    share: { partitionCounts: { failed: 0 }, failedCheckpoints: 0 },
+  }
+  health.onJoined({ metadata: { image }, coordinators } as never)
+  expect(health.symptoms).toEqual([
+    'broker 1 cannot checkpoint 2 partitions of the group coordinator: see coordinator-checkpoint-failed in its log',
+  ])
+})

@@ -16,7 +16,10 @@ export interface Measurements {
 
 /** A broker's coordinators, by type. */
 export type Coordinators = Readonly<
-  Record<string, { readonly partitionCounts: { readonly failed: number } }>
+  Record<
+    string,
+    { readonly partitionCounts: { readonly failed: number }; readonly failedCheckpoints: number }
+  >
 >
 
 const symptoms = defineOperation({
@@ -51,12 +54,22 @@ export function describeSymptoms(
   return described
 }
 
-/** The partitions of a failed coordinator keep their leader, so the metadata shows no fault. */
+/**
+ * The partitions of a failed coordinator keep their leader, so the metadata shows no fault. Without
+ * checkpoints, a coordinator serves its clients only until idle state has filled its memory.
+ */
 export function describeFailedCoordinators(nodeId: NodeId, coordinators: Coordinators): string[] {
-  return Object.entries(coordinators).flatMap(([type, { partitionCounts }]) => {
-    if (partitionCounts.failed === 0) return []
-    const partitions = pluralize(partitionCounts.failed, 'partition')
-    return `broker ${nodeId} cannot serve ${partitions} of the ${type} coordinator: see coordinator-failed in its log`
+  return Object.entries(coordinators).flatMap(([type, { partitionCounts, failedCheckpoints }]) => {
+    const describe = (count: number, action: string, event: string) => {
+      const partitions = `${pluralize(count, 'partition')} of the ${type} coordinator`
+      return count === 0
+        ? []
+        : [`broker ${nodeId} cannot ${action} ${partitions}: see ${event} in its log`]
+    }
+    return [
+      ...describe(partitionCounts.failed, 'serve', 'coordinator-failed'),
+      ...describe(failedCheckpoints, 'checkpoint', 'coordinator-checkpoint-failed'),
+    ]
   })
 }
 

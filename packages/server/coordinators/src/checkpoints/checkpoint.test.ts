@@ -399,3 +399,20 @@ it('loads the whole log while the store is unusable', async () => {
   await broker.restart()
   expect(await broker.clock.drive(broker.fetch('g3'))).toEqual(new Map([[0, 3n]]))
 })
+
+it('a checkpoint counts as failed while only its writes fail, and until it is updated', async () => {
+  const broker = new Broker()
+  const { clock, checkpoint, store } = broker
+  await broker.abandonGroups(1)
+  const write = vi.spyOn(store, 'write').mockRejectedValue(new Error('EIO'))
+  await clock.drive(broker.commit('g0', 0, 1))
+  await expect(clock.drive(checkpoint.update({ force: true }))).rejects.toThrow('EIO')
+  expect([checkpoint.hasFailed, checkpoint.needsUpdate(), broker.runtime.isActive]).toEqual([
+    true,
+    true,
+    true,
+  ])
+  write.mockRestore()
+  await clock.drive(checkpoint.update())
+  expect(checkpoint.hasFailed).toBe(false)
+})

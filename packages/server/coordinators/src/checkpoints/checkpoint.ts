@@ -59,6 +59,7 @@ export class Checkpoint<R, S> {
   /** Null if there is no checkpoint, and undefined until the store has been read. */
   #position: CheckpointPosition | null | undefined
   #isCorrupt = false
+  #hasFailed = false
   /** The end of the log and its size when an update last became due. */
   #due = { offset: 0n, sizeBytes: 0 }
   /** The bytes that the last write repeated. */
@@ -75,9 +76,14 @@ export class Checkpoint<R, S> {
     return this.#position?.offset ?? 0n
   }
 
+  /** Whether the last update was rejected. */
+  get hasFailed(): boolean {
+    return this.#hasFailed
+  }
+
   /** Whether `update` has work to do, and need not wait for another access. */
   needsUpdate(): boolean {
-    return this.#access.size === 0 && (!this.#isVerified || this.#isDue())
+    return this.#access.size === 0 && (this.#hasFailed || !this.#isVerified || this.#isDue())
   }
 
   /**
@@ -179,18 +185,24 @@ export class Checkpoint<R, S> {
   }
 
   async #update(force: boolean): Promise<void> {
-    const { log, storage } = this.#options
     try {
-      await this.#verify()
-      if (!this.#isVerified || !(force || this.#isDue()) || !(await log.open())) return
-      const { lastStableOffset } = log
-      while (this.offset < lastStableOffset) {
-        if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) return
-      }
+      await this.#catchUp(force)
+      this.#hasFailed = false
     } catch (error) {
+      this.#hasFailed = true
       // The store may have lost its content, and must not keep the log from being compacted.
       this.#setPosition(undefined)
       throw error
+    }
+  }
+
+  async #catchUp(force: boolean): Promise<void> {
+    const { log, storage } = this.#options
+    await this.#verify()
+    if (!this.#isVerified || !(force || this.#isDue()) || !(await log.open())) return
+    const { lastStableOffset } = log
+    while (this.offset < lastStableOffset) {
+      if (!storage.hasSpace() || !(await storage.writes.run(() => this.#advance()))) return
     }
   }
 

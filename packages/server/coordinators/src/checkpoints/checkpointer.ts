@@ -34,6 +34,11 @@ export class Checkpointer<R, S> {
     this.#options = options
   }
 
+  /** The number of checkpoints whose last update has failed. */
+  get failedCount(): number {
+    return [...this.#checkpoints.values()].filter(({ checkpoint }) => checkpoint.hasFailed).length
+  }
+
   /** The checkpoint of the current replica of a partition. */
   checkpointOf(replica: LocalReplica): Checkpoint<R, S> {
     const existing = this.#checkpoints.get(replica.partition)

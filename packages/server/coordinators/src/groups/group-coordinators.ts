@@ -84,6 +84,10 @@ export class GroupCoordinators {
     return this.#host.partitionCounts
   }
 
+  get failedCheckpoints(): number {
+    return this.#host.failedCheckpoints
+  }
+
   /** Generates a member id prefixed with the client id, as Kafka does. */
   newMemberId(client: string): string {
     const prefix = client.slice(0, maxMemberIdPrefixLength).toWellFormed()

@@ -119,6 +119,11 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     return counts
   }
 
+  /** The local replicas, in any role, whose checkpoint could not be updated at the last attempt. */
+  get failedCheckpoints(): number {
+    return this.#checkpointer.failedCount
+  }
+
   /** Runs `command` on the coordinator of `key`, or returns NOT_COORDINATOR. */
   async execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
     const runtime = await this.getRuntime(this.#options.topic.partitionFor(key))

@@ -99,6 +99,10 @@ export class TransactionCoordinators {
     return this.#host.partitionCounts
   }
 
+  get failedCheckpoints(): number {
+    return this.#host.failedCheckpoints
+  }
+
   /** The broker that coordinates a transactional id. */
   async find(transactionalId: string): Promise<Result<NodeId>> {
     const { metadata, topic } = this.#options

@@ -100,6 +100,10 @@ export class ShareCoordinators {
     return this.#host.partitionCounts
   }
 
+  get failedCheckpoints(): number {
+    return this.#host.failedCheckpoints
+  }
+
   async load(request: StateLoad): Promise<Result<LoadResult>> {
     const { groupId, topicId } = request
     const error = this.#validateDiskSpace(groupId)
