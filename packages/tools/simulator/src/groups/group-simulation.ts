@@ -25,6 +25,7 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
     ...randomReplicationOptions(random),
     segmentBytes: random.pick([500, 500, 2_000]),
     coordinatorCacheBytes: randomCacheBytes(random),
-    brokerSettings: eagerCompaction,
+    // A member that joins an empty group must get a new epoch at once.
+    brokerSettings: { ...eagerCompaction, 'group.consumer.assignment.interval.ms': 0 },
   }
 }

@@ -1,6 +1,7 @@
 /**
  * A group without members, which its coordinator keeps on disk. One client commits, deletes,
- * fetches and lists it, one request at a time.
+ * fetches and lists it, one request at a time. A consumer group (KIP-848) gets its commits from a
+ * member that leaves at once, and is not deleted.
  */
 import type { SeededRandom } from '@naru/fakes'
 import { isError, kafkaErrors, offsetsTopic } from '@naru/model'
@@ -9,13 +10,16 @@ import { checkInvariant } from '../raft/raft-history.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { CoordinatorClient } from './coordinator-client.ts'
+import { type Committer, VisitingMember } from './visiting-member.ts'
 
 /** These hash to the first of two partitions, so a broker lists all of them or none. */
-export const idleGroupIds = ['idle0', 'idle2', 'idle4', 'idle6']
+const consumerGroupIds = ['idle8', 'idle11']
+export const idleGroupIds = ['idle0', 'idle2', 'idle4', 'idle6', ...consumerGroupIds]
 /** All groups of that partition. The one with members stays in memory while the others do not. */
 const neighborIds = [...idleGroupIds, 'g1']
 
 const noOffset = -1n
+const nonMember: Committer = { memberId: '', generationIdOrMemberEpoch: -1 }
 
 /** The values that the committed offset of one partition may have. */
 class PossibleOffsets {
@@ -43,6 +47,7 @@ export class IdleGroup {
   readonly #cluster: ReplicationCluster
   readonly #random: SeededRandom
   readonly #client: CoordinatorClient
+  readonly #visitor: VisitingMember | undefined
   /** By partition. */
   readonly #offsets = [new PossibleOffsets(), new PossibleOffsets()]
   #lastOffset = 0n
@@ -53,6 +58,8 @@ export class IdleGroup {
     this.#cluster = cluster
     this.#random = random
     this.#client = new CoordinatorClient(cluster, random, groupId)
+    if (consumerGroupIds.includes(groupId))
+      this.#visitor = new VisitingMember(this.#client, groupId)
   }
 
   step({ isFinishing }: { isFinishing: boolean }): void {
@@ -61,8 +68,8 @@ export class IdleGroup {
     if (!isFinishing && this.#lastOffset > 0n && !random.chance(0.08)) return
     this.#isBusy = true
     if (isFinishing) this.#fetch({ isFinal: true })
-    else if (this.#lastOffset === 0n || random.chance(0.35)) this.#commit(random.below(2))
-    else if (random.chance(0.25)) this.#delete()
+    else if (this.#lastOffset === 0n || random.chance(0.35)) this.#write(random.below(2))
+    else if (this.#visitor === undefined && random.chance(0.25)) this.#delete()
     else if (random.chance(0.3)) this.#list()
     else this.#fetch({ isFinal: false })
   }
@@ -76,22 +83,29 @@ export class IdleGroup {
     return this.#cluster.logsFetchedCompacted.has(`${offsetsTopic}-0`)
   }
 
-  #commit(partitionIndex: number): void {
+  #write(partitionIndex: number): void {
+    const done = () => {
+      this.#isBusy = false
+    }
+    if (this.#visitor === undefined) this.#commit(partitionIndex, nonMember, done)
+    else this.#visitor.visit((member, leave) => this.#commit(partitionIndex, member, leave), done)
+  }
+
+  #commit(partitionIndex: number, committer: Committer, onDone: () => void): void {
     const committedOffset = ++this.#lastOffset
     const partitions = [
       { partitionIndex, committedOffset, committedLeaderEpoch: -1, committedMetadata: '' },
     ]
     const done = (outcome: Outcome) => {
       this.#offsets[partitionIndex]?.onWritten(committedOffset, outcome)
-      this.#isBusy = false
+      onDone()
     }
     this.#client.send({
       api: apis.offsetCommit,
       request: {
         groupId: this.groupId,
-        memberId: '',
+        ...committer,
         groupInstanceId: null,
-        generationIdOrMemberEpoch: -1,
         retentionTimeMs: -1n,
         topics: [{ ...fixedTopic, partitions }],
       },
@@ -156,6 +170,8 @@ export class IdleGroup {
   #checkExistence(exists: boolean): void {
     const isPossible = exists
       ? this.#mayBeResurrected ||
+        // A join creates the group.
+        this.#visitor !== undefined ||
         this.#offsets.some(({ values }) => values.some((offset) => offset !== noOffset))
       : this.#offsets.every(({ values }) => values.includes(noOffset))
     checkInvariant(
