@@ -30,6 +30,7 @@ import {
   type GroupProgress,
   type GroupSummary,
   type GroupView,
+  toGroupProgress,
   toGroupSummary,
   toGroupView,
 } from './group-view.ts'
@@ -55,7 +56,14 @@ import type { GroupRecord } from './records.ts'
 import type { GroupSettings } from './settings.ts'
 import * as share from './share/index.ts'
 
+/** Follows the groups that leave memory and return. */
+interface EvictionListener {
+  onEvicted(progress: GroupProgress): void
+  onLoaded(groupId: string): void
+}
+
 interface Ports {
+  readonly evictions?: EvictionListener
   readonly quota?: StateQuota
   readonly isTopicDeleted?: (topicId: TopicId) => boolean
 }
@@ -64,6 +72,7 @@ export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #topics: consumer.GroupTopics
   readonly #offsetOperations: OffsetOperations
+  readonly #evictions: EvictionListener | undefined
   readonly #owners: GroupOwners
   readonly #groups = new Groups()
   readonly #shareGroups = new share.ShareGroups(this.#groups)
@@ -74,7 +83,7 @@ export class GroupCoordinator {
   constructor(
     settings: GroupSettings,
     topics: consumer.GroupTopics,
-    { quota, isTopicDeleted = () => false }: Ports = {},
+    { quota, evictions, isTopicDeleted = () => false }: Ports = {},
   ) {
     this.#owners = new GroupOwners(quota, (groupId) => {
       const group = this.#groups.get(groupId)
@@ -82,6 +91,7 @@ export class GroupCoordinator {
     })
     const state = { groups: this.#groups, offsets: this.#offsets, owners: this.#owners }
     this.#offsetOperations = new OffsetOperations({ ...state, topics, isTopicDeleted })
+    this.#evictions = evictions
     this.#settings = settings
     this.#topics = topics
   }
@@ -101,11 +111,14 @@ export class GroupCoordinator {
     return this.#owners.holdings()
   }
 
-  /** For monitoring only: includes changes whose records are not committed yet. */
-  *progress(): Generator<GroupProgress> {
-    for (const { groupId, kind, members } of this.#groups.all())
-      if (kind !== 'share')
-        yield { groupId, memberCount: members.size, offsets: this.#offsets.get(groupId) }
+  /**
+   * The groups that are in memory at the time of the call. For monitoring only: includes changes
+   * whose records are not committed yet.
+   */
+  progress(): Iterable<GroupProgress> {
+    const groups = this.#groups.all().filter(({ kind }) => kind !== 'share')
+    const entries = groups.map((group) => [group, this.#offsets.get(group.groupId)] as const)
+    return entries.values().map(([group, offsets]) => toGroupProgress(group, offsets))
   }
 
   /** Returns and clears the pending records and responses. */
@@ -355,6 +368,7 @@ export class GroupCoordinator {
 
   /** Called after the replay of a group. Starts the member timeouts. */
   onLoaded(groupId: string, lastWriteMs: number, time: ClockReading): void {
+    this.#evictions?.onLoaded(groupId)
     this.deleteOrphanedOffsets(groupId)
     const group = this.#groups.get(groupId)
     if (group === undefined) return
@@ -377,6 +391,9 @@ export class GroupCoordinator {
   }
 
   evict(groupId: string): void {
+    const group = this.#groups.getUnlessShare(groupId)
+    if (group !== undefined)
+      this.#evictions?.onEvicted(toGroupProgress(group, this.#offsets.get(groupId)))
     this.#groups.evict(groupId)
     this.#offsets.evict(groupId)
     this.#owners.delete(groupId)

@@ -1,6 +1,6 @@
 import { type ClassicGroup, emptyBuffer, memberMetadata } from './classic/index.ts'
 import type { Group } from './group.ts'
-import type { GroupOffsets } from './offsets/index.ts'
+import type { CommittedOffset, GroupOffsets } from './offsets/index.ts'
 
 export interface GroupSummary {
   readonly groupId: string
@@ -14,7 +14,13 @@ export interface GroupSummary {
 export interface GroupProgress {
   readonly groupId: string
   readonly memberCount: number
-  readonly offsets: GroupOffsets
+  /** Wall-clock time of the group's last commit or change of state. */
+  readonly lastActiveMs: number
+  /** Keyed by topic, then partition. */
+  readonly offsets: ReadonlyMap<
+    string,
+    ReadonlyMap<number, Pick<CommittedOffset, 'offset' | 'topicId'>>
+  >
 }
 
 export interface GroupView extends GroupSummary {
@@ -32,6 +38,15 @@ export interface GroupView extends GroupSummary {
 
 export function toGroupSummary({ groupId, kind, protocolType, state }: Group): GroupSummary {
   return { groupId, kind, protocolType: protocolType ?? '', state }
+}
+
+export function toGroupProgress(group: Group, offsets: GroupOffsets): GroupProgress {
+  let lastActiveMs = group.stateTimestampMs
+  for (const partitions of offsets.values()) {
+    for (const { commitTimestamp } of partitions.values())
+      lastActiveMs = Math.max(lastActiveMs, Number(commitTimestamp))
+  }
+  return { groupId: group.groupId, memberCount: group.members.size, lastActiveMs, offsets }
 }
 
 export function toGroupView(group: ClassicGroup): GroupView {

@@ -50,6 +50,7 @@ export function createGroups(
     topic,
     ...hosting,
     settings: groupSettings(config, groupConfigs),
+    maxSeries: config.get('naru.metrics.max.series'),
     commitTimeoutMs: config.get('offsets.commit.timeout.ms'),
     clock,
     random,

@@ -1,3 +1,4 @@
+export type { GroupProgress } from '@naru/group-coordinator'
 export { BatchedOperation, type BrokerTransport } from './channels/batched-operation.ts'
 export { RetryBackoff } from './channels/retry-backoff.ts'
 export type { CheckpointStorage } from './checkpoints/checkpoint.ts'

@@ -1,6 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { defaultGroupSettings, GroupTopics } from '@naru/group-coordinator'
+import { defaultGroupSettings, type GroupCoordinator, GroupTopics } from '@naru/group-coordinator'
 import { type MetadataRecord, replay } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, offsetsTopic } from '@naru/model'
@@ -44,7 +44,11 @@ it.each([
 })
 
 /** Elects the coordinator of one partition. `overrides` change its empty log. */
-function elect(clock: SimulatedClock, overrides = {}): GroupCoordinators {
+function elect(
+  clock: SimulatedClock,
+  overrides = {},
+  metadata = new TestCluster(1),
+): GroupCoordinators {
   const replica = {
     topic: offsetsTopic,
     partition: 0,
@@ -54,11 +58,12 @@ function elect(clock: SimulatedClock, overrides = {}): GroupCoordinators {
     whenAcknowledged: (_offset: bigint, _wait: object, done: () => void) => done(),
   }
   const groups = new GroupCoordinators({
-    metadata: new TestCluster(1),
+    metadata,
     partitions: { getTrustedLeader: () => replica },
     topic: { name: offsetsTopic, partitionFor: () => 0, image: { partitions: [replica] } },
     storage: memoryStorage(clock),
     settings: defaultGroupSettings,
+    maxSeries: 10,
     clock,
     logger: silentLogger,
   } as never)
@@ -100,6 +105,47 @@ it('counts a partition as failed until it has loaded again', async () => {
   isBroken = false
   await clock.drive(clock.sleep(10_000))
   expect(groups.partitionCounts).toEqual({ ...none, active: 1 })
+})
+
+it('reports the progress of a group that has left memory, until it changes', async () => {
+  const clock = new SimulatedClock()
+  const cluster = new TestCluster(1)
+  replay(cluster.image, { type: 'topic', name: 't', topicId: 'a' })
+  const groups = elect(clock, {}, cluster)
+  const core = (await groups.execute('g', (core, respond) => respond(core))) as GroupCoordinator
+  const time = { nowMs: 0, timestampMs: 0 }
+  const load = (offset?: bigint) => {
+    const fields = { topicId: 'a', leaderEpoch: -1, metadata: '', expireTimestamp: -1n }
+    const key = { type: 'offset', groupId: 'g', topic: 't', partition: 0 } as const
+    if (offset !== undefined)
+      core.replay({ ...key, value: { ...fields, offset, commitTimestamp: 7n } })
+    core.onLoaded('g', 7, time)
+  }
+  const reported = () =>
+    Array.from(groups.progress(), ({ offsets, lastActiveMs }) => [
+      offsets.get('t')?.get(0)?.offset,
+      lastActiveMs,
+    ])
+  load(5n)
+  core.evict('g')
+  expect(reported()).toEqual([[5n, 7]])
+  load(6n)
+  const paused = groups.progress()
+  paused.next()
+  expect(reported()).toEqual([[6n, 7]])
+  core.evict('g')
+  expect([...paused]).toEqual([])
+  load()
+  expect(reported()).toEqual([])
+
+  load(8n)
+  core.evict('g')
+  await groups.execute('g', () => {
+    throw new Error('bug')
+  })
+  await clock.drive(clock.sleep(1_000))
+  // Another leader may have changed the group before the partition was loaded again.
+  expect([groups.partitionCounts.active, reported()]).toEqual([1, []])
 })
 
 it('evicts deleted topics from cached regex matches', () => {

@@ -35,11 +35,14 @@ import {
 } from '../hosting/coordinator-host.ts'
 import { enforceRetention, preload, type Retention } from '../hosting/idle-state.ts'
 import type { CoordinatorRuntime, Selector } from '../runtime/coordinator-runtime.ts'
+import { EvictedGroups } from './evicted-groups.ts'
 
 export interface GroupCoordinatorsOptions extends CoordinatorHostOptions {
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: GroupSettings
   readonly random: Random
+  /** `naru.metrics.max.series`: the offsets of groups on disk that `progress` includes. */
+  readonly maxSeries: number
 }
 
 type Command<T> = CoordinatorCommand<GroupCoordinator, T>
@@ -51,11 +54,13 @@ const maxMemberIdPrefixLength = 1_000
 export class GroupCoordinators {
   readonly #options: GroupCoordinatorsOptions
   readonly #topics: GroupTopics
+  readonly #evicted: EvictedGroups
   readonly #host: CoordinatorHost<GroupCoordinator, GroupRecord, IdleGroupSummary>
 
   constructor(options: GroupCoordinatorsOptions) {
     this.#options = options
     this.#topics = new GroupTopics(() => options.metadata.image.topics)
+    this.#evicted = new EvictedGroups(options.maxSeries)
     const quota = new StateQuota(
       options.settings,
       () => this.#host.shards.values().flatMap(({ core }) => core.measure()),
@@ -71,7 +76,14 @@ export class GroupCoordinators {
         summarize: (records, lastWriteMs) => summarizeGroup(records, lastWriteMs, settings),
       },
       maxStateBytes: settings.maxStateBytes,
-      createCore: () => new GroupCoordinator(settings, this.#topics, { quota, isTopicDeleted }),
+      createCore: ({ partition, signal }) => {
+        signal.addEventListener('abort', () => this.#evicted.deletePartition(partition))
+        const evictions = {
+          onEvicted: (group: GroupProgress) => this.#evicted.add(partition, group),
+          onLoaded: (groupId: string) => this.#evicted.delete(groupId),
+        }
+        return new GroupCoordinator(settings, this.#topics, { quota, evictions, isTopicDeleted })
+      },
       onCreated: (runtime) => this.#startBackgroundWork(runtime),
     })
   }
@@ -148,24 +160,19 @@ export class GroupCoordinators {
   }
 
   /**
-   * The groups that are in memory: first those with members, because metrics may report only some.
-   * Does not wait for replication.
+   * The groups that are in memory, and the most recently active of the others. Does not wait for
+   * replication or the disk.
    */
   *progress(): Generator<GroupProgress> {
     const { partitions, topic } = this.#options
-    const reported = new Set<string>()
-    for (const needsMembers of [true, false]) {
-      for (const [partition, { core, runtime }] of [...this.#host.shards]) {
-        const isLeader = !isError(partitions.getTrustedLeader(topic.name, partition))
-        if (!isLeader || !runtime.isActive) continue
-        for (const group of core.progress()) {
-          // A group may gain or lose its members while the caller is paused.
-          if (reported.has(group.groupId) || (needsMembers && group.memberCount === 0)) continue
-          if (needsMembers) reported.add(group.groupId)
-          yield group
-        }
-      }
-    }
+    // Taken at once, because a group may leave or enter memory while the caller is paused.
+    const evicted = this.#evicted.byPartition()
+    const sources = [...this.#host.shards].flatMap(([partition, { core, runtime }]) => {
+      if (!runtime.isActive || isError(partitions.getTrustedLeader(topic.name, partition)))
+        return []
+      return [core.progress(), evicted.get(partition)?.map(({ progress }) => progress) ?? []]
+    })
+    for (const groups of sources) yield* groups
   }
 
   /** Loads the coordinators eagerly at startup, so that dead members time out. */

@@ -1,4 +1,5 @@
 import { TimeSlicer } from '@naru/base'
+import type { GroupProgress } from '@naru/coordinators'
 import { SimulatedClock } from '@naru/fakes'
 import { emptyImage, type PartitionImage } from '@naru/metadata'
 import { zeroTopicId as topicId } from '@naru/model'
@@ -10,7 +11,11 @@ import { backlogOperation, noRecords, unknown } from './backlog-protocol.ts'
 import { ConsumerLag, collectLag } from './consumer-lag.ts'
 
 /** The leader has 100 records, one per second until now, and reads one timestamp per request. */
-function setUp(groups: Record<string, bigint>, maxSeries = 10) {
+function setUp(
+  groups: Record<string, bigint>,
+  maxSeries = 10,
+  fields: Record<string, Partial<GroupProgress>> = {},
+) {
   const image = emptyImage()
   const partitions = [{ topicId, partition: 0, leader: 2 } as PartitionImage]
   image.topics.set('orders', { topicId, name: 'orders', partitions })
@@ -31,7 +36,8 @@ function setUp(groups: Record<string, bigint>, maxSeries = 10) {
     for (const [groupId, offset] of Object.entries(groups)) {
       const times = { commitTimestamp: 0n, expireTimestamp: -1n }
       const committed = { offset, topicId, leaderEpoch: 0, metadata: '', ...times }
-      yield { groupId, memberCount: 1, offsets: new Map([['orders', new Map([[0, committed]])]]) }
+      const offsets = new Map([['orders', new Map([[0, committed]])]])
+      yield { groupId, memberCount: 1, lastActiveMs: 0, offsets, ...fields[groupId] }
     }
   }
   const clock = new SimulatedClock()
@@ -101,4 +107,25 @@ it('drops and counts long group ids and series beyond the cap', async () => {
     kafka_consumergroup_lag: 2,
     kafka_consumergroup_members: 2,
   })
+})
+
+it('prefers groups with members, and then those that were active last', async () => {
+  const idleFor = (minutes: number) => ({ memberCount: 0, lastActiveMs: -minutes * 60_000 })
+  const fields = {
+    abandoned: idleFor(600),
+    dead: idleFor(30),
+    first: idleFor(2),
+    second: idleFor(1),
+  }
+  const groups = { abandoned: 1n, dead: 1n, first: 1n, second: 1n, live: 1n }
+  const reported = async (maxSeries: number) =>
+    Object.keys(await setUp(groups, maxSeries, fields).measure('kafka_consumergroup_lag'))
+  expect(await reported(4)).toEqual(['live', 'first', 'second', 'dead'])
+  expect(await reported(2)).toEqual(['live', 'first'])
+})
+
+it('omits an offset of an earlier topic with the same name', async () => {
+  const offsets = new Map([['orders', new Map([[0, { offset: 1n, topicId: 'deleted' }]])]])
+  const { measure } = setUp({ group: 1n }, 10, { group: { offsets } })
+  expect(await measure('kafka_consumergroup_current_offset')).toEqual({})
 })

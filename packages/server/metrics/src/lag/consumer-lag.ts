@@ -1,7 +1,8 @@
 /** The coordinator's side: joins its groups' committed offsets with the leaders' backlogs. */
 import { type Clock, max, type TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { GroupCoordinators } from '@naru/coordinators'
+import type { GroupCoordinators, GroupProgress } from '@naru/coordinators'
+import { type TopicId, zeroTopicId } from '@naru/model'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { LabelsOf } from '../catalog.ts'
 import type { Samples } from '../samples.ts'
@@ -13,6 +14,9 @@ const offsetMetrics = [
   'kafka_consumergroup_lag',
   'kafka_consumergroup_lag_seconds',
 ] as const
+
+/** Groups that were active this recently rank equally, so that their series do not take turns. */
+const activeMs = 10 * 60_000
 
 export interface ConsumerLagOptions {
   readonly metadata: Pick<MetadataRuntime, 'image'>
@@ -53,10 +57,10 @@ export class ConsumerLag {
   }
 
   async #readGroups(): Promise<LagReport> {
-    const { groups, clock, slicer, maxSeries } = this.#options
+    const { clock, slicer, maxSeries } = this.#options
     const dropped = { groups: 0, positions: 0 }
     const report: LagReport = { nowMs: clock.now(), members: new Map(), positions: [], dropped }
-    for (const { groupId, memberCount, offsets } of groups.progress()) {
+    for (const { groupId, memberCount, offsets } of await this.#rankGroups(report.nowMs)) {
       if (slicer.shouldYield()) await slicer.yield()
       const isNamed = groupId.length <= maxGroupIdLength
       if (isNamed && report.members.size < maxSeries) report.members.set(groupId, memberCount)
@@ -71,17 +75,35 @@ export class ConsumerLag {
     return report
   }
 
+  /**
+   * The order in which groups get series: those with members, then the most recently active. A
+   * consumer that has just died thus keeps its series, however many groups were abandoned earlier.
+   */
+  async #rankGroups(nowMs: number): Promise<GroupProgress[]> {
+    const { groups, slicer } = this.#options
+    const all: GroupProgress[] = []
+    for (const group of groups.progress()) {
+      if (slicer.shouldYield()) await slicer.yield()
+      all.push(group)
+    }
+    const rank = ({ memberCount, lastActiveMs }: GroupProgress) =>
+      memberCount > 0 ? nowMs : Math.min(lastActiveMs, nowMs - activeMs)
+    return all.sort((a, b) => rank(b) - rank(a))
+  }
+
   #addPositions(
     positions: GroupPosition[],
     consumergroup: string,
     topic: string,
-    committed: ReadonlyMap<number, { readonly offset: bigint }>,
+    committed: ReadonlyMap<number, { readonly offset: bigint; readonly topicId: TopicId }>,
   ): void {
     const partitions = this.#options.metadata.image.topics.get(topic)?.partitions
-    for (const [partition, { offset }] of committed) {
+    for (const [partition, { offset, topicId: committedId }] of committed) {
       const state = partitions?.[partition]
       if (state === undefined || offset < 0n) continue
       const { topicId, leader } = state
+      // A group on disk still has the offsets of a topic that was deleted and created again.
+      if (committedId !== topicId && committedId !== zeroTopicId) continue
       const key = `${topicId} ${partition} ${consumergroup}`
       const labels = { consumergroup, topic, partition }
       positions.push({ labels, key, topicId, partition, leader, offset })
