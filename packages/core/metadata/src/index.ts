@@ -88,7 +88,7 @@ export {
   readMetadataRecords,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
-export { isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
+export { isHeld, isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
 export {
   backUpInSteps,

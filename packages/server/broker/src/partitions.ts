@@ -2,6 +2,7 @@
 
 import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
+import { isHeld } from '@naru/metadata'
 import {
   DeletionConfirmations,
   fetchProducerSnapshot,
@@ -82,6 +83,7 @@ export async function startPartitions(
       schemas,
       producerLimit,
       remoteLogs: tiering.remoteLogs,
+      isHeld: () => isHeld(metadata.image),
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>

@@ -31,6 +31,11 @@ export function isRestoring({ restore }: MetadataImage): boolean {
   return restore !== undefined && restore.phase !== 'complete'
 }
 
+/** Whether no replica may lead, because the store may have records that the disks lack. */
+export function isHeld(_image: MetadataImage): boolean {
+  return false
+}
+
 /** The names of the partitions that are not known to have a leader with their restored records. */
 export function loadingPartitions({ topics }: MetadataImage): string[] {
   return [...topics.values()].flatMap(({ name, partitions }) =>

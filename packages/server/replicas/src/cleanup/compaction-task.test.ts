@@ -5,11 +5,12 @@ import { expect, it } from 'vitest'
 import { CompactionTask } from './compaction-task.ts'
 
 /** Counts the attempts to open an always-failing log over three cleaner runs. */
-async function countAttempts(code: LogDirectoryError['code']): Promise<number> {
+async function countAttempts(code: LogDirectoryError['code'], isHeld = false): Promise<number> {
   const clock = new SimulatedClock()
   let attempts = 0
   const replica = {
     isOnline: true,
+    isHeld,
     directory: { disk: new DiskQueue(clock) },
     log: { name: 'orders-0', logStartOffset: 0n, logEndOffset: 9n },
     config: { compaction: {} },
@@ -34,4 +35,8 @@ it('marks a corrupt log uncleanable, and retries after a transient read error', 
   expect([await countAttempts('LOG_CORRUPT'), await countAttempts('LOG_UNREADABLE')]).toEqual([
     1, 3,
   ])
+})
+
+it('leaves the log of a held replica alone', async () => {
+  expect(await countAttempts('LOG_UNREADABLE', true)).toBe(0)
 })

@@ -93,7 +93,7 @@ export class CompactionTask {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       if (this.#isStopped) return
       const { disk } = replica.directory
-      if (replica.config.compaction === undefined || disk.isStalled) continue
+      if (replica.config.compaction === undefined || disk.isStalled || replica.isHeld) continue
       const scan = this.#unlessFailed(replica, () => this.#dirtyLog(replica))
       const dirty = await disk.unlessStalled(scan)
       if (dirty?.range.isDue === true) due.push(dirty)
@@ -118,7 +118,7 @@ export class CompactionTask {
   async #compact({ replica, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
     const { clock, random, logger, cleanerConfig } = this.#options
     const { log, directory } = replica
-    if (log.compactionPauses > 0 || directory.disk.isStalled) return
+    if (log.compactionPauses > 0 || directory.disk.isStalled || replica.isHeld) return
     const before = log.sizeBytes
     const startMs = clock.monotonic()
     const outcome = await directory.compact(

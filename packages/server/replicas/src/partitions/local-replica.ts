@@ -1,10 +1,10 @@
 /**
- * The replica of one partition on this broker, and its transitions between leader, follower and
- * neither, as the metadata dictates. Writes are in `leader-append.ts`.
+ * The replica of one partition on this broker. It moves through the phases of `replica-phase.ts`
+ * as the metadata dictates. Writes are in `leader-append.ts`.
  */
 
 import { runSliced } from '@naru/async'
-import { assert, crashOnAssertion } from '@naru/base'
+import { crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   isError,
@@ -29,6 +29,7 @@ import {
 } from './readable-replica.ts'
 import { deleteRecordsBefore } from './record-deletion.ts'
 import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
+import { assertTransition, pendingWork, type ReplicaPhase } from './replica-phase.ts'
 import {
   createFollower,
   createLeader,
@@ -61,23 +62,13 @@ export class LocalReplica {
   readonly deps: ReplicaDependencies
   readonly state: PartitionState
   readonly #commits: CommitTracker
+  #phase: ReplicaPhase = { name: 'unloaded' }
   #assignment: PartitionAssignment | undefined
-  #leaderReplica: LeaderReplica | undefined
-  #followerReplica: FollowerReplica | undefined
   #verifications: Verifications | undefined
-  #isLoaded = false
-  /**
-   * Set after corruption is detected. Blocks role transitions until the controller has responded.
-   */
-  #isSuspended = false
-  /** The log is corrupt but stays in service, because there is no better replica. */
-  #isRetained = false
-  #isRemoved = false
-  /** Set during the handover to another log directory. */
+  /** No role begins while the controller decides. A retained log is the best that exists. */
+  #corruption: 'reported' | 'retained' | undefined
+  /** No role begins during the handover to another log directory. */
   #isPaused = false
-  #opening: Promise<void> | undefined
-  /** A truncation during which the replica has no role: of a demoted topic, or by rule T6. */
-  #truncation: Promise<void> | undefined
   readonly #remote = new RemoteLogHandle(this, {
     onClaimed: () => this.#transition(),
     onReadable: () => this.#wakeWatchers(),
@@ -108,27 +99,29 @@ export class LocalReplica {
     const saved = options.committed ?? options.deps.savedPrefix?.(this.topicId, this.partition)
     this.#commits = new CommitTracker(this, saved, options.active)
     options.log.onCorrupt = () => this.deps.onCorruption(this)
-    options.log.onConfirmed = () => (this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
+    options.log.onConfirmed = () => (this.leaderReplica ?? this.followerReplica)?.onLogConfirmed()
     // A deletion may outlast the role that began it.
     options.log.onRecordsDeleted = () => {
-      this.#leaderReplica?.onRecordsDeleted()
+      this.leaderReplica?.onRecordsDeleted()
       this.#wakeWatchers()
     }
   }
 
-  /**
-   * Undefined until the log is loaded, which happens on first use: idle partitions cost no memory.
-   */
+  get phase(): ReplicaPhase['name'] {
+    return this.#phase.name
+  }
+
   get leader(): PartitionLeader | undefined {
-    return this.#leaderReplica?.core
+    return this.leaderReplica?.core
   }
 
   get leaderReplica(): LeaderReplica | undefined {
-    return this.#leaderReplica
+    return this.#phase.name === 'leader' ? this.#phase.role : undefined
   }
 
   get followerReplica(): FollowerReplica | undefined {
-    return this.#followerReplica
+    const phase = this.#phase
+    return phase.name === 'follower' || phase.name === 'unfollowing' ? phase.role : undefined
   }
 
   /** The latest prefix that was known to be committed. Undefined for a sole replica. */
@@ -157,11 +150,15 @@ export class LocalReplica {
   }
 
   get isLoaded(): boolean {
-    return this.#isLoaded
+    return this.phase !== 'unloaded' && this.phase !== 'loading'
   }
 
   get isRemoved(): boolean {
-    return this.#isRemoved
+    return this.phase === 'removed'
+  }
+
+  get isHeld(): boolean {
+    return this.#assignment?.isHeld === true || this.deps.isHeld?.() === true
   }
 
   get isPaused(): boolean {
@@ -193,40 +190,37 @@ export class LocalReplica {
     if (!this.isOnline) return kafkaErrors.KAFKA_STORAGE_ERROR
     const endOfEpoch = (epoch: number) => this.endOfEpoch(epoch)
     if (this.isLeading) {
-      const core = this.#leaderReplica?.core
+      const core = this.leader
       if (core === undefined) return kafkaErrors.KAFKA_STORAGE_ERROR
       return clientView(this, readableLeader(core, this.state.producers, endOfEpoch))
     }
-    const followerReplica = this.#followerReplica
-    const isFollowing = followerReplica !== undefined && !followerReplica.isClosed
-    if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return clientView(this, readableFollower(followerReplica, this.state.producers, endOfEpoch))
+    const phase = this.#phase
+    if (!allowFollower || phase.name !== 'follower') return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return clientView(this, readableFollower(phase.role, this.state.producers, endOfEpoch))
   }
 
   /** Stops following and blocks role transitions after corruption is detected. */
   suspend(): void {
-    this.#isSuspended = true
+    this.#corruption = 'reported'
     this.#stopFollowing()
   }
 
   /** Returns a corrupt replica to service because there is no better one. */
   retain(): void {
-    this.#isSuspended = false
-    this.#isRetained = true
+    this.#corruption = 'retained'
     this.#transition()
   }
 
   /** Gives up the current role. Once this resolves, nothing is appended or truncated. */
   async pause(): Promise<void> {
     this.#isPaused = true
-    const leaderReplica = this.#leaderReplica
+    const { leaderReplica } = this
     await new Promise((resolve) => {
       if (leaderReplica?.core.hasMinIsr !== true) resolve(undefined)
       else leaderReplica.whenCommitted(this.log.logEndOffset, drainTimeoutMs, resolve)
     })
     this.fail(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    await this.#followerReplica?.pendingChange
-    await this.#truncation
+    await pendingWork(this.#phase)
   }
 
   /** Ends a pause. If this broker leads, `assignment` must have a later leader epoch. */
@@ -237,28 +231,25 @@ export class LocalReplica {
 
   /** Maps a read failure to a client error. */
   toClientError(error: unknown): KafkaError {
-    return storageError(error, { isPermanent: this.#isRetained })
+    return storageError(error, { isPermanent: this.#corruption === 'retained' })
   }
 
   /** Applies an assignment from the metadata. Fails requests that can no longer be acknowledged. */
   applyAssignment(assignment: PartitionAssignment): void {
     this.#assignment = assignment
     this.#remote.refresh(assignment)
+    if (this.isHeld) this.#remote.close()
     this.#maybeReportCorruption(assignment)
     const { leader, leaderEpoch } = assignment
-    const leaderReplica = this.#leaderReplica
-    if (
-      leaderReplica !== undefined &&
-      this.isLeading &&
-      leaderReplica.core.leaderEpoch === leaderEpoch
-    ) {
+    const { leaderReplica } = this
+    if (leaderReplica?.core.leaderEpoch === leaderEpoch && this.isLeading && !this.isHeld) {
       this.#remote.open(assignment)
       leaderReplica.updateRegistration(assignment)
       this.deps.onLeadership(this)
       return
     }
     this.#stopLeading(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
-    const followed = this.#followerReplica?.core
+    const followed = this.followerReplica?.core
     if (followed?.leader !== leader || followed.leaderEpoch !== leaderEpoch) this.#stopFollowing()
     this.#transition()
     updateThrottle(this, this.#assignment)
@@ -267,12 +258,11 @@ export class LocalReplica {
 
   /** Loads the log on first use. A corrupt log is not retried until restart. */
   async open(): Promise<PartitionLeader | undefined> {
-    this.#opening ??= this.#load()
-    await this.#opening
-    // Wait for any truncation that was started as a follower.
-    await this.#followerReplica?.pendingChange
-    await this.#truncation
-    return this.#leaderReplica?.core
+    if (this.phase === 'unloaded') this.#enter({ name: 'loading', work: this.#load() })
+    // A load or a follower's truncation may be followed by the work that a leader needs.
+    if (this.phase === 'loading' || this.followerReplica) await pendingWork(this.#phase)
+    await pendingWork(this.#phase)
+    return this.leader
   }
 
   /** Like {@link open}, but stops waiting for the disk when this broker no longer leads. */
@@ -292,7 +282,7 @@ export class LocalReplica {
     { acks, timeoutMs }: { acks: 1 | -1; timeoutMs: number },
     done: WaitCallback,
   ): void {
-    const leaderReplica = this.#leaderReplica
+    const { leaderReplica } = this
     if (!this.isOnline) done(kafkaErrors.KAFKA_STORAGE_ERROR)
     else if (leaderReplica === undefined) done(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     else if (acks === 1) leaderReplica.whenWritten(endOffset, timeoutMs, done)
@@ -342,23 +332,27 @@ export class LocalReplica {
   onConfigChanged(): void {
     const assignment = this.#assignment
     if (assignment !== undefined && this.#remote.refresh(assignment)) {
-      if (this.#leaderReplica === undefined) this.#transition()
-      else this.#remote.open(assignment)
+      if (this.phase !== 'leader') this.#transition()
+      else if (!this.isHeld) this.#remote.open(assignment)
     }
     updateThrottle(this, this.#assignment)
     // The new flush mode changes what counts as confirmed.
-    ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()
-    this.#leaderReplica?.setFlushOnAck(this.config.isFlushGuaranteed)
+    ;(this.leaderReplica ?? this.followerReplica)?.onLogConfirmed()
+    this.leaderReplica?.setFlushOnAck(this.config.isFlushGuaranteed)
   }
 
   /** Permanently stops the replica, even if its log is still loading or being truncated. */
   remove(error: KafkaError): void {
-    this.#isRemoved = true
+    const { leaderReplica } = this
+    this.#stopFollowing()
+    this.#enter({ name: 'removed', work: pendingWork(this.#phase) })
     this.deps.producerLimit?.release(this)
-    this.fail(error)
+    this.#remote.close()
+    leaderReplica?.end(error)
+    this.#wakeWatchers()
   }
 
-  /** Fails all pending requests after a log directory failure or replica removal. */
+  /** Fails all pending requests and gives up the role, as after a log directory failure. */
   fail(error: KafkaError): void {
     this.#remote.close()
     this.#stopLeading(error)
@@ -366,34 +360,40 @@ export class LocalReplica {
     this.#wakeWatchers()
   }
 
+  #enter(next: ReplicaPhase): void {
+    assertTransition(this.log.name, this.phase, next.name)
+    this.#phase = next
+  }
+
   async #load(): Promise<void> {
     try {
       await this.directory.load(this.log, this.state)
-      this.#isLoaded = true
+      if (this.isRemoved) return
+      this.#enter({ name: 'idle' })
       this.#commits.restore()
       this.#transition()
     } catch (error) {
       crashOnAssertion(error)
       // Allow another attempt; the log directory decides whether the failure is permanent.
-      this.#opening = undefined
+      if (this.phase === 'loading') this.#enter({ name: 'unloaded' })
       throw error
     }
   }
 
   #stopLeading(error: KafkaError): void {
-    const leaderReplica = this.#leaderReplica
+    const { leaderReplica } = this
     if (leaderReplica === undefined) return
     this.#commits.highWatermark = leaderReplica.core.highWatermark
-    this.#leaderReplica = undefined
+    this.#enter({ name: 'idle' })
     this.#verifications = undefined
     leaderReplica.end(error)
     this.#wakeWatchers()
   }
 
-  /** A truncation may still be in progress; `#transition` waits for it. */
   #stopFollowing(): void {
-    const followerReplica = this.#followerReplica
-    if (followerReplica === undefined || followerReplica.isClosed) return
+    if (this.#phase.name !== 'follower') return
+    const followerReplica = this.#phase.role
+    this.#enter({ name: 'unfollowing', role: followerReplica })
     this.deps.unfollow(followerReplica)
     followerReplica.end()
     this.#wakeWatchers()
@@ -401,31 +401,30 @@ export class LocalReplica {
 
   /** Reports a retained corrupt replica again once another replica is in the ISR. */
   #maybeReportCorruption({ isr }: PartitionAssignment): void {
-    if (!this.#isRetained || isr.every((id) => id === this.deps.nodeId)) return
-    this.#isRetained = false
+    if (this.#corruption !== 'retained' || isr.every((id) => id === this.deps.nodeId)) return
+    this.#corruption = undefined
     this.deps.onCorruption(this)
   }
 
-  /**
-   * Assumes the role given by the metadata, once the log is loaded and no truncation is in
-   * progress.
-   */
+  /** Assumes the role given by the metadata, unless the replica has one or has work in flight. */
   #transition(): void {
+    const phase = this.#phase
     const assignment = this.#assignment
-    if (!this.#isLoaded || assignment === undefined || !this.isOnline || this.#isRemoved) return
-    if (this.#isSuspended || this.#isPaused) return
-    if (this.#truncation !== undefined) return
-    const previous = this.#followerReplica
-    if (previous !== undefined) {
-      if (!previous.isClosed) return
-      if (previous.pendingChange !== undefined) {
-        void previous.pendingChange.then(() => this.#transition())
-        return
-      }
-      this.#commits.highWatermark = previous.core.highWatermark
-      this.#followerReplica = undefined
-    }
-    if (this.#leaderReplica === undefined && this.#beginDemotion(assignment)) return
+    if (assignment === undefined || !this.isOnline) return
+    if (this.#corruption === 'reported' || this.#isPaused) return
+    if (phase.name === 'unfollowing') {
+      const { pendingChange, core } = phase.role
+      if (pendingChange !== undefined) return void pendingChange.then(() => this.#transition())
+      this.#commits.highWatermark = core.highWatermark
+      this.#enter({ name: 'idle' })
+    } else if (phase.name === 'waiting' && phase.work === undefined) this.#enter({ name: 'idle' })
+    if (this.phase !== 'idle') return
+    if (this.isLeading && this.isHeld) this.#enter({ name: 'waiting' })
+    else this.#beginRole(assignment)
+  }
+
+  #beginRole(assignment: PartitionAssignment): void {
+    if (this.#beginDemotion(assignment)) return
     const onMoved = () => this.#onMoved()
     const start = { assignment, highWatermark: this.#commits.highWatermark, onMoved }
     if (this.isLeading) this.#makeLeader(start)
@@ -442,50 +441,44 @@ export class LocalReplica {
     const { logStartOffset, logEndOffset } = this.log
     // An empty log has no epoch, even if it is recent. The barrier leaves no older one empty.
     if (logEndOffset <= endOffset || logEndOffset === logStartOffset) return false
-    this.#transitionAfter(truncateDemoted(this, endOffset))
+    this.#transitionAfter('truncating', truncateDemoted(this, endOffset))
     return true
   }
 
-  #transitionAfter(truncation: Promise<void>): void {
-    this.#truncation = truncation.then(() => {
-      this.#truncation = undefined
+  #transitionAfter(name: 'waiting' | 'truncating', pending: Promise<void>): void {
+    const work = pending.then(() => {
+      if (!this.isRemoved) this.#enter({ name: 'idle' })
       this.#transition()
     })
+    this.#enter({ name, work })
   }
 
   #makeLeader(start: RoleStart): void {
-    if (this.#leaderReplica !== undefined) return
-    const loading =
-      start.assignment.electionCause === 'clean' ? undefined : this.deps.loadBackup?.(this)
-    if (loading !== undefined) {
-      this.#transitionAfter(loading)
-      return
-    }
-    const recovery = this.#remote.recovery(start.assignment)
-    if (recovery === 'pending') return
-    if (typeof recovery === 'bigint') {
+    const { assignment } = start
+    const loading = assignment.electionCause === 'clean' ? undefined : this.deps.loadBackup?.(this)
+    const recovery = loading ?? this.#remote.recovery(assignment)
+    if (recovery === 'complete') {
+      const role = createLeader(this, start, () => this.deps.onProposalDue(this))
+      this.#enter({ name: 'leader', role })
+      this.onConfigChanged()
+      this.deps.onLeadership(this)
+    } else if (typeof recovery === 'bigint') {
       this.#commits.discardPrefix()
-      this.#transitionAfter(restartLog(this, recovery))
-      return
-    }
-    this.#leaderReplica = createLeader(this, start, () => this.deps.onProposalDue(this))
-    this.onConfigChanged()
-    this.deps.onLeadership(this)
+      this.#transitionAfter('truncating', restartLog(this, recovery))
+    } else if (recovery === 'pending') this.#enter({ name: 'waiting' })
+    else this.#transitionAfter('waiting', recovery)
   }
 
   #makeFollower(start: RoleStart): void {
-    assert(
-      this.#leaderReplica === undefined,
-      () => `Cannot follow ${this.log.name} while leading it`,
-    )
-    this.#followerReplica = createFollower(this, start)
+    const role = createFollower(this, start)
+    this.#enter({ name: 'follower', role })
     updateThrottle(this, this.#assignment)
-    this.deps.follow(this.#followerReplica)
+    this.deps.follow(role)
   }
 
   #onMoved(): void {
     // Completed transactions must be released even if the partition has no consumers.
-    const highWatermark = this.leader?.highWatermark ?? this.#followerReplica?.readableEnd
+    const highWatermark = this.leader?.highWatermark ?? this.followerReplica?.readableEnd
     if (highWatermark !== undefined) {
       // The log's start offset runs ahead of the leader's until a deletion is durable.
       const { logStartOffset } = this.leader ?? this.log

@@ -58,6 +58,7 @@ class TestEnvironment {
   readonly image = imageOfOneTopic()
   isRegistered = true
   isTrusted = true
+  isHeld = false
   isReported = true
   /** Counts the notifications that retry follower subscriptions which arrived too early. */
   leaderNotifications = 0
@@ -107,6 +108,7 @@ class TestEnvironment {
         streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
         rejections: new Rejections(clock),
         isTrusted: () => this.isTrusted,
+        isHeld: () => this.isHeld,
         follow: () => {
           this.followerCount++
         },
@@ -188,6 +190,28 @@ it('a log without a valid identity takes its partition offline and is not replac
   const partitions = await env.start()
   expect(partitions.get('orders', 0)).toBeUndefined()
   expect(env.disk.file(segment)).toBeDefined()
+})
+
+it('a clusterRestore record has every replica observe the start or the end of a hold', async () => {
+  const env = new TestEnvironment()
+  const partitions = await env.start()
+  const replica = partitions.get('orders', 0) as LocalReplica
+  await env.clock.drive(replica.open())
+  const record = {
+    type: 'clusterRestore',
+    phase: 'loading',
+    ownerEpoch: 1,
+    leaderEpoch: 1,
+  } as const
+  env.isHeld = true
+  await env.clock.drive(partitions.applyRecords([record]))
+  expect(replica.phase).toBe('waiting')
+  env.isHeld = false
+  // The assignment dates from the hold, and the record that ends it may also replace that.
+  replica.retain()
+  expect(replica.phase).toBe('waiting')
+  await env.clock.drive(partitions.applyRecords([record]))
+  expect(replica.phase).toBe('leader')
 })
 
 describe('partition lookup', () => {

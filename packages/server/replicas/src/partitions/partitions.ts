@@ -156,6 +156,9 @@ export class Partitions {
     for (const topicId of removed) changed.add(this.#replicas.nameOf(topicId))
     await this.#inSlices(reconfigured, (names) => this.#replicas.configure(names))
     const { image, deps } = this.#options
+    // The record may begin or end a hold, which concerns every replica.
+    if (records.some(({ type }) => type === 'clusterRestore'))
+      for (const topic of image.topics.values()) states.push({ ...topic, type: 'partitionStates' })
     const context = { replicas: this.#replicas, image, clock: deps.clock }
     for (const topicId of await applyStateChanges(states, context))
       changed.add(this.#replicas.nameOf(topicId))

@@ -36,6 +36,8 @@ export interface PartitionAssignment extends PartitionRegistration {
   readonly addingReplicas?: readonly NodeId[]
   /** Set if the topic has been demoted to a mirror topic. */
   readonly truncation?: MirrorTruncation | undefined
+  /** The cluster was held in this state, which must not be acted on once the hold has ended. */
+  readonly isHeld?: boolean
 }
 
 export interface RoleDependencies {
@@ -72,6 +74,11 @@ export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
   savedPrefix?(topicId: TopicId, partition: number): CommittedPrefix | undefined
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
+  /**
+   * While true, no replica leads or opens its remote log. A leader epoch that was led before a hold
+   * must end with it, because its leader has forgotten its followers and ISR proposals.
+   */
+  isHeld?(): boolean
   follow(replica: FollowerReplica): void
   unfollow(replica: FollowerReplica): void
   /** Called when the replica becomes leader, or its assignment changes while it is leader. */

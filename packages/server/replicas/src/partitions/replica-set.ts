@@ -8,7 +8,6 @@ import {
   type SealedLog,
 } from '@naru/log'
 import {
-  configKey,
   directoryOf,
   type MetadataImage,
   type PartitionImage,
@@ -16,15 +15,13 @@ import {
 } from '@naru/metadata'
 import {
   kafkaErrors,
-  mirrorTruncationConfig,
   type NodeId,
-  parseMirrorTruncations,
-  resourceTypes,
   type TopicConfig,
   type TopicId,
   topicPartitionKey,
 } from '@naru/model'
 import { ActivePartitions } from './active-partitions.ts'
+import { assignmentsOf } from './assignments.ts'
 import type { CommittedPrefix } from './commit-tracker.ts'
 import type { Deletion } from './deletion-confirmations.ts'
 import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
@@ -39,9 +36,6 @@ import {
   removeMisplacedLogs,
   type UncommittedMove,
 } from './replica-logs.ts'
-import type { PartitionAssignment } from './replica-roles.ts'
-
-type Truncations = ReturnType<typeof parseMirrorTruncations>
 
 export interface PartitionsOptions {
   readonly nodeId: NodeId
@@ -210,7 +204,7 @@ export class ReplicaSet {
       // If the target has just failed, the source may be the last copy. The next startup decides.
       if (await this.#reopen(paused, topic, partition)) await this.#deleteLogs(paused, 'delete')
     } else if (assigned === paused.directory) {
-      paused.resume(this.#assignmentOf(partition, this.#truncationsOf(topic)))
+      paused.resume(assignmentsOf(this.#options, topic)(partition))
       await this.#deleteCopy(paused)
     } else {
       await this.#removeReplica(this.#replicas.get(topic.name) ?? [], paused.partition)
@@ -221,12 +215,12 @@ export class ReplicaSet {
   /** Replaces a replica with one on the log in its assigned directory. False if that failed. */
   async #reopen(old: LocalReplica, topic: TopicImage, partition: PartitionImage): Promise<boolean> {
     const replicas = this.#replicas.get(topic.name) ?? []
-    const truncations = this.#truncationsOf(topic)
+    const assignmentOf = assignmentsOf(this.#options, topic)
     const moved = await this.#create(topic, partition, old.committed)
     delete replicas[old.partition]
     old.remove(kafkaErrors.NOT_LEADER_OR_FOLLOWER)
     if (moved === undefined) return false
-    moved.applyAssignment(this.#assignmentOf(partition, truncations))
+    moved.applyAssignment(assignmentOf(partition))
     replicas[old.partition] = moved
     if (old.log.isLoaded || partition.replicas.length > 1) this.#loader.add(moved)
     return true
@@ -253,7 +247,7 @@ export class ReplicaSet {
     const topic = image.topicsById.get(topicId)
     if (topic === undefined || this.#topicIds.get(topic.name) !== topicId) return false
     const replicas = this.#replicas.get(topic.name) ?? []
-    const truncations = this.#truncationsOf(topic)
+    const assignmentOf = assignmentsOf(this.#options, topic)
     let isComplete = true
     for (const { partition: number } of changed) {
       const partition = topic.partitions[number] as PartitionImage
@@ -264,7 +258,7 @@ export class ReplicaSet {
         isComplete = false
         continue
       }
-      replica.applyAssignment(this.#assignmentOf(partition, truncations))
+      replica.applyAssignment(assignmentOf(partition))
       if (partition.replicas.length > 1 || replica.isTiered) this.#loader.add(replica)
     }
     return isComplete
@@ -276,7 +270,7 @@ export class ReplicaSet {
     this.#replicas.set(topic.name, replicas)
     this.#topicIds.set(topic.name, topic.topicId)
     const assigned = topic.partitions.filter((partition) => partition.replicas.includes(nodeId))
-    const truncations = this.#truncationsOf(topic)
+    const assignmentOf = assignmentsOf(this.#options, topic)
     await mapConcurrently(assigned, parallelLogs, async (partition) => {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       const { partition: number } = partition
@@ -284,7 +278,7 @@ export class ReplicaSet {
         await this.#removeReplica(replicas, number)
       const replica = replicas[number] ?? (await this.#create(topic, partition))
       if (replica === undefined) return
-      replica.applyAssignment(this.#assignmentOf(partition, truncations))
+      replica.applyAssignment(assignmentOf(partition))
       if (replicas[number] === undefined) this.#options.onCreated?.(replica)
       replicas[number] = replica
       if (partition.replicas.length > 1 || replica.isTiered) this.#loader.add(replica)
@@ -348,25 +342,6 @@ export class ReplicaSet {
       return this.#topicIds.get(topic.name) !== topicId && !this.#logChanges.hasOverdue(topic.name)
     })
     if (deleted.length > 0) onDeleted(deleted.map((topicId) => ({ topicId, partition: -1 })))
-  }
-
-  /**
-   * Withholds leadership until this process is registered, since it was granted to the previous
-   * incarnation.
-   */
-  #assignmentOf(partition: PartitionImage, truncations: Truncations): PartitionAssignment {
-    const { nodeId, isRegistered } = this.#options
-    const isApplicable = partition.leader !== nodeId || isRegistered()
-    const truncation = truncations[partition.partition]
-    // Sharing the image's object spares a copy for each partition of a failed broker.
-    if (isApplicable && truncation === undefined) return partition
-    return { ...partition, leader: isApplicable ? partition.leader : -1, truncation }
-  }
-
-  /** Must be read together with the leader epochs: `replica.config` may be older than they are. */
-  #truncationsOf({ name }: TopicImage): Truncations {
-    const overrides = this.#options.image.configs.get(configKey(resourceTypes.topic, name))
-    return parseMirrorTruncations(overrides?.get(mirrorTruncationConfig) ?? '')
   }
 
   /**

@@ -41,6 +41,8 @@ export interface SingleReplica {
 
 export interface ReplicaOverrides {
   readonly remoteLogs?: RemoteLogs
+  readonly isHeld?: () => boolean
+  readonly loadBackup?: () => Promise<void> | undefined
   readonly producerLimit?: ProducerLimit
   /** By topic config name. */
   readonly topicDefaults?: Map<string, string>

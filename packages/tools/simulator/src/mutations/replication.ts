@@ -52,7 +52,7 @@ const followerRules: readonly Mutation[] = [
   {
     rule: 'a follower acknowledges again when its flush mode has changed',
     file: replicas('partitions/local-replica'),
-    from: '    ;(this.#leaderReplica ?? this.#followerReplica)?.onLogConfirmed()\n',
+    from: '    ;(this.leaderReplica ?? this.followerReplica)?.onLogConfirmed()\n',
     to: '',
   },
   {
@@ -139,9 +139,9 @@ const leaderRules: readonly Mutation[] = [
   },
   {
     rule: 'a process does not assume leaderships of its previous incarnation',
-    file: replicas('partitions/replica-set'),
-    from: '    const isApplicable = partition.leader !== nodeId || isRegistered()\n',
-    to: '    const isApplicable = true || partition.leader !== nodeId || isRegistered()\n',
+    file: replicas('partitions/assignments'),
+    from: '    const isApplicable = partition.leader !== deps.nodeId || isRegistered()\n',
+    to: '    const isApplicable = true || partition.leader !== deps.nodeId || isRegistered()\n',
     detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
@@ -253,8 +253,8 @@ const clientRules: readonly Mutation[] = [
   {
     rule: 'followers reject fetches from clients without KIP-392 support',
     file: replicas('partitions/local-replica'),
-    from: '    if (!allowFollower || !isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
-    to: '    if (!isFollowing) return kafkaErrors.NOT_LEADER_OR_FOLLOWER\n',
+    from: "if (!allowFollower || phase.name !== 'follower')",
+    to: "if (phase.name !== 'follower')",
     detectedBy: 'packages/server/replicas/src/records/follower-reads.test.ts',
   },
   {
@@ -354,14 +354,14 @@ const lossRules: readonly Mutation[] = [
   {
     rule: 'loss: a removed replica neither leads nor follows, even while loading',
     file: replicas('partitions/local-replica'),
-    from: '    this.#isRemoved = true\n',
+    from: "    this.#enter({ name: 'removed', work: pendingWork(this.#phase) })\n",
     to: '',
     detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'loss: a corrupt replica neither leads nor follows until its loss is resolved',
     file: replicas('partitions/local-replica'),
-    from: '    if (this.#isSuspended || this.#isPaused) return\n',
+    from: "    if (this.#corruption === 'reported' || this.#isPaused) return\n",
     to: '    if (this.#isPaused) return\n',
     detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },

@@ -80,8 +80,8 @@ export const tieringMutations: readonly Mutation[] = [
   {
     rule: 'T6: an unclean leader waits for the manifest',
     file: replicas('partitions/local-replica'),
-    from: "    if (recovery === 'pending') return\n",
-    to: '',
+    from: "    if (recovery === 'complete') {\n",
+    to: "    if (recovery === 'complete' || recovery === 'pending') {\n",
   },
   {
     rule: 'T6: a log with other records does not continue the remote log',
