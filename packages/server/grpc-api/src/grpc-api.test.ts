@@ -591,8 +591,8 @@ describe('the server', () => {
     })
     const files = (fileDescriptorResponse!['fileDescriptorProto'] as Buffer[]).map(String)
     // The file declares its imports, and the response includes them.
-    expect(files.filter((item) => item.includes('naru.admin.v1'))).toHaveLength(1)
-    expect(files.find((item) => item.includes('naru.admin.v1'))).toContain(
+    expect(files.filter((item) => item.includes('admin/v1/cluster.proto'))).toHaveLength(1)
+    expect(files.find((item) => item.includes('admin/v1/cluster.proto'))).toContain(
       'google/protobuf/timestamp.proto',
     )
     expect(files.some((item) => item.includes('TimestampProto'))).toBe(true)
