@@ -1,3 +1,4 @@
+export { findGap, findInconsistency } from './consistency.ts'
 export { compareLog, fingerprintOf, type Lineage, type LocalLog } from './lineage.ts'
 export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
 export { extentOf, isPage, manifestCodec, noFingerprint, pageCodec, sizeOf } from './manifest.ts'
@@ -7,6 +8,7 @@ export {
   logsRoot,
   manifestName,
   newObjectName,
+  type ObjectName,
   parseObjectName,
   partitionPrefix,
   type Root,
@@ -14,7 +16,12 @@ export {
 } from './object-names.ts'
 export { type SealedCodec, sealedCodec } from './sealed-codec.ts'
 export type { BuiltSegment, Chunk, SegmentIndex } from './segment-format.ts'
-export { isChunkIntact, SegmentBuilder, segmentIndexCodec } from './segment-format.ts'
+export {
+  findSegmentIndex,
+  isChunkIntact,
+  SegmentBuilder,
+  segmentIndexCodec,
+} from './segment-format.ts'
 export {
   addPage,
   advanceStart,
@@ -27,7 +34,9 @@ export {
   isFenced,
   markDeleted,
   markDiverged,
+  pageExtent,
   recordLosses,
+  replaceExtents,
   segmentsToPage,
   truncateEnd,
   type UploadedSegment,

@@ -3,7 +3,7 @@
  * the batches into chunks, which are the unit of reading and of checksums, and has all else that a
  * reader needs.
  */
-import { assert, crc32c, max } from '@naru/base'
+import { assert, crc32c, DecodeError, max } from '@naru/base'
 import { array, int32, int64, string, struct } from '@naru/protocol'
 import {
   batchesOf,
@@ -53,6 +53,23 @@ export const segmentIndexCodec = sealedCodec<SegmentIndex>(
     aborted: array(struct({ producerId: int64, firstOffset: int64, lastOffset: int64 })),
   }),
 )
+
+/** The index of segment `name`, if `tail`, the end of the object, has all of it. */
+export function findSegmentIndex(
+  name: string,
+  tail: Buffer,
+): { index: SegmentIndex; indexBytes: number } | undefined {
+  const nameOffset = segmentIndexCodec.encode({ name, chunks: [], aborted: [] }).indexOf(name)
+  const position = tail.lastIndexOf(name) - nameOffset
+  if (position < 0) return undefined
+  const bytes = tail.subarray(position)
+  try {
+    return { index: segmentIndexCodec.decode(bytes), indexBytes: bytes.length }
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined
+    throw error
+  }
+}
 
 export function isChunkIntact(chunk: Chunk, bytes: Buffer): boolean {
   return bytes.length === chunk.sizeBytes && checksumOf(bytes) === chunk.checksum

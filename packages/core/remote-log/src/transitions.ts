@@ -1,5 +1,6 @@
 /** The changes of a manifest. Each returns the version that may replace its argument. */
 import { assert, max, min } from '@naru/base'
+import { findInconsistency } from './consistency.ts'
 import {
   type EpochStart,
   type Extent,
@@ -131,18 +132,27 @@ export function segmentsToPage({ extents }: Manifest, pageSize: number): Extent[
 
 /** Replaces a result of {@link segmentsToPage} by the page `name`, which lists them. */
 export function addPage(manifest: Manifest, name: string, segments: readonly Extent[]): Manifest {
-  const first = segments[0] as Extent
-  const page: Extent = {
+  const index = manifest.extents.indexOf(segments[0] as Extent)
+  const extents = manifest.extents.toSpliced(index, segments.length, pageExtent(name, segments))
+  return next(manifest, { extents })
+}
+
+/** The extent of the page `name`, which lists `segments`. */
+export function pageExtent(name: string, segments: readonly Extent[]): Extent {
+  return {
     name,
-    baseOffset: first.baseOffset,
+    baseOffset: (segments[0] as Extent).baseOffset,
     endOffset: (segments.at(-1) as Extent).endOffset,
     sizeBytes: sizeOf(segments),
     indexBytes: 0,
     maxTimestamp: segments.map(({ maxTimestamp }) => maxTimestamp).reduce((a, b) => max(a, b)),
     retainedFromMs: segments.map((segment) => segment.retainedFromMs).reduce((a, b) => max(a, b)),
   }
-  const extents = manifest.extents.toSpliced(manifest.extents.indexOf(first), segments.length, page)
-  return next(manifest, { extents })
+}
+
+/** Rule T11: gives the same offsets other objects, none of which is known to be lost. */
+export function replaceExtents(manifest: Manifest, extents: readonly Extent[]): Manifest {
+  return next(manifest, { extents, losses: [] })
 }
 
 /**
@@ -159,5 +169,11 @@ function next(manifest: Manifest, change: Partial<Manifest>): Manifest {
   // The log of a restored cluster has the batches of a backup, which lack their producers.
   const isSameBatch = endOffset === manifest.endOffset && ownerEpoch === manifest.ownerEpoch
   const base = isSameBatch ? manifest : { ...manifest, ...noLastBatch }
-  return { ...base, ...change, sequence: manifest.sequence + 1n }
+  const successor = { ...base, ...change, sequence: manifest.sequence + 1n }
+  const inconsistency = findInconsistency(successor)
+  assert(
+    inconsistency === undefined,
+    () => `Manifest ${successor.sequence} is inconsistent. ${inconsistency}`,
+  )
+  return successor
 }

@@ -3,6 +3,8 @@ import {
   clipExtents,
   type Extent,
   extentOf,
+  findGap,
+  findInconsistency,
   isPage,
   type Manifest,
   manifestCodec,
@@ -40,6 +42,9 @@ export class PartitionObjects {
     const stored = await this.store.get(this.keyOf(manifestName))
     if (stored === undefined) return undefined
     const manifest = this.decode(manifestName, manifestCodec, stored.bytes)
+    // Anyone who can write to the store can compute a checksum, and must not fail an assertion.
+    const inconsistency = findInconsistency(manifest)
+    if (inconsistency !== undefined) throw this.corrupt(manifestName, inconsistency)
     return { manifest, version: stored.version }
   }
 
@@ -56,7 +61,10 @@ export class PartitionObjects {
     if (stored === undefined) throw this.missing(extent.name)
     const page = this.decode(extent.name, pageCodec, stored.bytes)
     if (page.name !== extent.name) throw this.corrupt(extent.name, `It holds page ${page.name}`)
-    return clipExtents(page.extents, extent.endOffset)
+    const segments = clipExtents(page.extents, extent.endOffset)
+    const gap = findGap(segments, extent.baseOffset, extent.endOffset)
+    if (gap !== undefined) throw this.corrupt(extent.name, gap)
+    return segments
   }
 
   /** Whether the manifest that is now in the store still needs the object of `extent`. */

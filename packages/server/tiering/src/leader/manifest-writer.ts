@@ -84,6 +84,9 @@ export class ManifestWriter {
   /** Writes the successor of `manifest`. After a failure, the manifest must be claimed again. */
   write(manifest: Manifest): Promise<Manifest> {
     assert(this.isClaimed, `Manifest ${this.#objects.keyOf(manifestName)} is not claimed`)
+    // Rule T7 deletes the objects of a sequence number that was skipped or used twice.
+    const sequence = (this.#manifest as Manifest).sequence + 1n
+    assert(manifest.sequence === sequence, `sequence must be ${sequence}, got ${manifest.sequence}`)
     return this.#write(manifest, this.#version)
   }
 

@@ -11,7 +11,7 @@ import {
   readBatchHeader,
   recordsOf,
 } from '@naru/records'
-import { type Extent, extentOf, isPage, manifestCodec } from '@naru/remote-log'
+import { advanceStart, type Extent, extentOf, isPage, manifestCodec } from '@naru/remote-log'
 import {
   advanceStartOffset,
   appendFromCoordinator,
@@ -588,7 +588,7 @@ describe('a lost object', () => {
     const page = manifest.extents.find(isPage) as Extent
     // As if a later leader had deleted the first segment of the page.
     const startOffset = page.baseOffset + 4n
-    const later = { ...manifest, startOffset, leaderEpoch: manifest.leaderEpoch + 1 }
+    const later = { ...advanceStart(manifest, startOffset), leaderEpoch: manifest.leaderEpoch + 1 }
     broker.store.write('logs/t0/0/manifest', manifestCodec.encode(later))
     for (const key of broker.store.keys(`logs/t0/0/${String(startOffset).padStart(20, '0')}`))
       broker.store.remove(key)

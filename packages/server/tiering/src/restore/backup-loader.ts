@@ -8,7 +8,7 @@ import type { TieringError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
-import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
+import { readBackupSegment } from './backup-reader.ts'
 
 const maxConcurrentSegments = 4
 const retryBackoffMs = 1_000
@@ -88,7 +88,6 @@ export class BackupLoader {
     // Rule B5. A restored partition accepts an older manifest, which an operator has put back.
     const isAdded = state !== undefined && state.leaderEpoch < recoveryEpochGap
     if (manifest.ownerEpoch < ownerEpoch && isAdded) return undefined
-    validateBackupManifest(objects, manifest)
     return manifest
   }
 

@@ -9,25 +9,8 @@ import {
   noProducerId,
   readBatchHeader,
 } from '@naru/records'
-import {
-  type Extent,
-  isChunkIntact,
-  type Manifest,
-  manifestName,
-  segmentIndexCodec,
-} from '@naru/remote-log'
+import { type Extent, isChunkIntact, type Manifest, segmentIndexCodec } from '@naru/remote-log'
 import type { PartitionObjects } from '../partition-objects.ts'
-import { findGap } from '../status/verification.ts'
-
-/** Throws RemoteLogError unless the extents cover the offsets of `manifest`. */
-export function validateBackupManifest(objects: PartitionObjects, manifest: Manifest): void {
-  const { extents, startOffset, endOffset } = manifest
-  const reason =
-    startOffset < 0n || startOffset > endOffset
-      ? `Its start offset must be in [0, ${endOffset}], got ${startOffset}`
-      : findGap(extents, startOffset, endOffset)
-  if (reason !== undefined) throw objects.corrupt(manifestName, reason)
-}
 
 /** The verified, contiguous batches of one segment of a backup, up to the end of `extent`. */
 export async function readBackupSegment(

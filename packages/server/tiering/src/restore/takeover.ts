@@ -23,7 +23,7 @@ import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { readBackupSegment, validateBackupManifest } from './backup-reader.ts'
+import { readBackupSegment } from './backup-reader.ts'
 import { clampBackup, holdsPositions, indexEnds } from './clamp-positions.ts'
 import { damagedRanges, intactPrefix } from './intact-prefix.ts'
 import {
@@ -132,14 +132,11 @@ export class Takeover {
       const storedEndOffset = await objects.highestEndOffset()
       const check = (it: Manifest) => (root === logsRoot ? intactPrefix(objects, it, signal) : it)
       const manifest = await this.#partition(objects, async (current) => {
-        if (root === backupsRoot) {
-          if (this.#isLeftover(current))
-            throw objects.corrupt(
-              manifestName,
-              `Its owner epoch must be >= ${authorEpoch}, got ${current.ownerEpoch}: a fenced cluster has written it`,
-            )
-          validateBackupManifest(objects, current)
-        }
+        if (root === backupsRoot && this.#isLeftover(current))
+          throw objects.corrupt(
+            manifestName,
+            `Its owner epoch must be >= ${authorEpoch}, got ${current.ownerEpoch}: a fenced cluster has written it`,
+          )
         if (
           truncation !== undefined &&
           current.sequence > 0n &&

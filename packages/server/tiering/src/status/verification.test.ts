@@ -79,12 +79,11 @@ it('reports exactly the object that is deleted, shortened, extended or changed',
   }
 })
 
-it('reports a gap in the manifest, and the segment that it has left out', async () => {
-  const { manifest, keyOf, commit, verify } = setUp()
+it('reports a gap in the manifest, and takes none of its segments for garbage', async () => {
+  const { manifest, commit, verify } = setUp()
   commit({ ...manifest, extents: manifest.extents.toSpliced(1, 1) })
   expect((await verify()).findings).toMatchObject([
     { kind: 'corrupt', reason: expect.stringContaining('must start at offset 2, got 4') },
-    { kind: 'unreferenced', key: keyOf(1) },
   ])
 })
 

@@ -1,5 +1,5 @@
 /** Checks the objects of a remote log against its manifest. Never writes or deletes. */
-import { max, min } from '@naru/base'
+import { max } from '@naru/base'
 import {
   type Extent,
   isGarbage,
@@ -108,8 +108,6 @@ class Verifier {
   async #verifyExtents(): Promise<void> {
     let manifest = await this.#readManifest()
     this.#recordedLosses = new Set(manifest.losses.map(({ name }) => name))
-    const gap = findGap(manifest.extents, manifest.startOffset, manifest.endOffset)
-    if (gap !== undefined) this.#reportLoss(manifestName, this.#objects.corrupt(manifestName, gap))
     const upTo = manifest.endOffset
     let offset = manifest.startOffset
     while (offset < upTo && !manifest.isDeleted && !this.#options.signal.aborted) {
@@ -132,10 +130,7 @@ class Verifier {
   /** Resolves with undefined if retention has replaced the page, whose segments may remain. */
   async #readPage(page: Extent): Promise<readonly Extent[] | undefined> {
     try {
-      const segments = await this.#objects.segmentsOf(page)
-      const gap = findGap(segments, page.baseOffset, page.endOffset)
-      if (gap !== undefined) throw this.#objects.corrupt(page.name, gap)
-      return segments
+      return await this.#objects.segmentsOf(page)
     } catch (error) {
       if (!(await this.#confirmLoss(page, error))) return undefined
       this.#hasLostPage = true
@@ -196,15 +191,4 @@ class Verifier {
   #report(finding: Finding): void {
     if (this.#result[finding.kind]++ < maxFindingsPerKind) this.#result.findings.push(finding)
   }
-}
-
-/** Why `extents` are not contiguous from `startOffset` or below, up to `endOffset`. */
-export function findGap(extents: readonly Extent[], startOffset: bigint, endOffset: bigint) {
-  let next = min(startOffset, extents[0]?.baseOffset ?? startOffset)
-  for (const extent of extents) {
-    if (extent.baseOffset !== next)
-      return `${extent.name} must start at offset ${next}, got ${extent.baseOffset}`
-    next = extent.endOffset
-  }
-  return next === endOffset ? undefined : `Its objects must end at offset ${endOffset}, got ${next}`
 }
