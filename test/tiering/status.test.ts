@@ -10,7 +10,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { webConsole } from '@naru/console'
@@ -162,6 +162,26 @@ it('a verification reports the records that an outdated manifest lacks', async (
     return state
   }
   await expect.poll(repair, polling).toBe('ok')
+})
+
+it('a repair skips a lost segment, and keeps the records around it', async () => {
+  const offsetsOf = async () => {
+    const signal = AbortSignal.timeout(polling.timeout)
+    const records = client.consume(topic, { from: 'earliest', untilEnd: true, signal })
+    return (await Array.fromAsync(records)).map(({ offset }) => offset)
+  }
+  expect((await cli('storage', 'repair', `${topic}:0`)).stderr).toContain('No object is known')
+  const before = await offsetsOf()
+  const [from = 0n, upTo = 0n] = segments().map((path) => BigInt(basename(path).slice(0, 20)))
+  rmSync(segments()[1] as string)
+  const range = `${from} to ${upTo - 1n}`
+  const { stderr } = await cli('storage', 'repair', `${topic}:0`)
+  expect(stderr).toContain(`giving up offsets ${range}: confirmation is required`)
+  const { items } = await cliJson('storage', 'repair', `${topic}:0`, '--yes')
+  expect(items).toMatchObject([{ objects: 1, skipped: [range] }])
+  expect(await offsetsOf()).toEqual(before.filter((offset) => offset < from || offset >= upTo))
+  expect(await cliJson('storage', 'verify', topic, '--deep')).toMatchObject({ healthy: true })
+  await expect.poll(states, polling).toEqual(['ok', 'ok', 'ok'])
 })
 
 it('a verification finds a lost backup, which its leader then rewrites', async () => {

@@ -19,6 +19,7 @@ const withoutCondition: Readonly<Record<string, RegExp>> = {
     /^(broker (demote|reinstate|drain|decommission)|partition (elect|move))$/,
   'keep what exists already': /^(schema import|security services)$/,
   'end a transaction, whose id remains': /^txn abort$/,
+  'replace lost objects, and fail if there are none': /^storage repair$/,
   'create or extend a mirror, as needed': /^mirror reverse$/,
 }
 

@@ -130,10 +130,11 @@ export const sections: Readonly<Record<string, CommandTable>> = {
       },
     },
     storage: {
-      description: 'tiered storage: status, verify, replace',
+      description: 'tiered storage: status, verify, repair, replace',
       commands: {
         status: () => import('./commands/storage-status.ts'),
         verify: () => import('./commands/storage-verify.ts'),
+        repair: () => import('./commands/storage-repair.ts'),
         replace: () => import('./commands/storage-replace.ts'),
       },
     },

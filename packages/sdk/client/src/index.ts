@@ -76,6 +76,7 @@ export type {
   OffsetRange,
   PartitionStorage,
   StorageAdmin,
+  StorageRepair,
   StorageStatus,
   StorageVerification,
 } from './admin/storage-admin.ts'

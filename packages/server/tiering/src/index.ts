@@ -17,6 +17,7 @@ export {
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
+export type { Repair, RepairRequest } from './repair/repair.ts'
 export { BackupLoader } from './restore/backup-loader.ts'
 export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'
 export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'

@@ -5,6 +5,15 @@ import { formatPartition, type StorageVerification } from '@naru/client'
 
 const nameOf = (row: StorageVerification) => (row.topic ? formatPartition(row) : '(metadata)')
 
+const remedy =
+  'Put back copies of the lost objects, or run naru storage repair TOPIC:PARTITION, which gives up only the lost records\n'
+
+/** A leader rewrites a backup by itself, and a repair needs the manifest. */
+const hasLostRecords = ({ findings }: StorageVerification) =>
+  findings.some(
+    ({ kind, key }) => kind !== 'unreferenced' && /^logs\/.*\.(segment|page)$/.test(key),
+  )
+
 const view: View<StorageVerification> = {
   kind: 'StorageVerification',
   name: nameOf,
@@ -37,6 +46,7 @@ command.action(async (topic, options) => {
     const lines = rows.flatMap((row) =>
       row.findings.map(({ reason }) => `${nameOf(row)}: ${escapeLine(reason)}\n`),
     )
+    if (rows.some(hasLostRecords)) lines.push(remedy)
     return `${table(view, rows, format)}${lines.length > 0 ? '\n' : ''}${lines.join('')}`
   }
   await printRows(view, rows, { format, text, document: { healthy } })

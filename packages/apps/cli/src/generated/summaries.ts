@@ -59,6 +59,7 @@ export const summaries = {
   'partition move': {"arguments":"<topic:partition>","description":"reassign a partition, or cancel its reassignment"},
   'storage status': {"arguments":"[topic]","description":"show the sizes and upload lag of tiered partitions; exits with 10 if unhealthy"},
   'storage verify': {"arguments":"[topic]","description":"check the object store; exits with 1 if an object is missing or corrupt"},
+  'storage repair': {"arguments":"<topic:partition>","description":"replace the lost objects of a tiered partition, and skip records that have no copy"},
   'storage replace': {"arguments":"<url>","description":"give up a lost object store for an empty one, once no topic is tiered"},
   'group list': {"arguments":"","description":"list groups"},
   'group describe': {"arguments":"<group...>","description":"show the committed offset, lag and owner of each partition"},

@@ -450,6 +450,19 @@ export interface RemoveVoterRequest {
 export interface RemoveVoterResponse {
 }
 
+export interface RepairStorageRequest {
+  readonly topic: string
+  readonly partition: number
+  readonly skip: readonly OffsetRange[]
+  readonly validateOnly: boolean
+}
+
+export interface RepairStorageResponse {
+  readonly objectCount: number
+  readonly reuploaded: readonly OffsetRange[]
+  readonly skipped: readonly OffsetRange[]
+}
+
 export interface ReplaceStoreRequest {
   readonly url: string
   readonly validateOnly: boolean

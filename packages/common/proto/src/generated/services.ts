@@ -39,6 +39,7 @@ export interface Services {
   }
   'naru.admin.v1.StorageService': {
     GetStorageStatus: { kind: 'Unary'; request: admin.GetStorageStatusRequest; response: admin.GetStorageStatusResponse }
+    RepairStorage: { kind: 'Unary'; request: admin.RepairStorageRequest; response: admin.RepairStorageResponse }
     ReplaceStore: { kind: 'Unary'; request: admin.ReplaceStoreRequest; response: admin.ReplaceStoreResponse }
     VerifyStorage: { kind: 'ServerStreaming'; request: admin.VerifyStorageRequest; response: admin.VerifyStorageResponse }
   }

@@ -10,6 +10,11 @@ import { checkOptions, checkValue, is } from '../validation.ts'
 
 const service = 'naru.admin.v1.StorageService'
 
+const isOffsetRange = is.rule('{ startOffset, endOffset } as bigints', (value) => {
+  const { startOffset, endOffset } = (value ?? {}) as Partial<OffsetRange>
+  return typeof startOffset === 'bigint' && typeof endOffset === 'bigint'
+})
+
 /** Consecutive offsets of a partition. */
 export interface OffsetRange {
   readonly startOffset: bigint
@@ -66,6 +71,16 @@ export interface StorageVerification extends TopicPartition {
     readonly key: string
     readonly reason: string
   }[]
+}
+
+/** What `StorageAdmin.repair` has done, or would do. */
+export interface StorageRepair extends TopicPartition {
+  /** The number of missing and corrupt objects that are replaced. */
+  readonly objectCount: number
+  /** Uploaded again from the leader's log. */
+  readonly reuploaded: readonly OffsetRange[]
+  /** The offsets whose records are given up. */
+  readonly skipped: readonly OffsetRange[]
 }
 
 /**
@@ -127,6 +142,36 @@ export class StorageAdmin {
   }
 
   /**
+   * Replaces the missing and corrupt objects of a tiered partition. Intact records are kept, and
+   * those that the leader still has are uploaded again. Consumers skip the other offsets, which
+   * `skip` must cover: pass the `skipped` of a call with `validateOnly`. Needs DELETE on the topic.
+   * Rejects with INVALID_REQUEST if other offsets are lost, or no object is, and with
+   * KAFKA_STORAGE_ERROR if the object store fails. A repair continues after its call has timed out.
+   */
+  async repair(
+    { topic, partition }: TopicPartition,
+    options: { readonly skip?: readonly OffsetRange[]; readonly validateOnly?: boolean } = {},
+  ): Promise<StorageRepair> {
+    checkValue('topic', topic, is.name)
+    checkValue('partition', partition, is.integer(0))
+    const rules = { skip: is.arrayOf(isOffsetRange), validateOnly: is.boolean }
+    const { skip = [], validateOnly = false } = checkOptions('repair', options, rules)
+    const { objectCount, reuploaded, skipped } = await callAnyBroker(this.#cluster, {
+      service,
+      method: 'RepairStorage',
+      request: { topic, partition, skip: skip.map(toRangeMessage), validateOnly },
+      operation: `repair partition ${topic}:${partition}`,
+    })
+    return {
+      topic,
+      partition,
+      objectCount,
+      reuploaded: reuploaded.map(toOffsetRange),
+      skipped: skipped.map(toOffsetRange),
+    }
+  }
+
+  /**
    * Gives up a lost object store, with its backups, for the one at `url`. Rejects with
    * INVALID_REQUEST unless that is empty and the broker's `naru.remote.storage.url`, and no topic
    * is tiered, and with KAFKA_STORAGE_ERROR if it fails.
@@ -145,6 +190,10 @@ export class StorageAdmin {
 
 export function toOffsetRange({ startOffset, endOffset }: RangeMessage): OffsetRange {
   return { startOffset: BigInt(startOffset), endOffset: BigInt(endOffset) }
+}
+
+function toRangeMessage({ startOffset, endOffset }: OffsetRange): RangeMessage {
+  return { startOffset: String(startOffset), endOffset: String(endOffset) }
 }
 
 function toPartitionStorage(message: PartitionMessage): PartitionStorage {

@@ -8,9 +8,11 @@ import {
   type Condition,
   conditionOf,
   LeaderRemoteLog,
+  type Repair,
   remoteLogStatus,
   type VerificationOptions,
 } from '@naru/tiering'
+import { type PartitionRepairRequest, repairPartition, serveRepairs } from './repair-partition.ts'
 import {
   fetchStorageStatus,
   type StorageStatus,
@@ -58,6 +60,7 @@ export class StorageAdmin {
       deletions: this.deletions,
       partitions: topic === null ? [] : await this.ledPartitions(topic),
     }))
+    serveRepairs(options.operations, options.partitions)
     options.operations.register(reportLossesOperation, async ({ topic, partition, losses }) => {
       const replica = options.partitions.get(topic, partition)
       const backup = replica && options.backups?.backupOf(replica)
@@ -150,6 +153,12 @@ export class StorageAdmin {
       if (!(error instanceof ObjectStoreError)) throw error
       yield kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(error.message)
     }
+  }
+
+  /** Rule T11. */
+  async repair(request: PartitionRepairRequest): Promise<Result<Repair>> {
+    const { operations, metadata } = this.#options
+    return this.#validate(request.topic) ?? repairPartition(operations, metadata.image, request)
   }
 
   #validate(topic: string): KafkaError | undefined {

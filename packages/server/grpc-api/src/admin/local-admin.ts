@@ -10,7 +10,9 @@ import {
   describeTopicConfigs,
   type PartitionAdmin,
   type PartitionOutcome,
+  type PartitionRepairRequest,
   type ResourceConfig,
+  type StorageAdmin,
   type Topics,
 } from '@naru/admin'
 import { Backoff } from '@naru/async'
@@ -28,7 +30,7 @@ import {
 } from '@naru/model'
 import { type Action, onTopic, onTopicConfigKeys, type RequestContext } from '@naru/pipeline'
 import type { TopicConfigs } from '@naru/replicas'
-import type { ClusterRestorer, RestoreStatus, StoreReplacement } from '@naru/tiering'
+import type { ClusterRestorer, Repair, RestoreStatus, StoreReplacement } from '@naru/tiering'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { ConfigChanges, ConfigResource } from './config-changes.ts'
 
@@ -44,6 +46,7 @@ export interface LocalAdminPorts {
   readonly topicConfigs: Pick<TopicConfigs, 'describe'>
   readonly brokerConfigs: Pick<BrokerConfigs, 'describe' | 'describeClusterDefaults' | 'alter'>
   readonly restorer: Pick<ClusterRestorer, 'restore'>
+  readonly storageAdmin: Pick<StorageAdmin, 'repair'>
   readonly replaceStore: (request: StoreReplacement) => Promise<KafkaError | undefined>
   readonly describeLogDirs: () => Promise<DescribedLogDir[]>
 }
@@ -254,6 +257,17 @@ export class LocalAdmin {
       audit: { api: 'ReplaceStore', change: '*' },
       validateOnly,
       run: () => this.#ports.replaceStore({ url, validateOnly }),
+    })
+  }
+
+  repairStorage(request: PartitionRepairRequest): Promise<Result<Repair>> {
+    const { topic, partition, validateOnly } = request
+    return this.#perform<Repair>({
+      description: `repair partition ${topic}:${partition}`,
+      strings: [topic],
+      audit: { api: 'RepairStorage', change: `${topic}:${partition}` },
+      validateOnly,
+      run: () => this.#ports.storageAdmin.repair(request),
     })
   }
 

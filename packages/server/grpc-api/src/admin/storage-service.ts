@@ -4,6 +4,7 @@ import type { PartitionStorage as PartitionMessage } from '@naru/proto/admin'
 import type { Service } from '../calls/service.ts'
 import { nodeIdOf } from '../data/topic-message.ts'
 import type { AdminFor } from './local-admin.ts'
+import { offsetRangeMessage } from './restore-message.ts'
 
 export type StorageInspector = Pick<StorageAdmin, 'status' | 'verify'>
 
@@ -18,6 +19,18 @@ export function storageService(
         const status = await storage.status(topic)
         if (isError(status)) return status
         return { problems: status.problems, partitions: status.partitions.map(partitionMessage) }
+      },
+      RepairStorage: async (request, call) => {
+        const skip = request.skip.map(({ startOffset, endOffset }) => {
+          return { startOffset: BigInt(startOffset), endOffset: BigInt(endOffset) }
+        })
+        const repair = await adminFor(call).repairStorage({ ...request, skip })
+        if (isError(repair)) return repair
+        return {
+          objectCount: repair.objectCount,
+          reuploaded: repair.reuploaded.map(offsetRangeMessage),
+          skipped: repair.skipped.map(offsetRangeMessage),
+        }
       },
       ReplaceStore: async (request, call) => (await adminFor(call).replaceStore(request)) ?? {},
     },

@@ -115,6 +115,7 @@ const naruServices: ActionTable = {
     GetStorageStatus: describeCluster,
     // A verification changes nothing, but it can download the whole store.
     VerifyStorage: alterCluster,
+    RepairStorage: ({ topic }) => [onTopic('DELETE', topic)],
     ReplaceStore: alterCluster,
   },
   'naru.admin.v1.OperationService': {

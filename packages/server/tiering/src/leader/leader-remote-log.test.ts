@@ -459,6 +459,35 @@ it('reports a missing segment that no client reads, until it is put back', async
   expect(test.manifest.losses).toEqual([])
 })
 
+it('a repair uploads again what the leader still has, and clears the state', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1, { 'local.retention.bytes': -1 })
+  await test.write(replica, 8)
+  for (const key of test.store.keys(prefix)) if (key !== manifestKey) test.store.remove(key)
+  await test.run(replica, 4_000)
+  const reason = expect.stringContaining(`naru storage repair ${replica.topic}:0`)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'missing', reason })
+  const repair = (replica.remoteLog as LeaderRemoteLog).repair({ skip: [], validateOnly: false })
+  const reuploaded = [{ startOffset: 0n, endOffset: 8n }]
+  expect(await test.clock.drive(repair)).toMatchObject({ reuploaded, skipped: [] })
+  await test.run(replica, 6_000)
+  expect(await remoteLogStatus(replica, {})).toMatchObject({ state: 'ok' })
+})
+
+it.each<Partial<Manifest>>([
+  { endOffset: 9n },
+  { startOffset: -1n },
+  { extents: [] },
+  { epochs: [{ epoch: 0, startOffset: 99n }] },
+])('takes a manifest with %o for corrupt', async (change) => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 2)
+  test.store.write(manifestKey, manifestCodec.encode({ ...test.manifest, ...change }))
+  await test.write(replica, 2)
+  expect(failureOf(replica)?.code).toBe('CORRUPT')
+})
+
 it('passes a corrupt segment on to the next leader, until its records are deleted', async () => {
   const test = new TestPartition()
   const replica = await test.lead(1)

@@ -1,7 +1,7 @@
 /** The remote log of a partition during one leader epoch. Every write to the bucket starts here. */
 import { type Semaphore, SerialQueue } from '@naru/async'
 import { backoffMs, type Logger, min, ObjectStoreError, sleep } from '@naru/base'
-import { type KafkaError, kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   addPage,
   advanceStart,
@@ -17,14 +17,14 @@ import {
   newObjectName,
   noFingerprint,
   pageCodec,
-  parseObjectName,
   recordLosses,
   segmentsToPage,
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
-import { RemoteLogError, type TieringError, toTieringError, withRemedy } from '../errors.ts'
+import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
+import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
 import { deleteExpired, sweep } from './garbage.ts'
 import { Losses } from './losses.ts'
 import { compareLastBatch, ManifestWriter } from './manifest-writer.ts'
@@ -76,6 +76,8 @@ export class LeaderRemoteLog implements RemoteLog {
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
+  /** The next manifest to be published may be that of a repair. */
+  #mayBeRepaired = false
   /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
   #isRetentionDue = false
   #hasExpiredObjects = false
@@ -103,15 +105,6 @@ export class LeaderRemoteLog implements RemoteLog {
   /** Why the last attempt to update the remote log failed. Undefined if it succeeded. */
   get failure(): TieringError | undefined {
     return this.#failure
-  }
-
-  /** The first object that is known to be lost, and the remedy. */
-  get loss(): RemoteLogError | undefined {
-    const { failure } = this.losses
-    if (failure?.loss === undefined) return undefined
-    const { endOffset } = parseObjectName(failure.loss.name) ?? {}
-    const remedy = `Put a copy back and run naru storage verify, or give up the records before offset ${endOffset} with naru topic delete-records`
-    return withRemedy(failure, remedy)
   }
 
   /** See {@link Uploader.lagMs}. */
@@ -148,6 +141,29 @@ export class LeaderRemoteLog implements RemoteLog {
           })
     if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     return failure && kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(failure.message)
+  }
+
+  /** Rule T11. Uploads and retention wait meanwhile. */
+  async repair(request: RepairRequest): Promise<Result<Repair>> {
+    const { replica } = this.#options
+    const commit = async (repaired: Manifest, lost: readonly string[]) => {
+      this.#mayBeRepaired = true
+      await this.#write(repaired)
+      this.losses.forget(lost)
+    }
+    const attempt = async () => {
+      if (replica.leader === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+      const manifest = { ...(await this.#reconcile()), losses: this.losses.known }
+      const readLocal = (from: bigint, upTo: bigint) =>
+        this.#uploader.readSegment(manifest, from, upTo)
+      const { signal } = this.#closing
+      return repairRemoteLog({ ...this.#options, manifest, signal, readLocal, commit }, request)
+    }
+    return this.#operations.run(attempt).catch((error: unknown) => {
+      const { message } = toTieringError(error)
+      if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+      return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
+    })
   }
 
   close(): void {
@@ -348,6 +364,8 @@ export class LeaderRemoteLog implements RemoteLog {
   #publish(manifest: Manifest | undefined): void {
     const hasNewStart = manifest?.startOffset !== this.#manifest?.startOffset
     this.#manifest = manifest
+    if (this.#mayBeRepaired) this.reader.reset()
+    this.#mayBeRepaired = false
     if (hasNewStart) this.reader.wake()
   }
 

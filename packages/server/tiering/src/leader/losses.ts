@@ -54,6 +54,11 @@ export class Losses {
     if (this.#known.length > 0) this.#requests++
   }
 
+  /** Forgets the objects that a repair has replaced. */
+  forget(names: readonly string[]): void {
+    this.#known = this.#known.filter(({ name }) => !names.includes(name))
+  }
+
   /** Forgets the objects that are intact or unneeded, and examines those that `sweep` suspects. */
   async check(sweep: () => Promise<Inventory>, signal: AbortSignal): Promise<void> {
     const requests = this.#requests

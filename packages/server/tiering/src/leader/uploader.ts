@@ -96,7 +96,7 @@ export class Uploader {
     let from = manifest.endOffset
     while (segments.length < count && from < upTo && failures.length === 0) {
       await uploads.acquire()
-      const built = await this.#readSegment(manifest, from, upTo).catch((error: unknown) => {
+      const built = await this.readSegment(manifest, from, upTo).catch((error: unknown) => {
         failures.push(error)
       })
       if (built === undefined) {
@@ -115,7 +115,7 @@ export class Uploader {
   }
 
   /** Resolves with undefined if the leadership has ended, or the records were deleted. */
-  #readSegment(manifest: Manifest, from: bigint, upTo: bigint): Promise<BuiltSegment | undefined> {
+  readSegment(manifest: Manifest, from: bigint, upTo: bigint): Promise<BuiltSegment | undefined> {
     const { replica, settings, clock, random, signal } = this.#options
     const { log, state } = replica
     return readConsistently(log, async () => {

@@ -82,7 +82,7 @@ interface Load {
 export class RemoteLogReader implements RemoteReader {
   version = 0
   readonly #options: RemoteLogReaderOptions
-  readonly #objects: CachedObjects
+  #objects: CachedObjects
   readonly #openedMs: number
   /** By offset. */
   readonly #loads = new Map<bigint, Load>()
@@ -160,6 +160,19 @@ export class RemoteLogReader implements RemoteReader {
   wake(): void {
     this.version++
     if (!this.#isClosed) this.#options.onReadable()
+  }
+
+  /**
+   * Must be called before the first read of a repaired manifest. Its chunks have other boundaries,
+   * so their blocks would overlap those that are cached or still downloading.
+   */
+  reset(): void {
+    const { objects, cache } = this.#options
+    const { downloadedBytes } = this.#objects
+    this.#objects.clear()
+    this.#objects = new CachedObjects(objects, cache)
+    this.#objects.downloadedBytes = downloadedBytes
+    this.#failures.clear()
   }
 
   close(): void {

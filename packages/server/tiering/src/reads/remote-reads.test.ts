@@ -258,6 +258,44 @@ it('responds like a partition that is not tiered', async () => {
   await fc.assert(property, { numRuns: 40 })
 })
 
+it('a consumer misses only the offsets that a repair has given up', async () => {
+  const damage = fc.array(fc.tuple(fc.nat(), fc.nat(1_500)), { minLength: 1, maxLength: 4 })
+  await fc.assert(
+    fc.asyncProperty(steps, damage, fc.nat(), async (history, harms, localStart) => {
+      const test = new TestBroker({ segmentBytes: 1_500, chunkBytes: 400, cacheBytes: 1 << 20 })
+      const { clock, store } = test
+      const { replica } = await test.start()
+      append(replica, [0], 1)
+      const boundaries = history.map((step) => {
+        apply(replica, step)
+        return replica.log.logEndOffset
+      })
+      await test.evict(replica, boundaries[localStart % boundaries.length] as bigint)
+      const consume = () => clock.drive(test.consume(replica, 0n, { isReadCommitted: true }))
+      const before = await consume()
+      const remoteLog = replica.remoteLog as LeaderRemoteLog
+      const extents = remoteLog.manifest?.extents ?? []
+      for (const [index, position] of harms) {
+        const { name, sizeBytes } = extents[index % extents.length] as Extent
+        const key = `logs/t0/0/${name}`
+        const bytes = Buffer.from(store.read(key) ?? [])
+        if (position >= Math.min(Number(sizeBytes), bytes.length)) store.remove(key)
+        else store.write(key, bytes.fill((bytes[position] as number) + 1, position, position + 1))
+        remoteLog.losses.addVerified([{ name, isMissing: false }])
+      }
+      const skip = [{ startOffset: 0n, endOffset: replica.log.logStartOffset }]
+      const repair = await clock.drive(remoteLog.repair({ skip, validateOnly: false }))
+      if (isError(repair)) expect.unreachable(repair.message)
+      const isKept = (offset: bigint) =>
+        repair.skipped.every((it) => offset < it.startOffset || offset >= it.endOffset)
+      expect(await consume()).toEqual(before.filter(isKept))
+      const found = await clock.drive(offsetForTimestamp(replica, 0n, replica.lastStableOffset))
+      expect(!isError(found) && isKept(found.offset)).toBe(true)
+    }),
+    { numRuns: 40 },
+  )
+})
+
 it('finds the largest timestamp of the records that are not deleted', async () => {
   const timestamps = fc.array(fc.nat(20), { minLength: 10, maxLength: 40 })
   const property = fc.asyncProperty(timestamps, fc.nat(8), async (all, start) => {

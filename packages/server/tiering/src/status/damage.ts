@@ -29,7 +29,7 @@ export interface Damage {
 }
 
 /** A chunk, or a whole segment that has no index. */
-export interface Span extends OffsetRange {
+interface Span extends OffsetRange {
   /** Undefined if the batches are lost. */
   readonly bytes: Buffer | undefined
 }
@@ -84,6 +84,7 @@ export async function* readSpans(
   if (index === undefined) yield { startOffset, endOffset: segment.endOffset, bytes: undefined }
   for (const chunk of index?.chunks ?? []) {
     if (startOffset === segment.endOffset) return
+    if (chunk.endOffset <= startOffset) continue
     const range = { position: chunk.position, length: chunk.sizeBytes }
     const bytes = await objects.store.getRange(objects.keyOf(segment.name), range)
     const endOffset = min(chunk.endOffset, segment.endOffset)
@@ -122,7 +123,7 @@ async function readPages(objects: PartitionObjects, { extents, startOffset }: Ma
 }
 
 /** The ranges come from a second read, because the first may have been damaged in transit. */
-async function examine(
+export async function examine(
   objects: PartitionObjects,
   extent: Extent,
   options: VerificationOptions,

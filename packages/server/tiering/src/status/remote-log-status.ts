@@ -85,16 +85,24 @@ function remoteLogCondition(
 ): Condition {
   if (!replica.isOnline) return { state: 'disk-error', reason: 'The log directory is offline' }
   // An idle leader sends no request, so only the bucket's own check notices an outage.
-  const failures = [remoteLog?.failure, remoteLog?.loss, bucket.failure, remoteLog?.reader.failure]
+  const failures = [
+    remoteLog?.failure,
+    remoteLog?.losses.failure,
+    bucket.failure,
+    remoteLog?.reader.failure,
+  ]
   // An outage must not hide a loss.
   const failure =
     failures.find((error) => error !== undefined && !(error instanceof ObjectStoreError)) ??
     failures.find((error) => error !== undefined)
   if (remoteLog !== undefined && replica.leader === undefined) {
     const reason = 'The partition is offline until its uncleanly elected leader reads the manifest'
-    return { state: 'recovering', reason: failure ? `${reason}. ${explain(failure)}` : reason }
+    return {
+      state: 'recovering',
+      reason: failure ? `${reason}. ${explain(replica, failure)}` : reason,
+    }
   }
-  if (failure !== undefined) return { ...conditionOf(failure), reason: explain(failure) }
+  if (failure !== undefined) return { ...conditionOf(failure), reason: explain(replica, failure) }
   if (remoteLog?.manifest === undefined)
     return { state: 'starting', reason: 'The leader has not read the manifest yet' }
   const { isCopyDisabled, uploadIntervalMs, hasCompactPolicy } = replica.config.tiering
@@ -109,12 +117,15 @@ function remoteLogCondition(
   return { state: 'lagging', reason }
 }
 
-function explain(failure: TieringError): string {
-  if (!(failure instanceof RemoteLogError && isUnusable(failure))) return failure.message
-  return `${failure.message}. Put a current copy back, or disable and enable tiering, which gives up all remote records of the topic`
+function explain({ topic, partition }: LocalReplica, failure: TieringError): string {
+  if (!(failure instanceof RemoteLogError)) return failure.message
+  if (isUnusable(failure))
+    return `${failure.message}. Put a current copy back, or disable and enable tiering, which gives up all remote records of the topic`
+  if (failure.loss === undefined) return failure.message
+  return `${failure.message}. Put a copy back and run naru storage verify, or run naru storage repair ${topic}:${partition}, which gives up only the lost records`
 }
 
-/** Whether the whole remote log is affected, so that deleting records does not help. */
+/** Whether the whole remote log is affected, so that a repair does not help. */
 function isUnusable({ code, loss }: RemoteLogError): boolean {
   return code === 'DIVERGED' || loss?.name === manifestName
 }
