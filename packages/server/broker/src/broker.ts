@@ -127,6 +127,7 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   const http = await startHttpListener(options, disposables)
   const history = new PartitionHistory()
   const stamps = await StorageStamps.open(options, identity.directoryId)
+  disposables.defer(() => stamps.onClosed())
   const hooks = metadataHooks(options, components, { history, stamps })
   const metadata = disposables.use(await openMetadata(options, identity, hooks))
   components.metadata = metadata
@@ -281,12 +282,15 @@ async function startClientListeners(
 
 /** Routes metadata changes and inter-broker requests to the components that exist so far. */
 function metadataHooks(
-  { config, policy, security, metrics, operations }: BrokerContext,
+  { config, policy, security, health, metrics, operations }: BrokerContext,
   components: BrokerComponents,
   { history, stamps }: { history: PartitionHistory; stamps: StorageStamps },
 ): Parameters<typeof openMetadata>[2] {
   return {
     localStamp: stamps,
+    onAwaitingVoters: (voterIds) => {
+      health.startupReason = voterIds.length > 0 ? stamps.move.explainWait(voterIds) : undefined
+    },
     configDefault: (name) => defaultTopicConfig(config.topicDefaults, name),
     onEvents: (events) => {
       history.record(events)

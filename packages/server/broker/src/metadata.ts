@@ -35,6 +35,7 @@ interface MetadataDependencies
     | 'prepareSnapshot'
     | 'onApplied'
     | 'localStamp'
+    | 'onAwaitingVoters'
   > {
   readonly configDefault: (name: string) => string
 }

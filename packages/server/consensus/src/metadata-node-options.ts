@@ -23,6 +23,11 @@ export interface MetadataNodeOptions {
   readonly openStorage: () => Promise<RaftStorage>
   /** Recognizes a metadata log that was restored from a copy. */
   readonly localStamp?: LocalStamp
+  /**
+   * Called every few seconds while the startup finds no controller, with the voters that a clean
+   * copy waits for. Empty if the wait has another cause.
+   */
+  readonly onAwaitingVoters?: (voterIds: readonly number[]) => void
   /** Called before this node bootstraps a new cluster. Throws to prevent that. */
   readonly beforeNewCluster?: () => void
   /** Called when a peer shows that the quorum was recovered without this node's metadata log. */

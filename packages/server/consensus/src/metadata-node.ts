@@ -120,6 +120,10 @@ export class MetadataNode implements AsyncDisposable {
     return this.#startedMember.voterIds
   }
 
+  awaitedVoters(): Promise<number[]> {
+    return this.#startedMember.awaitedVoters()
+  }
+
   get impairedVoters() {
     return impairedVotersOf(this.#startedMember, this.stateMachine.image)
   }

@@ -329,7 +329,7 @@ export class MetadataRuntime implements AsyncDisposable {
   }
 
   /** Waits until the local image has reached the controller's read index. */
-  async #catchUp({ logger }: MetadataNodeOptions): Promise<void> {
+  async #catchUp({ logger, onAwaitingVoters }: MetadataNodeOptions): Promise<void> {
     for (;;) {
       try {
         const limits = { timeoutMs: quorumTimeoutMs, isIdempotent: true }
@@ -339,6 +339,7 @@ export class MetadataRuntime implements AsyncDisposable {
       } catch (error) {
         if (!isControllerUnavailable(error)) throw error
         logger.warn('metadata-awaiting-controller', { reason: error.message })
+        void this.#node.awaitedVoters().then(onAwaitingVoters)
       }
     }
   }

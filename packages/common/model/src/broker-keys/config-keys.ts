@@ -158,6 +158,13 @@ const keys = [
       'Ids of directories whose data is permanently lost. Their replicas are recreated in the remaining directories. Has no effect on an intact directory.',
   },
   {
+    name: 'naru.storage.moved',
+    ...boolean,
+    default: 'false',
+    documentation:
+      'Declares that the directories were copied after a clean stop and that the originals have not run since, so that the copies count as the originals. Applies to one move; remove it afterwards.',
+  },
+  {
     name: 'naru.storage.restored',
     ...boolean,
     default: 'false',

@@ -68,6 +68,8 @@ interface ClusterAccess {
 
 export class BrokerHealth {
   stage: keyof typeof stages | 'serving' = 'starting'
+  /** Why the stage `starting` lasts, if that is known. */
+  startupReason: string | undefined
   /** Set once the broker probes its disks and links. */
   measurements: Measurements = { disks: [], unreachablePeers: [] }
   readonly #nodeId: number
@@ -256,6 +258,7 @@ export class BrokerHealth {
   #stageReport(stage: keyof typeof stages): HealthReport {
     const reason = (this.#isBroker ? undefined : controllerStages[stage]) ?? stages[stage]
     const report = { isHealthy: false, status: stage, reasons: [reason] }
+    if (stage === 'starting' && this.startupReason) report.reasons.push(this.startupReason)
     if (stage !== 'recovering' || this.#recovery === undefined) return report
     const { total, recovered, sinceMs } = this.#recovery
     if (recovered === total) {

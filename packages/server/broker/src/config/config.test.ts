@@ -93,6 +93,12 @@ describe('resolveConfig()', () => {
     expect(() => parse(lines.join('\n'))).toThrow(expectedMessage)
   })
 
+  it('rejects a move that is also a restore', () => {
+    expect(() => parse('naru.storage.moved=true\nnaru.storage.restored=true')).toThrow(
+      'naru.storage.moved must be false if naru.storage.restored is set',
+    )
+  })
+
   it('rejects configs that enable unsupported security features', () => {
     expect(() => parse('ssl.engine.factory.class=X')).toThrow('Java plugins')
     expect(() => parse('listener.security.protocol.map=A')).toThrow('Cannot parse A')

@@ -149,6 +149,13 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     text: text(name),
     where: known.get(name)?.where ?? 'default',
   })
+  if (values['naru.storage.moved'] && values['naru.storage.restored']) {
+    throw new ConfigError('NARU-CFG-003', {
+      message: 'naru.storage.moved must be false if naru.storage.restored is set, got true',
+      where: getSetting('naru.storage.moved').where,
+      hint: 'Remove naru.storage.moved, unless the directories are the latest',
+    })
+  }
   const network = resolveNetwork(values['node.id'], getSetting, hostname)
   const logDirs = [...values['log.dirs']]
   // A dedicated controller needs no directory but that of its metadata log.

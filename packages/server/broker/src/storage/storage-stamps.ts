@@ -26,6 +26,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import { metadataLogName } from './directory-files.ts'
 import { isDiskFailure } from './inspection.ts'
 import { readStamp, type StoredStamp, writeStamp } from './stamp-file.ts'
+import { StorageMove } from './storage-move.ts'
 
 /** The pause between two reports. It grows with the cluster, whose metadata log takes them all. */
 const minIntervalMs = 1_000
@@ -39,6 +40,13 @@ export interface StorageStampsOptions {
   readonly logger: Logger
 }
 
+interface FoundStamps {
+  readonly metadataLog: StoredStamp
+  /** By the path of the log directory. */
+  readonly found: ReadonlyMap<string, StoredStamp>
+  readonly move: StorageMove
+}
+
 type Directory = Pick<LogDirectory, 'path' | 'start' | 'offline' | 'disk'>
 type Metadata = Pick<MetadataRuntime, 'image' | 'submit' | 'membership'>
 
@@ -46,6 +54,8 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
   /** The stamp of the metadata log, which is raised first and is therefore the highest. */
   stamp: bigint
   readonly restoredReason: string | undefined
+  readonly isCleanCopy: boolean
+  readonly move: StorageMove
   readonly #options: StorageStampsOptions
   readonly #metadataId: string
   /** The stamp files as found at startup, by directory path. */
@@ -62,20 +72,25 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
   readonly #raises = new SerialQueue({ stopsOnFailure: true })
   #pause: Timer | undefined
   #isBusy = false
+  /** Whether this process has written the stamp of the metadata log. */
+  #isRaised = false
 
   private constructor(
     options: StorageStampsOptions,
     metadataDirectoryId: string,
-    { metadataLog, found }: { metadataLog: StoredStamp; found: Map<string, StoredStamp> },
+    { metadataLog, found, move }: FoundStamps,
   ) {
     this.#options = options
     this.#metadataId = metadataStorageId(options.config.nodeId, metadataDirectoryId)
     this.#found = found
     this.stamp = metadataLog.stamp
-    const isBehind = found.values().some(({ stamp }) => stamp > this.stamp)
+    this.move = move
+    const isBehind = this.stamp > 0n && found.values().some(({ stamp }) => stamp > this.stamp)
     this.restoredReason =
-      this.#copyReason(metadataLog) ??
-      (isBehind && this.stamp > 0n ? 'it is older than a log directory' : undefined)
+      this.#copyReason(metadataLog.isCopy && move.verdict !== 'moved') ??
+      (isBehind ? 'it is older than a log directory' : undefined)
+    const isSuspect = isBehind || options.config.get('naru.storage.restored')
+    this.isCleanCopy = !isSuspect && ['undeclared', 'leftover'].includes(move.verdict)
   }
 
   /** Reads the stamp files of the locked directories. */
@@ -93,8 +108,11 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
         found.set(path, { stamp: 0n, isCopy: true })
       }
     }
-    const metadataLog = await readStamp(fileSystem, metadataLogPath(config))
-    return new StorageStamps(options, metadataDirectoryId, { metadataLog, found })
+    const directory = metadataLogPath(config)
+    const metadataLog = await readStamp(fileSystem, directory)
+    const isDeclared = config.get('naru.storage.moved')
+    const move = await StorageMove.open({ ...options, directory, isDeclared }, metadataLog)
+    return new StorageStamps(options, metadataDirectoryId, { metadataLog, found, move })
   }
 
   /** The ids of the log directories that may lack acknowledged records. Empty once registered. */
@@ -115,14 +133,14 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     // metadata may have forgotten such a run, whose uploads remain in the remote logs (T6).
     const mayTrailRemoteLogs = this.restoredReason !== undefined && image.remoteLogIds.size > 0
     const isComplete = start.kind === 'clean' && !mayTrailRemoteLogs
-    const copyReason = isComplete ? undefined : this.#copyReason(found)
+    const copyReason = isComplete ? undefined : this.#copyReason(found.isCopy)
     const reason = isOutdated
       ? `its stamp is ${found.stamp}, but the cluster has seen stamp ${reported}`
       : copyReason
     if (reason === undefined) return
     this.#restoredIds.add(directoryId)
     const hint = 'Its replicas catch up before they can lead. See docs/guides/RECOVERY.md'
-    logger.warn('log-directory-restored', { directory: path, reason, hint })
+    logger.warn('log-directory-restored', { directory: path, reason, shutdown: start.kind, hint })
   }
 
   /** Raises every stamp. That erases the evidence of a restore. */
@@ -154,6 +172,11 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     if (this.#metadata !== undefined) void this.#report(this.#metadata)
   }
 
+  /** Called once the metadata log is closed. A startup that failed early proves nothing. */
+  async onClosed(): Promise<void> {
+    if (this.#isRaised) await this.move.onCleanStop(this.stamp)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#metadata = undefined
     this.#pause?.cancel()
@@ -161,7 +184,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     await Promise.all(this.#writes.values())
   }
 
-  #copyReason({ isCopy }: StoredStamp): string | undefined {
+  #copyReason(isCopy: boolean): string | undefined {
     if (this.#options.config.get('naru.storage.restored')) return 'naru.storage.restored is set'
     return isCopy ? 'its files are copies' : undefined
   }
@@ -210,6 +233,7 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     const stamp = max(max(this.stamp, reported) + 1n, BigInt(Math.floor(clock.now())))
     if (!(await this.#writeFile(this.#metadataId, metadataLogPath(config), stamp))) return
     this.stamp = stamp
+    this.#isRaised = true
     for (const [id, { path, disk }] of written) {
       // A stalled disk keeps its earlier write, and must not hold back the other stamps.
       if (this.#writes.has(id)) {

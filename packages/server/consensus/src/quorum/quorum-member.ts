@@ -154,6 +154,14 @@ export class QuorumMember implements AsyncDisposable {
     return this.node.raft.voters.map(nodeOf)
   }
 
+  /** The voters that this one cannot reach, if it is only presumed to be restored. */
+  async awaitedVoters(): Promise<number[]> {
+    if (!this.isVoter || !this.node.isPresumedRestored) return []
+    const { voterIds } = this
+    const failures = await Promise.all(voterIds.map((nodeId) => this.links.connect(nodeId)))
+    return voterIds.filter((_, index) => failures[index] !== undefined)
+  }
+
   /**
    * Changes the quorum on the leader. Resolves once committed, or with the rejection reason.
    * `validate` precedes each attempt, because a concurrent change may have invalidated this one.
@@ -260,13 +268,16 @@ export class QuorumMember implements AsyncDisposable {
       },
       onFatal,
     })
-    const reason = this.#options.localStamp?.restoredReason
-    if (reason !== undefined) this.#markRestored(reason)
+    const { restoredReason, isCleanCopy = false } = this.#options.localStamp ?? {}
+    const isPresumed = isCleanCopy && !storage.stored.isRecovering
+    if (restoredReason !== undefined) this.#markRestored(restoredReason, { isPresumed })
     this.links.updateDiscovery()
   }
 
   #receive(message: Message): void {
     if (this.#node === undefined || message.to !== this.self) return
+    // A later declaration of a move must not override this evidence.
+    if (this.#detector?.isOutdatedBy(message)) this.#node.confirmRestored()
     const reason = this.#detector?.inspect(message, this.#node.raft)
     if (reason === undefined) this.#node.receive(message)
     else this.#markRestored(reason)
@@ -276,8 +287,9 @@ export class QuorumMember implements AsyncDisposable {
    * Marks the storage as restored. Even a sole voter then waits for an election timeout, in case
    * the quorum has grown since.
    */
-  #markRestored(reason: string): void {
-    if (!this.node.markRestored()) return
+  #markRestored(reason: string, { isPresumed = false } = {}): void {
+    if (isPresumed) this.node.presumeRestored()
+    else if (!this.node.markRestored()) return
     this.#options.logger.warn('metadata-log-restored', {
       reason,
       hint: 'This node catches up from a majority of the other voters, or once all voters are running. link-failing names those that it cannot reach. See docs/guides/RECOVERY.md',

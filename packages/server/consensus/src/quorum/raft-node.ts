@@ -96,6 +96,7 @@ export class RaftNode implements AsyncDisposable {
   #isStopped = false
   /** Set while the core is suspended by {@link markRestored}. */
   #marking: Promise<void> | undefined
+  #isPresumedRestored = false
   readonly #timer: DeadlineTimer
   readonly #monitor: ElectionMonitor
   #writing: Promise<void> = Promise.resolve()
@@ -239,19 +240,27 @@ export class RaftNode implements AsyncDisposable {
    */
   markRestored(): boolean {
     if (this.#marking !== undefined || this.#isStopped) return false
-    const { storage, clock } = this.#options
-    // The copy has forgotten later recovery epochs, which the time in seconds exceeds.
-    const seconds = Math.floor((clock.now() - recoveryEpochBaseMs) / 1_000)
-    const recoveryEpoch = Math.max(this.#raft.recoveryEpoch + 1, seconds)
-    this.#marking = storage.markRestored(recoveryEpoch).then(
-      () => {
-        this.#marking = undefined
-        this.#raft.markRestored(recoveryEpoch, this.#nowMs)
-        this.#schedule()
-      },
-      (error: unknown) => this.#fail(error),
-    )
+    const recoveryEpoch = this.#nextRecoveryEpoch()
+    this.#storeRestored(recoveryEpoch, () => this.#raft.markRestored(recoveryEpoch, this.#nowMs))
     return true
+  }
+
+  /**
+   * Like {@link markRestored}, but stores nothing until there is a leader. The log cannot change
+   * before that, so the next startup finds the same copy, and may be declared a move.
+   */
+  presumeRestored(): void {
+    this.#isPresumedRestored = true
+    this.#raft.markRestored(this.#nextRecoveryEpoch(), this.#nowMs)
+  }
+
+  /** Stores what {@link presumeRestored} has presumed, if anything. */
+  confirmRestored(): void {
+    if (this.#isPresumedRestored) this.#storeRestored(this.#raft.recoveryEpoch)
+  }
+
+  get isPresumedRestored(): boolean {
+    return this.#isPresumedRestored
   }
 
   receive(message: Message): void {
@@ -295,6 +304,24 @@ export class RaftNode implements AsyncDisposable {
     this.#unconfirmedPauses--
   }
 
+  /** A copy has forgotten later recovery epochs, which the time in seconds exceeds. */
+  #nextRecoveryEpoch(): number {
+    const seconds = Math.floor((this.#options.clock.now() - recoveryEpochBaseMs) / 1_000)
+    return Math.max(this.#raft.recoveryEpoch + 1, seconds)
+  }
+
+  #storeRestored(recoveryEpoch: number, onStored?: () => void): void {
+    this.#isPresumedRestored = false
+    this.#marking = this.#options.storage.markRestored(recoveryEpoch).then(
+      () => {
+        this.#marking = undefined
+        onStored?.()
+        this.#schedule()
+      },
+      (error: unknown) => this.#fail(error),
+    )
+  }
+
   #trackProposal(result: { index: bigint; term: bigint } | RejectionReason): PendingProposal {
     if (typeof result === 'string') throw rejectionError(result)
     this.#schedule()
@@ -323,6 +350,9 @@ export class RaftNode implements AsyncDisposable {
   #processReady(): void {
     const nowMs = this.#nowMs
     if (this.#raft.deadlineMs <= nowMs) this.#raft.tick(nowMs)
+    // The registration that follows an election erases the evidence of a copy.
+    if (this.#raft.leader !== undefined) this.confirmRestored()
+    if (this.#marking !== undefined) return
     // Remaining work waits for the next tick: applying thousands of entries would delay heartbeats.
     if (this.#handleReady(this.#raft.takeReady())) this.#schedule()
     this.#timer.arm(this.#raft.deadlineMs)

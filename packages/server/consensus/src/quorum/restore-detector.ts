@@ -15,6 +15,8 @@ export interface LocalStamp {
   readonly stamp: bigint
   /** Why the log was known at startup to be a copy, if it was. */
   readonly restoredReason: string | undefined
+  /** Whether the only such evidence is that the files were copied after a clean stop. */
+  readonly isCleanCopy: boolean
 }
 
 export interface RestoreDetectorOptions {
@@ -45,13 +47,18 @@ export class RestoreDetector {
     return max(applied, this.#stored.get(replica) ?? 0n)
   }
 
+  /** Whether the sender has seen a later stamp than this replica's log has. */
+  isOutdatedBy({ toStamp = 0n }: PeerMessage): boolean {
+    const stamp = this.#options.localStamp?.stamp ?? toStamp
+    return stamp < toStamp
+  }
+
   /** Returns how a message to this replica proves that its log is an older copy, if it does. */
   inspect(message: PeerMessage, raft: RaftNode['raft']): string | undefined {
-    const { from, toStamp = 0n } = message
-    const stamp = this.#options.localStamp?.stamp ?? toStamp
-    if (stamp < toStamp && !this.#isDetected) {
+    if (this.isOutdatedBy(message) && !this.#isDetected) {
       this.#isDetected = true
-      return `its stamp is ${stamp}, but ${from} has seen stamp ${toStamp}`
+      const { from, toStamp } = message
+      return `its stamp is ${this.#options.localStamp?.stamp}, but ${from} has seen stamp ${toStamp}`
     }
     if (message.type !== 'heartbeat' || message.term < raft.term || raft.isRecovering)
       return undefined

@@ -59,8 +59,22 @@ export const restoredBrokerMutations: readonly Mutation[] = [
   {
     rule: 'a metadata log with an outdated stamp is recognized by its peers',
     file: 'packages/server/consensus/src/quorum/restore-detector.ts',
-    from: 'stamp < toStamp && ',
-    to: 'false && ',
+    from: 'stamp < toStamp',
+    to: 'false',
+    detectedBy: scenarios,
+  },
+  {
+    rule: 'a clean copy counts as the original only if a move is declared',
+    file: 'packages/server/broker/src/storage/copy-verdict.ts',
+    from: "  if (!isDeclared) return 'undeclared'\n",
+    to: '',
+    detectedBy: scenarios,
+  },
+  {
+    rule: 'a declared move does not override what a peer has shown earlier',
+    file: 'packages/server/consensus/src/quorum/quorum-member.ts',
+    from: 'this.#node.confirmRestored()',
+    to: 'void 0',
     detectedBy: scenarios,
   },
 ]

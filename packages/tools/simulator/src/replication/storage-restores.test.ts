@@ -7,12 +7,14 @@ import { ensureFixedTopic, fixedTopic } from './fixed-topic.ts'
 import { ReplicationCluster } from './replication-cluster.ts'
 import { randomFailoverOptions, randomReplicationOptions } from './replication-options.ts'
 import { SimulatedProducer } from './simulated-producer.ts'
-import { backUp, restore } from './storage-restores.ts'
+import { type Backup, backUp, restore } from './storage-restores.ts'
 
 type Nodes = readonly [ClusterNode, ClusterNode, ClusterNode]
 
 /** Three brokers and one partition, with a producer that has been acknowledged. */
 async function start(seed: number, voters = 3) {
+  /** Read at each startup. */
+  const brokerSettings = { 'naru.storage.moved': false }
   const cluster = new ReplicationCluster(seed, {
     cluster: (random: SeededRandom) => ({
       ...randomFailoverOptions(random),
@@ -27,6 +29,7 @@ async function start(seed: number, voters = 3) {
       directories: 1,
       slowDiskChance: 0,
       lossChance: 0,
+      brokerSettings,
     }),
   })
   const { name: topic, topicId } = fixedTopic
@@ -51,6 +54,10 @@ async function start(seed: number, voters = 3) {
     producer.produce()
     await until(() => producer.isIdle)
   }
+  const startAll = async () => {
+    for (const node of cluster.nodes) cluster.start(node)
+    await until(() => cluster.nodes.every(isRegistered) && state()?.isr.length === 3)
+  }
   await produce()
   return {
     cluster,
@@ -58,13 +65,22 @@ async function start(seed: number, voters = 3) {
     state,
     run,
     produce,
+    brokerSettings,
+    /** Stops the brokers cleanly, and returns their backups. The first stops last, and has all. */
+    async stopAndBackUp() {
+      for (const node of cluster.nodes.toReversed()) {
+        node.stop()
+        await until(() => node.incarnation === undefined)
+      }
+      return cluster.nodes.map((node) => backUp(cluster, node))
+    },
     kill(...nodes: ClusterNode[]) {
       for (const node of nodes) cluster.kill(node, { isPowerLost: false })
     },
+    startAll,
     /** Waits until all brokers are back, and checks that every replica has every record. */
     async expectRecovery() {
-      for (const node of cluster.nodes) cluster.start(node)
-      await until(() => cluster.nodes.every(isRegistered) && state()?.isr.length === 3)
+      await startAll()
       await until(() => cluster.nodes.every(({ disk }) => !disk.isRecovering))
       await produce()
       const ends = [...cluster.invariants.replicasOf(topicId, 0)].map(
@@ -168,3 +184,81 @@ it('two of three brokers resume after a power failure, which is not a restore', 
   await produce()
   await expectRecovery()
 }, 60_000)
+
+describe('two of three voters on copies from a clean stop', { timeout: 60_000 }, () => {
+  type Scenario = Awaited<ReturnType<typeof start>>
+
+  function install({ cluster }: Scenario, backups: readonly Backup[]): void {
+    for (const backup of backups) restore(cluster, backup, { isSnapshot: false })
+  }
+
+  async function expectNoController({ cluster, run }: Scenario, nodes: readonly ClusterNode[]) {
+    const { lastIndex } = cluster.committedMetadata
+    for (const node of nodes) cluster.start(node)
+    await run(8_000)
+    expect(cluster.leader).toBeUndefined()
+    expect(cluster.committedMetadata.lastIndex).toBe(lastIndex)
+  }
+
+  /** Returns the copies, after which the cluster has acknowledged more records. */
+  async function copyAndRunOn(scenario: Scenario): Promise<Backup[]> {
+    const backups = await scenario.stopAndBackUp()
+    await scenario.startAll()
+    await scenario.produce()
+    await scenario.stopAndBackUp()
+    return backups
+  }
+
+  it.each([
+    ['at once', false],
+    ['after they have waited', true],
+  ])('resume without an unclean election if the move is declared %s', async (_, hasWaited) => {
+    const scenario = await start(6)
+    const { cluster, nodes, produce, kill, brokerSettings } = scenario
+    const records: string[] = []
+    cluster.committedMetadata.onRecord = ({ type }) => records.push(type)
+    const pair = nodes.slice(0, 2)
+    install(scenario, await scenario.stopAndBackUp())
+    if (hasWaited) await expectNoController(scenario, pair)
+    kill(...pair)
+    brokerSettings['naru.storage.moved'] = true
+    for (const node of pair) cluster.start(node)
+    await produce()
+    expect(pair.map(({ disk }) => disk.recoveryEpoch)).toEqual([0, 0])
+    expect(records).not.toContain('uncleanElection')
+    await scenario.expectRecovery()
+  })
+
+  it('wait for the third, which has later records, if no move is declared', async () => {
+    const scenario = await start(6)
+    install(scenario, (await copyAndRunOn(scenario)).slice(1))
+    await expectNoController(scenario, scenario.nodes.slice(1))
+    await scenario.expectRecovery()
+  })
+
+  it('wait for the third if the flag remains from an earlier move', async () => {
+    const scenario = await start(7)
+    install(scenario, await scenario.stopAndBackUp())
+    scenario.brokerSettings['naru.storage.moved'] = true
+    await scenario.startAll()
+    install(scenario, (await copyAndRunOn(scenario)).slice(1))
+    await expectNoController(scenario, scenario.nodes.slice(1))
+    await scenario.expectRecovery()
+  })
+
+  it.each([true, false])(
+    'disregard the flag once a peer has shown a later stamp (declared by then: %s)',
+    async (isDeclared) => {
+      const scenario = await start(8)
+      const { nodes, kill, brokerSettings } = scenario
+      const [latest, second, third] = nodes
+      install(scenario, (await copyAndRunOn(scenario)).slice(1))
+      brokerSettings['naru.storage.moved'] = isDeclared
+      await expectNoController(scenario, [latest, second])
+      kill(latest, second)
+      brokerSettings['naru.storage.moved'] = true
+      await expectNoController(scenario, [second, third])
+      await scenario.expectRecovery()
+    },
+  )
+})
