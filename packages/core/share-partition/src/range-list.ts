@@ -1,5 +1,5 @@
-import { firstIndexWhere } from '@naru/base'
-import type { DeadLetterCause, OffsetRange } from './snapshot.ts'
+import { assert, firstIndexWhere } from '@naru/base'
+import { type DeadLetterCause, maxDeliveryCount, type OffsetRange } from './snapshot.ts'
 
 /** Consecutive records that are in the same state. */
 export interface Range {
@@ -38,7 +38,25 @@ export function availableRange({ firstOffset, lastOffset }: OffsetRange): Range 
   }
 }
 
-export function unlock(range: Range, state: Range['state']): void {
+/** Begins a delivery attempt. A record has at most one holder. */
+export function lock(range: Range, memberId: string, deadlineMs: number): void {
+  assert(
+    range.state === 'available' && range.deliveryCount < maxDeliveryCount,
+    () => `Only an available record with attempts left can be acquired, got ${format(range)}`,
+  )
+  range.state = 'acquired'
+  range.memberId = memberId
+  range.lockDeadlineMs = deadlineMs
+  range.notBeforeMs = 0
+  range.deliveryCount++
+}
+
+/** Ends a delivery attempt. */
+export function unlock(range: Range, state: Exclude<Range['state'], 'acquired'>): void {
+  assert(
+    range.state === 'acquired' && range.deliveryCount >= 1,
+    () => `Only an acquired record can end an attempt, got ${format(range)}`,
+  )
   range.state = state
   range.memberId = undefined
   range.lockDeadlineMs = Number.POSITIVE_INFINITY
@@ -47,6 +65,17 @@ export function unlock(range: Range, state: Range['state']): void {
 /** Sorted, disjoint ranges. Finished records take no space: they are the gaps between ranges. */
 export class RangeList {
   readonly ranges: Range[] = []
+
+  /** The only way to add offsets: splits and merges keep the ranges sorted and disjoint. */
+  append(range: Range): void {
+    const { firstOffset, lastOffset } = range
+    const previousOffset = this.ranges.at(-1)?.lastOffset ?? firstOffset - 1n
+    assert(
+      previousOffset < firstOffset && firstOffset <= lastOffset,
+      () => `A range must have offsets, all > ${previousOffset}, got ${format(range)}`,
+    )
+    this.ranges.push(range)
+  }
 
   /** The ranges that have an offset within `bounds`. */
   overlapping({ firstOffset, lastOffset }: OffsetRange): Range[] {
@@ -95,6 +124,10 @@ export class RangeList {
     const { ranges } = this
     return firstIndexWhere(ranges.length, (index) => (ranges[index] as Range).firstOffset > offset)
   }
+}
+
+function format({ firstOffset, lastOffset, state, deliveryCount }: Range): string {
+  return `${firstOffset}-${lastOffset}, ${state} with delivery count ${deliveryCount}`
 }
 
 function canMerge(a: Range, b: Range): boolean {

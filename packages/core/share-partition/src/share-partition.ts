@@ -1,12 +1,13 @@
-import { backoffMs, max, min } from '@naru/base'
+import { assert, backoffMs, max, min } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { type Acknowledgement, notAcquired, RecentAcknowledgements } from './acknowledgements.ts'
 import { appendDelivered, DeliveryOrder, RecordBudget } from './acquisition.ts'
 import { createCounters } from './counters.ts'
 import { gapsOf, type LogRead, runFrom } from './log-read.ts'
-import { availableRange, type Range, RangeList, unlock } from './range-list.ts'
+import { availableRange, lock, type Range, RangeList, unlock } from './range-list.ts'
 import type { DeliverySettings } from './settings.ts'
 import {
+  countOf,
   type DeadLetterCause,
   type DeliveredRange,
   type OffsetRange,
@@ -51,6 +52,8 @@ export class SharePartition {
   readonly #list = new RangeList()
   readonly #recent = new RecentAcknowledgements()
   #endOffset: bigint
+  /** As of the last change. Only `truncate` may lower it. */
+  #lastStartOffset: bigint
   #acquiredCount = 0
   #unfinishedCount = 0
   #version = 0
@@ -60,8 +63,10 @@ export class SharePartition {
     this.#endOffset = snapshot.endOffset
     for (const range of snapshot.ranges) {
       const state = range.deadLetterCause === undefined ? 'available' : 'archiving'
-      this.#list.ranges.push({ ...availableRange(range), ...range, state })
+      this.#list.append({ ...availableRange(range), ...range, state })
     }
+    this.#lastStartOffset = this.startOffset
+    this.#assertOffsets()
     this.#recount()
   }
 
@@ -255,6 +260,7 @@ export class SharePartition {
     const bounds = { firstOffset: endOffset, lastOffset: this.#endOffset }
     for (const range of this.#list.isolate(bounds)) range.state = 'finished'
     this.#endOffset = endOffset
+    this.#lastStartOffset = min(this.#lastStartOffset, endOffset)
     this.#onChanged()
   }
 
@@ -272,6 +278,12 @@ export class SharePartition {
       const { firstOffset } = isContinued ? (ranges.pop() as UnfinishedRange) : range
       ranges.push({ firstOffset, lastOffset, deliveryCount, notBeforeMs, deadLetterCause })
     }
+    // A record that the snapshot omits would never be delivered again.
+    const count = countOf(ranges)
+    assert(
+      count === this.#unfinishedCount,
+      () => `A snapshot must have ${this.#unfinishedCount} unfinished records, got ${count}`,
+    )
     return { endOffset: this.#endOffset, ranges }
   }
 
@@ -322,7 +334,7 @@ export class SharePartition {
     range.keyHash = run.keyHash
     if (run.deliverAtMs !== undefined && run.deliverAtMs > timestampMs)
       range.notBeforeMs = run.deliverAtMs
-    this.#list.ranges.push(range)
+    this.#list.append(range)
     this.#endOffset = lastOffset + 1n
     this.#unfinishedCount += sizeOf(range)
     return range
@@ -335,11 +347,8 @@ export class SharePartition {
   }
 
   #lock(range: Range, memberId: string, { nowMs }: Time): void {
-    range.state = 'acquired'
-    range.memberId = memberId
-    range.lockDeadlineMs = nowMs + this.settings.lockDurationMs
-    range.notBeforeMs = 0
-    if (range.deliveryCount++ > 0) this.counters.redelivered += sizeOf(range)
+    lock(range, memberId, nowMs + this.settings.lockDurationMs)
+    if (range.deliveryCount > 1) this.counters.redelivered += sizeOf(range)
     this.counters.delivered += sizeOf(range)
   }
 
@@ -398,8 +407,20 @@ export class SharePartition {
 
   #onChanged(): void {
     this.#list.compact()
+    this.#assertOffsets()
     this.#recount()
     this.#version++
+  }
+
+  #assertOffsets(): void {
+    const { startOffset, endOffset } = this
+    const rangesEndOffset = (this.#list.ranges.at(-1)?.lastOffset ?? endOffset - 1n) + 1n
+    assert(
+      this.#lastStartOffset <= startOffset && rangesEndOffset <= endOffset,
+      () =>
+        `The window must be within [${this.#lastStartOffset}, ${endOffset}), got [${startOffset}, ${rangesEndOffset})`,
+    )
+    this.#lastStartOffset = startOffset
   }
 
   #recount(): void {

@@ -11,6 +11,9 @@ export interface DeliveredRange extends OffsetRange {
   readonly deliveryCount: number
 }
 
+/** The protocol's delivery count is an int16. Delivery limits are far lower. */
+export const maxDeliveryCount = 0x7fff
+
 export type DeadLetterCause = 'rejected' | 'deliveryCountExceeded'
 
 export interface UnfinishedRange extends DeliveredRange {
@@ -38,6 +41,10 @@ export interface StoredSnapshot extends ShareSnapshot {
 
 export function sizeOf({ firstOffset, lastOffset }: OffsetRange): number {
   return Number(lastOffset - firstOffset) + 1
+}
+
+export function countOf(ranges: readonly OffsetRange[]): number {
+  return ranges.reduce((count, range) => count + sizeOf(range), 0)
 }
 
 /** The share-partition start offset: all records before it are finished. */

@@ -10,8 +10,14 @@
  * previous one. A range takes 3 bytes, or about 8 with a time. Version 0 has neither the number of
  * dead letters nor the epochs.
  */
-import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import { type StoredSnapshot, sizeOf, startOffsetOf, type UnfinishedRange } from '../snapshot.ts'
+import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import {
+  countOf,
+  maxDeliveryCount,
+  type StoredSnapshot,
+  startOffsetOf,
+  type UnfinishedRange,
+} from '../snapshot.ts'
 
 export interface SnapshotSummary {
   readonly startOffset: bigint
@@ -24,6 +30,8 @@ export interface SnapshotSummary {
 const version = 1
 const causes = [undefined, 'rejected', 'deliveryCountExceeded'] as const
 const hasTimeBit = 4
+/** Far above any window, and low enough for sums of sizes to be exact. */
+const maxUnfinishedCount = 2 ** 48
 
 export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
   const { endOffset, ranges, lineage } = snapshot
@@ -33,14 +41,19 @@ export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
   writer.int8(version)
   writer.varlong(endOffset)
   writer.varlong(endOffset - nextOffset)
-  writer.varlong(countOf(ranges))
-  writer.varlong(countOf(ranges.filter(({ deadLetterCause }) => deadLetterCause !== undefined)))
+  writer.varlong(BigInt(countOf(ranges)))
+  const archiving = ranges.filter(({ deadLetterCause }) => deadLetterCause !== undefined)
+  writer.varlong(BigInt(countOf(archiving)))
   writer.unsignedVarint(lineage.length)
   for (const { epoch, startOffset } of lineage) {
     writer.varint(epoch)
     writer.varlong(endOffset - startOffset)
   }
-  for (const { firstOffset, lastOffset, deliveryCount, notBeforeMs, deadLetterCause } of ranges) {
+  for (const range of ranges) {
+    // No leader could load such a snapshot.
+    const problem = validateRange(range, nextOffset, endOffset)
+    assert(problem === undefined, problem ?? '')
+    const { firstOffset, lastOffset, deliveryCount, notBeforeMs, deadLetterCause } = range
     const timeMs = Math.ceil(notBeforeMs)
     writer.varlong(firstOffset - nextOffset)
     writer.varlong(lastOffset - firstOffset)
@@ -57,7 +70,7 @@ export function encodeSnapshot(snapshot: StoredSnapshot): Buffer {
 /** The epoch of the snapshot's writer is all the lineage of version 0. Throws DecodeError. */
 export function decodeSnapshot(bytes: Buffer, leaderEpoch = -1): StoredSnapshot {
   const reader = new ByteReader(bytes)
-  const { startOffset, endOffset } = readSummary(reader)
+  const { startOffset, endOffset, unfinishedCount } = readSummary(reader)
   const readEpoch = () => ({ epoch: reader.varint(), startOffset: endOffset - reader.varlong() })
   const lineage =
     bytes[0] === 0
@@ -72,15 +85,22 @@ export function decodeSnapshot(bytes: Buffer, leaderEpoch = -1): StoredSnapshot 
     const attributes = reader.unsignedVarint()
     const hasTime = (attributes & hasTimeBit) !== 0
     if (hasTime) previousMs += Number(reader.varlong())
-    ranges.push({
+    const range = {
       firstOffset,
       lastOffset,
       deliveryCount: attributes >>> 3,
       notBeforeMs: hasTime ? previousMs : 0,
       deadLetterCause: causes[attributes & 3],
-    })
+    }
+    const problem = validateRange(range, nextOffset, endOffset)
+    if (problem !== undefined) throw new DecodeError(problem)
+    ranges.push(range)
     nextOffset = lastOffset + 1n
   }
+  const count = countOf(ranges)
+  const expected = Math.min(unfinishedCount, maxUnfinishedCount)
+  if (count !== expected)
+    throw new DecodeError(`A share snapshot must list ${expected} records, got ${count}`)
   return { endOffset, ranges, lineage }
 }
 
@@ -100,6 +120,16 @@ function readSummary(reader: ByteReader): SnapshotSummary {
   return { startOffset, endOffset, unfinishedCount, archivingCount }
 }
 
-function countOf(ranges: readonly UnfinishedRange[]): bigint {
-  return BigInt(ranges.reduce((count, range) => count + sizeOf(range), 0))
+/** Checks what `SharePartition` asserts, so that corrupt state is an error instead of a crash. */
+function validateRange(
+  { firstOffset, lastOffset, deliveryCount, deadLetterCause }: UnfinishedRange,
+  fromOffset: bigint,
+  endOffset: bigint,
+): string | undefined {
+  if (firstOffset < fromOffset || lastOffset < firstOffset || lastOffset >= endOffset)
+    return `A share snapshot's range must be within [${fromOffset}, ${endOffset}), got ${firstOffset}-${lastOffset}`
+  // An available record has another attempt ahead.
+  const maxCount = deadLetterCause === undefined ? maxDeliveryCount - 1 : maxDeliveryCount
+  if (deliveryCount >= 0 && deliveryCount <= maxCount) return undefined
+  return `A share snapshot's delivery count must be in [0, ${maxCount}], got ${deliveryCount}`
 }

@@ -1,4 +1,4 @@
-import { type Clock, type LogFields, max, type Timer } from '@naru/base'
+import { type Clock, crashOnAssertion, type LogFields, max, type Timer } from '@naru/base'
 import { deliverAtHeader, isError, type KafkaError } from '@naru/model'
 import { isRemoteOffset, type LocalReplica } from '@naru/replicas'
 import {
@@ -196,7 +196,7 @@ export class Delivery {
     const settings = this.#options.settings()
     const { version } = partition
     partition.settings = settings
-    partition.advanceLogStart(view.logStartOffset)
+    failFast(() => partition.advanceLogStart(view.logStartOffset))
     if (partition.version !== version) this.writer.schedule()
     const offset = partition.nextReadOffset(this.#time())
     if (offset === undefined) return undefined
@@ -211,7 +211,7 @@ export class Delivery {
     const partition = this.#partition
     const { version } = partition
     partition.settings = this.#options.settings()
-    const result = change(this.#time())
+    const result = failFast(() => change(this.#time()))
     if (partition.version !== version) {
       this.#armTimer()
       this.#options.onChanged()
@@ -258,5 +258,15 @@ export class Delivery {
   #time(): Time {
     const { clock } = this.#options
     return { nowMs: clock.monotonic(), timestampMs: clock.now() }
+  }
+}
+
+/** The state outlives the request in which an assertion fails, and must not be stored. */
+function failFast<T>(change: () => T): T {
+  try {
+    return change()
+  } catch (error) {
+    crashOnAssertion(error)
+    throw error
   }
 }

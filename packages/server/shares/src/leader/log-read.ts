@@ -45,8 +45,9 @@ export async function describeBatches(
       const bounds = { firstOffset, lastOffset }
       const needsKeys = partition.needsKeys(bounds)
       const needsDelays = options.maxDelayMs > 0 && lastOffset >= partition.endOffset
-      const hasHoles = recordCount <= header.lastOffsetDelta
-      if (!needsKeys && !needsDelays && !hasHoles) read.runs.push(bounds)
+      // The scan also rejects a corrupt header, whose bounds may be no range at all.
+      const isContiguous = recordCount === header.lastOffsetDelta + 1
+      if (!needsKeys && !needsDelays && isContiguous) read.runs.push(bounds)
       else {
         const runCount = read.runs.length
         try {

@@ -1,4 +1,4 @@
-import { backoffMs, type Clock, sleep } from '@naru/base'
+import { assert, backoffMs, type Clock, sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { StoredSnapshot } from '@naru/share-partition'
 import type { LoadedShareState } from '../ports.ts'
@@ -39,6 +39,8 @@ export class StateWriter {
   #isRunning = false
   #failures = 0
   #closeError: KafkaError | undefined
+  /** The end offset of the last snapshot that was sent. */
+  #endOffset: bigint | undefined
 
   constructor(options: StateWriterOptions) {
     this.#options = options
@@ -81,6 +83,18 @@ export class StateWriter {
     for (const complete of this.#waiters) complete(error)
   }
 
+  /** Only a load truncates. Otherwise a lower end offset would deliver finished records again. */
+  #takeSnapshot(): StoredSnapshot {
+    const snapshot = this.#options.snapshot()
+    const { endOffset } = snapshot
+    assert(
+      endOffset >= (this.#endOffset ?? endOffset),
+      () => `The stored end offset must be >= ${this.#endOffset}, got ${endOffset}`,
+    )
+    this.#endOffset = endOffset
+    return snapshot
+  }
+
   async #run(): Promise<void> {
     const { clock, state, onCommitted, onFailure } = this.#options
     while (this.#isDirty) {
@@ -89,7 +103,7 @@ export class StateWriter {
       if (this.#closeError !== undefined) return
       this.#isDirty = false
       const covered = [...this.#waiters]
-      const snapshot = this.#options.snapshot()
+      const snapshot = this.#takeSnapshot()
       const error = await state.write(snapshot)
       if (this.#closeError !== undefined) return
       if (error === undefined) {

@@ -120,7 +120,7 @@ export const shareMutations: readonly Mutation[] = [
   {
     rule: 'the start offset passes deleted records',
     file: leader('delivery'),
-    from: '    partition.advanceLogStart(view.logStartOffset)\n',
+    from: '    failFast(() => partition.advanceLogStart(view.logStartOffset))\n',
     to: '',
   },
   {
