@@ -97,6 +97,15 @@ it(
       return first?.length === 4 || undefined
     })
 
+    // The cancel of a decommission keeps the cordon of the drained directory.
+    const cordons = async () =>
+      (await admin.cluster.logDirectories(1)).map(({ isCordoned }) => isCordoned)
+    await admin.logDirectories.cordonAll(1)
+    expect(await cordons()).toEqual([true, true])
+    const cancel = ['broker', 'decommission', '1', '--cancel', '--bootstrap', cluster.bootstrap]
+    expect(await naru(cancel)).toMatchObject({ code: 0 })
+    expect(await cordons()).toEqual([false, true])
+
     expect(await broker.stop()).toBe(0)
     rmSync(b, { recursive: true })
     broker.settings.set('log.dirs', `${a},${join(broker.directory, 'c')}`)

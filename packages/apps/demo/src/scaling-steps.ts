@@ -1,6 +1,5 @@
 /** The steps of `naru demo scale-out`, built from those of the scaling commands. */
 
-import { warn } from '@naru/cli-kit'
 import { describeMoves, formatPlan, progressPrinter } from '@naru/cli-kit/plan-view'
 import {
   checkDrained,
@@ -59,7 +58,7 @@ export async function scaleIn(context: DemoContext, options: StepOptions): Promi
   const { brokers } = await measure(context)
   const killed = isKilling ? brokers.findLast((nodeId) => !nodeIds.includes(nodeId)) : undefined
   const votes = await fetchVoterPlan(admin, nodeIds)
-  await setCordon(admin, nodeIds, { isOn: true, warn })
+  await setCordon(admin, nodeIds, { isOn: true })
   await move(context, { kind: 'decommission', nodeIds }, { killed, print })
   await checkDrained(admin, nodeIds)
   await handOverVotes(admin, nodeIds, votes)

@@ -89,7 +89,7 @@ it('fails a change of the replication factor if the topic was deleted', async ()
 
 it('drains again if a concurrent decommission has overwritten a move', async () => {
   const { admin, state } = setUp([1, 2])
-  Object.assign(admin.configs, { alter: async () => {} })
+  Object.assign(admin, { logDirectories: { cordonAll: async () => {} } })
   const plan = async () =>
     planMoves(await fetchClusterLoad(admin), { kind: 'decommission', nodeIds: [1] })
   const outcomes = [
@@ -100,7 +100,7 @@ it('drains again if a concurrent decommission has overwritten a move', async () 
     state.replicas = outcomes.shift() ?? []
     return true
   }
-  await drain(admin, { plan, execute, warn: () => {} }, [1])
+  await drain(admin, { plan, execute }, [1])
   expect(state.replicas).toEqual([4, 3])
 })
 

@@ -2,7 +2,6 @@
 
 import { pluralize } from '@naru/base'
 import { type Admin, formatPartition, type QuorumReplica } from '@naru/client'
-import { cordonKey } from '@naru/model'
 import { isCordoned } from './cluster-load.ts'
 import type { Plan } from './planner/plan.ts'
 import { planVoterChanges, type QuorumNode, type VoterPlan } from './planner/voter-changes.ts'
@@ -17,27 +16,21 @@ export interface DrainSteps {
   plan(): Promise<Plan>
   /** Starts the moves. Resolves to true once they have finished, or to false without waiting. */
   execute(plan: Plan): Promise<boolean>
-  readonly warn: (text: string) => void
 }
 
 /**
- * Skips fenced brokers, which cannot be configured and receive no new partitions anyway. Calls
- * `warn` for each cordon of single directories that it replaces.
+ * Cordons whole brokers, or restores the cordons that this has replaced. Skips fenced brokers,
+ * which cannot be configured and receive no new partitions anyway.
  */
 export function setCordon(
   admin: Admin,
   nodeIds: readonly number[],
-  { isOn, warn }: { readonly isOn: boolean; readonly warn: (text: string) => void },
+  { isOn }: { readonly isOn: boolean },
 ): Promise<void> {
   return withRetries(async () => {
     for (const nodeId of await liveBrokers(admin, nodeIds)) {
-      const resource = { kind: 'broker', name: String(nodeId) } as const
-      const [previous] = await admin.configs.describe(resource, [cordonKey])
-      await admin.configs.alter(resource, { [cordonKey]: isOn ? '*' : undefined })
-      if (previous?.value && previous.value !== '*')
-        warn(
-          `the cordon of ${previous.value} on broker ${nodeId} is replaced; if the broker stays, run \`naru broker drain\` again`,
-        )
+      if (isOn) await admin.logDirectories.cordonAll(nodeId)
+      else await admin.logDirectories.cancelCordonAll(nodeId)
     }
   })
 }
@@ -54,7 +47,7 @@ export async function drain(
 ): Promise<Plan | undefined> {
   let first: Plan | undefined
   do {
-    await setCordon(admin, nodeIds, { isOn: true, warn: steps.warn })
+    await setCordon(admin, nodeIds, { isOn: true })
     // Partitions may have been created between the previous plan and the cordon.
     const plan = await steps.plan()
     first ??= plan

@@ -53,7 +53,7 @@ command.action((ids, options) => {
         warn(
           `cannot uncordon ${formatBrokers(fenced)} while fenced; cancel again after the restart`,
         )
-      if (options.dryRun !== true) await setCordon(admin, nodeIds, { isOn: false, warn })
+      if (options.dryRun !== true) await setCordon(admin, nodeIds, { isOn: false })
       return scaling.cancel()
     }
     await requireWholeHosts(admin, nodeIds, (hostId) => `broker decommission --host ${hostId}`)

@@ -85,7 +85,7 @@ export class ScalingCommand {
 
   /** Returns undefined if the command ends without waiting for the moves. */
   drain(nodeIds: readonly number[]): Promise<Plan | undefined> {
-    const steps = { plan: () => this.plan(), execute: (plan: Plan) => this.execute(plan), warn }
+    const steps = { plan: () => this.plan(), execute: (plan: Plan) => this.execute(plan) }
     return drain(this.#admin, steps, nodeIds)
   }
 

@@ -1,10 +1,18 @@
 import { cordonKey, reassignmentThrottleKey } from '@naru/model'
 import { describe, expect, it } from 'vitest'
 import { directoryOf } from '../partitions/replicas.ts'
+import { dynamicBrokerSetting } from '../settings/broker-settings.ts'
+import type { ConfigOperation } from '../settings/setting-changes.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 
-function set(cluster: TestCluster, broker: string, name: string, value: string) {
-  const changes = [{ name, operation: 'set', value }] as const
+function set(
+  cluster: TestCluster,
+  broker: string,
+  name: string,
+  value: string,
+  operation: ConfigOperation = 'set',
+) {
+  const changes = [{ name, operation, value }]
   return cluster.errorOf({ type: 'alterBrokerConfig', broker, changes, validateOnly: false })
 }
 
@@ -102,6 +110,51 @@ describe('a cordoned log directory', () => {
     cluster.image.features.set('naru.version', 5)
     expect(set(cluster, '1', cordonKey, '/data')).toBe('UNSUPPORTED_VERSION')
     expect(set(cluster, '1', cordonKey, '*')).toBeUndefined()
+  })
+})
+
+describe('subtracting *', () => {
+  const cordonOf = ({ image }: TestCluster) => dynamicBrokerSetting(image, 1, cordonKey)
+
+  it.each([undefined, '', '/a', '/a,/b', '*'])('restores the replaced cordon %j', (before) => {
+    const cluster = new TestCluster(1)
+    if (before !== undefined) set(cluster, '1', cordonKey, before)
+    const steps = [
+      ['subtract', before === '*' ? [] : [before]],
+      ['append', ['*', '*']],
+      ['subtract', [before, before]],
+    ] as const
+    for (const [operation, outcomes] of steps) {
+      for (const expected of outcomes) {
+        expect(set(cluster, '1', cordonKey, '*', operation)).toBeUndefined()
+        expect(cordonOf(cluster)).toBe(expected)
+      }
+    }
+  })
+
+  it('does not undo a later change of the cordon', () => {
+    const cluster = new TestCluster(1)
+    set(cluster, '1', cordonKey, '/a')
+    set(cluster, '1', cordonKey, '*', 'append')
+    set(cluster, '1', cordonKey, '/b')
+    set(cluster, '1', cordonKey, '*', 'subtract')
+    expect(cordonOf(cluster)).toBe('/b')
+  })
+
+  it('removes a * that was never appended', () => {
+    const cluster = new TestCluster(1)
+    set(cluster, '1', cordonKey, '*')
+    set(cluster, '1', cordonKey, '*', 'subtract')
+    expect(cluster.image.configs.size).toBe(0)
+  })
+
+  it('has nothing to restore after the broker was unregistered', () => {
+    const cluster = new TestCluster(1)
+    set(cluster, '1', cordonKey, '/a')
+    set(cluster, '1', cordonKey, '*', 'append')
+    cluster.fence(1)
+    cluster.runOrThrow({ type: 'unregisterBroker', nodeId: 1 })
+    expect(cluster.image.configs.size).toBe(0)
   })
 })
 

@@ -3,12 +3,15 @@ import { cordonKey, listOf, type NodeId, resourceTypes } from '@naru/model'
 import { configKey, type MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { dynamicBrokerSetting } from '../settings/broker-settings.ts'
+import type { ConfigChange } from '../settings/setting-changes.ts'
 
 /**
  * Only a broker can resolve the paths in its `cordoned.log.dirs`. It reports their ids, which are
  * stored beside its configs, so they outlast its registration. Clients never see this key.
  */
 const directoryIdsKey = 'naru.cordoned.directory.ids'
+/** The dynamic `cordoned.log.dirs` before `*` was appended: a JSON string, or null. Also hidden. */
+const replacedKey = 'naru.replaced.cordons'
 
 export function cordonedDirectories(image: MetadataImage, nodeId: NodeId): string[] {
   return listOf(dynamicBrokerSetting(image, nodeId, directoryIdsKey) ?? '')
@@ -48,9 +51,34 @@ export function cordonedDirectoriesRecord(
   return configRecord(nodeId, directoryIdsKey, directories.join(',') || null)
 }
 
+/**
+ * `*` cannot be listed beside paths, so appending it replaces them, and subtracting it restores
+ * them. Both can be repeated. Returns the plain change, and the records of what it replaces.
+ */
+export function resolveCordonChange(
+  image: MetadataImage,
+  nodeId: NodeId,
+  change: ConfigChange,
+): { readonly change: ConfigChange; readonly records: readonly MetadataRecord[] } {
+  const current = dynamicBrokerSetting(image, nodeId, cordonKey) ?? null
+  const stored = dynamicBrokerSetting(image, nodeId, replacedKey) ?? null
+  const replaced = current === '*' ? stored : null
+  const remember = (value: string | null) =>
+    value === stored ? [] : [configRecord(nodeId, replacedKey, value)]
+  const assign = (value: string | null) =>
+    ({ name: cordonKey, operation: value === null ? 'delete' : 'set', value }) as const
+  if (change.value === '*' && change.operation === 'append')
+    return { change: assign('*'), records: remember(replaced ?? JSON.stringify(current)) }
+  if (change.value !== '*' || change.operation !== 'subtract')
+    return { change, records: remember(null) }
+  const restored: string | null = current === '*' ? JSON.parse(replaced ?? 'null') : current
+  // If `*` itself is restored, a retry must not take it for the appended one.
+  return { change: assign(restored), records: remember(restored === '*' ? replaced : null) }
+}
+
 export function uncordonRecords(image: MetadataImage, nodeId: NodeId): MetadataRecord[] {
   const configs = image.configs.get(configKey(resourceTypes.broker, String(nodeId)))
-  return [cordonKey, directoryIdsKey]
+  return [cordonKey, directoryIdsKey, replacedKey]
     .filter((name) => configs?.has(name))
     .map((name) => configRecord(nodeId, name, null))
 }

@@ -11,6 +11,7 @@ import {
   validateConfigValue,
 } from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
+import { resolveCordonChange } from '../brokers/cordon.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import { configKey, type MetadataImage } from '../image.ts'
@@ -44,7 +45,13 @@ export function decideBrokerSettings(
   context: DecideContext,
 ): Decision<Result<object>> {
   const resource = { resourceType: resourceTypes.broker, resourceName: broker }
-  const records = configRecords(image, resource, changes, (change) =>
+  const resolved = changes.map((change) =>
+    change.name === cordonKey && broker !== ''
+      ? resolveCordonChange(image, Number(broker), change)
+      : { change, records: [] },
+  )
+  const plainChanges = resolved.map(({ change }) => change)
+  const records = configRecords(image, resource, plainChanges, (change) =>
     resolveValue(image, broker, change),
   )
   if (isError(records)) return { records: [], response: records }
@@ -53,7 +60,8 @@ export function decideBrokerSettings(
   const rejection = validateTieredDefaults(altered, names, context.settings)
   if (rejection !== undefined) return { records: [], response: rejection }
   if (validateOnly) return { records: [], response: {} }
-  if (broker !== '') return { records, response: {} }
+  if (broker !== '')
+    return { records: [...records, ...resolved.flatMap((it) => it.records)], response: {} }
   const updates = updateMinIsr(altered, context)
   if (updates.isPartial) return { ...updates, response: {} }
   return { records: [...records, ...updates.records], response: {} }

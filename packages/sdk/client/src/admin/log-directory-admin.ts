@@ -36,7 +36,7 @@ const maxAttempts = 3
 const maxMovesPerRequest = 200
 /** Added to the size of each replica, so that empty ones are spread too. */
 const replicaWeightBytes = 1n << 20n
-const configOperations = { set: 0, delete: 1, append: 2 }
+const configOperations = { set: 0, delete: 1, append: 2, subtract: 3 }
 
 /**
  * Administers the log directories of brokers. `admin.cluster.logDirectories` describes them.
@@ -139,6 +139,16 @@ export class LogDirectoryAdmin {
     const [rejected] = await this.move(nodeId, moves)
     if (rejected !== undefined) throw brokerError(rejected.error, operation)
     await this.#throttle(nodeId, Number.POSITIVE_INFINITY)
+  }
+
+  /** Cordons all directories of a broker, which then receives no new replicas. */
+  cordonAll(nodeId: number): Promise<void> {
+    return this.#configure(nodeId, cordonKey, 'append', ['*'])
+  }
+
+  /** Restores the cordons that the broker had before {@link cordonAll}. */
+  cancelCordonAll(nodeId: number): Promise<void> {
+    return this.#configure(nodeId, cordonKey, 'subtract', ['*'])
   }
 
   async #describe(nodeId: number, path: string, operation: string) {
