@@ -7,6 +7,8 @@ import {
   fetchBatches,
 } from './consumer/index.ts'
 import type { Acks } from './encoded-batch.ts'
+import { HistoryGuard } from './history/history-guard.ts'
+import { logsOf } from './history/logs.ts'
 import type { TopicPartition } from './partition-views.ts'
 import {
   initProducerId,
@@ -14,12 +16,13 @@ import {
   writeBatch,
   writeMirrored,
 } from './producer/index.ts'
+import type { TopicView } from './topic-view.ts'
 import { checkOptions, is } from './validation.ts'
 
 /** The key of a client's {@link BatchApi}: `client[batchApi]`. */
 export const batchApi: unique symbol = Symbol('batchApi')
 
-/** Reads and writes encoded record batches, for the mirror, the REST proxy and the gRPC API. */
+/** Reads and writes encoded record batches, for the services and the gRPC API. */
 export class BatchApi {
   readonly #cluster: Cluster
 
@@ -47,6 +50,11 @@ export class BatchApi {
    */
   batchConsumer(options: FetchOptions = {}): BatchConsumer {
     return new BatchConsumer(this.#cluster, options)
+  }
+
+  /** Creates the guard for one run of a service. `views` are the topics as it has seen them. */
+  historyGuard(views?: Iterable<TopicView>): HistoryGuard {
+    return new HistoryGuard(logsOf(this.#cluster), views)
   }
 
   /** Allocates a producer id for callers that assign sequence numbers themselves (KIP-98). */

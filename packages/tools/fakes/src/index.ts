@@ -6,6 +6,7 @@ export {
   type ObjectStoreFaults,
   randomObjectStoreFaults,
 } from './object-store-faults.ts'
+export { type RestorableLog, RestorableLogs } from './restorable-logs.ts'
 export { SeededRandom } from './seeded-random.ts'
 export { SimulatedClock } from './simulated-clock.ts'
 export { type DiskClock, SimulatedDisk } from './simulated-disk.ts'

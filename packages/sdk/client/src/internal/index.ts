@@ -13,6 +13,15 @@ export type { LocalAppend } from '../encoded-batch.ts'
 export { brokerError, checkErrorCode } from '../errors.ts'
 export { assignors } from '../groups/assignors.ts'
 export { TopicWatch } from '../groups/topic-watch.ts'
+export { HistoryChangedError, HistoryGuard } from '../history/history-guard.ts'
+export {
+  decodeMarks,
+  encodeMarks,
+  type LogOffset,
+  type Mark,
+  marksField,
+  marksIn,
+} from '../history/marks.ts'
 export { byPartition, byTopic } from '../partition-views.ts'
 export type { WriteOptions } from '../producer/accumulator.ts'
 export { buildBatch } from '../producer/build-batch.ts'

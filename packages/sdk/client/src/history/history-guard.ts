@@ -1,0 +1,165 @@
+import { historyOf, kafkaErrors } from '@naru/model'
+import { NaruError } from '../errors.ts'
+import type { IsolationLevel } from '../offsets.ts'
+import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
+import type { TopicView } from '../topic-view.ts'
+import { compare, type OwnRecords } from './compare.ts'
+import type { Logs } from './logs.ts'
+import { type LogOffset, type Mark, topicTagOf } from './marks.ts'
+
+/** How many partitions the description of a mismatch names. */
+const maxReported = 10
+
+/** The cluster was restored while a service ran. Retriable: a restart compares the marks. */
+export class HistoryChangedError extends NaruError {
+  constructor(at: TopicPartition, from: number, to: number) {
+    const message = `${formatPartition(at)} went from history ${from} to ${to}, because the cluster was restored`
+    super('NARU_BROKER', message, { kafka: kafkaErrors.FENCED_LEADER_EPOCH })
+  }
+}
+
+/**
+ * Makes and checks the marks of one run of a service, which:
+ *
+ * 1. Passes the marks of all its tasks to `findMismatch`, and stops if there is one.
+ * 2. Lets `renew` bring the marks of each task into the current history.
+ * 3. Stores new marks, from `mark`, atomically with its positions.
+ *
+ * A run belongs to the history in which it first saw each topic. Once a topic has left that, every
+ * method rejects with a `HistoryChangedError`, so that no mark of a history precedes its check.
+ */
+export class HistoryGuard {
+  readonly #logs: Logs
+  readonly #views: Map<string, TopicView>
+
+  /** @param views The topics as the service has already seen them. */
+  constructor(logs: Logs, views: Iterable<TopicView> = []) {
+    this.#logs = logs
+    this.#views = new Map(Array.from(views, (view) => [view.name, view]))
+  }
+
+  /** Whether the partition of a mark has entered a later history. */
+  async isOutdated(mark: Mark): Promise<boolean> {
+    return mark.history < ((await this.#historyAt(mark)) ?? 0)
+  }
+
+  /**
+   * Describes the partitions that were restored to another point than their marks, if any. Reads no
+   * log unless the history has changed.
+   *
+   * @throws NaruError, which is retriable, while the result depends on an open transaction.
+   */
+  async findMismatch(
+    all: readonly Mark[],
+    ownRecordsOf: (topic: string) => OwnRecords = () => 'none',
+  ): Promise<string | undefined> {
+    const mismatches: string[] = []
+    for (const group of Map.groupBy(await this.#existing(all), formatPartition).values()) {
+      // A task writes marks of a history only after those of all tasks have passed this check.
+      const latest = group.reduce((a, b) => (b.history > a.history ? b : a))
+      const history = (await this.#historyAt(latest)) ?? 0
+      if (history <= latest.history) continue
+      const { topic, partition } = latest
+      const marks = group.filter((mark) => mark.history === latest.history)
+      const log = { topic, partition, history, marks, ownRecords: ownRecordsOf(topic) }
+      const mismatch = await compare(this.#logs, log)
+      if (mismatch !== undefined && mismatches.push(mismatch) > maxReported) break
+    }
+    if (mismatches.length > maxReported) mismatches[maxReported] = 'and more'
+    return mismatches.length === 0 ? undefined : mismatches.join('; ')
+  }
+
+  /**
+   * Returns the output marks that are current, and baselines in place of the outdated ones and for
+   * the unmarked `outputs`. Without a baseline, a first write whose position is lost would pass for
+   * that of another producer.
+   */
+  async renew(
+    marks: readonly Mark[],
+    outputs: readonly TopicPartition[],
+    isolationLevel: IsolationLevel,
+  ): Promise<Mark[]> {
+    const existing = await this.#existing(marks.filter(({ kind }) => kind !== 'read'))
+    const unmarked = new Map([...existing, ...outputs].map((at) => [formatPartition(at), at]))
+    const renewed: Mark[] = []
+    for (const mark of existing) {
+      if (await this.isOutdated(mark)) continue
+      unmarked.delete(formatPartition(mark))
+      renewed.push(mark)
+    }
+    const lookups = byTopic([...unmarked.values()]).map(async ([topic, entries]) => {
+      const partitions = entries.map(({ partition }) => partition)
+      const ends = await this.#logs.offsets({ topic, partitions, isolationLevel }, 'latest')
+      const offsets = [...ends].map(([partition, offset]) => ({ topic, partition, offset }))
+      return this.mark(offsets, 'baseline')
+    })
+    return renewed.concat(...(await Promise.all(lookups)))
+  }
+
+  /** Makes no request for a topic that it has seen. Omits the topics that do not exist. */
+  async mark(offsets: Iterable<LogOffset>, kind: Mark['kind']): Promise<Mark[]> {
+    const marks: Mark[] = []
+    for (const { topic, partition, offset } of offsets) {
+      const view = await this.#viewOf(topic)
+      if (view === undefined) continue
+      const history = historyIn(view, partition)
+      marks.push({ topic, partition, offset, kind, history, topicTag: topicTagOf(view.topicId) })
+    }
+    return marks
+  }
+
+  /** The partitions of a topic. None if it does not exist. */
+  async partitionsOf(topic: string): Promise<TopicPartition[]> {
+    const { partitions = [] } = (await this.#viewOf(topic)) ?? {}
+    return partitions.map(({ partition }) => ({ topic, partition }))
+  }
+
+  /** Throws a `HistoryChangedError` if the client has seen one of the topics in a later history. */
+  requireSameHistory(topics: Iterable<string> = this.#views.keys()): void {
+    for (const topic of topics) {
+      const view = this.#logs.cachedTopic(topic)
+      if (view !== undefined) this.#observe(view)
+    }
+  }
+
+  /** Omits the marks of topics that were deleted, and those that came from another cluster. */
+  async #existing(marks: readonly Mark[]): Promise<Mark[]> {
+    const groups = byTopic(marks).map(async ([topic, group]) => {
+      const view = await this.#viewOf(topic)
+      return group.filter((mark) => view !== undefined && isMarkOf(mark, view))
+    })
+    return (await Promise.all(groups)).flat()
+  }
+
+  async #historyAt(mark: Mark): Promise<number | undefined> {
+    const view = await this.#viewOf(mark.topic)
+    return view && isMarkOf(mark, view) ? historyIn(view, mark.partition) : undefined
+  }
+
+  async #viewOf(topic: string): Promise<TopicView | undefined> {
+    const known = this.#views.get(topic)
+    const view = known
+      ? (this.#logs.cachedTopic(topic) ?? known)
+      : await this.#logs.findTopic(topic)
+    if (view !== undefined) this.#observe(view)
+    return view
+  }
+
+  #observe(view: TopicView): void {
+    const known = this.#views.get(view.name)
+    if (known === view) return
+    for (const { partition } of known?.topicId === view.topicId ? known.partitions : []) {
+      const [from, to] = [historyIn(known as TopicView, partition), historyIn(view, partition)]
+      if (to > from) throw new HistoryChangedError({ topic: view.name, partition }, from, to)
+    }
+    this.#views.set(view.name, view)
+  }
+}
+
+function isMarkOf({ topicTag, partition }: Mark, { topicId, partitions }: TopicView): boolean {
+  return topicTag === topicTagOf(topicId) && partition < partitions.length
+}
+
+function historyIn({ partitions }: TopicView, partition: number): number {
+  return historyOf(partitions[partition]?.leaderEpoch ?? -1)
+}
