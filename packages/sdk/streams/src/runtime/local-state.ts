@@ -1,5 +1,6 @@
 import { min } from '@naru/base'
 import { type Client, type ConsumedBatch, formatPartition, type TopicPartition } from '@naru/client'
+import { historyOf } from '@naru/model'
 import { type ByteStore, MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { checkpointedOffsets, layoutOf, StateStore } from '../state/state-store.ts'
@@ -208,9 +209,13 @@ export class LocalState {
     return this.#options.directory.acquire(keyspace, this.#originOf(definition), canResume)
   }
 
+  /** Includes the history: a restored topic has other records at the checkpointed offsets. */
   #originOf(definition: PlannedStore): string {
     const { topics, incarnation } = this.#options.deployment
-    return `${topics.get(definition.topic)?.topicId ?? incarnation} ${layoutOf(definition)}`
+    const { topicId = incarnation, partitions = [] } = topics.get(definition.topic) ?? {}
+    const history = historyOf(partitions.reduce((max, it) => Math.max(max, it.leaderEpoch), 0))
+    const origin = `${topicId} ${layoutOf(definition)}`
+    return history === 0 ? origin : `${origin} history=${history}`
   }
 
   #sourcesOf({ topic }: PlannedStore, scope: number | 'global'): TopicPartition[] {

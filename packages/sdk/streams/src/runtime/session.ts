@@ -1,10 +1,12 @@
 import { sleep } from '@naru/base'
 import type { Client, ConsumerGroupMetadata } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import type { Deployment } from './deployment.ts'
 import { EndOffsetProbe } from './end-offset-probe.ts'
 import { StaleAssignmentError } from './failures.ts'
 import { LocalState, type RestoreProgress } from './local-state.ts'
 import { Maintenance } from './maintenance.ts'
+import { PositionMarks } from './position-marks.ts'
 import type { StateDirectory } from './state-directory.ts'
 import { type GroupOptions, StreamsGroup } from './streams-group.ts'
 import { StreamsProducer } from './streams-producer.ts'
@@ -36,6 +38,7 @@ export class Session {
   readonly #options: SessionOptions
   readonly #consumer: TaskConsumer
   readonly #producer: StreamsProducer
+  readonly #marks: PositionMarks
   readonly #maintenance: Maintenance
   readonly #probe: EndOffsetProbe
   readonly #ended = new AbortController()
@@ -65,6 +68,8 @@ export class Session {
     this.#options = options
     this.#consumer = consumer
     this.#producer = producer
+    const guard = client[batchApi].historyGuard(deployment.topics.values())
+    this.#marks = new PositionMarks(guard, deployment, config)
     this.#maintenance = new Maintenance(client, deployment)
     this.#probe = new EndOffsetProbe(client, deployment, config, {
       signal: this.#ended.signal,
@@ -78,6 +83,7 @@ export class Session {
       consumer,
       producer,
       state,
+      marks: this.#marks,
       wake: this.wake,
       fail: this.#fail,
     })
@@ -109,6 +115,8 @@ export class Session {
     stop.addEventListener('abort', this.wake, { signal: this.#ended.signal })
     try {
       await this.#producer.initialize()
+      // Before joining, so that an instance that keeps failing here does not prevent a reset.
+      await this.#marks.check(this.#consumer)
       await this.tasks.openGlobalStores()
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)

@@ -10,7 +10,7 @@ import {
   type TopicPartition,
   type Transaction,
 } from '@naru/client'
-import { withoutActiveSpan } from '@naru/client/internal'
+import { type LogOffset, withoutActiveSpan } from '@naru/client/internal'
 import { checkPartition } from '../errors.ts'
 import type {
   OutputRecord,
@@ -35,7 +35,7 @@ export class StreamsProducer implements RecordCollector {
   readonly #producer: Producer
   readonly #limits: TopicLimits
   readonly #lookup: { readonly create: boolean }
-  readonly #endOffsets = new Map<string, bigint>()
+  readonly #endOffsets = new Map<string, LogOffset>()
   #collected: OutputRecord[] = []
   #collectedBytes = 0
   #transaction: Transaction | undefined
@@ -114,17 +114,23 @@ export class StreamsProducer implements RecordCollector {
 
   /**
    * The offsets fence an instance that has lost its tasks (KIP-447), so every commit needs some.
+   * @param offsetsOf Receives the end of the commit's records in each partition.
    * @returns A lookup of the offset after the last record that this commit wrote to a partition.
    */
-  async commit(offsets: readonly TaskOffset[], member: ConsumerGroupMetadata) {
+  async commit(
+    offsetsOf: (written: Iterable<LogOffset>) => Promise<readonly TaskOffset[]>,
+    member: ConsumerGroupMetadata,
+  ) {
     const { groupId, generationId } = member
+    await this.drain()
+    await this.#flush()
+    const offsets = await offsetsOf(this.#endOffsets.values())
     assert(
       offsets.length > 0 && generationId >= 0,
       `A commit of ${groupId} needs offsets and a generation to be fenced, got ${offsets.length} offsets in generation ${generationId}`,
     )
-    await this.drain()
     const transaction = await this.#currentTransaction()
-    await Promise.all([transaction?.sendOffsets(offsets, member), this.#flush()])
+    await transaction?.sendOffsets(offsets, member)
     assert(
       this.#collected.length === 0,
       `A commit of ${groupId} must include all output, got ${this.#collected.length} unsent records`,
@@ -134,7 +140,7 @@ export class StreamsProducer implements RecordCollector {
     this.#endOffsets.clear()
     this.#transaction = undefined
     this.#sends = []
-    return (partition: TopicPartition) => endOffsets.get(formatPartition(partition))
+    return (partition: TopicPartition) => endOffsets.get(formatPartition(partition))?.offset
   }
 
   /** Aborts the open transaction. */
@@ -174,8 +180,8 @@ export class StreamsProducer implements RecordCollector {
     for (const last of lastRecords) {
       const name = formatPartition(last)
       // Sends that span several partitions can settle out of order.
-      if (last.offset >= (this.#endOffsets.get(name) ?? 0n))
-        this.#endOffsets.set(name, last.offset + 1n)
+      if (last.offset >= (this.#endOffsets.get(name)?.offset ?? 0n))
+        this.#endOffsets.set(name, { ...last, offset: last.offset + 1n })
     }
   }
 

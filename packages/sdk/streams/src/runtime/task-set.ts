@@ -14,6 +14,7 @@ import type { TaskAssignment } from './assignor.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment, TaskSpec } from './deployment.ts'
 import type { LocalState, Replica, Restoration } from './local-state.ts'
+import type { PositionMarks, TaskMarks } from './position-marks.ts'
 import type { StreamsProducer } from './streams-producer.ts'
 import type { TaskConsumer } from './task-consumer.ts'
 
@@ -35,7 +36,7 @@ export interface TaskStatus {
 interface RestoringPhase {
   readonly state: 'restoring'
   /** Undefined until the transaction of the previous owner has ended. */
-  target?: readonly [readonly CommittedOffset[], Restoration]
+  target?: readonly [readonly CommittedOffset[], Restoration, TaskMarks]
 }
 
 interface LocalTask {
@@ -44,7 +45,7 @@ interface LocalTask {
   phase:
     | { readonly state: 'standby' }
     | RestoringPhase
-    | { readonly state: 'running'; readonly task: StreamTask }
+    | { readonly state: 'running'; readonly task: StreamTask; readonly marks: TaskMarks }
 }
 
 interface TaskSetOptions {
@@ -54,6 +55,7 @@ interface TaskSetOptions {
   readonly consumer: TaskConsumer
   readonly producer: StreamsProducer
   readonly state: LocalState
+  readonly marks: PositionMarks
   readonly wake: () => void
   readonly fail: (error: unknown) => void
 }
@@ -178,8 +180,9 @@ export class TaskSet {
     this.#areGlobalsRestored ||= this.#globalRestoration?.advance() === true
     for (const local of this.#tasks.values()) {
       if (local.phase.state !== 'restoring' || local.phase.target === undefined) continue
-      const [committed, restoration] = local.phase.target
-      if (restoration.advance() && this.#areGlobalsRestored) await this.#start(local, committed)
+      const [committed, restoration, marks] = local.phase.target
+      if (restoration.advance() && this.#areGlobalsRestored)
+        await this.#start(local, committed, marks)
     }
   }
 
@@ -212,15 +215,23 @@ export class TaskSet {
 
   /** Commits output and offsets, and only then writes state to disk. Returns the offsets. */
   async commit(member: ConsumerGroupMetadata): Promise<TaskOffset[]> {
-    const { producer, state } = this.#options
-    const changed = this.#running().filter(({ task }) => task.hasUncommittedWork)
-    const offsets = (await Promise.all(changed.map(({ spec, task }) => flush(spec, task)))).flat()
-    const endOffsetOf = changed.length > 0 ? await producer.commit(offsets, member) : undefined
+    const { producer, state, marks } = this.#options
+    marks.requireSameHistory()
+    const changed = this.#running().filter(
+      (running) => running.task.hasUncommittedWork || running.marks.needsCommit,
+    )
+    const commits = await Promise.all(
+      changed.map(async ({ spec, task, marks }) => ({ marks, offsets: await flush(spec, task) })),
+    )
+    const endOffsetOf =
+      changed.length > 0
+        ? await producer.commit((written) => marks.attach(commits, written), member)
+        : undefined
     const checkpoints = changed.map(({ spec: { partition }, task }) =>
       task.checkpoint((topic) => endOffsetOf?.({ topic, partition })),
     )
     await Promise.all([...checkpoints, state.checkpoint()])
-    return offsets
+    return commits.flatMap(({ offsets }) => offsets)
   }
 
   /** Discards uncommitted work. */
@@ -234,7 +245,7 @@ export class TaskSet {
 
   #running() {
     return [...this.#tasks.values()].flatMap(({ spec, replicas, phase }) =>
-      phase.state === 'running' ? { spec, replicas, task: phase.task } : [],
+      phase.state === 'running' ? { spec, replicas, task: phase.task, marks: phase.marks } : [],
     )
   }
 
@@ -285,19 +296,27 @@ export class TaskSet {
 
   /** Runs in the background, because an open transaction delays the committed offsets. */
   async #restore(local: LocalTask): Promise<void> {
-    const { consumer, state, wake, fail } = this.#options
+    const { consumer, state, marks, wake, fail } = this.#options
     const phase: RestoringPhase = { state: 'restoring' }
     local.phase = phase
     try {
       const committed = consumer.committed(local.spec.inputs)
-      phase.target = await Promise.all([committed, state.restore(local.replicas, committed)])
+      phase.target = await Promise.all([
+        committed,
+        state.restore(local.replicas, committed),
+        committed.then((offsets) => marks.load(local.spec, offsets)),
+      ])
       wake()
     } catch (error) {
       fail(error)
     }
   }
 
-  async #start(local: LocalTask, committed: readonly CommittedOffset[]): Promise<void> {
+  async #start(
+    local: LocalTask,
+    committed: readonly CommittedOffset[],
+    marks: TaskMarks,
+  ): Promise<void> {
     const { config, consumer, deployment, producer, state, wake } = this.#options
     const { subtopology, partition, inputs } = local.spec
     await state.promote(local.replicas)
@@ -325,7 +344,7 @@ export class TaskSet {
       slicer: this.#slicer,
       onReady: wake,
     })
-    local.phase = { state: 'running', task }
+    local.phase = { state: 'running', task, marks }
     // Gives the task offsets to commit, even if only its punctuators produce output.
     this.addRecords([])
   }
