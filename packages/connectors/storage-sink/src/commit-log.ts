@@ -17,12 +17,16 @@ import { callForEach } from './store-calls.ts'
 interface Entry {
   /** Absent until the first records are committed. */
   readonly nextOffset?: string | undefined
+  /** The history of the cluster to which `nextOffset` belongs. Earlier versions omit it. */
+  readonly history?: number | undefined
   readonly files: readonly StagedFile[]
 }
 
 export class CommitLog {
   readonly directory: string
   readonly #store: FileStore
+  /** The history of the latest entry, until the writer sets it for the following ones. */
+  history: number | undefined
   #sequence = 0
   #nextOffset: bigint | undefined
   #stagedCount = 0
@@ -42,6 +46,7 @@ export class CommitLog {
       const entry = await log.#readLatest()
       if (names.includes(entryName(log.#sequence - 1))) await log.#publish(entry.files)
       log.#nextOffset = entry.nextOffset === undefined ? undefined : BigInt(entry.nextOffset)
+      log.history = entry.history
     }
     await log.commit([], log.#nextOffset)
     await log.#delete(names.filter((name) => name.endsWith('.tmp')))
@@ -61,7 +66,7 @@ export class CommitLog {
   /** After a failure the outcome is unknown, and the files must not be aborted. */
   async commit(files: readonly StagedFile[], nextOffset: bigint | undefined): Promise<void> {
     const sequence = this.#sequence + 1
-    const entry: Entry = { nextOffset: nextOffset?.toString(), files }
+    const entry: Entry = { nextOffset: nextOffset?.toString(), history: this.history, files }
     const content = Buffer.from(JSON.stringify(entry))
     if (!(await this.#store.createIfAbsent(this.#pathOf(sequence), content))) throw this.#fenced()
     const names = await this.#confirmHighest(sequence)

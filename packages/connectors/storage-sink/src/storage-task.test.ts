@@ -32,6 +32,24 @@ it("names the key if it does not suit the keys' format", async () => {
   expect(errors()).toEqual(['The key cannot be written: Avro needs a schema'])
 })
 
+it('checks its offset with the history in which it has committed it', async () => {
+  const connector = new MemoryStore().connector()
+  const checked: unknown[] = []
+  const checkOffset = async (stored: unknown) => checked.push(stored)
+  const start: typeof connector.start = (context) => connector.start({ ...context, checkOffset })
+  await using sink = new SinkDriver({ ...connector, start }, { ...json, 'flush.size': '1' })
+  for (const inputs of [[record(1)], [], [record(2)], []]) {
+    await sink.put(inputs)
+    await sink.stop()
+  }
+  expect(checked).toMatchObject([
+    { offset: 0n, history: undefined },
+    { offset: 1n, history: 1 },
+    { offset: 1n, history: 1 },
+    { offset: 2n, history: 3 },
+  ])
+})
+
 describe('rotation', () => {
   it('commits each partition after flush.size records', async () => {
     const { store, sink } = setUp({ 'flush.size': '2' })

@@ -25,7 +25,13 @@ export interface StorageTaskOptions extends WriterOptions {
 
 export type StorageContext = Pick<
   SinkTaskContext<unknown>,
-  'connectorName' | 'clock' | 'logger' | 'resources' | 'reportError' | 'reportDropped'
+  | 'connectorName'
+  | 'clock'
+  | 'logger'
+  | 'resources'
+  | 'reportError'
+  | 'reportDropped'
+  | 'checkOffset'
 >
 
 /** Writes each record to exactly one visible file. */
@@ -48,8 +54,10 @@ export class StorageTask implements SinkTask {
       // Query engines skip directories that start with an underscore.
       const directory = joinPath(root, '_commits', escapeSegment(connectorName), key)
       const log = await CommitLog.open(store, directory)
+      const { nextOffset: offset = 0n, history } = log
+      log.history = await this.#context.checkOffset({ topic, partition, offset, history })
       this.#writers.set(key, new PartitionWriter(this.#options, log, clock))
-      return log.nextOffset === undefined ? [] : [{ topic, partition, offset: log.nextOffset }]
+      return log.nextOffset === undefined ? [] : [{ topic, partition, offset }]
     })
     return offsets.flat()
   }

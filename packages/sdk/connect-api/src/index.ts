@@ -40,7 +40,13 @@ export type {
 } from './plugins.ts'
 export { defineConverter, definePredicate, defineTransform } from './plugins.ts'
 export type { ConnectHeader, ConnectRecord, SinkRecord } from './record.ts'
-export type { PartitionOffset, SinkConnector, SinkTask, SinkTaskContext } from './sink.ts'
+export type {
+  PartitionOffset,
+  SinkConnector,
+  SinkTask,
+  SinkTaskContext,
+  StoredOffset,
+} from './sink.ts'
 export { defineSink } from './sink.ts'
 export type {
   SourceBatch,

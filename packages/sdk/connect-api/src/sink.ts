@@ -10,6 +10,12 @@ export interface PartitionOffset extends TopicPartition {
   readonly offset: bigint
 }
 
+/** A position that a task has stored in its target system. */
+export interface StoredOffset extends PartitionOffset {
+  /** The result of `checkOffset` that was stored with it, if any. */
+  readonly history?: number | undefined
+}
+
 /** The worker never overlaps calls. Partitions are named by their original topic. */
 export interface SinkTask {
   /** Partitions were assigned. Returned offsets override the committed ones. */
@@ -49,6 +55,13 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    * A task that stores offsets needs it, because a recreated topic starts again at offset 0.
    */
   topicId(topic: string): Promise<string | undefined>
+  /**
+   * Checks a stored offset before the task relies on it, and resolves with the history to store
+   * with later ones. Each restore of the cluster starts a history, in which new records take the
+   * offsets of the lost ones. For a partition without a stored offset, pass 0.
+   * @throws ConnectError if a restore has lost records before the offset.
+   */
+  checkOffset(stored: StoredOffset): Promise<number>
 }
 
 /** A connector that writes records to another system. Created by `defineSink`. */

@@ -1,9 +1,16 @@
 /** Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. */
 import type { Producer, ProducerRecord } from '@naru/client'
+import { decodeMarks, encodeMarks, type Mark } from '@naru/client/internal'
 import type { SourceOffset, SourcePosition } from '@naru/connect-api'
 import { parsePositions, stringifyPositions } from '@naru/connect-api/internal'
 import { CompactedTopic, type StoreRecord } from '@naru/service-kit'
 import type { WorkerContext } from '../config/worker-keys.ts'
+
+/**
+ * Marks are stored as the offsets of a connector with this prefix, whose source partitions are
+ * `{task, topic}`, so that other workers ignore them. No connector has such a name.
+ */
+const marksPrefix = '\u0001marks/'
 
 interface StoredOffset extends SourceOffset {
   /** Java orders the fields of a partition differently, and a key must keep its exact text. */
@@ -57,7 +64,7 @@ export class OffsetStore {
         name,
         partitions: config['offset.storage.partitions'],
         replicationFactor: config['offset.storage.replication.factor'],
-        apply: (record) => apply(offsets, record),
+        apply: (record) => applyOffset(offsets, record),
       })
       return { topic: this.#readers.use(topic), offsets }
     } catch (error) {
@@ -67,7 +74,7 @@ export class OffsetStore {
   }
 }
 
-function apply(offsets: OffsetTopic['offsets'], { key, value }: StoreRecord): void {
+export function applyOffset(offsets: OffsetTopic['offsets'], { key, value }: StoreRecord): void {
   const [connector, partition] = parsePositions(key) as [string, SourcePosition]
   const offset = parsePositions(value ?? 'null') as SourcePosition | null
   const partitions = offsets.get(connector) ?? new Map<string, StoredOffset>()
@@ -81,14 +88,23 @@ function apply(offsets: OffsetTopic['offsets'], { key, value }: StoreRecord): vo
  * topic holds a copy that may lag (KIP-618).
  */
 export class ConnectorOffsets {
-  readonly #connector: string
+  readonly connector: string
   readonly #topics: readonly OffsetTopic[]
   readonly #producer: Producer
 
   constructor(connector: string, topics: readonly OffsetTopic[], producer: Producer) {
-    this.#connector = connector
+    this.connector = connector
     this.#topics = topics
     this.#producer = producer
+  }
+
+  /** The topic that takes precedence, and has the marks. */
+  get topic(): string {
+    return this.#primary.topic.name
+  }
+
+  get #primary(): OffsetTopic {
+    return this.#topics[0] as OffsetTopic
   }
 
   /** Makes every earlier commit visible. */
@@ -106,7 +122,7 @@ export class ConnectorOffsets {
   }
 
   list(): SourceOffset[] {
-    const entries = this.#topics.flatMap(({ offsets }) => [...(offsets.get(this.#connector) ?? [])])
+    const entries = this.#topics.flatMap(({ offsets }) => [...(offsets.get(this.connector) ?? [])])
     return [...new Map(entries.reverse()).values()].map(({ partition, offset }) => ({
       partition,
       offset,
@@ -122,21 +138,53 @@ export class ConnectorOffsets {
     await this.#producer.sendAll(this.#records(this.#topics.slice(1), offsets))
   }
 
-  /** Stores offsets for a connector whose tasks have stopped. */
+  /** Whether a key of the topic is that of one of the connector's offsets. */
+  isOwnKey(key: Buffer | null): boolean {
+    return String(key).startsWith(`[${JSON.stringify(this.connector)},`)
+  }
+
+  /** By task id. */
+  marks(): Map<number, Mark[]> {
+    const byTask = Map.groupBy(this.#storedMarks(), ({ partition }) => Number(partition['task']))
+    const decode = ({ offset }: StoredOffset) => decodeMarks(String(offset?.['marks']))
+    return new Map(byTask.entries().map(([task, stored]) => [task, stored.flatMap(decode)]))
+  }
+
+  /**
+   * Stores the marks of a task in one topic, or deletes them if there are none. All marks are in
+   * one partition, so that a restore takes those of a connector back together.
+   */
+  marksRecord(task: number, topic: string, marks: readonly Mark[]): ProducerRecord {
+    return {
+      topic: this.topic,
+      partition: 0,
+      key: stringifyPositions([marksPrefix + this.connector, { task, topic }]),
+      value: marks.length === 0 ? null : stringifyPositions({ marks: encodeMarks(marks) }),
+    }
+  }
+
+  /** Stores offsets for a connector whose tasks have stopped. No mark vouches for them. */
   async write(offsets: readonly SourceOffset[]): Promise<void> {
     await this.copy(offsets)
     await this.#producer.sendAll(this.records(offsets))
+    await this.#producer.sendAll(
+      this.#storedMarks().map(({ key }) => ({ topic: this.topic, partition: 0, key, value: null })),
+    )
+  }
+
+  #storedMarks(): StoredOffset[] {
+    return [...(this.#primary.offsets.get(marksPrefix + this.connector)?.values() ?? [])]
   }
 
   #find({ offsets }: OffsetTopic, partition: SourcePosition): StoredOffset | undefined {
-    return offsets.get(this.#connector)?.get(stringifyPositions(partition))
+    return offsets.get(this.connector)?.get(stringifyPositions(partition))
   }
 
   #records(topics: readonly OffsetTopic[], offsets: readonly SourceOffset[]): ProducerRecord[] {
     return topics.flatMap((target) =>
       offsets.map(({ partition, offset }) => ({
         topic: target.topic.name,
-        key: this.#find(target, partition)?.key ?? stringifyPositions([this.#connector, partition]),
+        key: this.#find(target, partition)?.key ?? stringifyPositions([this.connector, partition]),
         value: offset && stringifyPositions(offset),
       })),
     )

@@ -1,9 +1,11 @@
 // A supervised exactly-once source with the most forgiving policies, and a recording producer.
 import { AssertionError, silentLogger } from '@naru/base'
+import { batchApi } from '@naru/client/internal'
 import type { SourceBatch } from '@naru/connect-api'
 import { SimulatedClock } from '@naru/fakes'
 import { expect, it, vi } from 'vitest'
 import { testPlanner } from '../testing/planner.ts'
+import { SourceMarks } from './source-marks.ts'
 import { SourceWriter } from './source-writer.ts'
 import { Supervisor } from './supervisor.ts'
 import type { TaskHost, TaskStatus } from './task.ts'
@@ -24,13 +26,16 @@ const offsets = [{ partition: {}, offset: { n: 1 } }]
 async function supervise(read: (stop: () => void) => AsyncIterable<SourceBatch>) {
   const plan = await testPlanner({ 'exactly.once.source.support': 'enabled' }).plan(config)
   const resolved = async () => {}
-  const transaction = { sendAll: resolved, commit: vi.fn(resolved) }
+  const transaction = { sendAll: async () => [], commit: vi.fn(resolved) }
   const producer = {
     initTransactions: resolved,
     beginTransaction: async () => transaction,
     ready: resolved,
+    flush: resolved,
     [Symbol.asyncDispose]: resolved,
   }
+  const marks = { addTopic: resolved, records: async () => [] } as unknown as SourceMarks
+  using _ = vi.spyOn(SourceMarks, 'open').mockResolvedValue(marks)
   const connector = { ...plan.connector, read: () => read(() => void supervisor.stop()) }
   const clock = new SimulatedClock()
   const host = {
@@ -41,8 +46,12 @@ async function supervise(read: (stop: () => void) => AsyncIterable<SourceBatch>)
       'config.providers.reload.interval.ms': 60_000,
     },
     planner: { plan: async () => ({ ...plan, connector, topicCreation: {} }) },
-    openClient: async () => ({ producer: () => producer, destroy: resolved }),
-    offsets: { of: async () => ({ records: () => [], copy: resolved }) },
+    openClient: async () => ({
+      producer: () => producer,
+      destroy: resolved,
+      [batchApi]: { historyGuard() {} },
+    }),
+    offsets: { of: async () => ({ records: () => [], copy: resolved, catchUp: resolved }) },
     fenceZombies: resolved,
     onRecords() {},
   } as unknown as TaskHost

@@ -3,10 +3,12 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@naru/base'
+import { batchApi } from '@naru/client/internal'
 import { systemClock } from '@naru/platform'
 import { issueCertificate } from '@naru/platform/tls'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { testPlanner } from '../testing/planner.ts'
+import { SourceMarks } from './source-marks.ts'
 import { Supervisor } from './supervisor.ts'
 import type { TaskHost } from './task.ts'
 
@@ -30,6 +32,7 @@ it('restarts a task for a renewed key store, but not for a corrupt one', async (
   const stores = { 'ssl.keystore.location': path, 'ssl.truststore.location': '' }
   const resolved = async () => {}
   const producer = { flush: resolved, ready: resolved, [Symbol.asyncDispose]: resolved }
+  using _ = vi.spyOn(SourceMarks, 'open').mockResolvedValue({ records() {} } as never)
   const setTimer: typeof systemClock.setTimer = (delayMs, callback) => {
     if (delayMs === 5) counts.checks++
     return systemClock.setTimer(delayMs, callback)
@@ -51,8 +54,12 @@ it('restarts a task for a renewed key store, but not for a corrupt one', async (
         topicCreation: {},
       }),
     },
-    openClient: async () => ({ producer: () => producer, destroy: resolved }),
-    offsets: { of: async () => ({ records: () => [], copy: resolved }) },
+    openClient: async () => ({
+      producer: () => producer,
+      destroy: resolved,
+      [batchApi]: { historyGuard() {} },
+    }),
+    offsets: { of: async () => ({ records: () => [], copy: resolved, catchUp: resolved }) },
     fenceZombies: resolved,
     onRecords() {},
   } as unknown as TaskHost

@@ -8,7 +8,7 @@ import {
   type GroupConsumer,
   type TopicPartition,
 } from '@naru/client'
-import { clientTracing, type Tracing } from '@naru/client/internal'
+import { batchApi, clientTracing, type HistoryGuard, type Tracing } from '@naru/client/internal'
 import type { DataError, PartitionOffset, SinkRecord, SinkTask } from '@naru/connect-api'
 import type { SinkPlan } from '../config/planner.ts'
 import { fullMatch } from '../config/worker-keys.ts'
@@ -16,6 +16,7 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
+import { checkPositions, checkStoredOffset, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
 
@@ -44,6 +45,7 @@ class SinkRunner {
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
   readonly #consumer: GroupConsumer
+  readonly #guard: HistoryGuard
   readonly #tracing: Tracing | undefined
   /** The spans of the current `put`. */
   #spans: SinkSpans | undefined
@@ -66,6 +68,7 @@ class SinkRunner {
     this.#errors = new ErrorHandler(run)
     this.#pipeline = new RecordPipeline(run, this.#errors)
     const groupId = sinkGroupOf(run.plan.resolved)
+    this.#guard = run.client[batchApi].historyGuard()
     this.#tracing = run.client[clientTracing]?.forConsumer({ groupId })
     this.#consumer = run.client.consumer({
       ...sessionOptions(run.host.config),
@@ -99,6 +102,7 @@ class SinkRunner {
       reportDropped: (record, reason) =>
         this.#errors.drop(describeRecord(positionOf(record)), reason),
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,
+      checkOffset: (stored) => checkStoredOffset(this.#guard, context.connectorName, stored),
     })
     const ended = new AbortController()
     const signal = AbortSignal.any([this.#run.signal, this.#failure.signal, ended.signal])
@@ -152,6 +156,12 @@ class SinkRunner {
       await this.#consumer.seek(start, start.offset)
       this.#consumed.set(formatPartition(start), start)
     }
+    const { client, plan, spec } = this.#run
+    const positions = partitions.flatMap((it) => this.#consumed.get(formatPartition(it)) ?? [])
+    const groupId = sinkGroupOf(plan.resolved)
+    const committed = await client.admin.groups.offsets(groupId, { requireStable: false })
+    const unrecorded = await checkPositions(this.#guard, spec.connector, { positions, committed })
+    await this.#commitOffsets(unrecorded)
   }
 
   /** Unlike other calls, this one also reaches a task that has failed. */
@@ -173,6 +183,8 @@ class SinkRunner {
   async #deliver(task: SinkTask): Promise<void> {
     const { host, spec, plan, signal } = this.#run
     const batches = this.#pending.splice(0)
+    // The sink would store the offsets of a new history as those of the previous one.
+    this.#guard.requireSameHistory(batches.map(({ topic }) => topic))
     const all = batches.flatMap(({ topic, partition, records }) =>
       records.map(({ offset, timestamp, key, value, headers }) => ({
         topic,
@@ -230,13 +242,18 @@ class SinkRunner {
       `A sink must not commit ${consumed.length} offsets during an unfinished put`,
     )
     if (consumed.length === 0) return
+    this.#guard.requireSameHistory()
     const allowed = (await task.preCommit?.(consumed)) ?? consumed
     const offsets = allowed.filter(
       (entry) =>
         entry.offset >= 0n &&
         entry.offset <= (this.#consumed.get(formatPartition(entry))?.offset ?? -1n),
     )
-    await this.#consumer.commit(offsets).catch((err) => {
+    await this.#commitOffsets(offsets)
+  }
+
+  async #commitOffsets(offsets: readonly PartitionOffset[]): Promise<void> {
+    await this.#consumer.commit(await withMarks(this.#guard, offsets)).catch((err) => {
       // The next commit, or the next owner, makes up for it.
       if (!isTransient(err)) throw err
       this.#run.logger.warn('commit-failed', { err })

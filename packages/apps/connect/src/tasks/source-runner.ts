@@ -1,11 +1,13 @@
 import { abortable } from '@naru/async'
 import { isAssertionFailure } from '@naru/base'
 import type { Producer, ProducerRecord } from '@naru/client'
+import { batchApi } from '@naru/client/internal'
 import type { SourceBatch } from '@naru/connect-api'
 import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { ErrorHandler } from './error-handler.ts'
 import { RecordPipeline } from './record-pipeline.ts'
+import { SourceMarks } from './source-marks.ts'
 import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
 import { topicReader } from './topic-reader.ts'
@@ -26,7 +28,11 @@ export async function runSource(run: SourceRun): Promise<void> {
     await host.fenceZombies(spec, signal)
   }
   const offsets = await host.offsets.of(spec.connector, plan.settings['offsets.storage.topic'])
-  await new SourceRunner(run, producer, offsets).run()
+  await offsets.catchUp(signal)
+  const guard = run.client[batchApi].historyGuard()
+  const task = { taskId: spec.id, exactlyOnce: plan.exactlyOnce }
+  const marks = await abortable(SourceMarks.open(guard, offsets, task), signal)
+  await new SourceRunner(run, producer, offsets, marks).run()
 }
 
 function createProducer({ host, spec, plan, client }: SourceRun): Producer {
@@ -54,6 +60,7 @@ function commitIntervalMs({ host, plan: { settings, exactlyOnce } }: SourceRun):
 class SourceRunner {
   readonly #run: SourceRun
   readonly #offsets: ConnectorOffsets
+  readonly #marks: SourceMarks
   readonly #writer: SourceWriter
   readonly #errors: ErrorHandler
   readonly #pipeline: RecordPipeline
@@ -64,10 +71,12 @@ class SourceRunner {
   #isCommitRequested = false
   #commitDueMs: number
 
-  constructor(run: SourceRun, producer: Producer, offsets: ConnectorOffsets) {
+  constructor(run: SourceRun, producer: Producer, offsets: ConnectorOffsets, marks: SourceMarks) {
     this.#run = run
     this.#offsets = offsets
+    this.#marks = marks
     const store = {
+      marks: marks.records.bind(marks),
       records: offsets.records.bind(offsets),
       copy: (committed: Parameters<typeof offsets.copy>[0]) => {
         this.#caughtUp = undefined
@@ -162,8 +171,9 @@ class SourceRunner {
     for (const { topic } of records) counts.set(topic, (counts.get(topic) ?? 0) + 1)
     const { settingsOf } = plan.topicCreation
     for (const topic of counts.keys()) {
-      if (settingsOf === undefined || this.#knownTopics.has(topic)) continue
-      await createTopicIfAbsent(client, topic, settingsOf(topic))
+      if (this.#knownTopics.has(topic)) continue
+      if (settingsOf !== undefined) await createTopicIfAbsent(client, topic, settingsOf(topic))
+      await abortable(this.#marks.addTopic(topic), signal)
       this.#knownTopics.add(topic)
     }
     await abortable(this.#partitions.check(records), signal)

@@ -12,6 +12,7 @@ function setUp(exactlyOnce: boolean) {
   const sendAll = async ([record]: readonly ProducerRecord[]) => {
     if (record?.topic === 'data') await acknowledgement.promise
     if (record !== undefined) events.push(`${record.topic} ${record.value}`)
+    return record ? [{ topic: record.topic, partition: 0, offset: BigInt(events.length) }] : []
   }
   const resolved = async () => {}
   const transaction = { sendAll, commit: resolved }
@@ -27,6 +28,10 @@ function setUp(exactlyOnce: boolean) {
       records: (offsets) =>
         offsets.map(({ offset }) => ({ topic: 'offsets', value: String(offset?.['n']) })),
       copy: resolved,
+      marks: async (written) => {
+        const ends = Array.from(written, ({ topic, offset }) => `${topic}<${offset}`)
+        return [{ topic: 'marks', value: ends.join(' ') }]
+      },
     },
     exactlyOnce ? { clock, timeoutMs: 1000 } : undefined,
   )
@@ -50,7 +55,9 @@ describe('source writer', () => {
     expect(events).toEqual([])
     acknowledgement.resolve()
     await committed
-    expect(events.join()).toBe('data 1,data 2,data 3,offsets 2,onCommit 1,onCommit 2,onCommit 3')
+    expect(events.join()).toBe(
+      'data 1,data 2,data 3,offsets 2,marks data<4 offsets<5,onCommit 1,onCommit 2,onCommit 3',
+    )
   })
 
   it('commits nothing after a failed send', async () => {

@@ -1,12 +1,22 @@
 import { SerialQueue } from '@naru/async'
 import { assert, type Clock } from '@naru/base'
-import type { Producer, ProducerRecord, Transaction } from '@naru/client'
+import {
+  formatPartition,
+  type Producer,
+  type ProducerRecord,
+  type RecordMetadata,
+  type Transaction,
+} from '@naru/client'
+import type { LogOffset } from '@naru/client/internal'
 import { ConnectError, type SourceBatch, type SourceOffset } from '@naru/connect-api'
 import { stringifyPositions } from '@naru/connect-api/internal'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { isTransient } from './failures.ts'
 
-export type OffsetWriter = Pick<ConnectorOffsets, 'records' | 'copy'>
+export interface OffsetWriter extends Pick<ConnectorOffsets, 'records' | 'copy'> {
+  /** The records that end a commit, given the end of its other records in each partition. */
+  marks(written: Iterable<LogOffset>): Promise<ProducerRecord[]>
+}
 
 export interface TransactionOptions {
   readonly clock: Pick<Clock, 'monotonic'>
@@ -24,6 +34,8 @@ export class SourceWriter {
   readonly #transactions: TransactionOptions | undefined
   /** The latest uncommitted offset of each source partition. */
   readonly #offsets = new Map<string, SourceOffset>()
+  /** The end of the uncommitted records, by partition name. */
+  readonly #written = new Map<string, LogOffset>()
   #callbacks: (() => void | Promise<void>)[] = []
   #transaction: Transaction | undefined
   #transactionStartMs = 0
@@ -57,11 +69,7 @@ export class SourceWriter {
         this.#transactionStartMs = this.#transactions.clock.monotonic()
         this.#transaction = await this.#producer.beginTransaction()
       }
-      const sending = (this.#transaction ?? this.#producer).sendAll(records).then(
-        () => {},
-        (cause) => void this.#fail(cause),
-      )
-      void this.#sends.run(() => sending)
+      this.#send(records)
       for (const offset of offsets) this.#offsets.set(stringifyPositions(offset.partition), offset)
       // Keep only the callback: the batch would hold its records in memory until the commit.
       if (onCommit !== undefined) this.#callbacks.push(onCommit)
@@ -79,23 +87,44 @@ export class SourceWriter {
     await this.#guard('committing', async () => {
       if (this.#transactions !== undefined) this.#assertAtomic(isExhausted)
       const offsets = [...this.#offsets.values()]
-      const records = this.#store.records(offsets)
-      if (this.#transaction === undefined) {
-        await this.#producer.flush()
-        await this.#sends.drain()
-        if (this.#failed !== undefined) throw this.#failed.cause
-        await this.#producer.sendAll(records)
-      } else {
-        // If this send or an earlier one fails, so does the commit.
-        this.#transaction.sendAll(records).catch(() => {})
-        await this.#transaction.commit()
-        this.#transaction = undefined
-      }
+      if (this.#transaction === undefined) await this.#flush()
+      this.#send(this.#store.records(offsets))
+      await this.#flush()
+      // Without a transaction, an exactly-once producer cannot send, and has nothing to commit.
+      if (this.#isDirty) this.#send(await this.#store.marks(this.#written.values()))
+      await this.#flush()
+      await this.#transaction?.commit()
+      this.#transaction = undefined
+      this.#written.clear()
       await this.#store.copy(offsets)
       this.#offsets.clear()
       this.#isDirty = false
       for (const callback of this.#callbacks.splice(0)) await callback()
     })
+  }
+
+  #send(records: readonly ProducerRecord[]): void {
+    if (records.length === 0) return
+    const sending = (this.#transaction ?? this.#producer).sendAll(records).then(
+      (lastRecords) => this.#onSent(lastRecords),
+      (cause) => void this.#fail(cause),
+    )
+    void this.#sends.run(() => sending)
+  }
+
+  #onSent(lastRecords: readonly RecordMetadata[]): void {
+    for (const last of lastRecords) {
+      const name = formatPartition(last)
+      // Sends that span several partitions can settle out of order.
+      if (last.offset >= (this.#written.get(name)?.offset ?? 0n))
+        this.#written.set(name, { ...last, offset: last.offset + 1n })
+    }
+  }
+
+  async #flush(): Promise<void> {
+    await this.#producer.flush()
+    await this.#sends.drain()
+    if (this.#failed !== undefined) throw this.#failed.cause
   }
 
   #assertAtomic(isExhausted: boolean): void {

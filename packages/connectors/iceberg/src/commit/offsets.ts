@@ -3,7 +3,8 @@
  *
  * Each topic has one table property, which survives the expiry of snapshots. The property changes
  * only together with the branch, so a commit that asserts the branch's snapshot also asserts the
- * offsets. A recreated topic starts again at 0, and therefore the key has the topic's id.
+ * offsets. A recreated topic starts again at 0, and therefore the key has the topic's id. A second
+ * property, of the same form, has the history of the cluster to which each offset belongs.
  */
 import { ConnectError } from '@naru/connect-api'
 import type { Properties } from '../spec/metadata.ts'
@@ -12,6 +13,8 @@ export interface SourcePartition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
+  /** The history of the cluster in which the task reads the partition. */
+  readonly history: number
 }
 
 /** The records of one partition that an append covers. */
@@ -37,13 +40,15 @@ export class TableOffsets {
     this.#connector = connector
   }
 
-  keyOf({ topicId }: SourcePartition): string {
-    return `naru.offsets.${this.#connector}.${topicId}`
-  }
-
   /** The offset of the first record that the table does not have, if it has any. */
   read(properties: Properties, source: SourcePartition): bigint | undefined {
-    return this.#parse(properties, source).get(source.partition)
+    return parse(properties, this.#keyOf('offsets', source)).get(source.partition)
+  }
+
+  /** The history of that offset, unless an earlier version has stored it. */
+  readHistory(properties: Properties, source: SourcePartition): number | undefined {
+    const history = parse(properties, this.#keyOf('history', source)).get(source.partition)
+    return history === undefined ? undefined : Number(history)
   }
 
   stateOf(properties: Properties, ranges: readonly OffsetRange[]): AppendState {
@@ -54,29 +59,38 @@ export class TableOffsets {
 
   /** The properties to set. They keep the offsets of other tasks' partitions. */
   advance(properties: Properties, ranges: readonly OffsetRange[]): Properties {
-    const updates: Record<string, string> = {}
-    for (const [key, group] of Map.groupBy(ranges, ({ source }) => this.keyOf(source))) {
-      const { source } = group[0] as OffsetRange
-      const offsets = this.#parse(properties, source)
-      for (const range of group) offsets.set(range.source.partition, range.to)
-      const entries = [...offsets].sort(([a], [b]) => a - b).map((entry) => entry.join('='))
-      updates[key] = `${source.topic}:${entries.join(',')}`
+    const changed = new Map<string, { topic: string; values: Map<number, bigint> }>()
+    const set = (key: string, { topic, partition }: SourcePartition, value: bigint) => {
+      const values = changed.get(key)?.values ?? parse(properties, key)
+      changed.set(key, { topic, values: values.set(partition, value) })
     }
-    return updates
-  }
-
-  #parse(properties: Properties, source: SourcePartition): Map<number, bigint> {
-    const key = this.keyOf(source)
-    const text = properties[key]
-    const entries = text?.slice(text.indexOf(':') + 1).split(',') ?? []
-    return new Map(
-      entries.map((entry) => {
-        const [, partition, offset] = /^(\d+)=(\d+)$/.exec(entry) ?? []
-        if (offset !== undefined) return [Number(partition), BigInt(offset)]
-        throw new ConnectError(
-          `The table property ${key} must have the form TOPIC:0=12,1=34, got ${text}`,
-        )
+    for (const { source, to } of ranges) {
+      set(this.#keyOf('offsets', source), source, to)
+      set(this.#keyOf('history', source), source, BigInt(source.history))
+    }
+    return Object.fromEntries(
+      changed.entries().map(([key, { topic, values }]) => {
+        const entries = [...values].sort(([a], [b]) => a - b).map((entry) => entry.join('='))
+        return [key, `${topic}:${entries.join(',')}`]
       }),
     )
   }
+
+  #keyOf(kind: 'offsets' | 'history', { topicId }: SourcePartition): string {
+    return `naru.${kind}.${this.#connector}.${topicId}`
+  }
+}
+
+function parse(properties: Properties, key: string): Map<number, bigint> {
+  const text = properties[key]
+  const entries = text?.slice(text.indexOf(':') + 1).split(',') ?? []
+  return new Map(
+    entries.map((entry) => {
+      const [, partition, offset] = /^(\d+)=(\d+)$/.exec(entry) ?? []
+      if (offset !== undefined) return [Number(partition), BigInt(offset)]
+      throw new ConnectError(
+        `The table property ${key} must have the form TOPIC:0=12,1=34, got ${text}`,
+      )
+    }),
+  )
 }

@@ -38,6 +38,7 @@ describe('offsets', () => {
       [3, 3n],
     ])
     expect(harness.catalog.metadataOf('db.t').properties).toEqual({
+      'naru.history.sink.first': 'events:0=0',
       'naru.offsets.sink.first': 'events:0=3',
     })
   })
@@ -62,6 +63,21 @@ describe('offsets', () => {
     const task = await harness.start()
     task.positions.set(0, 1n)
     await expect(task.poll()).rejects.toThrow('The offset of events-0 must be above 2, got 1')
+  })
+
+  it.each([
+    {},
+    {
+      'iceberg.tables': '',
+      'iceberg.tables.dynamic-enabled': 'true',
+      'iceberg.tables.route-field': 'to',
+    },
+  ])('of an earlier history do not skip the records of a restored cluster %#', async (config) => {
+    const harness = new Harness(config)
+    await harness.write([{ id: 0, to: 'db.t' }])
+    harness.history = 1
+    harness.committed[0] = 0n
+    await expect(harness.write([])).rejects.toThrow('Offset 1 was lost')
   })
 
   it('are kept apart for two connectors', async () => {

@@ -21,7 +21,7 @@ import type { TableWriter } from './table-writer.ts'
 export type IcebergContext = TableContext &
   Pick<
     SinkTaskContext<typeof icebergKeys>,
-    'config' | 'resources' | 'reportError' | 'reportDropped' | 'topicId'
+    'config' | 'resources' | 'reportError' | 'reportDropped' | 'topicId' | 'checkOffset'
   >
 
 interface Assignment extends SourcePartition {
@@ -86,8 +86,17 @@ export class IcebergTask implements SinkTask {
       const assigned = this.#assignments.get(topic) ?? new Map<number, Assignment>()
       this.#assignments.set(topic, assigned)
       for (const { partition } of group) {
-        const source = { topic, topicId, partition, last: -1n, firstUnconfirmed: undefined }
+        const history = await this.#context.checkOffset({ topic, partition, offset: 0n })
+        const source = {
+          topic,
+          topicId,
+          partition,
+          history,
+          last: -1n,
+          firstUnconfirmed: undefined,
+        }
         assigned.set(partition, source)
+        for (const writer of writers) await writer?.check(source, this.#context)
         const stored = writers.flatMap((writer) => writer?.storedOffset(source) ?? [])
         if (config['iceberg.tables.route-field'] !== '' || stored.length < writers.length) continue
         const offset = stored.reduce((a, b) => (a < b ? a : b))
@@ -163,6 +172,7 @@ export class IcebergTask implements SinkTask {
       if (names.length === 0) this.#context.reportDropped(record, 'it is routed to no table')
       for (const name of names) {
         const writer = this.#tables.get(name) ?? (await this.#tables.loadOrCreate(name, data))
+        if (!writer.knows(source)) await writer.check(source, this.#context)
         if (offset >= (writer.storedOffset(source) ?? 0n))
           rows.push([writer, await writer.prepare(data, batch)])
       }

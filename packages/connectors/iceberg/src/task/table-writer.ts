@@ -1,4 +1,4 @@
-import { DataError, RetriableError } from '@naru/connect-api'
+import { DataError, RetriableError, type SinkTaskContext } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue } from '@naru/data'
 import { Append } from '../commit/append.ts'
 import { type OffsetRange, type SourcePartition, TableOffsets } from '../commit/offsets.ts'
@@ -48,6 +48,18 @@ export class TableWriter implements AsyncDisposable {
   /** The offset of the first record of a partition that the table lacks, if it has any. */
   storedOffset(source: SourcePartition): bigint | undefined {
     return this.#progressOf(source).stored
+  }
+
+  knows(source: SourcePartition): boolean {
+    return this.#progress.has(source)
+  }
+
+  /** Call it first for each partition: its offset could skip the records of a restored cluster. */
+  async check(source: SourcePartition, context: Pick<SinkTaskContext<unknown>, 'checkOffset'>) {
+    const { topic, partition } = source
+    const offset = this.storedOffset(source) ?? 0n
+    const history = this.#offsets.readHistory(this.table.metadata.properties, source)
+    await context.checkOffset({ topic, partition, offset, history })
   }
 
   forget(source: SourcePartition): void {

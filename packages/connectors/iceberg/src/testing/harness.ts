@@ -33,6 +33,8 @@ export class Harness {
   /** The offsets of the consumer group. */
   readonly committed = [0n, 0n]
   topicId = 'first'
+  /** Each restore has lost all records. */
+  history = 0
   readonly #config: RawConfig
 
   constructor(config: RawConfig = {}, seed = 1) {
@@ -68,6 +70,10 @@ export class Harness {
       reportError: async (_, error) => void this.errors.push(error),
       reportDropped: (_, reason) => void this.dropped.push(reason),
       topicId: async () => this.topicId,
+      checkOffset: async ({ offset, history = this.history }) => {
+        if (offset > 0n && history < this.history) throw new Error(`Offset ${offset} was lost`)
+        return this.history
+      },
     })
     const assigned = partitions.map((partition) => ({ topic, partition }))
     const positions = new Map(partitions.map((each) => [each, committed[each] as bigint]))

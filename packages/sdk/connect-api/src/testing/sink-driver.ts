@@ -116,6 +116,7 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
         : undefined,
       reportDropped: (record, reason) => void this.dropped.push({ record, reason }),
       topicId: async (topic) => `id-of-${topic}`,
+      checkOffset: async () => 0,
     })
     return { task, positions: new Map() }
   }

@@ -1,0 +1,98 @@
+/**
+ * Ties the offsets of a source to its output. The partitions of both are restored independently, so
+ * each commit ends with marks for all the partitions that it has written, those of offsets too.
+ */
+import { formatPartition, type ProducerRecord } from '@naru/client'
+import type { HistoryGuard, LogOffset, Mark } from '@naru/client/internal'
+import { ConnectError } from '@naru/connect-api'
+import type { ConnectorOffsets } from '../storage/offset-store.ts'
+
+type Store = Pick<ConnectorOffsets, 'connector' | 'topic' | 'isOwnKey' | 'marks' | 'marksRecord'>
+
+interface TaskOptions {
+  readonly taskId: number
+  readonly exactlyOnce: boolean
+}
+
+/** The marks of one run of a source task. */
+export class SourceMarks {
+  readonly #guard: HistoryGuard
+  readonly #store: Store
+  readonly #options: TaskOptions
+  /** By topic, then by partition name. */
+  readonly #marks = new Map<string, Map<string, Mark>>()
+  /** The topics whose marks differ from the stored ones. */
+  readonly #changed = new Set<string>()
+
+  private constructor(guard: HistoryGuard, store: Store, options: TaskOptions) {
+    this.#guard = guard
+    this.#store = store
+    this.#options = options
+  }
+
+  /**
+   * The store must have caught up.
+   *
+   * @throws ConnectError if the offsets and the output were restored to different points.
+   */
+  static async open(guard: HistoryGuard, store: Store, options: TaskOptions): Promise<SourceMarks> {
+    const { connector } = store
+    const stored = store.marks()
+    const mismatch = await guard.findMismatch([...stored.values()].flat(), (topic) => {
+      if (topic === store.topic) return (key) => store.isOwnKey(key)
+      return options.exactlyOnce ? 'transactions' : 'none'
+    })
+    if (mismatch !== undefined) {
+      const path = `/connectors/${connector}`
+      throw new ConnectError(
+        `Connector ${connector} cannot continue after the restore of the cluster: ${mismatch}`,
+        {
+          hint: `PUT ${path}/stop, then PATCH ${path}/offsets with the offsets that match the restored topics or DELETE them to start over, then PUT ${path}/resume`,
+        },
+      )
+    }
+    const marks = new SourceMarks(guard, store, options)
+    const own = stored.get(options.taskId) ?? []
+    for (const topic of new Set([store.topic, ...own.map((mark) => mark.topic)]))
+      await marks.#renew(topic, own)
+    return marks
+  }
+
+  /** Call it before the first record is sent to a topic. */
+  async addTopic(topic: string): Promise<void> {
+    if (!this.#marks.has(topic)) await this.#renew(topic, [])
+  }
+
+  /** The records that end a commit. `written` has the end of its records in each partition. */
+  async records(written: Iterable<LogOffset>): Promise<ProducerRecord[]> {
+    for (const mark of await this.#guard.mark(written, 'written')) this.#set(mark)
+    const records: ProducerRecord[] = []
+    for (const topic of this.#changed) {
+      const marks = this.#marks.get(topic) as Map<string, Mark>
+      // These partitions did not exist when the topic was added.
+      const added = (await this.#guard.partitionsOf(topic))
+        .filter((partition) => !marks.has(formatPartition(partition)))
+        .map((partition) => ({ ...partition, offset: 0n }))
+      for (const mark of await this.#guard.mark(added, 'baseline')) this.#set(mark)
+      records.push(this.#store.marksRecord(this.#options.taskId, topic, [...marks.values()]))
+    }
+    this.#changed.clear()
+    return records
+  }
+
+  async #renew(topic: string, stored: readonly Mark[]): Promise<void> {
+    const marks = await this.#guard.renew(
+      stored.filter((mark) => mark.topic === topic),
+      await this.#guard.partitionsOf(topic),
+      this.#options.exactlyOnce ? 'read_committed' : 'read_uncommitted',
+    )
+    this.#marks.set(topic, new Map(marks.map((mark) => [formatPartition(mark), mark])))
+    this.#changed.add(topic)
+  }
+
+  #set(mark: Mark): void {
+    const marks = this.#marks.get(mark.topic) ?? new Map<string, Mark>()
+    this.#marks.set(mark.topic, marks.set(formatPartition(mark), mark))
+    this.#changed.add(mark.topic)
+  }
+}
