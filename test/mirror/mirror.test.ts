@@ -220,6 +220,38 @@ describe('an offset-preserving mirror', { timeout: 120_000 }, () => {
     expect(values.filter(Boolean)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'committed'])
     expect(await post(`${topic}/verify`)).toMatchObject([{ error: null }])
   })
+
+  it('reports the tombstones that it has lagged past, as does a prefixed one, until it copies again', async () => {
+    const topic = 'tombstones'
+    const copies = { [topic]: topic, tp: `tp.${topic}` }
+    await createFilled(topic, 3, { 'cleanup.policy': 'compact' })
+    await mirror(topic, [topic])
+    await mirror('tp', [topic], 'prefixed')
+    for (const name of Object.keys(copies)) await untilCaughtUp(worker, name)
+    await post('tp/remove', { topics: [topic] })
+    await pause(topic, topic)
+    const filler = source.producer({ lingerMs: 200 })
+    await filler.send({ topic, key: 'k1', value: null })
+    const eager = { 'max.compaction.lag.ms': '1', 'delete.retention.ms': '0' }
+    await source.admin.alterTopicConfigs(topic, eager)
+    const hasKey = async (client: Client, name: string) =>
+      (await recordsIn(client, name)).some(({ key }) => key === 'k1')
+    await eventually('the tombstone is removed', async () => {
+      await filler.send({ topic, key: 'filler', value: '' })
+      return !(await hasKey(source, topic)) || undefined
+    })
+    await source.admin.alterTopicConfigs(topic, { 'max.compaction.lag.ms': undefined })
+    const error = 'The copy has 1 key that the source has deleted, the first at target offset 1'
+    for (const [name, copy] of Object.entries(copies)) {
+      expect((await post(`${name}/add`, { topics: [topic] })).message).toBeUndefined()
+      await untilError(name, error)
+      expect((await post(`${name}/verify`))[0].error).toContain(`naru topic delete ${copy} `)
+      await target.admin.deleteTopic(copy)
+      await untilStatus(worker, name, ({ lag, topics }) => lag === 0 && topics[0]?.error === null)
+      expect(await post(`${name}/verify`)).toMatchObject([{ error: null }])
+      expect(await hasKey(target, copy)).toBe(false)
+    }
+  })
 })
 
 describe('a promotion', { timeout: 120_000 }, () => {

@@ -1,6 +1,6 @@
 /** Reads and compares the logs of either cluster. */
 
-import { crc32c } from '@naru/base'
+import { crc32c, max } from '@naru/base'
 import type { Client, IsolationLevel, Position, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { type BatchHeader, batchesOf, type Record, readBatchHeader, recordsOf } from '@naru/records'
@@ -12,6 +12,12 @@ export type Offsets = ReadonlyMap<number, bigint>
 export interface Batch {
   readonly bytes: Buffer
   readonly header: BatchHeader
+}
+
+/** Offsets from `from` up to, but excluding, `to`. */
+export interface Range {
+  readonly from: bigint
+  readonly to: bigint
 }
 
 export async function offsetOf(
@@ -50,11 +56,11 @@ export async function batchAt(
   return header.recordCount > 0 && header.baseOffset <= offset ? { bytes, header } : undefined
 }
 
-/** The batches with records or markers that overlap a range of offsets. `to` is exclusive. */
+/** The batches with records or markers that overlap a range of offsets. */
 export async function* batchesIn(
   client: Client,
   at: TopicPartition,
-  { from, to }: { readonly from: bigint; readonly to: bigint },
+  { from, to }: Range,
 ): AsyncGenerator<Batch, undefined> {
   for (let offset = from; offset < to; ) {
     const requested = offset
@@ -66,6 +72,21 @@ export async function* batchesIn(
     if (offset === requested)
       throw new Error(`Partition ${at.topic}:${at.partition} returned no batch at offset ${offset}`)
   }
+}
+
+/** The last of {@link batchesIn}. Searches backward, in windows of growing size. */
+export async function lastBatchIn(
+  client: Client,
+  at: TopicPartition,
+  range: Range,
+): Promise<Batch | undefined> {
+  let last = await batchAt(client, at, range.to - 1n)
+  for (let to = range.to - 1n, size = 16n; last === undefined && to > range.from; size *= 16n) {
+    const from = max(range.from, to - size)
+    for await (const batch of batchesIn(client, at, { from, to })) last = batch
+    to = from
+  }
+  return last
 }
 
 /** Identifies the record or marker at `offset`. Undefined if compaction has removed it. */

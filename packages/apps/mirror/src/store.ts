@@ -78,6 +78,15 @@ const checkpointShape = Type.Object({
 
 const failureShape = Type.Object({ message: Type.String(), isPermanent: Type.Boolean() })
 
+const deletedKeysShape = Type.Object({
+  count: Type.Integer(),
+  /** The lowest offset in the copy of a record with such a key. */
+  firstOffset: Type.Integer(),
+})
+
+/** A partition has passed a gap. Without `deletedKeys`, its keys have yet to be compared. */
+const auditShape = Type.Object({ deletedKeys: Type.Optional(deletedKeysShape) })
+
 const syncErrorsShape = Type.Object({
   mirror: Type.Optional(Type.String()),
   topics: Type.Record(Type.String(), Type.String()),
@@ -92,6 +101,8 @@ export type Divergence = Static<typeof divergenceShape>
 export type Demotion = Static<typeof demotionShape>
 export type Checkpoint = Static<typeof checkpointShape>
 export type PartitionFailure = Static<typeof failureShape>
+export type DeletedKeys = Static<typeof deletedKeysShape>
+export type Audit = Static<typeof auditShape>
 export type SyncErrors = Static<typeof syncErrorsShape>
 
 /** The records of one kind, whose keys are `KIND/KEY`. Values are JSON. */
@@ -156,6 +167,8 @@ export class Store {
   readonly checkpoints = new Table('checkpoint', checkpointShape)
   /** The failures of partitions, by {@link partitionKey}. */
   readonly failures = new Table('failure', failureShape)
+  /** The copies that have or may have missed tombstones, by {@link partitionKey}. */
+  readonly audits = new Table('audit', auditShape)
   /** The synchronization errors by mirror id. */
   readonly syncErrors = new Table('sync', syncErrorsShape)
   /** By `MIRROR/GROUP`: the offsets that were last copied, by {@link partitionKey}. */
@@ -184,10 +197,11 @@ export class Store {
     }
     const { mirrors, links, promotions, demotions } = store
     store.configs = await open(configTopic, [mirrors, links, promotions, demotions])
-    const { checkpoints, failures, syncErrors, copiedOffsets, copiedSettings } = store
+    const { checkpoints, failures, audits, syncErrors, copiedOffsets, copiedSettings } = store
     store.state = await open(stateTopic, [
       checkpoints,
       failures,
+      audits,
       syncErrors,
       copiedOffsets,
       copiedSettings,

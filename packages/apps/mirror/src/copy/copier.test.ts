@@ -2,6 +2,7 @@ import { silentLogger } from '@naru/base'
 import type { BatchPoll } from '@naru/client/internal'
 import { batchApi } from '@naru/client/internal'
 import { SeededRandom, SimulatedClock } from '@naru/fakes'
+import { fillerBatch } from '@naru/records'
 import { expect, it } from 'vitest'
 import type { Mirror } from '../mirror.ts'
 import { Copier } from './copier.ts'
@@ -9,7 +10,8 @@ import type { CopyStrategy } from './strategy.ts'
 
 const link = { topic: 'orders', topicId: 'source', targetTopicId: 'target', partitions: 1 }
 
-it('does not resume a regained partition while its previous write is in flight', async () => {
+/** A mirror whose consumer returns `poll` once. */
+function setUp(partitions: number) {
   const clock = new SimulatedClock()
   const poll = Promise.withResolvers<BatchPoll>()
   const polls = [poll.promise, new Promise(() => {})]
@@ -23,24 +25,42 @@ it('does not resume a regained partition while its previous write is in flight',
   const source = {
     [batchApi]: { batchConsumer: () => consumer },
     topic: async () => link,
-    offsets: async () => new Map([[0, 0n]]),
-    admin: { describeTopic: async () => link },
+    offsets: async () =>
+      new Map([
+        [0, 0n],
+        [1, 0n],
+      ]),
+    admin: {
+      describeTopicConfigs: () => clock.sleep(100).then(() => []),
+      describeTopic: async () => ({ ...link, partitions: [] }),
+    },
   }
   const target = { admin: { findTopic: async () => ({ topicId: link.targetTopicId }) } }
-  const store = { failures: new Map() }
+  const store = { failures: new Map(), audits: new Map() }
   const mirror = {
     signal: new AbortController().signal,
-    activeLinks: [link],
+    activeLinks: [{ ...link, partitions }],
     source: async () => source,
     context: { clock, random: new SeededRandom(1), logger: silentLogger, target, store },
   } as unknown as Mirror
+  return { clock, poll, mirror }
+}
+
+it('does not resume a regained partition while its previous write is in flight', async () => {
+  const { clock, poll, mirror } = setUp(1)
   const write = Promise.withResolvers<void>()
   let resumes = 0
   const strategy: CopyStrategy = {
     isolationLevel: 'read_committed',
     async resume() {
       resumes++
-      return { offset: 0n, leaderEpoch: -1, skippedOffsets: 0n, write: () => write.promise }
+      return {
+        offset: 0n,
+        leaderEpoch: -1,
+        skippedOffsets: 0n,
+        isEmpty: true,
+        write: () => write.promise,
+      }
     },
     async [Symbol.asyncDispose]() {},
   }
@@ -56,4 +76,25 @@ it('does not resume a regained partition while its previous write is in flight',
   write.resolve()
   await advance()
   expect(resumes).toBe(2)
+})
+
+it('starts all writes of a fetch together, though one waits for the audit of a gap', async () => {
+  const { clock, poll, mirror } = setUp(2)
+  const startsMs: number[] = []
+  const write = async () => void startsMs.push(clock.monotonic())
+  const strategy: CopyStrategy = {
+    isolationLevel: 'read_committed',
+    resume: async () => ({ offset: 0n, leaderEpoch: -1, skippedOffsets: 0n, isEmpty: true, write }),
+    async [Symbol.asyncDispose]() {},
+  }
+  void new Copier(mirror, strategy, () => true).run()
+  await clock.drive(clock.sleep(1000))
+  const gap = fillerBatch({ baseOffset: 0n, lastOffsetDelta: 0, leaderEpoch: 0 })
+  const fetched = [gap, Buffer.of()].map((bytes, partition) => {
+    return { topic: 'orders', partition, nextOffset: 1n, leaderEpoch: 0, bytes, records: () => [] }
+  })
+  const dueMs = clock.monotonic() + 100
+  poll.resolve({ fetched, failures: [] })
+  await clock.drive(clock.sleep(1000))
+  expect(startsMs).toEqual([dueMs, dueMs])
 })

@@ -3,11 +3,13 @@
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, LogTruncationError, type TopicPartition } from '@naru/client'
 import { type BatchConsumer, batchApi, type FetchedBatches } from '@naru/client/internal'
+import { firstLeaderEpochOf, historyOf } from '@naru/model'
 import { DivergenceError, messageOf, recreatedError } from '../errors.ts'
 import { offsetOf } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { shardOf } from '../shards.ts'
 import { type PartitionFailure, partitionKey } from '../store.ts'
+import { GapAudit, hasGap } from './gap-audit.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
 
 const tickMs = 250
@@ -26,8 +28,15 @@ interface Task extends MirroredPartition, TopicPartition {
   failures: number
   /** The source offset up to which `copy` has been given batches. */
   position: bigint
+  readonly audit: GapAudit
   /** The message of a failed assertion. This worker does not resume the task after one. */
   haltReason?: string
+}
+
+interface Write {
+  readonly task: Task
+  readonly copy: PartitionCopy
+  readonly batches: readonly FetchedBatches[]
 }
 
 export class Copier {
@@ -39,6 +48,7 @@ export class Copier {
   readonly #tasks = new Map<string, Task>()
   #consumer: BatchConsumer | undefined
   #resuming = 0
+  #isAuditing = false
   /** The writes in flight. */
   #round: Promise<unknown> = Promise.resolve()
 
@@ -55,7 +65,10 @@ export class Copier {
   }
 
   get failedPartitions(): number {
-    return [...this.#tasks.values().filter((task) => this.#storedFailure(task))].length
+    const { audits } = this.#mirror.context.store
+    const hasFailed = (task: Task) =>
+      this.#storedFailure(task) ?? audits.get(partitionKey(task.link, task.partition))?.deletedKeys
+    return [...this.#tasks.values().filter(hasFailed)].length
   }
 
   /** The number of synchronization errors of the whole mirror, in its last pass. */
@@ -88,6 +101,7 @@ export class Copier {
       this.#reconcile()
       for (const task of this.#tasks.values()) this.#clearRecovered(task)
       this.#resumeDue(source)
+      this.#auditDue()
       await sleep(context.clock, tickMs, signal)
     }
   }
@@ -110,18 +124,26 @@ export class Copier {
       const task = this.#tasks.get(key)
       return task?.copy === undefined ? [] : { task, copy: task.copy, batches }
     })
-    // Looked up first, so that all writes start in the same tick.
-    const topicIds = await Promise.all(writes.map(({ task }) => cachedTopicId(source, task)))
-    await Promise.all(writes.map((write, index) => this.#write(write, topicIds[index])))
+    // Prepared first, so that all writes start in the same tick.
+    const isReady = await Promise.all(writes.map((write) => this.#prepare(source, write)))
+    await Promise.all(writes.filter((_, at) => isReady[at]).map((write) => this.#write(write)))
   }
 
-  async #write(
-    { task, copy, batches }: { task: Task; copy: PartitionCopy; batches: FetchedBatches[] },
-    topicId: string | undefined,
-  ): Promise<void> {
+  /** Returns false if the partition has failed. */
+  async #prepare(source: Client, { task, batches }: Write): Promise<boolean> {
     try {
-      if (topicId !== task.link.topicId)
+      if ((await cachedTopicId(source, task)) !== task.link.topicId)
         throw new Error(`The id of topic ${task.topic} has changed`)
+      if (hasGap(task.position, batches)) await task.audit.onGap()
+      return true
+    } catch (error) {
+      this.#fail(task, error)
+      return false
+    }
+  }
+
+  async #write({ task, copy, batches }: Write): Promise<void> {
+    try {
       for (const { nextOffset } of batches) {
         assert(
           nextOffset > task.position,
@@ -151,6 +173,7 @@ export class Copier {
           sinceMs: 0,
           failures: 0,
           position: 0n,
+          audit: new GapAudit(this.#mirror, { link, partition }),
         }
         this.#tasks.set(key, task)
         if (task.link.targetTopicId === link.targetTopicId) owned.add(task)
@@ -184,24 +207,44 @@ export class Copier {
     }
   }
 
+  /** One at a time, and only once a partition has caught up, so that one covers all its gaps. */
+  #auditDue(): void {
+    if (this.#isAuditing) return
+    const isCaughtUp = (task: Task) => task.copy !== undefined && this.#consumer?.lag(task) === 0n
+    const task = this.#tasks.values().find((next) => next.audit.isDue && isCaughtUp(next))
+    if (task === undefined) return
+    this.#isAuditing = true
+    void task.audit
+      .run(() => this.#isCurrent(task))
+      .then(() => {
+        this.#isAuditing = false
+        this.#auditDue()
+      })
+  }
+
   async #resume(task: Task, source: Client): Promise<void> {
     const { link, topic, partition } = task
     const { target, clock } = this.#mirror.context
     // A task that was dropped and created again may still have a write in flight.
     await this.#round
-    if ((await source.admin.describeTopic(topic)).topicId !== link.topicId)
-      throw recreatedError(topic)
+    const original = await source.admin.describeTopic(topic)
+    if (original.topicId !== link.topicId) throw recreatedError(topic)
     if ((await target.admin.findTopic(link.targetTopic))?.topicId !== link.targetTopicId)
       throw new Error(`Target topic ${link.targetTopic} was deleted`)
     // In this order, progress by another worker cannot look like a truncation.
     const start = await offsetOf(source, task, 'earliest')
     const copy = await this.#strategy.resume(task, source, start)
     const end = await offsetOf(source, task, 'latest')
-    const { offset, leaderEpoch } = copy
+    const { offset } = copy
+    // Without the epoch of a record, the consumer still validates the position in a new history.
+    const history = historyOf(original.partitions[partition]?.leaderEpoch ?? -1)
+    const leaderEpoch =
+      copy.leaderEpoch >= 0 ? copy.leaderEpoch : firstLeaderEpochOf(history + 1) - 1
     if (offset > end)
       throw new DivergenceError(`The source was truncated from offset ${offset} to ${end}`)
     if (!this.#isCurrent(task)) return
     if (copy.skippedOffsets > 0n) this.#reportSkipped(task, copy)
+    if (copy.isEmpty) task.audit.onEmptyCopy()
     task.copy = copy
     task.position = offset
     task.sinceMs = clock.monotonic()

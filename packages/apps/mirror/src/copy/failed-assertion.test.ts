@@ -26,7 +26,7 @@ async function copyFromOffset5(first: bigint, nextOffset: bigint) {
     [batchApi]: { batchConsumer: () => consumer },
     topic: async () => link,
     offsets: async (_: string, end: string) => new Map([[0, end === 'latest' ? 9n : 0n]]),
-    admin: { describeTopic: async () => link },
+    admin: { describeTopic: async () => ({ ...link, partitions: [] }) },
   }
   let commits = 0
   const producer = {
@@ -48,6 +48,7 @@ async function copyFromOffset5(first: bigint, nextOffset: bigint) {
   }
   let failure: unknown
   const store = {
+    audits: new Map(),
     state: { awaitTransactions: resolved },
     checkpoints: { get: () => ({ offset: 5, leaderEpoch: 0, runs: [] }), record: () => ({}) },
     failures: { get: () => failure, record: (_: string, value: unknown) => value },

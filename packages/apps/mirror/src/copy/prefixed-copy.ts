@@ -144,6 +144,7 @@ export class PrefixedCopy implements CopyStrategy {
       offset: BigInt(checkpoint.offset) + skippedOffsets,
       leaderEpoch: skippedOffsets > 0n ? -1 : checkpoint.leaderEpoch,
       skippedOffsets,
+      isEmpty: copiedEnd === 0n,
       write: (fetched) =>
         writer.write((transaction) => this.#copy({ writer, transaction }, progress, fetched)),
     }

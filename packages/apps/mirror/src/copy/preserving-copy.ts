@@ -1,11 +1,11 @@
 /** Copies whole batches to the same offsets. The target's log end is the only checkpoint. */
 
-import { assert, max } from '@naru/base'
+import { assert, max, min } from '@naru/base'
 import type { Client, ProducerView, TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
 import { recordsOf } from '@naru/records'
 import { DivergenceError } from '../errors.ts'
-import { batchAt, batchesIn, isSameRecord, offsetOf } from '../logs.ts'
+import { batchAt, batchesIn, isSameRecord, lastBatchIn, offsetOf, type Range } from '../logs.ts'
 import type { WorkerContext } from '../mirror.ts'
 import { AppendPlanner } from './append-planner.ts'
 import type { CopyStrategy, MirroredPartition, PartitionCopy } from './strategy.ts'
@@ -30,8 +30,8 @@ export class PreservingCopy implements CopyStrategy {
     const at = { topic, partition }
     const start = await offsetOf(target, at, 'earliest')
     const end = await offsetOf(target, at, 'latest')
-    const hasCopied = end > max(start, sourceStart)
-    const leaderEpoch = hasCopied ? await compareLastBatch(source, target, at, end) : -1
+    const copied = { from: max(start, sourceStart), to: end }
+    const leaderEpoch = copied.from < end ? await compareLastBatch(source, target, at, copied) : -1
     const planner = new AppendPlanner(end, await this.#orphans(source, at, sourceStart, end))
     if (end < sourceStart) {
       // The log start offset may be inside a batch.
@@ -42,6 +42,7 @@ export class PreservingCopy implements CopyStrategy {
       offset: max(end, sourceStart),
       leaderEpoch,
       skippedOffsets: end === 0n ? 0n : max(0n, sourceStart - end),
+      isEmpty: end === 0n,
       write: async (fetched) => {
         for (const { bytes, nextOffset } of fetched) {
           await this.#append(at, planner.copy(bytes))
@@ -76,9 +77,25 @@ export class PreservingCopy implements CopyStrategy {
       const { producerId, transactionStartOffset: first } = producer
       if (first === undefined) continue
       const range = { from: max(first, sourceStart), to: end }
-      if (!(await hasRecordsOf(producerId, source, at, range))) orphans.push(producer)
+      if (await hasRecordsOf(producerId, source, at, range)) continue
+      await this.#requireRemoved(producerId, source, at, range)
+      orphans.push(producer)
     }
     return orphans
+  }
+
+  /**
+   * A source that was restored from the backup of a compacted topic has its committed records
+   * without their producer id. The abort of an orphan would hide them in the copy.
+   */
+  async #requireRemoved(producerId: bigint, source: Client, at: TopicPartition, range: Range) {
+    for await (const { header } of batchesIn(this.#target, at, range)) {
+      const offset = max(header.baseOffset, range.from)
+      if (header.producerId !== producerId || !(await batchAt(source, at, offset))) continue
+      throw new DivergenceError(
+        `The source was restored without the transaction that is open in the copy at offset ${offset}`,
+      )
+    }
   }
 }
 
@@ -90,23 +107,25 @@ async function compareLastBatch(
   source: Client,
   target: Client,
   at: TopicPartition,
-  end: bigint,
+  { from, to: end }: Range,
 ): Promise<number> {
   if ((await offsetOf(source, at, 'latest')) < end) return -1
-  const original = await batchAt(source, at, end - 1n)
+  // Compaction may have removed the last records, and the backup of a compacted topic its markers.
+  const original = await lastBatchIn(source, at, { from, to: end })
   if (original === undefined) return -1
-  const copy = await batchAt(target, at, end - 1n)
-  const copied = new Map(copy && recordsOf(copy.bytes).map((record) => [record.offset, record]))
   const { baseOffset, lastOffset, leaderEpoch } = original.header
+  const offset = min(lastOffset, end - 1n)
+  const copy = await batchAt(target, at, offset)
+  const copied = new Map(copy && recordsOf(copy.bytes).map((record) => [record.offset, record]))
   const isSame =
-    lastOffset === end - 1n &&
+    lastOffset < end &&
     baseOffset === (copy?.header.baseOffset ?? baseOffset) &&
     recordsOf(original.bytes).every((record) =>
       isSameRecord(record, copied.get(record.offset) ?? record),
     )
-  if (isSame) return leaderEpoch
+  if (isSame) return offset === end - 1n ? leaderEpoch : -1
   throw new DivergenceError(
-    `The source was truncated: its batch at offset ${end - 1n} differs from the copy`,
+    `The source was truncated: its batch at offset ${offset} differs from the copy`,
   )
 }
 
@@ -114,7 +133,7 @@ async function hasRecordsOf(
   producerId: bigint,
   client: Client,
   at: TopicPartition,
-  range: { from: bigint; to: bigint },
+  range: Range,
 ): Promise<boolean> {
   for await (const { header } of batchesIn(client, at, range))
     if (header.producerId === producerId) return true

@@ -18,6 +18,8 @@ export interface SourcePosition {
 export interface PartitionCopy extends SourcePosition {
   /** The offsets before `offset` that the source deleted before they were copied. */
   readonly skippedOffsets: bigint
+  /** Whether nothing has been copied yet. */
+  readonly isEmpty: boolean
   /** Writes the next batches. The calls of one tick may share a transaction. */
   write(fetched: readonly FetchedBatches[]): Promise<void>
 }

@@ -5,6 +5,7 @@ import { sleep } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import { isRequested, matches } from '../definition.ts'
+import { describeDeletedKeys } from '../deleted-keys.ts'
 import { deletedError, messageOf } from '../errors.ts'
 import { checksumAt } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -191,6 +192,9 @@ async function progressOf(mirror: Mirror, link: Link) {
     if (failure?.isPermanent) return `${subject} has stopped: ${failure.message}`
     if (end !== sourceEnd)
       return `${subject} ends at offset ${end}, but at ${sourceEnd} on the source`
+    const audit = store.audits.get(partitionKey(link, partition))
+    if (audit?.deletedKeys) return `${subject}: ${describeDeletedKeys(audit.deletedKeys, link)}`
+    if (audit) return `${subject} may have missed tombstones, and its keys are yet to be compared`
     return stableEnds.get(partition) === end ? [] : `${subject} has an open transaction`
   })
   return { problem: problems[0], sourceEnds: [...sourceEnds.values()] }

@@ -3,6 +3,7 @@
 import { abortable } from '@naru/async'
 import type { Client } from '@naru/client'
 import { type Definition, type Resource, selectsTopic, targetTopicOf } from '../definition.ts'
+import { describeDeletedKeys } from '../deleted-keys.ts'
 import { copiedUpTo, type Offsets } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
 import { type Link, partitionKey } from '../store.ts'
@@ -33,7 +34,7 @@ export interface MirrorStatus
   readonly include: readonly Resource[]
   readonly lag: number | null
   readonly error: string | null
-  /** What the mirror cannot copy. */
+  /** What the mirror cannot copy, or may have missed. */
   readonly warnings: readonly string[]
   readonly topics: readonly TopicStatus[]
 }
@@ -66,8 +67,17 @@ export async function statusOf(mirror: Mirror): Promise<MirrorStatus> {
   )
   // Before the first pass, the topics that match a wildcard are unknown.
   const lag = errors === undefined ? null : totalLag(topics)
-  const { mirror: error = null, warnings = [] } = errors ?? {}
+  const error = errors?.mirror ?? null
+  const warnings = [...(errors?.warnings ?? []), ...pendingAudits(mirror)]
   return { id, name, mode, source, patterns, groups, include, lag, error, warnings, topics }
+}
+
+function pendingAudits({ activeLinks, context }: Mirror): string[] {
+  return activeLinks.flatMap((link) => {
+    const audits = partitionsOf(link).map((at) => context.store.audits.get(partitionKey(link, at)))
+    if (!audits.some((audit) => audit && audit.deletedKeys === undefined)) return []
+    return `Topic ${link.topic} may have missed tombstones; its keys are compared once it has caught up`
+  })
 }
 
 async function partitionStatuses(
@@ -96,7 +106,11 @@ async function partitionStatuses(
     const position = isAtStart ? start : copied
     const sourceEnd = numberOf(ends)
     const lag = position === null || sourceEnd === null ? null : Math.max(0, sourceEnd - position)
-    const error = context.store.failures.get(partitionKey(link, partition))?.message ?? null
+    const key = partitionKey(link, partition)
+    const { deletedKeys } = context.store.audits.get(key) ?? {}
+    const error =
+      context.store.failures.get(key)?.message ??
+      (deletedKeys ? describeDeletedKeys(deletedKeys, link) : null)
     return { partition, position, sourceEnd, lag, error }
   })
 }

@@ -3,6 +3,7 @@ import { max, min } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'
 import type { StoredRecord } from '@naru/records'
 import { isRequested, selectsTopic } from '../definition.ts'
+import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { failbackGuide, messageOf, recreatedError } from '../errors.ts'
 import { isSameRecord, offsetOf } from '../logs.ts'
 import type { Mirror } from '../mirror.ts'
@@ -65,7 +66,9 @@ export async function verifyPartition(
       await compare(originals, copies, { ...span, isCompacted }, () => records++)
     }
     const failure = link.isPromoted ? undefined : store.failures.get(partitionKey(link, partition))
-    return { ...original, records, error: failure?.isPermanent ? failure.message : null }
+    if (failure?.isPermanent) return { ...original, records, error: failure.message }
+    const deleted = isCompacted && (await deletedKeysOf(mirror, { link, partition }, signal))
+    return { ...original, records, error: deleted ? describeDeletedKeys(deleted, link) : null }
   } catch (error) {
     return { ...original, records, error: messageOf(error) }
   }
