@@ -60,6 +60,14 @@ export class Raft {
     return this.#replica.isRestored
   }
 
+  /**
+   * Whether this leader was elected by a majority of restored voters, so that committed entries may
+   * be lost. Its next proposal must record that, and ends this state.
+   */
+  get isAfterRollback(): boolean {
+    return this.#role instanceof Leader && this.#role.isAfterRollback
+  }
+
   get recoveryEpoch(): number {
     return this.#replica.recoveryEpoch
   }

@@ -44,6 +44,11 @@ export class Leader implements RoleBehavior {
   readonly #termStart: bigint
   /** The restored voters that elected this leader unanimously, with their recovery epochs. */
   readonly #restoredElectors: ReadonlyMap<ReplicaKey, number>
+  /**
+   * Restored voters recover only up to this entry or a later one. Undefined after a rollback, until
+   * the first proposal records it: a later leader could not tell once the voters have recovered.
+   */
+  #recoveryBarrier: bigint | undefined
   #nextHeartbeatMs: number
   #isHeartbeatDue = true
   #checkQuorumDeadlineMs: number
@@ -57,8 +62,7 @@ export class Leader implements RoleBehavior {
   constructor(replica: Replica, restoredElectors: ReadonlyMap<ReplicaKey, number>) {
     this.#replica = replica
     this.#restoredElectors = restoredElectors
-    // The election has shown that no voter has more than this replica (R15).
-    if (replica.isRestored) replica.markRecovered()
+    if (restoredElectors.size < majority(replica.membership.voters.length)) this.#allowRecovery(0n)
     replica.resetElectionBackoff()
     this.#reads = new ReadIndex(replica.options.limits.reads)
     this.#nextHeartbeatMs = replica.nowMs + replica.options.heartbeatMs
@@ -82,6 +86,11 @@ export class Leader implements RoleBehavior {
   /** Replication progress by peer, for status reports. */
   get progress(): ReadonlyMap<ReplicaKey, Progress> {
     return this.#progress
+  }
+
+  /** Whether a majority of the electors was restored, and nothing has been proposed since (R15). */
+  get isAfterRollback(): boolean {
+    return this.#recoveryBarrier === undefined
   }
 
   step(message: Message): Transition {
@@ -163,7 +172,9 @@ export class Leader implements RoleBehavior {
     if (this.#leadershipTransfer !== undefined) return 'transferInProgress'
     const limit = this.#replica.options.limits.uncommittedBytes
     if (this.#uncommittedBytes >= limit) return 'busy'
-    return { index: this.#append(proposals) }
+    const index = this.#append(proposals)
+    if (this.isAfterRollback) this.#allowRecovery(index)
+    return { index }
   }
 
   read(id: number): LeaderRejection | undefined {
@@ -276,14 +287,24 @@ export class Leader implements RoleBehavior {
     }
   }
 
+  #allowRecovery(barrier: bigint): void {
+    this.#recoveryBarrier = barrier
+    // The election has shown that no voter has more than this replica (R15).
+    if (this.#replica.isRestored) this.#replica.markRecovered()
+  }
+
   #sendHeartbeat(replica: ReplicaKey, progress: Progress): void {
     const { log } = this.#replica
     const { matchIndex } = progress
     const commitIndex = min(matchIndex, log.commitIndex)
     const { round } = this.#reads
     const { isRecovering, recoveryEpoch } = progress
+    const barrier = this.#recoveryBarrier
     const includesRecoveryIndex =
-      isRecovering && this.#hasCommittedInTerm && log.commitIndex >= progress.recoveryBarrier
+      isRecovering &&
+      this.#hasCommittedInTerm &&
+      barrier !== undefined &&
+      log.commitIndex >= max(barrier, progress.recoveryBarrier)
     const recoveryTarget = includesRecoveryIndex
       ? { recoveryTarget: { recoveryEpoch, index: log.commitIndex } }
       : {}
