@@ -1,9 +1,10 @@
 // A whole cluster on older copies of its disks, with a store that has continued since.
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, globSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { afterEach, beforeEach, expect, it, onTestFailed } from 'vitest'
+import { naru } from '../support/naru.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const polling = { timeout: 90_000, interval: 100 }
@@ -62,62 +63,99 @@ async function copyDisks(end: 'stop' | 'kill'): Promise<() => Promise<void>> {
   }
 }
 
-it.each(['stop', 'kill'] as const)(
-  'tiered partitions continue after their remote logs, from copies taken after a %s',
-  async (end) => {
-    const topics = { replicated: 3, single: 1 }
-    const written: string[] = []
-    const upload = (value: string) =>
-      withClient(async (client) => {
-        written.push(value)
-        for (const topic of Object.keys(topics)) {
-          await client.producer().send({ topic, value })
-          await awaitUploads(client, topic, BigInt(written.length))
-        }
-      })
-    await withClient(async ({ admin }) => {
-      for (const [topic, replicas] of Object.entries(topics))
-        await admin.createTopic(topic, { partitions: 1, replicas, configs: tiered })
-    })
-    await upload('before the copy')
-    const restore = await copyDisks(end)
-    await upload('after the copy')
-    await restore()
-    await upload('after the restore')
-    for (const topic of Object.keys(topics)) expect(await read(topic)).toEqual(written)
-  },
-)
+const restoreCommand = (...flags: string[]) =>
+  naru(['cluster', 'restore', '-b', cluster.bootstrap, ...flags], { timeoutMs: polling.timeout })
 
-it('an outdated retention deletes no remote records until the operator has decided', async () => {
-  const topic = 'orders'
-  const backup = join(bucket, 'backups', 'metadata')
-  const unlimited = { 'retention.ms': String(Number.MAX_SAFE_INTEGER) }
-  await withClient(({ admin }) => admin.createTopic(topic, { partitions: 1, configs: tiered }))
-  const restore = await copyDisks('stop')
-  await withClient(async (client) => {
-    await client.admin.alterTopicConfigs(topic, unlimited)
-    await expect
-      .poll(() => readFileSync(backup, 'latin1'), polling)
-      .toContain(unlimited['retention.ms'])
-    await client.producer().send({ topic, value: 'old', timestamp: 1n })
-    await awaitUploads(client, topic, 1n)
+async function awaitProblems(problems: readonly unknown[]): Promise<void> {
+  await withClient(({ admin }) =>
+    expect.poll(() => admin.storage.status(), polling).toMatchObject({ problems }),
+  )
+}
+
+const held = [
+  expect.stringContaining('serves no records'),
+  expect.stringContaining('The store is ahead of the disks'),
+]
+
+/** Writes a record to each of `topics`, and waits until the store has those that it takes. */
+function write(value: string, topics: readonly string[]): Promise<void> {
+  return withClient(async (client) => {
+    for (const topic of topics) {
+      const { offset } = await client.producer().send({ topic, key: value, value })
+      if (topic === 'prices') await awaitBackup(offset + 1n)
+      else if (topic !== 'plain') await awaitUploads(client, topic, offset + 1n)
+    }
   })
+}
+
+/** The name of a segment begins with its end offset. Only `prices` has a backup with records. */
+async function awaitBackup(endOffset: bigint): Promise<void> {
+  const manifests = () =>
+    globSync(`${bucket}/backups/topics/*/0/manifest`).map((path) => readFileSync(path, 'latin1'))
+  const listed = expect.stringContaining(`${String(endOffset).padStart(20, '0')}-`)
+  await expect.poll(manifests, polling).toContainEqual(listed)
+}
+
+const topics = {
+  replicated: { replicas: 3, configs: tiered },
+  single: { replicas: 1, configs: tiered },
+  prices: { replicas: 3, configs: { 'cleanup.policy': 'compact' } },
+  plain: { replicas: 3 },
+}
+const names = Object.keys(topics)
+
+/** Restores copies that lack a record of each topic, and the topic `later`. */
+async function fallBehind(end: 'stop' | 'kill'): Promise<void> {
+  await withClient(async ({ admin }) => {
+    for (const [topic, options] of Object.entries(topics))
+      await admin.createTopic(topic, { partitions: 1, ...options })
+  })
+  await write('before', names)
+  const restore = await copyDisks(end)
+  await withClient(({ admin }) => admin.createTopic('later', { partitions: 1, configs: tiered }))
+  await write('lost', [...names, 'later'])
+  const backup = () => readFileSync(join(bucket, 'backups', 'metadata'), 'latin1')
+  await expect.poll(backup, polling).toContain('later')
   await restore()
+  await awaitProblems(held)
+}
 
-  await withClient(async (client) => {
-    const { admin } = client
-    const problems = [expect.stringMatching(/^backups diverged on 3 brokers.*include orders/)]
-    await expect.poll(() => admin.storage.status(), polling).toMatchObject({ problems })
-    // The restored metadata log overtakes the lost one.
-    for (let count = 0; count < 50; count++)
-      await admin.alterTopicConfigs(topic, { 'max.message.bytes': String(10_000 + count) })
-    await client.producer().send({ topic, value: 'new' })
-    await awaitUploads(client, topic, 2n)
-    expect((await admin.storage.verify()).at(-1)).toMatchObject({ topic: '', corrupt: 1 })
-    await admin.alterTopicConfigs(topic, unlimited)
-    expect(await admin.storage.status()).toMatchObject({ problems })
-    rmSync(backup)
-    await expect.poll(() => admin.storage.status(), polling).toMatchObject({ problems: [] })
-  })
-  expect(await read(topic)).toEqual(['old', 'new'])
+it('a cluster that is behind its store serves no writes, and then takes what it lacks', async () => {
+  await fallBehind('kill')
+  await using impatient = await connect(cluster.bootstrap, { retryTimeoutMs: 500 })
+  await expect(impatient.producer().send({ topic: 'plain', value: 'early' })).rejects.toThrow()
+  const undecided = await restoreCommand('--yes')
+  expect(undecided.code).not.toBe(0)
+  expect(undecided.stderr).toMatch(
+    /--from disks loses.*later: the topic.*prices:0: offsets 1 to 1.*--from store loses\s+nothing/s,
+  )
+
+  expect(await restoreCommand('--from', 'store', '--yes')).toMatchObject({ code: 0 })
+  await write('after', [...names, 'later'])
+  for (const topic of ['replicated', 'single', 'prices'])
+    expect(await read(topic), topic).toEqual(['before', 'lost', 'after'])
+  expect(await read('later')).toEqual(['lost', 'after'])
+  expect(await read('plain')).toEqual(['before', 'after'])
+  await awaitProblems([])
+})
+
+it('choosing the disks cuts the store back, and a later move needs no command', async () => {
+  await fallBehind('stop')
+  expect(await restoreCommand('--from', 'disks', '--yes')).toMatchObject({ code: 0 })
+  await write('after', names)
+  await awaitProblems([])
+
+  await Promise.all(cluster.brokers.map((broker) => broker.stop()))
+  for (const { dataDirectory: path } of cluster.brokers) {
+    cpSync(path, `${path}-moved`, { recursive: true })
+    rmSync(path, { recursive: true })
+    renameSync(`${path}-moved`, path)
+  }
+  await cluster.startAll()
+  await write('moved', names)
+  for (const topic of names) expect(await read(topic), topic).toEqual(['before', 'after', 'moved'])
+  await awaitProblems([])
+  const events = await naru(['events', '-b', cluster.bootstrap])
+  expect(events.stdout).toContain('restored-disks')
+  expect(events.stdout).not.toMatch(/unclean/i)
 })

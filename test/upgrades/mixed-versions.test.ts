@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { versionSupporting } from '../support/other-version.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 
-const older = versionSupporting({ 'metadata.version': [7, 29], 'naru.version': [1, 11] })
+const older = versionSupporting({ 'metadata.version': [7, 29], 'naru.version': [1, 12] })
 const newer = versionSupporting({ 'metadata.version': [7, 31], 'naru.version': [1, 12] })
 const invalidUpdateVersion = 95
 
@@ -45,7 +45,7 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
   for (const broker of cluster.brokers) {
     expect(await levelsSeenBy(broker)).toEqual({
       'metadata.version': 29,
-      'naru.version': 11,
+      'naru.version': 12,
       'share.version': 2,
     })
   }
@@ -83,7 +83,7 @@ it('bootstraps at the common feature level, upgrades, and then rejects older bro
   await workload.waitForMore(20)
   third.entryPoint = undefined
   third.launch()
-  // The current build supports naru.version only up to level 11.
+  // The current build supports naru.version only up to level 12.
   expect(await third.waitForExit()).toBe(1)
   third.entryPoint = newer
   await third.start()

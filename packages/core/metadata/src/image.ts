@@ -36,6 +36,8 @@ export interface DeletedTopic {
 /** A remote log whose objects may still be in the bucket (rule T9 of tiered storage). */
 export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
 
+export type History = Omit<RecordOf<'history'>, 'type'>
+
 export type ClusterRestore = Omit<RecordOf<'clusterRestore'>, 'type'>
 
 /** The cluster metadata. Only `replay` may mutate it. */
@@ -72,6 +74,8 @@ export interface MetadataImage {
   readonly scramCredentials: Map<string, StoredScramCredential>
   /** The nodes that are owed a vote, each with the id of the lost directory that had it. */
   readonly pendingVoters: Map<NodeId, string>
+  /** Undefined until the cluster goes back in time. */
+  history: History | undefined
   /** The latest recovery from the loss of a majority, if any. */
   recovery: QuorumRecovery | undefined
   /** The tiered topics, each with the id of its remote log. */
@@ -82,9 +86,9 @@ export interface MetadataImage {
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
   remoteStoreId: string | undefined
-  /** The highest generation that was announced for a backup of the metadata. -1 if unknown. */
-  backupGeneration: bigint
-  /** Set if this cluster was, or is being, restored from the bucket of another. */
+  /** The highest stamp that was announced for a backup of the metadata. -1 if unknown. */
+  backupStamp: bigint
+  /** The progress of the latest history that had to take the bucket over. */
   restore: ClusterRestore | undefined
 }
 
@@ -108,12 +112,13 @@ export function emptyImage(): MetadataImage {
     clientQuotas: new Map(),
     scramCredentials: new Map(),
     pendingVoters: new Map(),
+    history: undefined,
     recovery: undefined,
     remoteLogIds: new Map(),
     remoteManifests: new Map(),
     deletedRemoteLogs: new Map(),
     remoteStoreId: undefined,
-    backupGeneration: -1n,
+    backupStamp: -1n,
     restore: undefined,
   }
 }
@@ -163,12 +168,13 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     clientQuotas: new Map(image.clientQuotas),
     scramCredentials: new Map(image.scramCredentials),
     pendingVoters: new Map(image.pendingVoters),
+    history: image.history,
     recovery: image.recovery,
     remoteLogIds: new Map(image.remoteLogIds),
     remoteManifests: new Map([...image.remoteManifests].map(([id, set]) => [id, new Set(set)])),
     deletedRemoteLogs: new Map(image.deletedRemoteLogs),
     remoteStoreId: image.remoteStoreId,
-    backupGeneration: image.backupGeneration,
+    backupStamp: image.backupStamp,
     restore: image.restore,
   }
 }

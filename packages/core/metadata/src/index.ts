@@ -69,7 +69,7 @@ export {
 } from './partitions/unclean-elections.ts'
 export { isControllerRegistered, validateController } from './quorum/controllers.ts'
 export type { RecoveryOutcome, RecoveryPlan } from './quorum/quorum-recovery.ts'
-export { planRecovery, recoveryEpochGap } from './quorum/quorum-recovery.ts'
+export { planRecovery } from './quorum/quorum-recovery.ts'
 export {
   isBrokerOnly,
   minClusterSize,
@@ -88,7 +88,21 @@ export {
   readMetadataRecords,
 } from './records/records.ts'
 export { replay } from './records/replay.ts'
-export { isHeld, isRestoring, loadingPartitions } from './restore/cluster-restore.ts'
+export {
+  addSettings,
+  countOwnSettings,
+  replaceSettings,
+  settingsOf,
+  topicDifferences,
+} from './restore/backup-differences.ts'
+export {
+  isHeld,
+  isLoading,
+  isRestoring,
+  isUndecided,
+  loadingPartitions,
+} from './restore/cluster-restore.ts'
+export { historyIdOf } from './restore/history.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
 export {
   backUpInSteps,

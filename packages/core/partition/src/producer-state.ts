@@ -69,7 +69,10 @@ export class ProducerState {
     return latest
   }
 
-  get unstable(): Pick<UnstableTransactions, 'advance' | 'unreplicated' | 'openEntries'> {
+  get unstable(): Pick<
+    UnstableTransactions,
+    'advance' | 'unreplicated' | 'openEntries' | 'firstOpenOffset'
+  > {
     return this.#unstable
   }
 

@@ -62,17 +62,17 @@ export class UnstableTransactions {
       (ranges[i] as TransactionRange).lastOffset >= highWatermark
     ranges.splice(0, firstIndexWhere(ranges.length, isUnreplicated))
     const firstUnstable = min(
-      this.#firstOpenOffset(logStartOffset) ?? highWatermark,
+      this.firstOpenOffset(logStartOffset) ?? highWatermark,
       ranges[0]?.firstOffset ?? highWatermark,
     )
     return min(max(firstUnstable, logStartOffset), highWatermark)
   }
 
   /**
-   * Removes transactions whose records are all deleted. A follower that skips to the leader's log
-   * start offset never receives the markers below it.
+   * The first offset of the oldest open transaction. Removes those whose records are all deleted: a
+   * follower that skips to the leader's log start offset never receives the markers below it.
    */
-  #firstOpenOffset(logStartOffset: bigint): bigint | undefined {
+  firstOpenOffset(logStartOffset: bigint): bigint | undefined {
     for (const producerId of this.#open) {
       const entry = this.#entryOf(producerId)
       const { batchCount } = entry

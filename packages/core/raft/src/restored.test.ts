@@ -47,7 +47,26 @@ describe('an election', () => {
   it('is won unanimously by the latest log if all replicas were restored', () => {
     const replicas = [restored('1', [1n]), restored('2', [1n, 1n]), restored('3', [1n, 1n, 1n])]
     expect(elect(replicas)).toEqual(['3'])
-    expect(replicas.map(({ raft }) => raft.isRecovering)).toEqual([false, false, false])
+  })
+
+  it.each([
+    { restoredCount: 1, isAfterRollback: false },
+    { restoredCount: 2, isAfterRollback: true },
+    { restoredCount: 3, isAfterRollback: true },
+  ])('keeps a restored majority recovering until a proposal is committed: %o', (expected) => {
+    const replicas = ['1', '2', '3'].map((self, index) =>
+      index < expected.restoredCount
+        ? restored(self, [1n])
+        : new TestReplica({ self, term: 1n, log: [1n] }),
+    )
+    const recovering = () => replicas.filter(({ raft }) => raft.isRecovering).length
+    const [leaderId] = elect(replicas)
+    const { raft } = replicas.find(({ self }) => self === leaderId) as TestReplica
+    expect(raft.isAfterRollback).toBe(expected.isAfterRollback)
+    expect(recovering()).toBe(expected.isAfterRollback ? expected.restoredCount : 0)
+    raft.propose([{ kind: 'data', payload: Buffer.alloc(1) }])
+    elect(replicas)
+    expect([raft.isAfterRollback, recovering()]).toEqual([false, 0])
   })
 })
 

@@ -1,5 +1,8 @@
+export type { Claimant, Fence } from './claims.ts'
+export { applyTruncation, decideClaim, discard, isLeftover } from './claims.ts'
 export { findGap, findInconsistency } from './consistency.ts'
-export { compareLog, fingerprintOf, type Lineage, type LocalLog } from './lineage.ts'
+export type { Lineage, LocalLog } from './lineage.ts'
+export { compareLog, fingerprintOf, sharedEndOffset } from './lineage.ts'
 export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
 export { extentOf, isPage, manifestCodec, noFingerprint, pageCodec, sizeOf } from './manifest.ts'
 export {
@@ -31,7 +34,6 @@ export {
   clipExtents,
   emptyManifest,
   inlineFirstPage,
-  isFenced,
   markDeleted,
   markDiverged,
   pageExtent,

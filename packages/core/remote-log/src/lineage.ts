@@ -1,4 +1,5 @@
-import { crc32c } from '@naru/base'
+/** How the log of a replica relates to a manifest. Leaders, backups and restores all ask here. */
+import { crc32c, min } from '@naru/base'
 import { batchHeaderBytes, hasDeleteHorizon, readBatchHeader } from '@naru/records'
 import { type Manifest, noFingerprint } from './manifest.ts'
 
@@ -11,23 +12,50 @@ export interface LocalLog {
 }
 
 /**
- * `continues`: the local log has the same history, and every record after the remote log.
- * `expired`: plain retention deleted the records between the two before tiering began.
- * `diverged`: the local log is shorter, has other records, or starts after an unexplained gap.
+ * - `continues`: the local log has the same history, and every record after the remote log.
+ * - `expired`: plain retention deleted the records between the two before tiering began.
+ * - `gap`: the local log starts after the remote one ends, so the store has lost records.
+ * - `diverged`: the local log is shorter, or has other records, so the store is ahead.
  */
-export type Lineage = 'continues' | 'expired' | 'diverged'
+export type Lineage = 'continues' | 'expired' | 'gap' | 'diverged'
 
-/** Rule T6: compares a leader's log with the remote log, at the latter's last record (KIP-101). */
-export function compareLog(manifest: Manifest, local: LocalLog): Lineage {
-  const { endOffset, initialEndOffset, epochs, hasDiverged } = manifest
+/**
+ * Rule T6: compares a log with the remote log, at the latter's last record (KIP-101). `fingerprint`
+ * is that of the local batch there, if it has one. It exposes a leader epoch that was used twice,
+ * as happens on undeclared snapshots of all disks.
+ */
+export function compareLog(
+  manifest: Manifest,
+  local: LocalLog,
+  fingerprint = noFingerprint,
+): Lineage {
+  const { endOffset, initialEndOffset, epochs, hasDiverged, lastFingerprint } = manifest
   if (local.endOffset < endOffset) return 'diverged'
   if (local.startOffset > endOffset)
-    return local.startOffset <= initialEndOffset ? 'expired' : 'diverged'
-  if (hasDiverged && local.startOffset < endOffset) return 'diverged'
-  const last = epochs.at(-1)
+    return local.startOffset <= initialEndOffset ? 'expired' : 'gap'
   // A replica deletes records only after reconciling them with a leader that had the manifest.
-  if (last === undefined || local.startOffset === endOffset) return 'continues'
-  return local.epochOf(endOffset - 1n) === last.epoch ? 'continues' : 'diverged'
+  if (local.startOffset === endOffset) return 'continues'
+  const isComparable = fingerprint !== noFingerprint && lastFingerprint !== noFingerprint
+  if (hasDiverged || (isComparable && fingerprint !== lastFingerprint)) return 'diverged'
+  const last = epochs.at(-1)
+  return last === undefined || local.epochOf(endOffset - 1n) === last.epoch
+    ? 'continues'
+    : 'diverged'
+}
+
+/**
+ * For a log that has diverged: the offset below which the remote log is known to have its records.
+ * That is its end if it is merely shorter, and otherwise its start, or 0 if they differ even there.
+ */
+export function sharedEndOffset(manifest: Manifest, local: LocalLog): bigint {
+  const isSharedBefore = (offset: bigint) => {
+    const remote = manifest.epochs.findLast(({ startOffset }) => startOffset < offset)
+    const epoch = local.epochOf(offset - 1n)
+    return offset <= manifest.startOffset || epoch < 0 || epoch === remote?.epoch
+  }
+  const isShorter = local.endOffset < manifest.endOffset && !manifest.hasDiverged
+  if (isShorter && isSharedBefore(local.endOffset)) return local.endOffset
+  return isSharedBefore(local.startOffset) ? min(local.startOffset, manifest.endOffset) : 0n
 }
 
 /**

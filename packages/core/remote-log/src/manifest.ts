@@ -36,9 +36,9 @@ export interface Loss {
   readonly isMissing: boolean
 }
 
-/** Orders the writers of a manifest: by cluster first, then by leader. */
+/** Orders the writers of a manifest: by history first, then by leader. */
 export interface WriterEpoch {
-  /** Counts the restores, each of which gives the bucket to a new cluster. */
+  /** Rises whenever a new history takes the bucket over. */
   readonly ownerEpoch: number
   readonly leaderEpoch: number
 }
@@ -66,6 +66,8 @@ export interface Manifest extends WriterEpoch {
   readonly hasDiverged: boolean
   /** The end offset before a restore has cut off lost segments. 0 from the next append on. */
   readonly lostEndOffset: bigint
+  /** An operator has given up this backup for the disks. It stays until its leader rewrites it. */
+  readonly isReplaceable: boolean
 }
 
 export const noFingerprint = -1n
@@ -97,6 +99,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     lastFingerprint: tagged(1, 0, int64, noFingerprint),
     hasDiverged: tagged(2, 0, boolean, false),
     lostEndOffset: tagged(3, 0, int64, 0n),
+    isReplaceable: tagged(4, 0, boolean, false),
   }),
 )
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { compareLog } from './lineage.ts'
+import { decideClaim } from './claims.ts'
+import { compareLog, sharedEndOffset } from './lineage.ts'
 import { type Extent, extentOf, isPage, type Manifest, manifestCodec } from './manifest.ts'
 import { isGarbage, newObjectName } from './object-names.ts'
 import {
@@ -11,7 +12,6 @@ import {
   clipExtents,
   emptyManifest,
   inlineFirstPage,
-  isFenced,
   markDeleted,
   segmentsToPage,
   truncateEnd,
@@ -122,14 +122,39 @@ it('writes each page once while retention removes segments as fast as they are a
   expect(pages.size).toBeLessThanOrEqual(100 / pageSize)
 })
 
+const claimant = {
+  local: { startOffset: 0n, endOffset: 0n },
+  hadManifest: true,
+  forgetsDivergence: false,
+  truncation: undefined,
+}
+
 it.each([
-  ['an earlier leader', { ownerEpoch: 1, leaderEpoch: 4 }, true],
-  ['any leader of an earlier cluster', { ownerEpoch: 0, leaderEpoch: 9 }, true],
-  ['the same leader', { ownerEpoch: 1, leaderEpoch: 5 }, false],
-  ['any leader of a restored cluster', { ownerEpoch: 2, leaderEpoch: 0 }, false],
+  ['an earlier leader', { ownerEpoch: 1, leaderEpoch: 4 }, 'later-leader'],
+  ['any leader of an earlier cluster', { ownerEpoch: 0, leaderEpoch: 9 }, 'later-history'],
+  ['the same leader', { ownerEpoch: 1, leaderEpoch: 5 }, undefined],
+  ['any leader of a restored cluster', { ownerEpoch: 2, leaderEpoch: 0 }, undefined],
 ])('a claim decides whether %s is fenced', (_, writer, expected) => {
-  expect(isFenced(first, writer)).toBe(expected)
-  expect(isFenced(markDeleted(first), writer)).toBe(true)
+  expect(decideClaim(first, { ...claimant, ...writer })).toEqual(expected ?? claim(first, writer))
+  expect(decideClaim(markDeleted(first), { ...claimant, ...writer })).toBe('deletion')
+})
+
+it.each([
+  { hadManifest: true, endOffset: 10n },
+  { hadManifest: false, endOffset: 0n },
+])('a claim keeps the records of an earlier history only if it knows the manifest: %o', (it) => {
+  const writer = { ...claimant, ownerEpoch: 2, leaderEpoch: 0, hadManifest: it.hadManifest }
+  expect(decideClaim(upload(first, 10, 3), writer)).toMatchObject({ endOffset: it.endOffset })
+})
+
+it.each([
+  { startOffset: 2n, endOffset: 7n, epochs: [3, 3], expected: 7n },
+  { startOffset: 2n, endOffset: 7n, epochs: [3, 4], expected: 2n },
+  { startOffset: 2n, endOffset: 30n, epochs: [3, 4], expected: 2n },
+  { startOffset: 2n, endOffset: 7n, epochs: [2, 4], expected: 0n },
+])('a log from $startOffset to $endOffset in epochs $epochs shares $expected', (local) => {
+  const epochOf = (offset: bigint) => local.epochs[offset < local.startOffset ? 0 : 1] as number
+  expect(sharedEndOffset(upload(first, 10, 3), { ...local, epochOf })).toBe(local.expected)
 })
 
 it('an object is garbage only after the write that could add it has happened or failed', () => {
@@ -151,7 +176,7 @@ it.each([
   { startOffset: 0n, endOffset: 9n, epoch: 3, expected: 'diverged' },
   { startOffset: 0n, endOffset: 30n, epoch: 2, expected: 'diverged' },
   { startOffset: 20n, endOffset: 30n, epoch: -1, expected: 'expired' },
-  { startOffset: 21n, endOffset: 30n, epoch: -1, expected: 'diverged' },
+  { startOffset: 21n, endOffset: 30n, epoch: -1, expected: 'gap' },
 ])('compares a local log from $startOffset to $endOffset in epoch $epoch', (local) => {
   const manifest = upload({ ...first, initialEndOffset: 20n }, 10, 3)
   expect(compareLog(manifest, { ...local, epochOf: () => local.epoch })).toBe(local.expected)

@@ -28,15 +28,9 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     extents: [],
     losses: [],
     lostEndOffset: 0n,
+    isReplaceable: false,
     ...noLastBatch,
   }
-}
-
-/** Rule T2: whether a later leader, a later cluster or a deletion has superseded `writer`. */
-export function isFenced(manifest: Manifest, writer: WriterEpoch): boolean {
-  if (manifest.isDeleted) return true
-  if (manifest.ownerEpoch !== writer.ownerEpoch) return manifest.ownerEpoch > writer.ownerEpoch
-  return manifest.leaderEpoch > writer.leaderEpoch
 }
 
 /** Makes `writer` the only one whose writes can succeed. It must not be fenced. */
@@ -108,7 +102,7 @@ export function truncateEnd(manifest: Manifest, offset: bigint): Manifest {
 
 /** The base for an {@link append} that replaces all segments. It is not a version of its own. */
 export function clear(manifest: Manifest, startOffset: bigint): Manifest {
-  const empty = { epochs: [], extents: [], ...noLastBatch }
+  const empty = { epochs: [], extents: [], isReplaceable: false, ...noLastBatch }
   return { ...manifest, ...empty, startOffset, endOffset: startOffset }
 }
 

@@ -32,6 +32,7 @@ export type { Admin, TopicConfigEntry } from './admin/admin.ts'
 export type { ClusterAdmin, FeatureUpdate, VoterKey } from './admin/cluster-admin.ts'
 export type {
   ChangedTopicDefault,
+  RestoreConflict,
   RestoredPartition,
   RestoreOptions,
   RestoreReport,

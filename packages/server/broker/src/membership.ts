@@ -1,10 +1,9 @@
 /** Registers the broker once its listeners are up, and records the session on its disks. */
-import { type Address, type Clock, type FileSystem, sleep } from '@naru/base'
+import type { Address, FileSystem } from '@naru/base'
 import { internalListener, type MetadataRuntime } from '@naru/consensus'
 import { grpcListener } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
-import { isRecoveryEnabled, type RegisteredDirectory } from '@naru/metadata'
-import { isError } from '@naru/model'
+import type { RegisteredDirectory } from '@naru/metadata'
 import { toRoutable } from './config/addresses.ts'
 import type { Endpoint } from './config/endpoints.ts'
 import type { BrokerOptions } from './context.ts'
@@ -15,8 +14,6 @@ import {
 } from './session-file.ts'
 import { awaitFirstShard, hostIdToRegister } from './shards/host-registration.ts'
 import type { StorageStamps } from './storage/storage-stamps.ts'
-
-const retryBackoffMs = 200
 
 /** The log directories by id. */
 export type Directories = ReadonlyMap<string, Pick<LogDirectory, 'path' | 'offline'>>
@@ -63,8 +60,6 @@ export async function joinCluster(
     }),
   })
   if (options.supervisor !== undefined) await awaitFirstShard(config, metadata.image, options.clock)
-  // The registration erases the evidence of a restore, so a crash cannot omit this step.
-  if (stamps.restoredReason !== undefined) await skipProducerIds(metadata, options.clock)
   await metadata.membership.register(registration, async (brokerEpoch) => {
     const session = { brokerEpoch, bootId, incarnationId, isClean: false }
     for (const [, { path }] of onlineDirectories(directories))
@@ -73,13 +68,6 @@ export async function joinCluster(
     await onRegistered(brokerEpoch)
   })
   await metadata.membership.requestUnfence()
-}
-
-/** Like the registration that follows, this waits for as long as there is no controller. */
-export async function skipProducerIds(metadata: MetadataRuntime, clock: Clock): Promise<void> {
-  if (!isRecoveryEnabled(metadata.image)) return
-  while (isError(await metadata.submit({ type: 'skipProducerIds' })))
-    await sleep(clock, retryBackoffMs)
 }
 
 /** The state of each log directory, for a registration. */

@@ -87,7 +87,7 @@ export async function startPartitions(
       loadBackup: (replica) => tiering.backupLoader.step(replica),
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>
-        saveSupersededRecords({ ...options, isRejoining }, truncation),
+        saveSupersededRecords({ ...options, image: metadata.image, isRejoining }, truncation),
       fetchProducerSnapshot: (leader, request) =>
         fetchProducerSnapshot(operations, leader, request),
       onLeadership: (replica) => {

@@ -1,7 +1,7 @@
 /** Wires up tiered storage. See docs/internals/TIERED-STORAGE.md. */
 import type { MetadataRuntime } from '@naru/consensus'
-import { remoteLogIdOf, validateTieringEnabled } from '@naru/metadata'
-import { isError, type KafkaError } from '@naru/model'
+import { remoteLogIdOf } from '@naru/metadata'
+import type { KafkaError } from '@naru/model'
 import { type Partitions, TopicConfigs } from '@naru/replicas'
 import {
   BackupLoader,
@@ -11,11 +11,12 @@ import {
   type ClusterPorts,
   ClusterRestorer,
   LeaderRemoteLogs,
+  logComparer,
   missingBucket,
   replaceStore,
   type StoragePeers,
-  type StoreOwner,
   type StoreReplacement,
+  serveLogComparisons,
   type TieringSettings,
 } from '@naru/tiering'
 import type { BrokerContext } from './context.ts'
@@ -50,8 +51,7 @@ export function startTiering(
   let bucket = missingBucket()
   if (store !== undefined) {
     const checkIntervalMs = tasksPerMarkerCheck * settings.taskIntervalMs
-    const owner = storeOwner(metadata)
-    const checked = new ClusterBucket({ store, owner, checkIntervalMs, clock, random, logger })
+    const checked = new ClusterBucket({ store, metadata, checkIntervalMs, clock, random, logger })
     disposables.use(checked).run().catch(onFatal)
     bucket = checked
   }
@@ -63,13 +63,10 @@ export function startTiering(
     logger,
     onFatal,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
-    mayExpire: () => backups?.mayExpire ?? false,
     manifests: {
       has: ({ remoteLogId, partition }) =>
         metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
       add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
-      skipEpochs: ({ topicId, partition }, epochs) =>
-        metadata.submit({ type: 'skipLeaderEpochs', topicId, partition, ...epochs }),
     },
   })
   const stopping = disposables.adopt(new AbortController(), (controller) => controller.abort())
@@ -78,6 +75,7 @@ export function startTiering(
     nodeId: options.config.nodeId,
     bucket,
     metadata,
+    compareLog: logComparer(options.operations, metadata),
     topicDefault: (name) => topicConfigs.setting('', name),
     hasAuthorizer: options.config.get('authorizer.class.name') !== '',
     settings,
@@ -87,14 +85,16 @@ export function startTiering(
     signal: stopping.signal,
   }
   const backupLoader = new BackupLoader(ports)
-  const backups = store && new Backups(ports, backupLoader)
+  const restorer = new ClusterRestorer(ports)
+  const backups = store && new Backups(ports, { loader: backupLoader, restorer })
   return {
     bucket,
     remoteLogs: disposables.use(remoteLogs),
     backupLoader,
-    restorer: new ClusterRestorer(ports),
+    restorer,
     replaceStore: (request) => replaceStore(ports, request),
     startBackups: (partitions, peers) => {
+      serveLogComparisons(options.operations, partitions)
       backups?.run(partitions, peers).catch(onFatal)
     },
     backups,
@@ -111,19 +111,5 @@ function tieringSettings({ config, testHooks }: BrokerContext): TieringSettings 
     taskIntervalMs: config.get('remote.log.manager.task.interval.ms'),
     sweepIntervalMs: config.get('naru.remote.storage.sweep.interval.ms'),
     ...testHooks?.tieringSettings,
-  }
-}
-
-function storeOwner(metadata: MetadataRuntime): StoreOwner {
-  return {
-    clusterId: metadata.image.clusterId,
-    storeId: () => metadata.image.remoteStoreId,
-    recordStoreId: async (storeId) => {
-      // Below that level, the controller may not know the command.
-      const result =
-        validateTieringEnabled(metadata.image) ??
-        (await metadata.submit({ type: 'bindRemoteStore', storeId, backupGeneration: 0n }))
-      return isError(result) ? result : result.storeId
-    },
   }
 }

@@ -6,34 +6,37 @@ import {
   SimulatedClock,
   SimulatedObjectStore,
 } from '@naru/fakes'
+import { isHeld, replay } from '@naru/metadata'
 import { expect, it } from 'vitest'
+import { MetadataBackupWriter } from './backup/metadata-backup-writer.ts'
 import { ClusterBucket, missingBucket } from './cluster-bucket.ts'
 import { markerKey, readMarker, writeMarker } from './marker.ts'
+import { TestBroker } from './testing/test-broker.ts'
 
 function setUp(seed = 1) {
   const clock = new SimulatedClock()
   const random = new SeededRandom(seed)
   const newStore = () => new SimulatedObjectStore(clock, random.split())
   const store = newStore()
-  const storeIds = new Map<string, string>()
+  const clusters = new Map<string, TestBroker>()
+  const clusterOf = (clusterId = 'ours') => {
+    const broker = clusters.get(clusterId) ?? new TestBroker(clock, store)
+    clusters.set(clusterId, broker)
+    broker.cluster.image.clusterId = clusterId
+    return broker
+  }
   const errors: unknown[] = []
   const logger = { ...silentLogger, error: (_: string, fields: unknown) => errors.push(fields) }
   const start = (clusterId = 'ours', client: ObjectStore = store.connect()) => {
-    const storeId = () => storeIds.get(clusterId)
-    const recordStoreId = async (id: string) => {
-      await clock.sleep(random.below(20))
-      storeIds.set(clusterId, storeId() ?? id)
-      return storeId() as string
-    }
-    const owner = { clusterId, storeId, recordStoreId }
-    const options = { store: client, owner, checkIntervalMs: 10_000, clock, random, logger }
+    const { metadata } = clusterOf(clusterId).ports
+    const options = { store: client, metadata, checkIntervalMs: 10_000, clock, random, logger }
     const bucket = new ClusterBucket(options)
     void bucket.run()
     return bucket
   }
   const epochOf = (bucket: ClusterBucket) => clock.drive(bucket.ownerEpoch())
   const advance = (ms: number) => clock.drive(clock.sleep(ms))
-  return { clock, random, store, storeIds, newStore, errors, start, epochOf, advance }
+  return { clock, random, store, clusterOf, newStore, errors, start, epochOf, advance }
 }
 
 const misconfigured = (message: RegExp) => ({
@@ -128,24 +131,59 @@ it('accepts only one of two stores on which brokers start together', async () =>
 })
 
 it('rejects a store as soon as it is replaced, even during its outage', async () => {
-  const { store, storeIds, start, epochOf } = setUp()
+  const { store, clusterOf, start, epochOf } = setUp()
   const bucket = start()
   await epochOf(bucket)
   store.isDown = true
-  storeIds.set('ours', 'new')
-  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/was replaced/))
+  clusterOf().cluster.image.remoteStoreId = 'new'
+  await expect(epochOf(bucket)).rejects.toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-it('notices a takeover by a restored cluster', async () => {
-  const { clock, store, start, epochOf, advance } = setUp()
+it.each([
+  { clusterId: 'restored', historyId: 0n },
+  { clusterId: 'ours', historyId: 5n },
+])('holds the cluster once %o has taken the store over', async (owner) => {
+  const { clock, store, clusterOf, start, epochOf, advance } = setUp()
   const bucket = start()
   await epochOf(bucket)
   const marker = await clock.drive(readMarker(store.connect()))
-  const successor = { storeId: `${marker?.storeId}`, clusterId: 'restored', ownerEpoch: 1 }
+  const successor = { storeId: `${marker?.storeId}`, ...owner, ownerEpoch: 1 }
   await clock.drive(writeMarker(store.connect(), successor, marker?.version))
+  store.onChange = ({ key }) => expect.unreachable(key)
+  await advance(60_000)
+  await expect(epochOf(bucket)).rejects.toThrow('is being restored')
+  const { image } = clusterOf().cluster
+  expect([isHeld(image), image.history]).toMatchObject([
+    true,
+    { cause: 'store-ahead', parentId: 0n },
+  ])
+})
+
+it('allows no write before it has compared the metadata with its backup', async () => {
+  const { clock, clusterOf, start, epochOf } = setUp()
+  await epochOf(start())
+  const { cluster, ports } = clusterOf()
+  await clock.drive(new MetadataBackupWriter(ports).runOnce())
+  expect(await epochOf(start())).toBe(0)
+  cluster.image.backupStamp--
+  await expect(epochOf(start())).rejects.toThrow('has changes that this cluster lacks')
+  expect(isHeld(cluster.image)).toBe(true)
+})
+
+it('takes the marker again if the store is rolled back to an earlier history', async () => {
+  const { clock, store, clusterOf, start, epochOf, advance } = setUp()
+  const bucket = start()
+  await epochOf(bucket)
+  const earlier = store.read(markerKey) as Buffer
+  const { cluster } = clusterOf()
+  cluster.runOrThrow({ type: 'startHistory', cause: 'restored-disks', parentId: 0n })
+  const epochs = { ownerEpoch: 7, leaderEpoch: 7 }
+  replay(cluster.image, { type: 'clusterRestore', phase: 'complete', choice: 'none', ...epochs })
+  expect(await epochOf(bucket)).toBe(7)
+  store.write(markerKey, earlier)
   await advance(11_000)
-  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/has taken it over/))
-  expect(await epochOf(start('restored'))).toBe(1)
+  expect(await clock.drive(readMarker(store.connect()))).toMatchObject({ ownerEpoch: 7 })
+  expect(isHeld(cluster.image)).toBe(false)
 })
 
 it('recovers once the credentials are corrected', async () => {

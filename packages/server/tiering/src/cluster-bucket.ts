@@ -1,54 +1,44 @@
-/** Rule T1: establishes that the store is this cluster's, and keeps checking that it still is. */
+/** Rule T1: establishes that the store is this history's, and keeps checking that it still is. */
+import { backoffMs, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import {
-  backoffMs,
-  type Clock,
-  type Logger,
-  type ObjectStore,
-  ObjectStoreError,
-  type Random,
-  randomId,
-  sleep,
-} from '@naru/base'
+  historyIdOf,
+  isHeld,
+  isRestoring,
+  type MetadataImage,
+  validateTieringEnabled,
+} from '@naru/metadata'
+import { isError } from '@naru/model'
+import { isAhead, readMetadataBackup } from './backup/stored-metadata.ts'
+import { RemoteLogError } from './errors.ts'
 import {
+  isOwnMarker,
   markerKey,
+  ownMarker,
   probeConditionalWrites,
   readMarker,
   type StoredMarker,
+  takeMarker,
   writeMarker,
 } from './marker.ts'
-import type { Bucket } from './ports.ts'
+import type { Bucket, ClusterPorts } from './ports.ts'
 
 const retryBackoff = { initialMs: 200, maxMs: 5_000 }
 
-/** What the cluster's metadata knows about its store. */
-export interface StoreOwner {
-  readonly clusterId: string
-  /** Undefined until a broker has recorded one. */
-  storeId(): string | undefined
-  /** Records `id` unless there is one. Resolves with the recorded id, or with why that failed. */
-  recordStoreId(id: string): Promise<string | { readonly message: string }>
-}
-
-export interface ClusterBucketOptions {
+export interface ClusterBucketOptions
+  extends Pick<ClusterPorts, 'metadata' | 'clock' | 'random' | 'logger'> {
   readonly store: ObjectStore
-  readonly owner: StoreOwner
   /** How often the marker is read again. */
   readonly checkIntervalMs: number
-  readonly clock: Clock
-  readonly random: Random
-  readonly logger: Logger
 }
 
 export class ClusterBucket implements Bucket, Disposable {
   readonly store: ObjectStore
   readonly #options: ClusterBucketOptions
   readonly #closing = new AbortController()
-  readonly #firstCheck = Promise.withResolvers<void>()
   /** Set while the store is known to be ours. An outage does not change that. */
-  #ownerEpoch: number | undefined
-  /** The id that the store had at the last successful check. */
-  #storeId: string | undefined
+  #marker: StoredMarker | undefined
   #failure: ObjectStoreError | undefined
+  #checking: Promise<void> | undefined
 
   constructor(options: ClusterBucketOptions) {
     this.store = options.store
@@ -60,17 +50,30 @@ export class ClusterBucket implements Bucket, Disposable {
   }
 
   async ownerEpoch(): Promise<number> {
-    await this.#firstCheck.promise
-    const { owner, store } = this.#options
-    // A replaced store may return, and must not receive the records of its successor.
-    if (this.#ownerEpoch !== undefined && (owner.storeId() ?? this.#storeId) !== this.#storeId)
-      throw new ObjectStoreError('MISCONFIGURED', `The store at ${store.location} was replaced`)
-    if (this.#ownerEpoch !== undefined) return this.#ownerEpoch
-    throw this.#failure ?? new ObjectStoreError('UNAVAILABLE', 'The broker is shutting down')
+    const { image } = this.#options.metadata
+    const isUsable = () => !this.#closing.signal.aborted && !isHeld(image)
+    // The metadata has changed since the last check, or there has been none.
+    if (isUsable() && this.#ownEpoch === undefined && this.#failure === undefined)
+      await this.#checkAndReport()
+    const ownerEpoch = isUsable() ? this.#ownEpoch : undefined
+    if (ownerEpoch !== undefined) return ownerEpoch
+    const reason = isHeld(image) ? 'The cluster is being restored' : 'The store is being checked'
+    throw this.#failure ?? new ObjectStoreError('UNAVAILABLE', reason)
   }
 
   async verify(): Promise<void> {
     await this.#check()
+  }
+
+  async reportAhead(isProven: (image: MetadataImage) => boolean): Promise<void> {
+    const { metadata, logger } = this.#options
+    const { image } = metadata
+    // This broker may merely lag behind the one that wrote to the store.
+    if (!(await metadata.isCurrent()) || image.restore?.phase === 'comparing') return
+    if (this.#closing.signal.aborted || !isProven(image)) return
+    const parentId = historyIdOf(image)
+    const result = await metadata.submit({ type: 'startHistory', cause: 'store-ahead', parentId })
+    if (!isError(result)) logger.error('store-ahead', { url: this.store.location })
   }
 
   /** Checks the store until disposal. Rejects only with a bug. */
@@ -79,10 +82,7 @@ export class ClusterBucket implements Bucket, Disposable {
     const { signal } = this.#closing
     let failures = 0
     while (!signal.aborted) {
-      const outcome = await this.#check().catch(toStoreError)
-      if (signal.aborted) return
-      this.#report(outcome)
-      this.#firstCheck.resolve()
+      await this.#checkAndReport()
       failures = this.#failure === undefined ? 0 : failures + 1
       const retryMs = () => backoffMs({ ...retryBackoff, random }, failures - 1)
       await sleep(clock, failures === 0 ? checkIntervalMs : retryMs(), signal)
@@ -91,48 +91,85 @@ export class ClusterBucket implements Bucket, Disposable {
 
   [Symbol.dispose](): void {
     this.#closing.abort()
-    this.#ownerEpoch = undefined
-    this.#firstCheck.resolve()
   }
 
-  /** Resolves with the owner epoch. */
-  async #check(): Promise<number> {
-    const { store, owner } = this.#options
+  /** A replaced store may return, and must not receive the records of its successor. */
+  get #ownEpoch(): number | undefined {
+    const marker = this.#marker
+    const { image } = this.#options.metadata
+    const isOurs = marker && marker.storeId === image.remoteStoreId && isOwnMarker(marker, image)
+    return isOurs ? marker.ownerEpoch : undefined
+  }
+
+  /** Resolves with the marker, or with undefined while it is being compared with the cluster. */
+  async #check(): Promise<StoredMarker | undefined> {
+    const { store, metadata } = this.#options
+    const { image } = metadata
     // An id is recorded after its marker is written, so it must be read before the marker.
-    const knownId = owner.storeId()
-    const marker = (await readMarker(store)) ?? (await this.#createMarker(knownId))
-    if (marker.clusterId !== owner.clusterId) throw this.#notOurs(marker, knownId)
-    if (knownId !== undefined && marker.storeId !== knownId) throw this.#wrongStore(knownId, marker)
-    if (this.#ownerEpoch === undefined) await probeConditionalWrites(store, marker)
-    const storeId = knownId ?? (await this.#record(marker))
-    if (marker.storeId !== storeId) throw this.#wrongStore(storeId, marker)
-    this.#storeId = storeId
-    return marker.ownerEpoch
+    const knownId = image.remoteStoreId
+    const found = (await readMarker(store)) ?? (await this.#createMarker(knownId))
+    if (found.clusterId !== image.clusterId && found.storeId !== knownId) throw this.#notOurs(found)
+    if (knownId === undefined) await probeConditionalWrites(store, found)
+    const storeId = knownId ?? (await this.#record(found))
+    if (found.storeId !== storeId) throw this.#wrongStore(storeId, found)
+    if (image.restore?.phase === 'comparing') return undefined
+    const marker = await takeMarker(store, found, image)
+    if (!isOwnMarker(marker, image)) {
+      await this.reportAhead((current) => !isOwnMarker(marker, current) && isLater(marker, current))
+      if (!isOwnMarker(marker, image)) throw this.#takenOver(marker)
+    }
+    if (this.#marker !== undefined) return marker
+    if (knownId !== undefined) await probeConditionalWrites(store, marker)
+    if (!isRestoring(image)) await this.#compareMetadata()
+    return marker
+  }
+
+  /**
+   * Rule H3. The metadata can go back only while this broker is stopped, so one comparison is
+   * enough. It precedes all writes, because an outdated retention would delete remote records.
+   */
+  async #compareMetadata(): Promise<void> {
+    const { store, metadata } = this.#options
+    // The writer of the backup reports a corrupt one.
+    const stored = await readMetadataBackup(store).catch((error: unknown) => {
+      if (!(error instanceof RemoteLogError)) throw error
+    })
+    if (stored === undefined || !isAhead(stored, metadata)) return
+    await this.reportAhead(() => isAhead(stored, metadata))
+    if (!isAhead(stored, metadata)) return
+    const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore`
+    throw new ObjectStoreError('MISCONFIGURED', message)
   }
 
   async #createMarker(knownId: string | undefined): Promise<StoredMarker> {
-    const { store, owner, random } = this.#options
+    const { store, metadata, random } = this.#options
     if (knownId !== undefined) throw this.#wrongStore(knownId, undefined)
-    const marker = { storeId: randomId(random), clusterId: owner.clusterId, ownerEpoch: 0 }
-    await writeMarker(store, marker, undefined)
+    await writeMarker(store, ownMarker(metadata.image, randomId(random)), undefined)
     const stored = await readMarker(store)
     if (stored !== undefined) return stored
     throw new ObjectStoreError('UNAVAILABLE', `Cannot create ${store.location}/${markerKey}`)
   }
 
+  /** Records the id unless the metadata has one. Resolves with the recorded id. */
   async #record({ storeId }: StoredMarker): Promise<string> {
-    const result = await this.#options.owner.recordStoreId(storeId)
-    if (typeof result === 'string') return result
+    const { metadata } = this.#options
+    // Below that level, the controller may not know the command.
+    const result =
+      validateTieringEnabled(metadata.image) ??
+      (await metadata.submit({ type: 'bindRemoteStore', storeId, backupStamp: 0n }))
+    if (!isError(result)) return result.storeId
     const message = `Cannot record the id of ${this.store.location} in the metadata: ${result.message}`
     throw new ObjectStoreError('UNAVAILABLE', message)
   }
 
-  #notOurs({ clusterId, storeId }: StoredMarker, knownId: string | undefined): ObjectStoreError {
-    const { store, owner } = this.#options
-    const message =
-      storeId === knownId
-        ? `Cluster ${clusterId} was restored from ${store.location} and has taken it over. Stop this cluster (${owner.clusterId}), and move its clients to the restored one`
-        : `The store at ${store.location} belongs to cluster ${clusterId}, not to this one (${owner.clusterId}). Set naru.remote.storage.url to a prefix of this cluster's own, or take the store over with naru cluster restore`
+  #notOurs({ clusterId }: StoredMarker): ObjectStoreError {
+    const { store, metadata } = this.#options
+    const message = `The store at ${store.location} belongs to cluster ${clusterId}, not to this one (${metadata.image.clusterId}). Set naru.remote.storage.url to a prefix of this cluster's own, or take the store over with naru cluster restore`
+    return new ObjectStoreError('MISCONFIGURED', message)
+  }
+
+  #takenOver({ clusterId }: StoredMarker): ObjectStoreError {
+    const message = `Cluster ${clusterId} was restored from ${this.store.location} and has taken it over. Stop this cluster, and move its clients to the restored one`
     return new ObjectStoreError('MISCONFIGURED', message)
   }
 
@@ -144,24 +181,41 @@ export class ClusterBucket implements Bucket, Disposable {
     )
   }
 
-  #report(outcome: number | ObjectStoreError): void {
+  #checkAndReport(): Promise<void> {
+    this.#checking ??= this.#check()
+      .then(this.#onChecked.bind(this), this.#onFailed.bind(this))
+      .finally(() => {
+        this.#checking = undefined
+      })
+    return this.#checking
+  }
+
+  #onChecked(marker: StoredMarker | undefined): void {
+    const { logger, store } = this.#options
+    const isNews = this.#failure !== undefined || marker?.ownerEpoch !== this.#marker?.ownerEpoch
+    if (marker !== undefined && isNews)
+      logger.info('remote-storage-ready', { url: store.location, ownerEpoch: marker.ownerEpoch })
+    this.#marker = marker
+    this.#failure = undefined
+  }
+
+  #onFailed(error: unknown): void {
+    if (!(error instanceof ObjectStoreError)) throw error
+    if (this.#closing.signal.aborted) return
     const { logger, store } = this.#options
     const previous = this.#failure
-    if (typeof outcome === 'number') {
-      if (previous !== undefined || this.#ownerEpoch === undefined)
-        logger.info('remote-storage-ready', { url: store.location, ownerEpoch: outcome })
-      this.#ownerEpoch = outcome
-      this.#failure = undefined
-      return
-    }
-    this.#failure = outcome
-    const fields = { url: store.location, reason: outcome.message }
-    if (outcome.code === 'MISCONFIGURED') {
-      this.#ownerEpoch = undefined
-      if (outcome.message !== previous?.message)
-        logger.error('remote-storage-misconfigured', fields)
-    } else if (outcome.code !== previous?.code) logger.warn('remote-storage-unavailable', fields)
+    this.#failure = error
+    const fields = { url: store.location, reason: error.message }
+    if (error.code === 'MISCONFIGURED') {
+      this.#marker = undefined
+      if (error.message !== previous?.message) logger.error('remote-storage-misconfigured', fields)
+    } else if (error.code !== previous?.code) logger.warn('remote-storage-unavailable', fields)
   }
+}
+
+/** A marker with a lower epoch is that of an earlier owner, which the next check replaces. */
+function isLater({ ownerEpoch }: StoredMarker, { restore }: MetadataImage): boolean {
+  return ownerEpoch >= (restore?.ownerEpoch ?? 0)
 }
 
 /** The bucket of a broker without a store, on which a tiered topic behaves as in an outage. */
@@ -172,10 +226,6 @@ export function missingBucket(): Bucket {
   )
   const fail = () => Promise.reject(failure)
   const methods = { get: fail, getRange: fail, put: fail, replace: fail, list: fail, delete: fail }
-  return { store: { location: '', ...methods }, failure, ownerEpoch: fail }
-}
-
-function toStoreError(error: unknown): ObjectStoreError {
-  if (error instanceof ObjectStoreError) return error
-  throw error
+  const store = { location: '', ...methods }
+  return { store, failure, ownerEpoch: fail, verify: fail, reportAhead: async () => {} }
 }

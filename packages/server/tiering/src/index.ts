@@ -1,8 +1,7 @@
 export { backupsRoot, manifestName } from '@naru/remote-log'
 export { Backups, type StoragePeers } from './backup/backups.ts'
-export type { LineagePorts } from './backup/metadata-lineage.ts'
 export { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
-export { ClusterBucket, missingBucket, type StoreOwner } from './cluster-bucket.ts'
+export { ClusterBucket, missingBucket } from './cluster-bucket.ts'
 export { RemoteLogError } from './errors.ts'
 export { LeaderRemoteLog } from './leader/leader-remote-log.ts'
 export { LeaderRemoteLogs } from './leader-remote-logs.ts'
@@ -19,7 +18,12 @@ export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
 export type { Repair, RepairRequest } from './repair/repair.ts'
 export { BackupLoader } from './restore/backup-loader.ts'
-export { ClusterRestorer, type RestoreStatus } from './restore/cluster-restorer.ts'
+export {
+  ClusterRestorer,
+  type RestoreRequest,
+  type RestoreStatus,
+} from './restore/cluster-restorer.ts'
+export { logComparer, serveLogComparisons } from './restore/compare-logs.ts'
 export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
 export type { OffsetRange } from './status/damage.ts'
 export {

@@ -23,8 +23,6 @@ export interface LeaderRemoteLogsOptions {
   readonly logger: Logger
   /** See {@link RemoteLogs.idOf}. */
   readonly idOf: (topicId: TopicId) => string | undefined
-  /** Retention deletes no remote records while this returns false. */
-  readonly mayExpire: () => boolean
   /** Called with a bug in a background task. */
   readonly onFatal: (error: unknown) => void
 }

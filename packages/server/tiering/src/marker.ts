@@ -1,9 +1,11 @@
 /** The object that names the owner of a store (rule T1). It is JSON, for operators to read. */
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
+import { historyIdOf, isRestoring, type MetadataImage } from '@naru/metadata'
 
 export const markerKey = 'cluster'
 
-const formatVersion = 0
+/** Format 1 names a history. Older versions reject it, and so cannot write for an earlier one. */
+const formats = [0, 1]
 /** Well-formed as an ETag, but the version of no object. */
 const staleVersion = `"${'0'.repeat(32)}"`
 const maxAttempts = 5
@@ -14,12 +16,47 @@ export interface Marker {
   /** Random, and kept by a restore. Tells this store from any other of the same cluster. */
   readonly storeId: string
   readonly clusterId: string
-  /** 0 for the cluster that created the store. Each restore increments it. */
+  /** 0 for the first history of the cluster. */
+  readonly historyId: bigint
+  /** 0 for the history that created the store. Each later owner raises it. */
   readonly ownerEpoch: number
 }
 
 export interface StoredMarker extends Marker {
   readonly version: string
+}
+
+/** The marker that names the history of `image`. */
+export function ownMarker(image: MetadataImage, storeId: string): Marker {
+  const { clusterId, restore } = image
+  return { storeId, clusterId, historyId: historyIdOf(image), ownerEpoch: restore?.ownerEpoch ?? 0 }
+}
+
+export function isOwnMarker(marker: Marker, image: MetadataImage): boolean {
+  const own = ownMarker(image, marker.storeId)
+  if (marker.clusterId !== own.clusterId || marker.historyId !== own.historyId) return false
+  // Before histories, the metadata did not always have the owner epoch.
+  return own.historyId === 0n || marker.ownerEpoch === own.ownerEpoch
+}
+
+/**
+ * Replaces the marker of an earlier owner, once the history has begun its takeover. That also
+ * happens if the store was rolled back to before it. Resolves with the current marker.
+ */
+export async function takeMarker(
+  store: ObjectStore,
+  found: StoredMarker,
+  image: MetadataImage,
+): Promise<StoredMarker> {
+  const { history, restore, remoteStoreId = found.storeId } = image
+  const own = ownMarker(image, remoteStoreId)
+  const mayTake = restore?.phase !== 'comparing' && (history !== undefined || isRestoring(image))
+  if (!mayTake || found.storeId !== own.storeId || found.ownerEpoch >= own.ownerEpoch) return found
+  await probeConditionalWrites(store, found)
+  await writeMarker(store, own, found.version)
+  const marker = await readMarker(store)
+  if (marker !== undefined && marker.ownerEpoch >= own.ownerEpoch) return marker
+  throw new ObjectStoreError('CONFLICT', `Object ${store.location}/${markerKey} has changed`)
 }
 
 /** Resolves with undefined if there is none. Rejects with ObjectStoreError, as do all below. */
@@ -30,17 +67,18 @@ export async function readMarker(store: ObjectStore): Promise<StoredMarker | und
   if (marker !== undefined) return { ...marker, version: stored.version }
   throw new ObjectStoreError(
     'MISCONFIGURED',
-    `Object ${store.location}/${markerKey} is not a cluster marker of format ${formatVersion}. Set naru.remote.storage.url to a prefix that only this cluster uses`,
+    `Object ${store.location}/${markerKey} is not a cluster marker of format ${formats.join(' or ')}. Set naru.remote.storage.url to a prefix that only this cluster uses`,
   )
 }
 
 /** Replaces the marker of `version`, or creates the first. Resolves with false on a conflict. */
 export async function writeMarker(
   store: ObjectStore,
-  { storeId, clusterId, ownerEpoch }: Marker,
+  { storeId, clusterId, historyId, ownerEpoch }: Marker,
   version: string | undefined,
 ): Promise<boolean> {
-  const json = JSON.stringify({ format: formatVersion, storeId, clusterId, ownerEpoch })
+  const history = historyId > 0n && { format: 1, historyId: Number(historyId) }
+  const json = JSON.stringify({ format: 0, storeId, clusterId, ownerEpoch, ...history })
   try {
     await store.replace(markerKey, Buffer.from(`${json}\n`), version)
     return true
@@ -82,16 +120,18 @@ export async function probeConditionalWrites(
 
 function decode(bytes: Buffer): Marker | undefined {
   try {
-    const { format, storeId, clusterId, ownerEpoch } = JSON.parse(bytes.toString())
+    const { format, storeId, clusterId, historyId = 0, ownerEpoch } = JSON.parse(bytes.toString())
     const hasIds = [storeId, clusterId].every(
       (id) => typeof id === 'string' && /^\S{1,64}$/.test(id),
     )
     const isValid =
-      format === formatVersion &&
+      formats.includes(format) &&
+      Number.isSafeInteger(historyId) &&
       Number.isInteger(ownerEpoch) &&
       ownerEpoch >= 0 &&
       ownerEpoch <= maxOwnerEpoch
-    return hasIds && isValid ? { storeId, clusterId, ownerEpoch } : undefined
+    if (!hasIds || !isValid) return undefined
+    return { storeId, clusterId, historyId: BigInt(historyId), ownerEpoch }
   } catch {
     return undefined
   }

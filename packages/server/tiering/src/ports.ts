@@ -1,6 +1,8 @@
 import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import type { MetadataImage } from '@naru/metadata'
 import type { NodeId, TopicConfigName, TopicId } from '@naru/model'
+import type { Manifest } from '@naru/remote-log'
 
 /** The object store of this cluster. */
 export interface Bucket {
@@ -9,12 +11,17 @@ export interface Bucket {
   readonly failure?: ObjectStoreError | undefined
   /**
    * Rule T1: resolves with this cluster's owner epoch, once the store is known to be ours and to
-   * honor conditional writes. Rejects with ObjectStoreError until then, and after another cluster
-   * is seen to have taken over. Nothing may be written before it resolves.
+   * honor conditional writes. Rejects with ObjectStoreError until then, while the cluster is held,
+   * and after another history has taken over. Nothing may be written before it resolves.
    */
   ownerEpoch(): Promise<number>
   /** Repeats the check now, and rejects with ObjectStoreError if it fails. */
-  verify?(): Promise<void>
+  verify(): Promise<void>
+  /**
+   * Rule H3: starts a new history, which holds the cluster, if `isProven` finds that the store is
+   * ahead of the latest metadata. Does nothing while no controller responds.
+   */
+  reportAhead(isProven: (image: MetadataImage) => boolean): Promise<void>
 }
 
 /** The static configs of tiered storage. */
@@ -43,6 +50,11 @@ export interface ClusterPorts {
   > & {
     readonly membership: Pick<MetadataRuntime['membership'], 'brokerEpoch'>
   }
+  /** Resolves with undefined if the partition has no leader, or that does not respond. */
+  readonly compareLog: (
+    key: Pick<ManifestKey, 'topicId' | 'partition'>,
+    manifest: Manifest,
+  ) => Promise<LogComparison | undefined>
   /** This broker's default for a topic config. */
   readonly topicDefault: (name: TopicConfigName) => string
   /** Whether this broker enforces ACLs. */
@@ -53,6 +65,18 @@ export interface ClusterPorts {
   readonly logger: Logger
   /** Aborts when the broker stops. */
   readonly signal: AbortSignal
+}
+
+/** A leader's log, in relation to a manifest. */
+export interface LogComparison {
+  readonly startOffset: bigint
+  readonly endOffset: bigint
+  /** Whether the manifest has records that the log lacks. */
+  readonly isBehind: boolean
+  /** Below this offset, the two are known to have the same records. */
+  readonly sharedEndOffset: bigint
+  /** The first offset of an open transaction, or else the end offset. */
+  readonly stableEndOffset: bigint
 }
 
 export interface ManifestKey {
@@ -66,9 +90,4 @@ export interface ManifestRegistry {
   has(key: ManifestKey): boolean
   /** Resolves when the attempt has ended, even if it failed. */
   add(key: ManifestKey): Promise<unknown>
-  /** Asks for a leader epoch above `manifestEpoch`, unless `leaderEpoch` is over. Like `add`. */
-  skipEpochs(
-    key: ManifestKey,
-    epochs: { leaderEpoch: number; manifestEpoch: number },
-  ): Promise<unknown>
 }

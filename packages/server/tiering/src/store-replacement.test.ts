@@ -10,11 +10,17 @@ function setUp() {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store)
   const { cluster, ports } = broker
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 'lost', backupGeneration: 0n })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 'lost', backupStamp: 0n })
   const replace = async (url = store.location, validateOnly = false) =>
     (await clock.drive(replaceStore(ports, { url, validateOnly })))?.message
   const mark = (storeId: string, clusterId = cluster.image.clusterId) =>
-    clock.drive(writeMarker(ports.bucket.store, { storeId, clusterId, ownerEpoch: 0 }, undefined))
+    clock.drive(
+      writeMarker(
+        ports.bucket.store,
+        { storeId, clusterId, historyId: 0n, ownerEpoch: 0 },
+        undefined,
+      ),
+    )
   return { clock, store, broker, image: cluster.image, replace, mark }
 }
 

@@ -1,7 +1,7 @@
 /** Rule T1: an operator gives up the cluster's store for an empty one. */
 import { ObjectStoreError, randomId } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
-import { markerKey, probeConditionalWrites, readMarker, writeMarker } from './marker.ts'
+import { markerKey, ownMarker, probeConditionalWrites, readMarker, writeMarker } from './marker.ts'
 import type { ClusterPorts } from './ports.ts'
 
 const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
@@ -55,7 +55,7 @@ async function bind(
   const validated = await metadata.dryRun({ ...command, storeId })
   if (isError(validated)) return validated
   if (validateOnly) return undefined
-  await writeMarker(store, { storeId, clusterId, ownerEpoch: 0 }, undefined)
+  await writeMarker(store, ownMarker(metadata.image, storeId), undefined)
   const marker = await readMarker(store)
   if (marker?.clusterId !== clusterId)
     return KAFKA_STORAGE_ERROR.withMessage(`Cannot create ${store.location}/${markerKey}`)

@@ -10,8 +10,10 @@ import {
   type View,
 } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
-import { clientCommand, dryRunOption, examples, yesOption } from '@naru/cli-kit/program'
+import { clientCommand, dryRunOption, examples, Option, yesOption } from '@naru/cli-kit/program'
 import { formatPartition, type RestoredPartition, type RestoreReport } from '@naru/client'
+
+const sources = ['disks', 'store'] as const
 
 const partitionView: View<RestoredPartition> = {
   kind: 'RestoredPartition',
@@ -19,7 +21,7 @@ const partitionView: View<RestoredPartition> = {
   fields: [
     { name: 'topic', type: 'string', value: ({ topic }) => topic },
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
-    { name: 'source', type: 'string', value: ({ source }) => source },
+    { name: 'source', type: 'string', value: (it) => (it.isKept ? 'disks' : it.source) },
     { name: 'replicas', type: 'int32', value: ({ replicationFactor }) => replicationFactor },
     { name: 'startOffset', type: 'int64', value: ({ startOffset }) => startOffset },
     { name: 'endOffset', type: 'int64', value: ({ endOffset }) => endOffset },
@@ -44,32 +46,51 @@ const view: View<RestoreReport> = {
     { name: 'unknownRemoteLogs', type: 'string[]', value: (it) => it.unknownRemoteLogIds },
     { name: 'unknownBackups', type: 'string[]', value: (it) => it.unknownBackupIds },
     { name: 'changedTopicDefaults', type: 'string[]', value: formatChangedDefaults },
+    { name: 'lostWithDisks', type: 'string[]', value: (it) => lossesOf(it, 'disks') },
+    { name: 'lostWithStore', type: 'string[]', value: (it) => lossesOf(it, 'store') },
     { name: 'unenforcedAcls', type: 'int32', value: (it) => it.unenforcedAclCount },
   ],
 }
 
 export const command = clientCommand('restore', view)
-  .description('fill a new, empty cluster from the object store of a lost one, and fence that one')
+  .description('take over the object store of a lost cluster, or one that is ahead of the disks')
+  .addOption(
+    new Option('--from <source>', 'what prevails where the store is ahead of the disks').choices(
+      sources,
+    ),
+  )
   .addOption(yesOption())
-  .addOption(dryRunOption('print what the object store has, without taking it over'))
-  .addHelpText('after', examples('naru cluster restore --dry-run', 'naru cluster restore'))
+  .addOption(dryRunOption('print what the store has and what is lost, without taking it over'))
+  .addHelpText(
+    'after',
+    examples(
+      'naru cluster restore --dry-run',
+      'naru cluster restore',
+      'naru cluster restore --from store',
+    ),
+  )
 
 command.action((options) => {
-  const { format, dryRun: isDryRun = false, yes = false } = options
+  const { format, from, dryRun: isDryRun = false, yes = false } = options
   return withClient(options, 'restore the cluster', async ({ admin: { cluster } }) => {
-    const isAsking = !isDryRun && !yes
-    if (isAsking) process.stderr.write(formatReport(await cluster.restore({ validateOnly: true })))
-    const plan = 'take the object store over, so that its cluster can no longer write to it'
-    await confirm(options, plan, {
-      expectedInput: 'restore',
-      prompt: 'Type "restore" to continue:',
-    })
-    const report = await cluster.restore({ validateOnly: isDryRun, onProgress })
-    const result = isDryRun
-      ? planLine(plan)
-      : successLine(`restored cluster ${report.previousClusterId}`)
-    const text = () => `${formatReport(report)}${result}`
-    await printRows(view, [report], { format, text, document: { applied: !isDryRun } })
+    const preview = await cluster.restore({ validateOnly: true, from, onProgress })
+    const hasConflicts = preview.conflicts.length > 0
+    const plan = 'take the object store over, so that its previous owner can no longer write to it'
+    if (isDryRun) {
+      const text = () => `${formatReport(preview)}${planLine(plan)}`
+      return printRows(view, [preview], { format, text, document: { applied: false } })
+    }
+    if (!yes || hasConflicts) process.stderr.write(formatReport(preview))
+    // Without a choice, the broker rejects the request, and there is nothing to confirm.
+    if (from !== undefined || !hasConflicts)
+      await confirm(options, plan, {
+        expectedInput: 'restore',
+        prompt: 'Type "restore" to continue:',
+      })
+    const report = await cluster.restore({ from, onProgress })
+    const text = () =>
+      `${formatReport(report)}${successLine(`restored cluster ${report.previousClusterId}`)}`
+    await printRows(view, [report], { format, text, document: { applied: true } })
   })
 })
 
@@ -109,10 +130,37 @@ function formatReport(report: RestoreReport): string {
   }).filter(([, names]) => names.length > 0)
   return [
     `${styled('bold', `cluster ${previousClusterId}`)} · metadata last changed ${formatTime(metadataMs)}\n`,
-    table(partitionView, listed, 'table'),
-    'Records from each end offset on are lost. Groups that were further continue there.\n',
+    report.conflicts.length > 0 ? formatConflicts(report) : formatPartitions(listed),
     ...warnings.map(([label, names]) => `${styled('yellow', `! ${label}: ${names.join(', ')}`)}\n`),
   ].join('')
+}
+
+function formatPartitions(partitions: readonly RestoredPartition[]): string {
+  const rows = table(partitionView, partitions, 'table')
+  if (partitions.every(({ isKept }) => isKept)) return rows
+  return `${rows}Records from each end offset on are lost. Groups that were further continue there.\n`
+}
+
+function formatConflicts(report: RestoreReport): string {
+  const lines = sources.flatMap((source) => {
+    const losses = lossesOf(report, source).map((loss) => `  ${loss}`)
+    return [
+      styled('bold', `--from ${source} loses`),
+      ...(losses.length > 0 ? losses : ['  nothing']),
+    ]
+  })
+  const rival = 'If another cluster still uses the store, stop it first: it may add to these.'
+  return `The store is ahead of the disks.\n${lines.join('\n')}\n${rival}\n`
+}
+
+function lossesOf({ conflicts }: RestoreReport, source: (typeof sources)[number]): string[] {
+  return conflicts
+    .filter(({ lostBy }) => lostBy === source)
+    .map(({ topic, partition, description }) => {
+      if (topic === undefined) return description
+      return `${partition === undefined ? topic : formatPartition({ topic, partition })}: ${description}`
+    })
+    .sort()
 }
 
 function formatChangedDefaults({ changedTopicDefaults }: RestoreReport): string[] {
@@ -145,12 +193,12 @@ function unlistedSegments({ partitions }: RestoreReport): string[] {
     .map((it) => `${formatPartition(it)} (offsets ${it.endOffset} to ${it.unlistedEndOffset})`)
 }
 
-function isUntiered({ source }: RestoredPartition): boolean {
-  return source === 'none'
+function isUntiered({ source, isKept }: RestoredPartition): boolean {
+  return source === 'none' && !isKept
 }
 
-function isOutdated({ isCopyDisabled }: RestoredPartition): boolean {
-  return isCopyDisabled
+function isOutdated({ isCopyDisabled, isKept }: RestoredPartition): boolean {
+  return isCopyDisabled && !isKept
 }
 
 function topicsWhere(

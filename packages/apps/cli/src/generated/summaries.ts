@@ -85,7 +85,7 @@ export const summaries = {
   'cluster features': {"arguments":"","description":"list finalized and supported feature levels"},
   'cluster upgrade': {"arguments":"","description":"raise feature levels once all brokers run the new version"},
   'cluster rebalance': {"arguments":"","description":"spread replicas, leaders and bytes evenly over the brokers and racks"},
-  'cluster restore': {"arguments":"","description":"fill a new, empty cluster from the object store of a lost one, and fence that one"},
+  'cluster restore': {"arguments":"","description":"take over the object store of a lost cluster, or one that is ahead of the disks"},
   'broker list': {"arguments":"","description":"list brokers, including fenced ones"},
   'broker describe': {"arguments":"<id...>","description":"describe brokers and their replicas"},
   'broker demote': {"arguments":"[ids...]","description":"move all leaderships off brokers, and stop waiting for their replicas"},

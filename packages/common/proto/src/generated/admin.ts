@@ -490,12 +490,21 @@ export type ReplicaState =
 
 export interface RestoreClusterRequest {
   readonly validateOnly: boolean
+  readonly source: RestoreSource
 }
 
 export interface RestoreClusterResponse {
   readonly report?: RestoreReport | null | undefined
   readonly loadingPartitionCount: number
   readonly loadingPartitions: readonly string[]
+}
+
+export interface RestoreConflict {
+  readonly lostBy: RestoreSource
+  readonly topic: string
+  readonly partition: number
+  readonly offsets?: OffsetRange | null | undefined
+  readonly description: string
 }
 
 export interface RestoreReport {
@@ -506,7 +515,13 @@ export interface RestoreReport {
   readonly unknownBackupIds: readonly string[]
   readonly changedTopicDefaults: readonly ChangedTopicDefault[]
   readonly unenforcedAclCount: number
+  readonly conflicts: readonly RestoreConflict[]
 }
+
+export type RestoreSource =
+  | 'RESTORE_SOURCE_UNSPECIFIED'
+  | 'RESTORE_SOURCE_DISKS'
+  | 'RESTORE_SOURCE_STORE'
 
 export interface RestoredPartition {
   readonly startOffset: string
@@ -517,6 +532,7 @@ export interface RestoredPartition {
   readonly unlistedEndOffset: string
   readonly lostEndOffset: string
   readonly damagedRanges: readonly OffsetRange[]
+  readonly kept: boolean
 }
 
 export interface RestoredTopic {

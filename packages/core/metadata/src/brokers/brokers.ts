@@ -96,7 +96,9 @@ export function decideUnfence(
   const elections = partitionChanges(image, { broker: unfenced, context }, (partition) => {
     const isCandidate = partition.isr.includes(nodeId) || partition.elr.includes(nodeId)
     const needsLeader = partition.leader === -1 || image.demotions.has(partition.leader)
-    return needsLeader && isCandidate ? {} : undefined
+    // The controller that started the history may have failed before it had moved all partitions.
+    const isInEarlierHistory = partition.leaderEpoch < (image.history?.firstLeaderEpoch ?? 0)
+    return (needsLeader && isCandidate) || isInEarlierHistory ? {} : undefined
   })
   const states = isActive(broker) ? [] : [stateRecord(unfenced)]
   return { ...elections, records: [...states, ...elections.records], response: {} }

@@ -170,17 +170,6 @@ it('producer id blocks never overlap or overflow', () => {
   expect(records).toEqual([])
 })
 
-it('two restores of one backup skip to different producer ids, also with a wrong clock', () => {
-  const skip = (nowMs: number) => {
-    const image = emptyImage()
-    const { records } = decide(image, { type: 'skipProducerIds' }, { ...context, nowMs })
-    for (const record of records) replay(image, record)
-    return image.nextProducerId
-  }
-  expect(skip(0)).toBe(10n ** 9n)
-  expect(skip(Date.UTC(2027, 0, 1, 0, 1)) - skip(Date.UTC(2027, 0, 1))).toBe(60_000_000n)
-})
-
 it('validateOnly responds without writing records', () => {
   const { image } = new TestCluster(1)
   const topic = {

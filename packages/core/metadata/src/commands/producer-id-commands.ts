@@ -1,6 +1,5 @@
 import { kafkaErrors } from '@naru/model'
 import { int32, int64, struct } from '@naru/protocol'
-import { firstProducerIdAfterRestore } from '../quorum/quorum-recovery.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 /** Ids per allocation. A broker that crashes forfeits the rest of its block. */
@@ -26,14 +25,11 @@ export const producerIdCommands = {
       }
     },
   }),
-  /** Skips the ids that may have been allocated after a backup of the metadata was taken. */
+  /** A restored broker below `naru.version` 12 waits for this. A new history skips the ids. */
   skipProducerIds: defineCommand({
     request: struct({}),
     response: struct({}),
     isIdempotent: true,
-    decide(image, _request, { nowMs }) {
-      const nextProducerId = firstProducerIdAfterRestore(image, BigInt(nowMs))
-      return { records: [{ type: 'producerIds', nextProducerId }], response: {} }
-    },
+    decide: () => ({ records: [], response: {} }),
   }),
 }

@@ -1,10 +1,16 @@
-import { isError, type Result } from '@naru/model'
-import { array, boolean, bytes, int32, int64, struct, type Type, uuid } from '@naru/protocol'
+import { isError, kafkaErrors, type Result } from '@naru/model'
+import { array, bytes, int32, int64, string, struct, type Type, uuid } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
+import type { Decision } from '../decision.ts'
 import type { MetadataImage } from '../image.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
-import type { MetadataRecord } from '../records/records.ts'
-import { decideBeginRestore, decideFinishRestore } from '../restore/cluster-restore.ts'
+import { historyCause, type MetadataRecord, restoreChoice } from '../records/records.ts'
+import {
+  decideBeginRestore,
+  decideClearTopics,
+  decideFinishRestore,
+} from '../restore/cluster-restore.ts'
+import { decideStartHistory, historyIdOf } from '../restore/history.ts'
 import {
   backupTopic,
   configList,
@@ -14,14 +20,32 @@ import {
 import { decideRestoreSettings, decideRestoreTopic } from '../restore/restored-contents.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
-/** The steps of `naru cluster restore`, in order. A step that is already done has no effect. */
+/** The history that a step was planned for. */
+const key = { historyId: int64 }
+
+/** The start of a history, then the steps of a restore. A step that is done has no effect. */
 export const restoreCommands = {
+  startHistory: defineCommand({
+    request: struct({ cause: historyCause, parentId: int64 }),
+    response: struct({}),
+    isIdempotent: true,
+    decide: decideStartHistory,
+  }),
   beginRestore: step(
-    struct({ ownerEpoch: int32, leaderEpoch: int32, nextProducerId: int64, features: featureList }),
+    struct({
+      ...key,
+      choice: restoreChoice,
+      storeId: string,
+      leaderEpoch: int32,
+      nextProducerId: int64,
+      features: featureList,
+    }),
     decideBeginRestore,
   ),
+  clearTopics: step(struct({ ...key, topicIds: array(uuid) }), decideClearTopics),
   restoreSettings: step(
     struct({
+      ...key,
       settings: array(bytes),
       deletedRemoteLogs: deletedRemoteLogList,
       deletedTopicIds: array(uuid),
@@ -29,27 +53,33 @@ export const restoreCommands = {
     decideRestoreSettings,
   ),
   restoreTopic: step(
-    struct({ topic: backupTopic, topicDefaults: configList, hasRecords: boolean }),
+    struct({ ...key, topic: backupTopic, topicDefaults: configList, loading: array(int32) }),
     decideRestoreTopic,
   ),
-  finishRestore: step(struct({}), decideFinishRestore),
+  finishRestore: step(struct(key), decideFinishRestore),
 }
 
-function step<Q>(
+function step<Q extends { historyId: bigint }>(
   request: Type<Q>,
   decide: (
     image: MetadataImage,
     request: ReadonlyDeep<NoInfer<Q>>,
     context: DecideContext,
-  ) => Result<readonly MetadataRecord[]>,
+  ) => Result<readonly MetadataRecord[]> | Decision<object>,
 ) {
   return defineCommand({
     request,
     response: struct({}),
     isIdempotent: true,
     decide(image, fields, context) {
-      const records = decide(image, fields, context)
-      return isError(records) ? rejectCommand(records) : { records, response: {} }
+      // The plan of an earlier history would restore what the store had then.
+      if ((fields as Q).historyId !== historyIdOf(image)) {
+        const message = 'The cluster has started another history. Run naru cluster restore again'
+        return rejectCommand(kafkaErrors.NOT_CONTROLLER.withMessage(message))
+      }
+      const result = decide(image, fields, context)
+      if (isError(result)) return rejectCommand(result)
+      return 'records' in result ? result : { records: result, response: {} }
     },
   })
 }

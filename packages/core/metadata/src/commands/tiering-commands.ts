@@ -2,33 +2,31 @@ import { max } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
-import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { isRestoring, maxLeaderEpoch } from '../restore/cluster-restore.ts'
+import { isRestoring } from '../restore/cluster-restore.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
   /**
    * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
-   * `backupGeneration` announces a backup of the metadata (rule B2), unless it is 0.
+   * `backupStamp` announces a backup of the metadata (rule B2), unless it is 0.
    */
   bindRemoteStore: defineCommand({
-    request: struct({ storeId: string, backupGeneration: tagged(0, 0, int64, 0n) }),
+    request: struct({ storeId: string, backupStamp: tagged(0, 0, int64, 0n) }),
     response: struct({ storeId: string }),
     isIdempotent: true,
-    decide(image, { storeId, backupGeneration }) {
+    decide(image, { storeId, backupStamp }) {
       const disabled = validateTieringEnabled(image)
       if (disabled !== undefined) return rejectCommand(disabled)
       if (storeId === '')
         return rejectCommand(kafkaErrors.INVALID_REQUEST.withMessage('storeId must not be empty'))
       const current = image.remoteStoreId
-      const isAnnouncement =
-        current === storeId && backupGeneration > max(image.backupGeneration, 0n)
+      const isAnnouncement = current === storeId && backupStamp > max(image.backupStamp, 0n)
       if (current !== undefined && !isAnnouncement)
         return { records: [], response: { storeId: current } }
       return {
-        records: [{ type: 'remoteStore', storeId, backupGeneration }],
+        records: [{ type: 'remoteStore', storeId, backupStamp }],
         response: { storeId },
       }
     },
@@ -56,7 +54,7 @@ export const tieringCommands = {
       const records = [...image.deletedRemoteLogs.keys()].map(
         (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
       )
-      records.push({ type: 'remoteStore', storeId, backupGeneration: image.backupGeneration })
+      records.push({ type: 'remoteStore', storeId, backupStamp: image.backupStamp })
       return { records, response: {} }
     },
   }),
@@ -73,32 +71,15 @@ export const tieringCommands = {
       return { records: isNew ? [record] : [], response: {} }
     },
   }),
-  /**
-   * Rule T6: moves a recovering partition past the leader epoch of its manifest. If `leaderEpoch`
-   * is still current, the later one belongs to a history that a restore of the disks has abandoned.
-   */
-  skipLeaderEpochs: defineCommand({
-    request: struct({ topicId: uuid, partition: int32, leaderEpoch: int32, manifestEpoch: int32 }),
-    response: struct({}),
-    isIdempotent: true,
-    decide(image, { topicId, partition, leaderEpoch, manifestEpoch }) {
-      const state = image.topicsById.get(topicId)?.partitions[partition]
-      // The gap of a quorum recovery must still fence the old majority.
-      const limit = Math.min(leaderEpoch + recoveryEpochGap / 2, maxLeaderEpoch)
-      const isAhead = manifestEpoch > leaderEpoch && manifestEpoch < limit
-      if (state?.leaderEpoch !== leaderEpoch || !state.isRecovering || !isAhead)
-        return { records: [], response: {} }
-      const epochs = { leaderEpoch: manifestEpoch + 1, partitionEpoch: state.partitionEpoch + 1 }
-      return { records: [{ ...state, ...epochs, type: 'partition' }], response: {} }
-    },
-  }),
 }
 
 function validateReplaceable(image: MetadataImage, previousStoreId: string): string | undefined {
   if (image.remoteStoreId === undefined) return 'The cluster has not used a store yet'
   if (image.remoteStoreId !== previousStoreId)
     return `The cluster uses store ${image.remoteStoreId}, expected ${previousStoreId}`
-  if (isRestoring(image)) return 'The cluster is being restored from its store'
+  // A held cluster has no other way out if its store is lost for good.
+  if (isRestoring(image) && image.restore?.phase !== 'comparing')
+    return 'The cluster is being restored from its store'
   const [topicId] = image.remoteLogIds.keys()
   if (topicId === undefined) return undefined
   return `Topic ${image.topicsById.get(topicId)?.name} is tiered. To give up its remote records, set remote.storage.enable=false and remote.log.delete.on.disable=true`

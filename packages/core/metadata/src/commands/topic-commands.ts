@@ -12,6 +12,7 @@ import {
 } from '@naru/protocol'
 import type { ControllerSettings } from '../controller-settings.ts'
 import type { TopicImage } from '../image.ts'
+import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { validateDeletion } from '../topics/coordinator-topics.ts'
 import {
   decideCreatePartitions,
@@ -63,7 +64,7 @@ export const topicCommands = {
       const topic = findTopic(image, request)
       if (isError(topic)) return rejectCommand(topic)
       const { topicId, name } = topic
-      const rejected = validateDeletion(name)
+      const rejected = validateNotHeld(image, `delete topic ${name}`) ?? validateDeletion(name)
       if (rejected !== undefined) return rejectCommand(rejected)
       return {
         records: [{ type: 'removeTopic', topicId, pendingBrokers: null }],

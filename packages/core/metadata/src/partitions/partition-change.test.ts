@@ -35,6 +35,7 @@ function context(others: Record<number, ReplicaActivity> = {}, minIsrSetting = 2
     impairmentOf: undefined,
     shareHost: () => false,
     minIsrSetting,
+    firstLeaderEpoch: 0,
   }
 }
 

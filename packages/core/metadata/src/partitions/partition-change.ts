@@ -44,6 +44,8 @@ export interface ChangeContext {
   shareHost(a: NodeId, b: NodeId): boolean
   /** The topic's `min.insync.replicas`. */
   readonly minIsrSetting: number
+  /** The first epoch of the cluster's history, which any change gives to a lower one. */
+  readonly firstLeaderEpoch: number
 }
 
 /** Returns the updated partition, or `before` itself if nothing changes. */
@@ -76,6 +78,7 @@ export function applyPartitionChange(
     electionCause: change.electionCause ?? before.electionCause,
     isWiped: change.isWiped ?? false,
     bump: change.bump ?? false,
+    firstLeaderEpoch: context.firstLeaderEpoch,
   })
   // An election from the ELR may complete a reassignment.
   const isComplete = finishedAssignment(after, after.isr, context) !== undefined
@@ -243,6 +246,7 @@ interface Outcome extends ElectionResult {
   readonly electionCause: ElectionCause
   readonly isWiped: boolean
   readonly bump: boolean
+  readonly firstLeaderEpoch: number
 }
 
 /** `assigned`: the partition with its new replicas. */
@@ -251,7 +255,7 @@ function withEpochs(
   assigned: PartitionImage,
   after: Outcome,
 ): PartitionImage {
-  const { bump, isWiped } = after
+  const { bump, isWiped, firstLeaderEpoch } = after
   const isLeaderChange = after.leader !== before.leader
   const isReassigned =
     assigned !== before &&
@@ -261,6 +265,7 @@ function withEpochs(
     isLeaderChange ||
     isReassigned ||
     isWiped ||
+    before.leaderEpoch < firstLeaderEpoch ||
     after.minIsr !== before.minIsr ||
     after.isFlushed !== before.isFlushed ||
     after.isRecovering !== before.isRecovering ||
@@ -270,6 +275,7 @@ function withEpochs(
     !sameMembers(after.lastKnownElr, before.lastKnownElr) ||
     isAssignmentChange(before, assigned)
   if (!isChanged && !bump) return before
+  const nextEpoch = before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0)
   return {
     topicId: before.topicId,
     partition: before.partition,
@@ -277,7 +283,7 @@ function withEpochs(
     directories: assigned.directories,
     isr: after.isr,
     leader: after.leader,
-    leaderEpoch: before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0),
+    leaderEpoch: Math.max(nextEpoch, firstLeaderEpoch),
     partitionEpoch: before.partitionEpoch + 1,
     elr: after.elr,
     lastKnownElr: after.lastKnownElr,

@@ -33,6 +33,7 @@ export function changeContext(
       image.demotions.size === 0
         ? undefined
         : (partition, nodeId) => replicaImpairment(image, partition, nodeId),
+    firstLeaderEpoch: image.history?.firstLeaderEpoch ?? 0,
     shareHost: (a, b) => shareHost(image, a, b),
   }
 }

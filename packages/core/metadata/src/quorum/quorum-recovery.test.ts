@@ -1,8 +1,9 @@
 import { upgradeTypes } from '@naru/model'
 import { beforeEach, expect, it } from 'vitest'
 import { directoryOfBroker, TestCluster } from '../testing/cluster.ts'
-import { planRecovery, type RecoveryRequest, recoveryEpochGap } from './quorum-recovery.ts'
+import { planRecovery, type RecoveryRequest } from './quorum-recovery.ts'
 
+const recoveryEpochGap = 1_000_000
 const keyOf = (nodeId: number) => ({ nodeId, directoryId: directoryOfBroker(nodeId) })
 const nowMs = 1_800_000_000_000n
 const minIsr = { 'min.insync.replicas': '2' }
@@ -27,6 +28,7 @@ function plan(changes: Partial<RecoveryRequest> = {}) {
     term: 5n,
     lastIndex: cluster.index,
     nowMs,
+    hasRemoteStorage: false,
     lastEpochOf: () => 0,
     ...changes,
   })
@@ -127,6 +129,6 @@ it('raises naru.version for good, and leaves the original image unchanged', () =
   const before = structuredClone(image)
   recover({ voters: [keyOf(1)] })
   expect(structuredClone(image)).toEqual(before)
-  expect(cluster.image.features.get('naru.version')).toBe(6)
+  expect(cluster.image.features.get('naru.version')).toBe(12)
   expect(cluster.errorOf(downgrade)).toBe('INVALID_UPDATE_VERSION')
 })

@@ -1,23 +1,20 @@
 /**
- * Derives the metadata of a quorum that is rebuilt from one survivor. The lost majority may have
- * issued any number of terms, epochs and ids that the survivor has never seen, so every counter
- * skips far ahead. See docs/internals/QUORUM-RECOVERY.md.
+ * Derives the metadata of a quorum that is rebuilt from one survivor, which starts a new history.
+ * The lost majority may also have issued any number of terms and broker epochs, so these skip far
+ * ahead too. See docs/internals/QUORUM-RECOVERY.md.
  */
 import { max } from '@naru/base'
 import type { NodeId, VoterKey } from '@naru/model'
 import { siblingsOf } from '../brokers/hosts.ts'
 import { cloneImage, type MetadataImage, type TopicImage } from '../image.ts'
 import type { PartitionImage } from '../partition-image.ts'
-import { encodingLevel, naruVersion, recoveryLevel } from '../settings/feature-levels.ts'
+import { replay } from '../records/replay.ts'
+import { elapsedMs, highestLeaderEpoch, startHistory } from '../restore/history.ts'
 
-/** The least that a recovery adds to the term and to each epoch. */
-export const recoveryEpochGap = 1_000_000
-/** The least that it adds to the log index, which is the next broker epoch, and the producer id. */
-const recoveryIdGap = 10n ** 12n
-/** The gaps also grow with the time since the previous recovery, or else since 2026-01-01. */
-const originMs = 1_767_225_600_000n
-/** The least that a restore adds to the producer id. */
-const restoreIdGap = 10n ** 9n
+/** The least that a recovery adds to the term and to each partition epoch. */
+const recoveryEpochGap = 1_000_000
+/** The least that it adds to the log index, which is the next broker epoch. */
+const recoveryIndexGap = 10n ** 12n
 
 export interface RecoveryRequest {
   readonly survivor: VoterKey
@@ -32,6 +29,8 @@ export interface RecoveryRequest {
   readonly lastIndex: bigint
   /** Epoch milliseconds. */
   readonly nowMs: bigint
+  /** Whether the brokers may be configured with an object store. */
+  readonly hasRemoteStorage: boolean
   /** The last leader epoch in the survivor's log: -1 if it is empty, undefined if there is none. */
   lastEpochOf(topic: TopicImage, partition: number): number | undefined
 }
@@ -60,16 +59,11 @@ export interface RecoveryPlan {
 export function planRecovery(current: MetadataImage, request: RecoveryRequest): RecoveryPlan {
   const { survivor, voters, intactIds } = request
   const image = cloneImage(current)
-  const previousMs = current.recovery?.timestampMs ?? originMs
+  const previousMs = current.recovery?.timestampMs ?? 0n
   const timestampMs = max(request.nowMs, previousMs + 1n)
-  // A later recovery from another copy of the same log thereby skips what this one goes on to use.
-  const epochGap = recoveryEpochGap + Number((timestampMs - previousMs) / 1_000n)
-  const idGap = recoveryIdGap + (timestampMs - previousMs) * 1_000n
-  const index = request.lastIndex + idGap
-  image.nextProducerId += idGap
-  const firstProducerId = image.nextProducerId
-  image.recovery = { timestampMs, survivorId: survivor.nodeId, index, firstProducerId }
-  image.features.set(naruVersion, Math.max(encodingLevel(image, []), recoveryLevel))
+  const ageMs = elapsedMs(previousMs, Number(timestampMs))
+  const epochGap = recoveryEpochGap + Math.floor(ageMs / 1_000)
+  const index = request.lastIndex + recoveryIndexGap + BigInt(ageMs) * 1_000n
   for (const { nodeId, directoryId } of voters) image.pendingVoters.set(nodeId, directoryId)
   image.pendingVoters.delete(survivor.nodeId)
   for (const [nodeId, broker] of image.brokers) {
@@ -92,21 +86,22 @@ export function planRecovery(current: MetadataImage, request: RecoveryRequest): 
       const outcome = outcomeOf(before, holder, isIntact)
       topic.partitions[partition] = {
         ...withoutLeader(before, outcome, survivor.nodeId),
-        leaderEpoch: Math.max(before.leaderEpoch, lastEpoch ?? -1) + epochGap,
+        leaderEpoch: Math.max(before.leaderEpoch, lastEpoch ?? -1),
         partitionEpoch: Math.max(before.partitionEpoch, lastEpoch ?? -1) + epochGap,
       }
       partitions.push({ topic: topic.name, partition, outcome })
     }
   }
+  const { hasRemoteStorage } = request
+  const start = { cause: 'quorum-recovery', nowMs: Number(timestampMs), hasRemoteStorage } as const
+  for (const record of startHistory(image, start)) replay(image, record)
+  const leaderEpoch = highestLeaderEpoch(image)
+  for (const topic of image.topics.values())
+    for (const state of topic.partitions)
+      topic.partitions[state.partition] = { ...state, leaderEpoch }
+  const firstProducerId = image.nextProducerId
+  image.recovery = { timestampMs, survivorId: survivor.nodeId, index, firstProducerId }
   return { image, index, term: request.term + BigInt(epochGap), partitions }
-}
-
-/**
- * A partition log may be newer than the restored metadata, and would drop the first batch of a
- * reused producer id as a duplicate. The time separates two restores from the same backup.
- */
-export function firstProducerIdAfterRestore(image: MetadataImage, nowMs: bigint): bigint {
-  return max(image.nextProducerId + restoreIdGap, (nowMs - originMs) * 1_000n)
 }
 
 /** `holder` is the survivor if it has a log of the partition. */

@@ -86,6 +86,7 @@ function quorumRecords(image: MetadataImage): MetadataRecord[] {
   for (const [nodeId, directoryId] of image.pendingVoters) {
     records.push({ type: 'pendingVoter', nodeId, directoryId, isPending: true })
   }
+  if (image.history !== undefined) records.push({ type: 'history', ...image.history })
   if (image.recovery !== undefined) records.push({ type: 'quorumRecovery', ...image.recovery })
   return records
 }
@@ -103,9 +104,9 @@ function deletionRecords({ deletedTopics, deletedIds }: MetadataImage): Metadata
 }
 
 function tieringRecords(image: MetadataImage): MetadataRecord[] {
-  const { remoteStoreId: storeId, backupGeneration } = image
+  const { remoteStoreId: storeId, backupStamp } = image
   const records: MetadataRecord[] =
-    storeId === undefined ? [] : [{ type: 'remoteStore', storeId, backupGeneration }]
+    storeId === undefined ? [] : [{ type: 'remoteStore', storeId, backupStamp }]
   if (image.restore !== undefined) records.push({ type: 'clusterRestore', ...image.restore })
   for (const [topicId, remoteLogId] of image.remoteLogIds) {
     const manifests = [...(image.remoteManifests.get(remoteLogId) ?? [])]

@@ -30,6 +30,16 @@ import { acl, quotaEntity } from './access-codecs.ts'
 import { demotion } from './demotion-codec.ts'
 import { compactPartition, partitionStates } from './partition-codecs.ts'
 
+/** Why a cluster has started a new history. */
+export const historyCause = enumeration([
+  'quorum-recovery',
+  'restored-disks',
+  'restored-from-store',
+  'store-ahead',
+])
+/** What prevails where the store is ahead of the disks. `none` until an operator has chosen. */
+export const restoreChoice = enumeration(['store', 'disks', 'none'])
+
 const schemas = {
   cluster: struct({ clusterId: string }),
   /** A registration. The broker is fenced until a `brokerState` record. */
@@ -161,19 +171,33 @@ const schemas = {
   /** Makes a remote log a tombstone. `removeTopic` implies this record. */
   removeRemoteLog: struct({ remoteLogId: string, topicId: uuid, topic: string }),
   remoteLogDeletionConfirmed: struct({ remoteLogId: string }),
-  remoteStore: struct({ storeId: string, backupGeneration: tagged(0, 0, int64, -1n) }),
+  remoteStore: struct({ storeId: string, backupStamp: tagged(0, 0, int64, -1n) }),
   clusterRestore: struct({
-    /** `creating`: topics are missing. `loading`: their leaders are reading the bucket. */
-    phase: enumeration(['creating', 'loading', 'complete']),
-    /** The owner epoch under which this cluster takes the bucket over. */
+    /**
+     * In order: `comparing` the disks with the bucket, `fencing` its previous owner, `creating`
+     * topics, `loading` their records, `complete`.
+     */
+    phase: enumeration(['creating', 'loading', 'complete', 'comparing', 'fencing']),
+    /** The owner epoch under which this cluster has the bucket. While comparing, its last one. */
     ownerEpoch: int32,
     /** The first leader epoch of every restored partition. */
     leaderEpoch: int32,
+    choice: tagged(0, 0, restoreChoice, 'store'),
   }),
   /** Topics that the cluster before a restore has deleted. Their backups may remain. */
   deletedTopicIds: struct({ topicIds: array(uuid) }),
   /** Replaces all demotions of the broker. */
   demotions: struct({ nodeId: int32, demotions: array(demotion) }),
+  /** The cluster has gone back in time, and continues in a new history. */
+  history: struct({
+    /** The start of the history, in epoch milliseconds. */
+    id: int64,
+    /** The history that it branches from, or 0 for the first one. */
+    parentId: int64,
+    cause: historyCause,
+    /** Every leader epoch of an earlier history is lower. */
+    firstLeaderEpoch: int32,
+  }),
 }
 
 type Schemas = typeof schemas
@@ -219,10 +243,11 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   clusterRestore: [10],
   deletedTopicIds: [10],
   demotions: [11],
+  history: [12],
 }
 
 /** The newest level of `naru.version` that has records. */
-export const recordLevel = 11
+export const recordLevel = 12
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const partitionStatesLevel = 2
 

@@ -70,6 +70,8 @@ const handlers: ReplayHandlers = {
   },
   topic(image, { topicId, name }) {
     const topic = { topicId, name, partitions: [] }
+    // A restore replaces a topic under its id.
+    image.deletedIds.delete(topicId)
     image.topics.set(name, topic)
     image.topicsById.set(topicId, topic)
     image.normalizedTopicNames.set(normalizeTopicName(name), name)
@@ -134,7 +136,7 @@ const handlers: ReplayHandlers = {
     if (validateControllersEnabled(image) !== undefined) image.staticConfigs.clear()
     if (validateTieringEnabled(image) === undefined) return
     image.remoteStoreId = undefined
-    image.backupGeneration = -1n
+    image.backupStamp = -1n
     image.restore = undefined
   },
   storageStamps(image, { nodeId, stamps }) {
@@ -163,6 +165,9 @@ const handlers: ReplayHandlers = {
     if (isPending) pendingVoters.set(nodeId, directoryId)
     else pendingVoters.delete(nodeId)
   },
+  history(image, { type: _, ...history }) {
+    image.history = history
+  },
   quorumRecovery(image, { type: _, ...recovery }) {
     image.recovery = recovery
   },
@@ -183,9 +188,9 @@ const handlers: ReplayHandlers = {
   remoteLogDeletionConfirmed(image, { remoteLogId }) {
     image.deletedRemoteLogs.delete(remoteLogId)
   },
-  remoteStore(image, { storeId, backupGeneration }) {
+  remoteStore(image, { storeId, backupStamp }) {
     image.remoteStoreId = storeId
-    image.backupGeneration = backupGeneration
+    image.backupStamp = backupStamp
   },
   clusterRestore(image, { type: _, ...restore }) {
     image.restore = restore

@@ -1,5 +1,7 @@
-/** Fills an empty cluster from a backup of another. See docs/internals/CLUSTER-RESTORE.md. */
-import { max } from '@naru/base'
+/**
+ * Gives the store to a new history, and fills the cluster with what it chooses to take from there.
+ * See docs/internals/CLUSTER-RESTORE.md.
+ */
 import {
   isError,
   type KafkaError,
@@ -8,21 +10,23 @@ import {
   type NodeId,
   type Result,
   resourceTypes,
+  type TopicId,
   topicPartitionKey,
   upgradeTypes,
 } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import { configKey, type MetadataImage } from '../image.ts'
+import type { Decision } from '../decision.ts'
+import { type ClusterRestore, configKey, type MetadataImage } from '../image.ts'
+import type { PartitionImage } from '../partition-image.ts'
 import { isActive } from '../partitions/replicas.ts'
-import { firstProducerIdAfterRestore, recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import { unregisteredVoters } from '../quorum/roles.ts'
-import type { MetadataRecord } from '../records/records.ts'
-import { naruVersion, validateTieringEnabled } from '../settings/feature-levels.ts'
-import { decideUpdateFeatures } from '../settings/features.ts'
+import type { MetadataRecord, RecordOf } from '../records/records.ts'
+import { historyLevel, naruVersion } from '../settings/feature-levels.ts'
+import { decideUpdateFeatures, validateUpgrade } from '../settings/features.ts'
+import { enterHistory, maxLeaderEpoch, startHistory } from './history.ts'
 import type { BackupPart } from './metadata-backup.ts'
 
-const { INVALID_REQUEST } = kafkaErrors
-export const maxLeaderEpoch = 2 ** 31 - 1 - recoveryEpochGap
+const { INVALID_REQUEST, REPLICA_NOT_AVAILABLE } = kafkaErrors
 
 type Records = Result<readonly MetadataRecord[]>
 
@@ -31,16 +35,38 @@ export function isRestoring({ restore }: MetadataImage): boolean {
   return restore !== undefined && restore.phase !== 'complete'
 }
 
-/** Whether no replica may lead, because the store may have records that the disks lack. */
-export function isHeld(_image: MetadataImage): boolean {
-  return false
+/** Rule H2: whether no replica may lead, because it is not settled where its log continues. */
+export function isHeld(image: MetadataImage): boolean {
+  return isRestoring(image) && image.restore?.phase !== 'loading'
 }
 
-/** The names of the partitions that are not known to have a leader with their restored records. */
-export function loadingPartitions({ topics }: MetadataImage): string[] {
-  return [...topics.values()].flatMap(({ name, partitions }) =>
+/**
+ * Whether a choice between the disks and the store can be made. A takeover that needed none may
+ * still find that the previous owner has uploaded more in the meantime.
+ */
+export function isUndecided({ restore }: MetadataImage): boolean {
+  if (restore === undefined || restore.phase === 'comparing') return true
+  return restore.phase === 'fencing' && restore.choice === 'none'
+}
+
+/** A topic could take the name of one that is yet to be restored, or lose its place in the plan. */
+export function validateNotHeld(image: MetadataImage, action: string): KafkaError | undefined {
+  if (!isHeld(image)) return undefined
+  return REPLICA_NOT_AVAILABLE.withMessage(
+    `Cannot ${action} until naru cluster restore has finished`,
+  )
+}
+
+/** Whether the leader has yet to get its records from the store. Older versions gave no cause. */
+export function isLoading({ electionCause }: Pick<PartitionImage, 'electionCause'>): boolean {
+  return electionCause === 'store' || electionCause === 'unknown'
+}
+
+/** The partitions that a restore waits for. An offline remote log is read at its next election. */
+export function loadingPartitions({ topics, remoteLogIds }: MetadataImage): string[] {
+  return [...topics.values()].flatMap(({ name, topicId, partitions }) =>
     partitions
-      .filter((it) => it.electionCause !== 'clean')
+      .filter((it) => isLoading(it) && (it.leader >= 0 || !remoteLogIds.has(topicId)))
       .map(({ partition }) => topicPartitionKey(name, partition)),
   )
 }
@@ -54,43 +80,63 @@ export function validateLoadingTopic(
   if (!isRestoring(image) || listOf(nextPolicy).includes('compact')) return undefined
   const policy = image.configs.get(configKey(resourceTypes.topic, topic))?.get('cleanup.policy')
   if (!listOf(policy ?? '').includes('compact')) return undefined
-  if (!image.topics.get(topic)?.partitions.some((it) => it.electionCause !== 'clean'))
-    return undefined
+  if (!image.topics.get(topic)?.partitions.some(isLoading)) return undefined
   return kafkaErrors.INVALID_CONFIG.withMessage(
     `cleanup.policy of topic ${topic} must include compact until naru cluster restore has loaded its records`,
   )
 }
 
-/** The first request fixes the epochs, so that concurrent and repeated runs agree on them. */
+/** `leaderEpoch` and `nextProducerId` are the highest that the store has seen. */
+interface RestoreStart extends BackupPart<'leaderEpoch' | 'nextProducerId' | 'features'> {
+  readonly storeId: string
+  readonly choice: ClusterRestore['choice']
+}
+
+/**
+ * Records the choice of a held or an empty cluster. Its history becomes the store's owner, under
+ * its first leader epoch. If the store has seen later epochs or ids, another history starts first.
+ */
 export function decideBeginRestore(
   image: MetadataImage,
-  request: BackupPart<'leaderEpoch' | 'nextProducerId' | 'features'> & {
-    readonly ownerEpoch: number
-  },
+  request: RestoreStart,
   context: DecideContext,
 ): Records {
-  if (image.restore !== undefined) return []
-  const rejection = validateTieringEnabled(image) ?? validateTarget(image, context.voterIds ?? [])
-  if (rejection !== undefined) return rejection
-  const leaderEpoch = request.leaderEpoch + recoveryEpochGap
-  if (leaderEpoch > maxLeaderEpoch)
+  const { history, restore, backupStamp } = image
+  const { choice, storeId, leaderEpoch: usedLeaderEpoch, nextProducerId: usedProducerId } = request
+  if (!isUndecided(image) || (restore?.phase === 'fencing' && choice === 'none')) return []
+  if (usedLeaderEpoch >= maxLeaderEpoch)
     return INVALID_REQUEST.withMessage(
-      `Leader epoch must be <= ${maxLeaderEpoch}, got ${leaderEpoch}`,
+      `Leader epoch must be < ${maxLeaderEpoch}, got ${usedLeaderEpoch}`,
     )
-  const features = decideFeatures(image, request, context)
+  const features =
+    (restore === undefined ? validateEmpty(image, context) : undefined) ??
+    (choice === 'store' ? validateAllRunning(image, context.voterIds ?? []) : undefined) ??
+    decideFeatures(image, request, context)
   if (isError(features)) return features
-  const used = { ...image, nextProducerId: max(image.nextProducerId, request.nextProducerId) }
+  if (restore?.phase === 'fencing')
+    return [...features, { type: 'clusterRestore', ...restore, choice }]
+  const held = restore && history
+  const isAboveStore =
+    held !== undefined &&
+    held.firstLeaderEpoch > usedLeaderEpoch &&
+    image.nextProducerId >= usedProducerId
+  const cause = held?.cause ?? 'restored-from-store'
+  const start = { cause, nowMs: context.nowMs, hasRemoteStorage: true } as const
+  const started = isAboveStore
+    ? []
+    : startHistory(image, { ...start, usedLeaderEpoch, usedProducerId })
+  const { firstLeaderEpoch } = (started.find(({ type }) => type === 'history') ??
+    held) as RecordOf<'history'>
+  const epochs = { ownerEpoch: firstLeaderEpoch, leaderEpoch: firstLeaderEpoch }
   return [
-    { type: 'clusterRestore', phase: 'creating', ownerEpoch: request.ownerEpoch, leaderEpoch },
-    {
-      type: 'producerIds',
-      nextProducerId: firstProducerIdAfterRestore(used, BigInt(context.nowMs)),
-    },
+    ...started,
     ...features,
+    { type: 'remoteStore', storeId, backupStamp },
+    { type: 'clusterRestore', phase: 'fencing', choice, ...epochs },
   ]
 }
 
-function validateTarget(image: MetadataImage, voterIds: readonly NodeId[]): KafkaError | undefined {
+function validateEmpty(image: MetadataImage, context: DecideContext): KafkaError | undefined {
   const [topic] = image.topics.keys()
   if (topic !== undefined) {
     return INVALID_REQUEST.withMessage(
@@ -102,11 +148,17 @@ function validateTarget(image: MetadataImage, voterIds: readonly NodeId[]): Kafk
       'The cluster already owns another object store. Empty the directories of all its nodes, and start them with this naru.remote.storage.url',
     )
   }
+  return validateUpgrade(image, historyLevel, context)
+}
+
+/** Every broker must get its share of the replicas, and delete the logs that are replaced. */
+function validateAllRunning(image: MetadataImage, voterIds: readonly NodeId[]) {
   const inactive = [...image.brokers.values()].filter((broker) => !isActive(broker))
   const missing = [...unregisteredVoters(image, voterIds), ...inactive.map(({ nodeId }) => nodeId)]
   if (missing.length === 0) return undefined
-  const message = `All brokers must be running, but ${missing.join(', ')} is not`
-  return kafkaErrors.REPLICA_NOT_AVAILABLE.withMessage(message)
+  return REPLICA_NOT_AVAILABLE.withMessage(
+    `All brokers must be running, but ${missing.join(', ')} is not. Start it, on an empty disk if it has lost its own`,
+  )
 }
 
 /** `naru.version` may be higher than in the backup. */
@@ -116,9 +168,10 @@ function decideFeatures(
   context: DecideContext,
 ): Records {
   const updates = features.flatMap(({ name, level }) => {
-    const isLower = level < (image.features.get(name) ?? 0)
-    const upgradeType = isLower ? upgradeTypes['safe-downgrade'] : upgradeTypes.upgrade
-    return isLower && name === naruVersion ? [] : [{ name, level, upgradeType }]
+    const current = image.features.get(name) ?? 0
+    if (name === naruVersion && level <= Math.max(current, historyLevel)) return []
+    const upgradeType = level < current ? upgradeTypes['safe-downgrade'] : upgradeTypes.upgrade
+    return [{ name, level, upgradeType }]
   })
   const { records, response } = decideUpdateFeatures(
     image,
@@ -128,10 +181,29 @@ function decideFeatures(
   return isError(response) ? response : records
 }
 
+/**
+ * Removes the topics that the store replaces or has deleted. The phase changes in the same batch,
+ * or a slow run could remove a topic that a faster one has restored.
+ */
+export function decideClearTopics(
+  image: MetadataImage,
+  { topicIds }: { readonly topicIds: readonly TopicId[] },
+  context: DecideContext,
+): Records | Decision<object> {
+  const { restore } = image
+  if (restore?.phase !== 'fencing') return []
+  const entered = enterHistory(image, context)
+  if (entered.records.length > 0) return { ...entered, isPartial: true }
+  const removals = [...new Set(topicIds)]
+    .filter((topicId) => image.topicsById.has(topicId))
+    .map((topicId) => ({ type: 'removeTopic', topicId, pendingBrokers: null }) as const)
+  return [...removals, { type: 'clusterRestore', ...restore, phase: 'creating' }]
+}
+
 /** Declares that all topics exist, and completes the restore if their records are loaded. */
 export function decideFinishRestore(image: MetadataImage): Records {
   const { restore } = image
-  if (restore === undefined || restore.phase === 'complete') return []
+  if (restore?.phase !== 'creating' && restore?.phase !== 'loading') return []
   const phase = loadingPartitions(image).length === 0 ? 'complete' : 'loading'
   return phase === restore.phase ? [] : [{ type: 'clusterRestore', ...restore, phase }]
 }

@@ -1,5 +1,7 @@
 /** The part of the metadata that outlives its cluster. Brokers, replicas and leaders do not. */
 import {
+  firstLeaderEpochOf,
+  historyOf,
   listOf,
   reassignmentThrottleKey,
   resourceTypes,
@@ -21,11 +23,11 @@ import {
   type ValueOf,
 } from '@naru/protocol'
 import { configKey, type MetadataImage, type TopicImage } from '../image.ts'
-import { recoveryEpochGap } from '../quorum/quorum-recovery.ts'
 import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { captureImage } from '../records/image-records.ts'
 import { encodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
 import { encodingLevel } from '../settings/feature-levels.ts'
+import { highestLeaderEpoch } from './history.ts'
 
 /** Keeps a command that restores settings far below the size limit of a log entry. */
 const settingsPerBatch = 100
@@ -37,6 +39,14 @@ type CleanupKey = (typeof cleanupKeys)[number]
 const otherKeys = topicConfigKeys
   .filter(({ name, effect }) => effect !== 'accepted' && !cleanupKeys.some((key) => key === name))
   .map(({ name }) => name)
+
+const accessRecords: ReadonlySet<MetadataRecord['type']> = new Set([
+  'acl',
+  'removeAcl',
+  'clientQuota',
+  'scramCredential',
+  'removeScramCredential',
+])
 
 export const configList = array(struct({ name: string, value: string }))
 export const featureList = array(struct({ name: string, level: int16 }))
@@ -100,13 +110,10 @@ export function* backUpInSteps(
   image: MetadataImage,
   defaultOf: (name: TopicConfigName) => string,
 ): Generator<void, MetadataBackup> {
-  let leaderEpoch = 0
-  for (const { partitions } of image.topics.values())
-    for (const partition of partitions) leaderEpoch = Math.max(leaderEpoch, partition.leaderEpoch)
   const records = captureImage({ ...image, topics: new Map(), deletedIds: new Set() })
   return {
     clusterId: image.clusterId,
-    leaderEpoch: (Math.floor(leaderEpoch / recoveryEpochGap) + 1) * recoveryEpochGap,
+    leaderEpoch: firstLeaderEpochOf(historyOf(highestLeaderEpoch(image)) + 1),
     nextProducerId: image.nextProducerId,
     features: Array.from(image.features, ([name, level]) => ({ name, level })),
     topicDefaults: cleanupKeys.map((name) => ({ name, value: defaultOf(name) })),
@@ -148,8 +155,7 @@ function* encodeSettings(
 
 /** ACLs, quotas, users, and the configs of groups and of all brokers. */
 export function isRestorableSetting(record: MetadataRecord): boolean {
-  if (record.type !== 'config')
-    return ['acl', 'clientQuota', 'scramCredential'].includes(record.type)
+  if (record.type !== 'config') return accessRecords.has(record.type)
   const { resourceType, resourceName, name } = record
   if (resourceType === resourceTypes.group) return true
   return (

@@ -1,8 +1,9 @@
-/** The records that put the settings and the topics of a backup into a new cluster. */
+/** The records that put the settings and the topics of a backup into the cluster. */
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type Result, resourceTypes } from '@naru/model'
 import type { DecideContext } from '../controller-settings.ts'
-import type { MetadataImage } from '../image.ts'
+import { configKey, type MetadataImage } from '../image.ts'
+import { recoverFromStore } from '../partitions/elections.ts'
 import { decodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { assignReplicas } from '../topics/replica-assignment.ts'
@@ -11,7 +12,7 @@ import { type BackupPart, type BackupTopic, isRestorableSetting } from './metada
 
 type Records = Result<readonly MetadataRecord[]>
 
-/** Settings precede the topics, which ACLs must protect. The cluster keeps its own users. */
+/** Applies the result of `settingChanges`, and inherits the deletions that the store awaits. */
 export function decideRestoreSettings(
   image: MetadataImage,
   {
@@ -20,15 +21,10 @@ export function decideRestoreSettings(
     deletedTopicIds: topicIds,
   }: BackupPart<'settings' | 'deletedRemoteLogs' | 'deletedTopicIds'>,
 ): Records {
-  if (image.restore?.phase !== 'creating' || image.topics.size > 0) return []
-  // By name: the old password must not return under a mechanism that the new user lacks.
-  const ownUsers = new Set(Array.from(image.scramCredentials.values(), ({ name }) => name))
-  const isOwnUser = (record: MetadataRecord) =>
-    record.type === 'scramCredential' && ownUsers.has(record.name)
+  if (image.restore?.phase !== 'creating') return []
   try {
-    const records = settings.flatMap((batch) => decodeMetadataRecords(batch))
     return [
-      ...records.filter((record) => isRestorableSetting(record) && !isOwnUser(record)),
+      ...settings.flatMap((batch) => decodeMetadataRecords(batch)).filter(isRestorableSetting),
       ...deletedRemoteLogs.map((deleted) => ({ type: 'removeRemoteLog', ...deleted }) as const),
       ...(topicIds.length > 0 ? [{ type: 'deletedTopicIds', topicIds } as const] : []),
     ]
@@ -40,28 +36,36 @@ export function decideRestoreSettings(
 
 interface RestoredTopic extends BackupPart<'topicDefaults'> {
   readonly topic: BackupTopic
-  /** Whether the leaders must obtain records from the bucket before they lead. */
-  readonly hasRecords: boolean
+  /** The partitions whose leaders must obtain records from the bucket before they lead. */
+  readonly loading: readonly number[]
 }
 
-/** Creates a topic under its old id. Its configs were validated when they were set. */
+/**
+ * Creates a topic under its old id, or brings the one on the disks up to date. Its configs were
+ * validated when they were set.
+ */
 export function decideRestoreTopic(
   image: MetadataImage,
-  { topic, topicDefaults, hasRecords }: RestoredTopic,
+  { topic, topicDefaults, loading }: RestoredTopic,
   { settings, voterIds = [] }: DecideContext,
 ): Records {
-  const { restore } = image
-  const { topicId, name, remoteLogId, replicationFactor } = topic
-  if (restore?.phase !== 'creating' || image.topics.has(name) || image.deletedIds.has(topicId))
-    return []
-  const assignment = assignReplicas(image, {
-    firstPartition: 0,
-    count: topic.partitions,
-    replicationFactor,
-    start: image.topics.size,
-    defaults: settings.defaults,
-    voterIds,
-  })
+  const { topicId, name, replicationFactor } = topic
+  if (image.restore?.phase !== 'creating') return []
+  // A broker that has not deleted its log yet would take it for that of the restored topic.
+  const { pendingBrokers } = image.deletedTopics.get(topicId) ?? {}
+  if (pendingBrokers !== undefined)
+    return kafkaErrors.REPLICA_NOT_AVAILABLE.withMessage(
+      `Cannot restore topic ${name} until broker ${pendingBrokers[0]} has deleted its logs. Start that broker`,
+    )
+  const existing = image.topicsById.get(topicId)
+  if (image.topics.get(name) !== existing)
+    return kafkaErrors.TOPIC_ALREADY_EXISTS.withMessage(`Topic ${name} exists with another id`)
+  const current = existing?.partitions ?? []
+  const count = topic.partitions - current.length
+  const placement = { firstPartition: current.length, count, start: image.topics.size }
+  const { defaults } = settings
+  const assignment =
+    count > 0 ? assignReplicas(image, { ...placement, replicationFactor, defaults, voterIds }) : []
   if (isError(assignment)) return assignment
   const defaultOf = (key: string) => topicDefault(image, key, settings)
   // A shorter default retention would otherwise delete the records that were just restored.
@@ -71,22 +75,47 @@ export function decideRestoreTopic(
   )
   const configs = new Map([...pinned, ...topic.configs].map((it) => [it.name, it.value]))
   const settingOf = (key: string) => configs.get(key) ?? defaultOf(key)
-  const records: MetadataRecord[] = [{ type: 'topic', topicId, name }]
-  // The takeover has written every manifest (rule B3).
-  const manifests = [...assignment.keys()]
+  const added = assignment.map((replicas, index) =>
+    newPartition(image, { topicId, partition: current.length + index, replicas, settingOf }),
+  )
+  const isLoading = new Set(loading)
+  const partitions = [...current, ...added].flatMap((state): MetadataRecord[] => {
+    if (isLoading.has(state.partition)) return [{ ...recoverFromStore(state), type: 'partition' }]
+    return state.partition < current.length ? [] : [{ ...state, type: 'partition' }]
+  })
+  return [
+    ...(existing === undefined ? [{ type: 'topic', topicId, name } as const] : []),
+    ...remoteLogRecords(image, topic, loading),
+    ...configRecords(image, name, configs),
+    ...partitions,
+  ]
+}
+
+/** The takeover has written the manifest of every partition that is `loading` (rule B3). */
+function remoteLogRecords(
+  image: MetadataImage,
+  { topicId, name: topic, remoteLogId }: BackupTopic,
+  manifests: readonly number[],
+): MetadataRecord[] {
+  const currentId = image.remoteLogIds.get(topicId)
+  const records: MetadataRecord[] = []
+  if (currentId !== undefined && currentId !== remoteLogId)
+    records.push({ type: 'removeRemoteLog', remoteLogId: currentId, topicId, topic })
   if (remoteLogId !== null) records.push({ type: 'remoteLog', remoteLogId, topicId, manifests })
-  const resource = { resourceType: resourceTypes.topic, resourceName: name }
-  for (const [key, value] of configs)
-    records.push({ type: 'config', ...resource, name: key, value })
-  for (const [partition, replicas] of assignment.entries()) {
-    const created = newPartition(image, { topicId, partition, replicas, settingOf })
-    // As after an unclean election, only the leader is complete (rule T6).
-    const recovering = {
-      isr: [created.leader],
-      isRecovering: true,
-      electionCause: 'store',
-    } as const
-    records.push({ ...created, ...(hasRecords && recovering), leaderEpoch: restore.leaderEpoch })
-  }
   return records
+}
+
+/** Replaces all overrides of a topic. */
+function configRecords(
+  image: MetadataImage,
+  resourceName: string,
+  configs: ReadonlyMap<string, string>,
+): MetadataRecord[] {
+  const resourceType = resourceTypes.topic
+  const current = image.configs.get(configKey(resourceType, resourceName)) ?? new Map()
+  return [...new Set([...current.keys(), ...configs.keys()])]
+    .filter((name) => current.get(name) !== configs.get(name))
+    .map((name) => {
+      return { type: 'config', resourceType, resourceName, name, value: configs.get(name) ?? null }
+    })
 }

@@ -37,7 +37,9 @@ export const shareGroupsLevel = 9
 export const tieringLevel = 10
 /** The level that introduced the demotion of brokers, and link probes. */
 export const brokerDemotionLevel = 11
-const latestLevel = brokerDemotionLevel
+/** The level that introduced histories. Starting one raises the level to this. */
+export const historyLevel = 12
+const latestLevel = historyLevel
 
 /**
  * Tells Kafka's clients and tools whether share groups (level 1) and dead-letter topics (level 2)

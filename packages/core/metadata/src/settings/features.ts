@@ -1,8 +1,10 @@
 /** Validates and applies feature level updates (KIP-584). */
 
 import {
+  isError,
   isGroupAcl,
   isShareGroupConfig,
+  type KafkaError,
   kafkaErrors,
   type Result,
   resourceTypes,
@@ -19,6 +21,7 @@ import { validatesSchemas } from '../topics/schema-validation.ts'
 import {
   brokerDemotionLevel,
   governanceLevel,
+  historyLevel,
   hostsLevel,
   mirrorsLevel,
   naruVersion,
@@ -67,6 +70,18 @@ export function decideUpdateFeatures(
     records.push({ type: 'feature', name, level })
   }
   return { records: request.validateOnly ? [] : records, response: {} }
+}
+
+/** Rejects unless `naru.version` is at least `level`, or every node would support it. */
+export function validateUpgrade(
+  image: MetadataImage,
+  level: number,
+  context: DecideContext,
+): KafkaError | undefined {
+  if ((image.features.get(naruVersion) ?? 0) >= level) return undefined
+  const updates = [{ name: naruVersion, level, upgradeType: upgradeTypes.upgrade }]
+  const { response } = decideUpdateFeatures(image, { updates, validateOnly: true }, context)
+  return isError(response) ? response : undefined
 }
 
 /** A request may name the derived `share.version` only with the level that it will have. */
@@ -140,6 +155,8 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
   }
+  if (name === naruVersion && level < historyLevel && image.history !== undefined)
+    return 'older brokers would ignore that the cluster has been restored or recovered'
   if (name === naruVersion && level < hostsLevel) {
     const [controllerId] = image.controllers.keys()
     if (controllerId !== undefined)

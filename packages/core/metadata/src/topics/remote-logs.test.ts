@@ -2,10 +2,8 @@ import { isError, parseTopicConfig, topicConfigKey } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Command } from '../commands/commands.ts'
 import { cloneImage, emptyImage } from '../image.ts'
-import type { PartitionImage } from '../partition-image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
-import { replay } from '../records/replay.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, settingsWith, TestCluster } from '../testing/cluster.ts'
 import { remoteLogIdOf } from './remote-logs.ts'
@@ -52,19 +50,6 @@ const recordManifest = (remoteLogId: string, partition: number) =>
   run({ type: 'recordManifest', remoteLogId, topicId: idOf(1), partition })
 const deleteTopic = () => run({ type: 'deleteTopic', name: 'orders', topicId: idOf(0) })
 
-it('skips leader epochs only for the current leader of a recovering partition', () => {
-  cluster.topic([1], tiered)
-  const state = () => cluster.image.topicsById.get(idOf(1))?.partitions[0] as PartitionImage
-  const skip = (leaderEpoch: number, manifestEpoch: number) => {
-    run({ type: 'skipLeaderEpochs', topicId: idOf(1), partition: 0, leaderEpoch, manifestEpoch })
-    return state().leaderEpoch
-  }
-  expect(skip(0, 9)).toBe(0)
-  replay(cluster.image, { ...state(), type: 'partition', leaderEpoch: 4, isRecovering: true })
-  const epochs = [skip(3, 9), skip(4, 2), skip(4, 1_000_000), skip(4, 9), skip(4, 20)]
-  expect(epochs).toEqual([4, 4, 4, 10, 10])
-})
-
 describe('a remote log id', () => {
   it('is new each time that tiering is enabled, and a tombstone until it is confirmed', () => {
     cluster.topic([1], tiered)
@@ -102,7 +87,7 @@ describe('a remote log id', () => {
     alter(disabled)
     alter(tiered)
     recordManifest(currentId(), 0)
-    run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 7n })
+    run({ type: 'bindRemoteStore', storeId: 'a', backupStamp: 7n })
     const restored = emptyImage()
     restoreImage(
       restored,
@@ -116,7 +101,7 @@ describe('a remote log id', () => {
 
   it('prevents a downgrade until its deletion is confirmed', () => {
     cluster.topic([1], tiered)
-    run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 0n })
+    run({ type: 'bindRemoteStore', storeId: 'a', backupStamp: 0n })
     const remoteLogId = currentId()
     expect(downgrade()).toContain('topic orders')
     deleteTopic()
@@ -125,7 +110,7 @@ describe('a remote log id', () => {
     expect(downgrade()).toBeUndefined()
     expect(() => encodeMetadataRecords(imageRecords(cluster.image), 9)).not.toThrow()
     expect(() => cluster.topic([1], tiered, idOf(2))).toThrow('naru.version 10')
-    expect(run({ type: 'bindRemoteStore', storeId: 'a', backupGeneration: 0n })).toContain(
+    expect(run({ type: 'bindRemoteStore', storeId: 'a', backupStamp: 0n })).toContain(
       'naru.version 10',
     )
   })
@@ -133,15 +118,15 @@ describe('a remote log id', () => {
 
 it('binds the cluster to the first store', () => {
   for (const storeId of ['a', 'b', 'a'])
-    expect(cluster.run({ type: 'bindRemoteStore', storeId, backupGeneration: 0n })).toEqual({
+    expect(cluster.run({ type: 'bindRemoteStore', storeId, backupStamp: 0n })).toEqual({
       storeId: 'a',
     })
 })
 
 it('records the highest generation that is announced for a backup in its store', () => {
-  const announce = (storeId: string, backupGeneration: bigint) => {
-    cluster.run({ type: 'bindRemoteStore', storeId, backupGeneration })
-    return cluster.image.backupGeneration
+  const announce = (storeId: string, backupStamp: bigint) => {
+    cluster.run({ type: 'bindRemoteStore', storeId, backupStamp })
+    return cluster.image.backupStamp
   }
   const results = [announce('a', 0n), announce('a', 5n), announce('a', 3n), announce('b', 9n)]
   expect(results).toEqual([0n, 5n, 5n, 5n])

@@ -20,6 +20,7 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { BrokerImage, MetadataImage, TopicImage } from '../image.ts'
 import { isActive, topicSetting } from '../partitions/replicas.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
+import { validateNotHeld } from '../restore/cluster-restore.ts'
 import { topicDefault } from '../settings/broker-settings.ts'
 import { validateGrowth } from './coordinator-topics.ts'
 import { validateConfigs } from './new-topic-configs.ts'
@@ -54,12 +55,7 @@ export function decideCreateTopic(
   options: DecideContext & { topicId: TopicId },
 ): Result<CreatedTopic> {
   const { name } = topic
-  // The new topic could take the name of one that is yet to be restored.
-  if (image.restore?.phase === 'creating') {
-    const message = `Cannot create topic ${name} until naru cluster restore has finished`
-    return kafkaErrors.REPLICA_NOT_AVAILABLE.withMessage(message)
-  }
-  const rejection = validateName(image, name)
+  const rejection = validateNotHeld(image, `create topic ${name}`) ?? validateName(image, name)
   if (rejection !== undefined) return rejection
   const configs = validateConfigs(image, topic, options)
   if (isError(configs)) return configs
@@ -199,7 +195,7 @@ export function newPartition(
     directories,
     isr,
     leader: isr.toSorted((a, b) => impairment(a) - impairment(b))[0] as NodeId,
-    leaderEpoch: 0,
+    leaderEpoch: image.history?.firstLeaderEpoch ?? 0,
     partitionEpoch: 0,
     elr: [],
     lastKnownElr: [],
@@ -248,7 +244,8 @@ export function decideCreatePartitions(
       `Topic ${request.name} does not exist`,
     )
   }
-  const rejected = validateGrowth(topic.name)
+  const rejected =
+    validateNotHeld(image, `add partitions to ${topic.name}`) ?? validateGrowth(topic.name)
   if (rejected !== undefined) return rejected
   const currentCount = topic.partitions.length
   const added = request.count - currentCount

@@ -182,9 +182,10 @@ export class ClusterAdmin {
   }
 
   /**
-   * Fills this new, empty cluster from the object store of another, which it fences. Resolves when
-   * every partition has its records. After a failure or an interruption, call it again to continue.
-   * Uses gRPC. Rejects with INVALID_REQUEST if the cluster has a topic, or the store has no backup.
+   * Takes the object store over, and fences its previous owner. Fills a new, empty cluster from it,
+   * or ends the hold of one that is behind it. Resolves when every partition has its records. After
+   * a failure, call it again to continue. Uses gRPC. Rejects with INVALID_REQUEST if the cluster
+   * needs no restore, or has conflicts with the store and `from` is not set.
    */
   restore(options: RestoreOptions = {}): Promise<RestoreReport> {
     return restoreCluster(this.#cluster, options)

@@ -9,6 +9,12 @@ import { type OffsetRange, toOffsetRange } from './storage-admin.ts'
 export interface RestoreOptions {
   /** Only reads the object store, and reports what a restore would yield now. Default: false. */
   readonly validateOnly?: boolean
+  /**
+   * What prevails in a cluster that is behind its store; see {@link RestoreReport.conflicts}. With
+   * `disks`, the store is cut back to what the brokers have. With `store`, the brokers take from it
+   * whatever it has more of.
+   */
+  readonly from?: 'disks' | 'store' | undefined
   /** Called every few seconds with the number of partitions still loading, and the first few. */
   readonly onProgress?: (count: number, partitions: readonly string[]) => void
 }
@@ -51,6 +57,22 @@ export interface RestoredPartition {
   readonly previousReplicationFactor: number
   /** The topic had `remote.log.copy.disable=true`, so it lacks all records since that was set. */
   readonly isCopyDisabled: boolean
+  /** The partition keeps the log on its disks, which ends at `endOffset`. */
+  readonly isKept: boolean
+}
+
+/** Something that is lost by one choice between the disks and the store. */
+export interface RestoreConflict {
+  /** The value of {@link RestoreOptions.from} that loses it. */
+  readonly lostBy: 'disks' | 'store'
+  /** Undefined if it concerns the whole cluster. */
+  readonly topic: string | undefined
+  /** Set if records of this partition are lost. */
+  readonly partition: number | undefined
+  /** The offsets of those records. The end is exclusive. */
+  readonly offsets: { readonly startOffset: bigint; readonly endOffset: bigint } | undefined
+  /** What is lost, such as `offsets 200 to 299 in the store`. */
+  readonly description: string
 }
 
 /** A default that applies to every topic without a value of its own. */
@@ -79,6 +101,8 @@ export interface RestoreReport {
   readonly changedTopicDefaults: readonly ChangedTopicDefault[]
   /** The number of restored ACLs if the broker has no authorizer, and otherwise 0. */
   readonly unenforcedAclCount: number
+  /** What each choice would lose. Empty unless the cluster is behind its store, and undecided. */
+  readonly conflicts: readonly RestoreConflict[]
 }
 
 const sources: Partial<Record<RecordSource, RestoredPartition['source']>> = {
@@ -86,19 +110,26 @@ const sources: Partial<Record<RecordSource, RestoredPartition['source']>> = {
   RECORD_SOURCE_BACKUP: 'backup',
 }
 
+const choices = { disks: 'RESTORE_SOURCE_DISKS', store: 'RESTORE_SOURCE_STORE' } as const
+
 export async function restoreCluster(
   cluster: Cluster,
   options: RestoreOptions,
 ): Promise<RestoreReport> {
-  const { validateOnly = false, onProgress } = checkOptions('restore', options, {
+  const {
+    validateOnly = false,
+    from,
+    onProgress,
+  } = checkOptions('restore', options, {
     validateOnly: is.boolean,
+    from: is.oneOf('disks', 'store'),
     onProgress: is.function,
   })
   for (;;) {
     const { report, loadingPartitionCount, loadingPartitions } = await callAnyBroker(cluster, {
       service: 'naru.admin.v1.ClusterService',
       method: 'RestoreCluster',
-      request: { validateOnly },
+      request: { validateOnly, source: from ? choices[from] : 'RESTORE_SOURCE_UNSPECIFIED' },
       operation: 'restore the cluster',
     })
     if (report) return reportOf(report)
@@ -124,6 +155,7 @@ function reportOf(message: ReportMessage): RestoreReport {
       replicationFactor: topic.replicationFactor,
       previousReplicationFactor: topic.previousReplicationFactor,
       isCopyDisabled: topic.copyDisabled,
+      isKept: entry.kept,
     })),
   )
   return {
@@ -134,5 +166,14 @@ function reportOf(message: ReportMessage): RestoreReport {
     unknownBackupIds: message.unknownBackupIds,
     changedTopicDefaults: message.changedTopicDefaults,
     unenforcedAclCount: message.unenforcedAclCount,
+    conflicts: message.conflicts.map(({ lostBy, topic, partition, offsets, description }) => ({
+      lostBy: lostBy === choices.disks ? 'disks' : 'store',
+      topic: topic || undefined,
+      partition: partition < 0 ? undefined : partition,
+      offsets: offsets
+        ? { startOffset: BigInt(offsets.startOffset), endOffset: BigInt(offsets.endOffset) }
+        : undefined,
+      description,
+    })),
   }
 }

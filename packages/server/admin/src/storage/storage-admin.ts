@@ -91,8 +91,7 @@ export class StorageAdmin {
 
   /** The state of the backups that this broker writes. */
   get backups(): Condition {
-    const { backups, partitions } = this.#options
-    return backups?.condition(partitions) ?? conditionOf(undefined)
+    return this.#options.backups?.condition() ?? conditionOf(undefined)
   }
 
   /** The state of this broker's deletions (T9). */

@@ -1,6 +1,6 @@
 /** The state of tiered storage in the whole cluster, which any node gathers from the brokers. */
 import { pluralize } from '@naru/base'
-import type { MetadataImage } from '@naru/metadata'
+import { isHeld, type MetadataImage } from '@naru/metadata'
 import type { NodeId, TopicId, TopicPartition } from '@naru/model'
 import { array, int32, int64, nullableString, string, struct, uuid } from '@naru/protocol'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
@@ -8,6 +8,9 @@ import type { RemoteLogStatus } from '@naru/tiering'
 
 /** The most partitions or brokers that a problem names. */
 const maxListed = 3
+
+const heldProblem =
+  'the cluster serves no records until it has taken its store over. If this persists, run naru cluster restore --dry-run'
 
 const condition = { state: string, reason: string }
 
@@ -127,8 +130,12 @@ export async function fetchStorageStatus(
       (state, count) => `object store ${state} on ${pluralize(count, 'broker')}`,
     ),
     ...tasks,
-    ...summarize(logs, (state, count) => `${pluralize(count, 'remote log')} in state ${state}`),
   ]
+  // No remote log of a held cluster is open.
+  if (isHeld(image)) return { partitions, problems: [heldProblem, ...problems] }
+  problems.push(
+    ...summarize(logs, (state, count) => `${pluralize(count, 'remote log')} in state ${state}`),
+  )
   return { partitions, problems }
 }
 

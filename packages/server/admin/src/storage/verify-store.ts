@@ -1,15 +1,15 @@
 /** Verifies everything in the store that clients or a restore need. */
 import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
-import { listOf, type NodeId, type TopicConfigName, type TopicPartition } from '@naru/model'
+import { listOf, type NodeId, type TopicPartition } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import type { TopicConfigs } from '@naru/replicas'
 import { defineOperation } from '@naru/rpc/operations'
 import {
   type Bucket,
   backupsRoot,
+  type ClusterPorts,
   findOutdatedManifest,
   hasObjects,
-  type LineagePorts,
   manifestName,
   PartitionObjects,
   type Verification,
@@ -38,7 +38,7 @@ export const reportLossesOperation = defineOperation({
 })
 
 export interface VerificationSources extends StorageSources {
-  readonly metadata: LineagePorts['metadata']
+  readonly metadata: Pick<ClusterPorts['metadata'], 'image' | 'lastIndex' | 'isCurrent'>
   readonly bucket: Bucket
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
 }
@@ -95,8 +95,7 @@ export async function* verifyStore(
   }
   if (topic !== '') return
   await bucket.ownerEpoch()
-  const topicDefault = (name: TopicConfigName) => sources.topicConfigs.setting('', name)
-  yield { topic, partition: -1, ...(await verifyMetadataBackup({ ...sources, topicDefault })) }
+  yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket, metadata)) }
 }
 
 /** Reports `result` to the leader, and adds a finding if the manifest is outdated or diverged. */

@@ -8,6 +8,7 @@ import {
   planRecovery,
   type RecoveryOutcome,
   type RecoveryPlan,
+  remoteStorageKey,
 } from '@naru/metadata'
 import { type NodeId, topicPartitionKey } from '@naru/model'
 import { isDiskFailure } from '../storage/inspection.ts'
@@ -92,6 +93,7 @@ async function prepare(
   options: RecoverOptions,
   broker: StoppedBroker,
 ): Promise<{ plan: RecoveryPlan; report: RecoveryReport; previousMs: bigint }> {
+  const { config } = options
   const { key: survivor, supersededAtMs = 0n } = broker
   validateMayVote(options)
   const log = await readLog(options, broker)
@@ -102,6 +104,8 @@ async function prepare(
     ...log,
     survivor,
     intactIds: options.intactIds,
+    // A dedicated controller does not have the configs of the brokers.
+    hasRemoteStorage: config.role === 'controller' || config.get(remoteStorageKey),
     nowMs: max(BigInt(Math.floor(options.clock.now())), supersededAtMs + 1n),
     lastEpochOf: ({ name }, partition) =>
       assigned.get(topicPartitionKey(name, partition))?.lastEpoch,

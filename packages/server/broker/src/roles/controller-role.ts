@@ -6,7 +6,6 @@ import { isControllerRegistered, validateController } from '@naru/metadata'
 import { diskCollector } from '@naru/metrics'
 import { isError, kafkaErrors } from '@naru/model'
 import type { BrokerContext } from '../context.ts'
-import { skipProducerIds } from '../membership.ts'
 import type { BrokerStorage } from '../storage/broker-storage.ts'
 import type { StorageStamps } from '../storage/storage-stamps.ts'
 import type { NodeRole } from './node-role.ts'
@@ -56,8 +55,6 @@ export class ControllerRole implements NodeRole {
     await reserve?.start()
     const directories = [{ path: config.metadataDir, offline: undefined }]
     metrics.attachDisks(diskCollector({ clock, fileSystem, directories, failedPaths: [] }))
-    // The new stamp erases the evidence of a restore, so a crash cannot omit this step.
-    if (stamps.restoredReason !== undefined) await skipProducerIds(metadata, clock)
     await this.#register()
     await stamps.onRegistered(metadata)
     const sources = { metadata, operations: this.#context.operations }

@@ -129,11 +129,8 @@ export class StorageStamps implements LocalStamp, AsyncDisposable {
     if (found === undefined || start.kind === 'new' || !isRecoveryEnabled(image)) return
     const reported = reportedStamp(image, config.nodeId, directoryId)
     const isOutdated = found.stamp < reported
-    // A copy of a cleanly closed directory is complete unless its broker has run since. Restored
-    // metadata may have forgotten such a run, whose uploads remain in the remote logs (T6).
-    const mayTrailRemoteLogs = this.restoredReason !== undefined && image.remoteLogIds.size > 0
-    const isComplete = start.kind === 'clean' && !mayTrailRemoteLogs
-    const copyReason = isComplete ? undefined : this.#copyReason(found.isCopy)
+    // A copy of a cleanly closed directory is complete unless its broker has run since.
+    const copyReason = start.kind === 'clean' ? undefined : this.#copyReason(found.isCopy)
     const reason = isOutdated
       ? `its stamp is ${found.stamp}, but the cluster has seen stamp ${reported}`
       : copyReason

@@ -55,6 +55,7 @@ class TestEnvironment {
     const node = {
       raft: { term: 7n, voters: [] } as unknown as RaftNode['raft'],
       transferLeadership: () => undefined,
+      applied: async () => {},
       changeVoters: () => expect.unreachable(),
       get nextIndex() {
         return cluster.index + 1n

@@ -13,6 +13,7 @@ import {
   encodeMetadataRecords,
   encodeResult,
   encodingLevel,
+  historyIdOf,
   isActive,
   type LogEnds,
   leaderRecords,
@@ -38,7 +39,13 @@ export interface ActiveControllerOptions {
   readonly incarnationId: string
   readonly node: Pick<
     RaftNode,
-    'propose' | 'nextIndex' | 'readBarrier' | 'raft' | 'changeVoters' | 'transferLeadership'
+    | 'propose'
+    | 'applied'
+    | 'nextIndex'
+    | 'readBarrier'
+    | 'raft'
+    | 'changeVoters'
+    | 'transferLeadership'
   >
   /** The committed metadata, as applied on this node. */
   readonly image: MetadataImage
@@ -163,9 +170,13 @@ export class ActiveController {
 
   async #activate(): Promise<MetadataImage> {
     const { nodeId, node, clock, image: committed, bootstrapRecords } = this.#options
-    await node.readBarrier()
+    // Restored voters confirm no read until they have recovered, which takes the first proposal.
+    await (node.raft.isAfterRollback ? node.applied(node.raft.log.lastIndex) : node.readBarrier())
+    this.#ensureActive()
     const image = cloneImage(committed)
     if (image.clusterId === '') await this.#propose(image, bootstrapRecords()).applied
+    // Rule H1: this must be the term's first proposal, which lets the restored voters recover.
+    if (node.raft.isAfterRollback) await this.#startHistory(image)
     const { term } = node.raft
     const records = leaderRecords(image, { nodeId, term, nowMs: clock.now() })
     if (records.length > 0) this.#propose(image, records)
@@ -175,6 +186,12 @@ export class ActiveController {
       this.#options.onReady()
     }
     return image
+  }
+
+  async #startHistory(image: MetadataImage): Promise<void> {
+    const cause = 'restored-disks'
+    await this.#decide(image, { type: 'startHistory', cause, parentId: historyIdOf(image) })
+    this.#options.logger.warn('history-started', { ...image.history })
   }
 
   #startBackgroundTasks(): void {

@@ -153,7 +153,15 @@ export class RaftNode implements AsyncDisposable {
 
   get raft(): Pick<
     Raft,
-    'role' | 'term' | 'leader' | 'voters' | 'log' | 'progress' | 'isRecovering' | 'votersAt'
+    | 'role'
+    | 'term'
+    | 'leader'
+    | 'voters'
+    | 'log'
+    | 'progress'
+    | 'isRecovering'
+    | 'isAfterRollback'
+    | 'votersAt'
   > {
     return this.#raft
   }

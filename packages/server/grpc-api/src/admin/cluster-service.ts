@@ -5,7 +5,7 @@ import { type LocalMetadata, visibilityFor } from '../calls/local-metadata.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import type { Service, UnaryHandlers } from '../calls/service.ts'
 import type { AdminFor } from './local-admin.ts'
-import { restoreMessage } from './restore-message.ts'
+import { restoreMessage, restoreRequestOf } from './restore-message.ts'
 import { watchEvents } from './watch-events.ts'
 
 /** The components that ClusterService delegates to. */
@@ -57,8 +57,8 @@ function clusterHandlers(
     AddVoter: async (voter) => toResponse(validateVoterKey(voter) ?? (await admin.addVoter(voter))),
     RemoveVoter: async (voter) =>
       toResponse(validateVoterKey(voter) ?? (await admin.removeVoter(voter))),
-    RestoreCluster: async ({ validateOnly }, call) => {
-      const status = await adminFor(call).restoreCluster(validateOnly)
+    RestoreCluster: async (request, call) => {
+      const status = await adminFor(call).restoreCluster(restoreRequestOf(request))
       return isError(status) ? status : restoreMessage(status)
     },
   }

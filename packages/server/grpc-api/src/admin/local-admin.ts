@@ -30,7 +30,13 @@ import {
 } from '@naru/model'
 import { type Action, onTopic, onTopicConfigKeys, type RequestContext } from '@naru/pipeline'
 import type { TopicConfigs } from '@naru/replicas'
-import type { ClusterRestorer, Repair, RestoreStatus, StoreReplacement } from '@naru/tiering'
+import type {
+  ClusterRestorer,
+  Repair,
+  RestoreRequest,
+  RestoreStatus,
+  StoreReplacement,
+} from '@naru/tiering'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { ConfigChanges, ConfigResource } from './config-changes.ts'
 
@@ -241,12 +247,12 @@ export class LocalAdmin {
     })
   }
 
-  restoreCluster(validateOnly: boolean): Promise<Result<RestoreStatus>> {
+  restoreCluster(request: RestoreRequest): Promise<Result<RestoreStatus>> {
     return this.#perform<RestoreStatus>({
       description: 'restore the cluster',
-      audit: { api: 'RestoreCluster', change: '*' },
-      validateOnly,
-      run: () => this.#ports.restorer.restore(validateOnly),
+      audit: { api: 'RestoreCluster', change: request.source ?? '*' },
+      validateOnly: request.isDryRun,
+      run: () => this.#ports.restorer.restore(request),
     })
   }
 

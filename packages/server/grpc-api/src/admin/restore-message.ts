@@ -1,5 +1,10 @@
-import type { RecordSource, RestoreClusterResponse } from '@naru/proto/admin'
-import type { OffsetRange, RestoreStatus } from '@naru/tiering'
+import type {
+  RecordSource,
+  RestoreClusterRequest,
+  RestoreClusterResponse,
+  RestoreSource,
+} from '@naru/proto/admin'
+import type { OffsetRange, RestoreRequest, RestoreStatus } from '@naru/tiering'
 import { timestampOf } from '../calls/proto-time.ts'
 
 const maxListedPartitions = 10
@@ -10,6 +15,15 @@ const sources: Readonly<Record<string, RecordSource>> = {
 
 export function offsetRangeMessage({ startOffset, endOffset }: OffsetRange) {
   return { startOffset: String(startOffset), endOffset: String(endOffset) }
+}
+
+const choices: Readonly<Partial<Record<RestoreSource, RestoreRequest['source']>>> = {
+  RESTORE_SOURCE_DISKS: 'disks',
+  RESTORE_SOURCE_STORE: 'store',
+}
+
+export function restoreRequestOf({ validateOnly, source }: RestoreClusterRequest): RestoreRequest {
+  return { isDryRun: validateOnly, source: choices[source] }
 }
 
 export function restoreMessage({
@@ -26,6 +40,16 @@ export function restoreMessage({
       unknownBackupIds: report.unknownBackupIds,
       changedTopicDefaults: report.changedTopicDefaults,
       unenforcedAclCount: report.unenforcedAclCount,
+      conflicts: report.conflicts.map(
+        ({ lostBy, startOffset, endOffset, isUncertain: _, ...conflict }) => ({
+          ...conflict,
+          lostBy: lostBy === 'disks' ? 'RESTORE_SOURCE_DISKS' : 'RESTORE_SOURCE_STORE',
+          offsets:
+            conflict.partition < 0
+              ? undefined
+              : { startOffset: String(startOffset), endOffset: String(endOffset) },
+        }),
+      ),
       topics: report.topics.map((topic) => ({
         name: topic.name,
         source: sources[topic.source] ?? 'RECORD_SOURCE_NONE',
@@ -38,6 +62,7 @@ export function restoreMessage({
           lastRecordTime: timestampOf(Number(partition.lastTimestampMs)),
           expiredCount: String(partition.expiredCount),
           missing: partition.isMissing,
+          kept: partition.isKept,
           unlistedEndOffset: String(partition.unlistedEndOffset),
           lostEndOffset: String(partition.lostEndOffset),
           damagedRanges: partition.damagedRanges.map(offsetRangeMessage),

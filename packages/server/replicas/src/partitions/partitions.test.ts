@@ -200,6 +200,7 @@ it('a clusterRestore record has every replica observe the start or the end of a 
   const record = {
     type: 'clusterRestore',
     phase: 'loading',
+    choice: 'store',
     ownerEpoch: 1,
     leaderEpoch: 1,
   } as const

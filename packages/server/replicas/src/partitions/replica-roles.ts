@@ -163,7 +163,7 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
     derived: replica.state,
     beforeTruncation: (endOffset) => {
       const lastEpoch = replica.state.epochs.latest ?? -1
-      return replica.deps.beforeTruncation?.({ log, directory, endOffset, lastEpoch, leaderEpoch })
+      return replica.deps.beforeTruncation?.({ log, directory, endOffset, lastEpoch })
     },
     isTiered: () => replica.isTiered,
     fetchProducers: (offset) =>

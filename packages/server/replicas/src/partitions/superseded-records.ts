@@ -1,10 +1,10 @@
 /**
- * Saves the records that a replica must truncate because a quorum recovery went on without them.
- * The lost majority may have acknowledged them, and this may be their last copy.
+ * Saves the records that a replica must truncate because a new history went on without them. The
+ * abandoned one may have acknowledged them, and this may be their last copy.
  */
 import { type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import { copyLogTail, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'
-import { type MetadataImage, recoveryEpochGap } from '@naru/metadata'
+import type { MetadataImage } from '@naru/metadata'
 import type { NodeId } from '@naru/model'
 
 /** A follower's log that is about to be truncated to `endOffset`. */
@@ -14,14 +14,13 @@ export interface Truncation {
   readonly endOffset: bigint
   /** The leader epoch of the log's last batch. */
   readonly lastEpoch: number
-  /** The epoch of the leader that asks for the truncation. */
-  readonly leaderEpoch: number
 }
 
 interface SaveOptions {
   readonly fileSystem: FileSystem
   readonly logger: Logger
-  /** Saves every truncation: the epochs of a rival recovery show no gap to those of this one. */
+  readonly image: Pick<MetadataImage, 'history'>
+  /** Saves every truncation: a rival recovery may have used later epochs than this history. */
   readonly isRejoining: boolean
 }
 
@@ -33,10 +32,10 @@ export function isRejoiningBroker({ brokers, recovery }: MetadataImage, nodeId: 
 
 /** Undefined if the truncation is an ordinary one. Rejects with LogDirectoryError. */
 export function saveSupersededRecords(
-  { fileSystem, logger, isRejoining }: SaveOptions,
-  { log, directory, endOffset, lastEpoch, leaderEpoch }: Truncation,
+  { fileSystem, logger, image, isRejoining }: SaveOptions,
+  { log, directory, endOffset, lastEpoch }: Truncation,
 ): Promise<void> | undefined {
-  const isSuperseded = isRejoining || leaderEpoch - lastEpoch >= recoveryEpochGap
+  const isSuperseded = isRejoining || lastEpoch < (image.history?.firstLeaderEpoch ?? -1)
   if (!isSuperseded || log.logEndOffset <= endOffset) return undefined
   const to = `${directory.path}/superseded/${log.name}/epoch-${lastEpoch}`
   const fields = { log: log.name, from: endOffset, until: log.logEndOffset, directory: to }

@@ -1,18 +1,24 @@
 import { ObjectStoreError } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { historyIdOf } from '@naru/metadata'
 import { expect, it } from 'vitest'
+import { BackupLoader } from '../restore/backup-loader.ts'
+import { ClusterRestorer } from '../restore/cluster-restorer.ts'
 import { TestBroker } from '../testing/test-broker.ts'
 import { Backups } from './backups.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { metadataKey, storedMetadataCodec } from './stored-metadata.ts'
 
+const noReplicas = { *all() {}, get: () => undefined }
+
 it('writes no backup until the restore is complete, and completes it without its caller', async () => {
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const { cluster, ports } = new TestBroker(clock, store)
-  const begin = { ownerEpoch: 1, leaderEpoch: 0, nextProducerId: 0n, features: [] }
-  cluster.runOrThrow({ type: 'beginRestore', ...begin })
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  const begin = { storeId: 's', leaderEpoch: 0, nextProducerId: 0n, features: [] }
+  cluster.runOrThrow({ type: 'beginRestore', historyId: 0n, choice: 'store', ...begin })
+  const historyId = historyIdOf(cluster.image)
+  cluster.runOrThrow({ type: 'clearTopics', historyId, topicIds: [] })
   const topic = {
     topicId: 'A'.repeat(22),
     name: 'orders',
@@ -21,15 +27,16 @@ it('writes no backup until the restore is complete, and completes it without its
     remoteLogId: 'id',
     configs: [],
   }
-  cluster.runOrThrow({ type: 'restoreTopic', topic, topicDefaults: [], hasRecords: true })
+  cluster.runOrThrow({ type: 'restoreTopic', historyId, topic, topicDefaults: [], loading: [0] })
   const stopping = new AbortController()
-  const running = new Backups({ ...ports, signal: stopping.signal }).run({ *all() {} })
+  const restore = { loader: new BackupLoader(ports), restorer: new ClusterRestorer(ports) }
+  const running = new Backups({ ...ports, signal: stopping.signal }, restore).run(noReplicas)
   const keysAfter = async (durationMs: number) => {
     await clock.drive(clock.sleep(durationMs))
     return store.keys()
   }
   expect(await keysAfter(5_000)).toEqual([])
-  cluster.runOrThrow({ type: 'finishRestore' })
+  cluster.runOrThrow({ type: 'finishRestore', historyId })
   expect(await keysAfter(5_000)).toEqual([])
   cluster.propose([1], { isRecovering: false })
   expect(await keysAfter(5_000)).toEqual([metadataKey])
@@ -42,13 +49,13 @@ it('the next broker takes over while the store fails the first, and reports what
   const clock = new SimulatedClock()
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store, [1, 2])
-  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
   broker.createTopic('orders', { 'remote.storage.enable': 'true' })
   const manifestKey = `logs/${[...broker.cluster.image.remoteLogIds.values()][0]}/0/manifest`
   const stopping = new AbortController()
   const backups = new Backups({ ...broker.ports, nodeId: 2, signal: stopping.signal })
   let isFailing = false
-  const running = backups.run({ *all() {} }, { isStoreFailingOn: async () => isFailing })
+  const running = backups.run(noReplicas, { isStoreFailingOn: async () => isFailing })
   const deletionState = async () => {
     await clock.drive(clock.sleep(6_000))
     return backups.deletionCondition().state
@@ -61,9 +68,7 @@ it('the next broker takes over while the store fails the first, and reports what
   for (const key of [metadataKey, manifestKey]) store.write(key, Buffer.from('damaged'))
   broker.deleteTopic('orders')
   expect(await deletionState()).toBe('blocked')
-  expect(backups.condition({ *all() {} }).reason).toContain(
-    `delete ${store.location}/${metadataKey}`,
-  )
+  expect(backups.condition().reason).toContain(`delete ${store.location}/${metadataKey}`)
   store.remove(metadataKey)
   expect(await deletionState()).toBe('corrupt')
   store.remove(manifestKey)

@@ -1,14 +1,15 @@
 /** A broker's backups, and its deletions. See docs/internals/CLUSTER-RESTORE.md. */
 import { Semaphore } from '@naru/async'
 import { pluralize, sleep, TimeSlicer } from '@naru/base'
-import { isActive, isRestoring } from '@naru/metadata'
+import { isActive, isHeld, isRestoring, loadingPartitions } from '@naru/metadata'
 import { type NodeId, transactionStateTopic } from '@naru/model'
 import type { LocalReplica, Partitions } from '@naru/replicas'
 import { RemoteLogDeleter } from '../deletion/remote-log-deleter.ts'
 import { toTieringError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { advanceRestore } from '../restore/advance-restore.ts'
 import type { BackupLoader } from '../restore/backup-loader.ts'
+import type { ClusterRestorer } from '../restore/cluster-restorer.ts'
+import { RestoreTask } from '../restore/restore-task.ts'
 import { type Condition, conditionOf, uploadGraceMs } from '../status/remote-log-status.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { PartitionBackup } from './partition-backup.ts'
@@ -17,11 +18,6 @@ const maxConcurrentRequests = 2
 /** The brokers with lower ids are asked about the store once in this many task intervals. */
 const tasksPerPeerCheck = 10
 
-const restoring: Condition = {
-  state: 'recovering',
-  reason: 'No backup is written until the restore is complete. Run naru cluster restore again',
-}
-
 export interface StoragePeers {
   /** Whether that broker reports that the store fails its requests. */
   isStoreFailingOn(nodeId: NodeId): Promise<boolean>
@@ -29,41 +25,45 @@ export interface StoragePeers {
 
 export class Backups {
   readonly #ports: ClusterPorts
-  readonly #loader: Pick<BackupLoader, 'failureOf'> | undefined
+  readonly #loader: Pick<BackupLoader, 'firstFailure'> | undefined
+  readonly #restoreTask: RestoreTask | undefined
   readonly #metadataBackup: MetadataBackupWriter
   readonly #deleter: RemoteLogDeleter
-  readonly #backups = new WeakMap<LocalReplica, PartitionBackup>()
+  readonly #backups = new Map<LocalReplica, PartitionBackup>()
   readonly #slots = new Semaphore(maxConcurrentRequests)
   #failingPeers: ReadonlySet<NodeId> = new Set()
 
-  constructor(ports: ClusterPorts, loader?: Pick<BackupLoader, 'failureOf'>) {
+  constructor(ports: ClusterPorts, restore?: { loader: BackupLoader; restorer: ClusterRestorer }) {
     this.#ports = ports
-    this.#loader = loader
+    this.#loader = restore?.loader
+    this.#restoreTask = restore && new RestoreTask(ports, restore.restorer)
     this.#metadataBackup = new MetadataBackupWriter(ports)
     this.#deleter = new RemoteLogDeleter(ports)
   }
 
   /** Works until the signal aborts. Rejects only with a bug. */
-  async run(partitions: Pick<Partitions, 'all'>, peers?: StoragePeers): Promise<void> {
+  async run(partitions: Pick<Partitions, 'all' | 'get'>, peers?: StoragePeers): Promise<void> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
     const slicer = new TimeSlicer(this.#ports.clock)
     const tasks = [
-      this.#repeat(() => advanceRestore(this.#ports, partitions)),
+      this.#repeat(async () => this.#restoreTask?.load(partitions)),
       this.#repeat(async () => {
-        if (!this.#isReady) return
-        if (this.#isResponsible) await this.#metadataBackup.runOnce()
-        else await this.#metadataBackup.validateOnce()
+        if (this.#isResponsible) await this.#restoreTask?.attempt()
+      }),
+      this.#repeat(async () => {
+        if (this.#isReady && this.#isResponsible) await this.#metadataBackup.runOnce()
       }),
       this.#repeat(async () => {
         const { backup } = this.#metadataBackup
         if (backup !== undefined && this.#isResponsible) await this.#deleter.runOnce(backup)
       }),
       this.#repeat(async () => {
+        for (const replica of this.#backups.keys())
+          if (replica.isRemoved || !needsBackup(replica)) this.#backups.delete(replica)
         for (const replica of partitions.all()) {
-          if (!needsBackup(replica)) continue
           if (slicer.shouldYield()) await slicer.yield()
           if (!this.#isReady || this.#ports.signal.aborted) return
-          this.#backUp(replica).catch(fail)
+          if (needsBackup(replica)) this.#backUp(replica).catch(fail)
         }
       }),
     ]
@@ -72,20 +72,15 @@ export class Backups {
     await Promise.race([Promise.all(tasks), failed])
   }
 
-  /** Rule B2: metadata that has lost changes may have a shorter retention than the records need. */
-  get mayExpire(): boolean {
-    return this.#metadataBackup.isValidated
-  }
-
   /** The first reason for which a backup of this broker is stale. */
-  condition(partitions: Pick<Partitions, 'all'>): Condition {
+  condition(): Condition {
     const { bucket, metadata } = this.#ports
-    if (bucket.failure === undefined && isRestoring(metadata.image))
-      return this.#restoreCondition(partitions)
+    if (bucket.failure === undefined && isRestoring(metadata.image)) return this.#restoreCondition()
     if (!this.#isReady) return conditionOf(bucket.failure)
-    const { status, isValidated } = this.#metadataBackup
-    const stale = [conditionOf(this.#isResponsible || !isValidated ? status.failure : undefined)]
-    for (const replica of partitions.all()) stale.push(this.#conditionOf(replica))
+    const stale = [
+      conditionOf(this.#isResponsible ? this.#metadataBackup.status.failure : undefined),
+    ]
+    for (const replica of this.#backups.keys()) stale.push(this.#conditionOf(replica))
     const [first = conditionOf(undefined), ...others] = stale.filter(({ state }) => state !== 'ok')
     if (others.length === 0) return first
     return { ...first, reason: `${first.reason} (and ${pluralize(others.length, 'other backup')})` }
@@ -107,14 +102,20 @@ export class Backups {
     return backup && backup.leader === replica.leader && needsBackup(replica) ? backup : undefined
   }
 
-  #restoreCondition(partitions: Pick<Partitions, 'all'>): Condition {
-    for (const replica of partitions.all()) {
-      const failure = this.#loader?.failureOf(replica)
-      if (failure === undefined) continue
+  #restoreCondition(): Condition {
+    const [replica, failure] = this.#loader?.firstFailure ?? []
+    if (replica !== undefined) {
       const { state, reason } = conditionOf(failure)
       return { state, reason: `The restore cannot load ${replica.log.name}: ${reason}` }
     }
-    return restoring
+    // The status of the cluster has a sentence for the hold.
+    if (isHeld(this.#ports.metadata.image)) {
+      const reason = this.#isResponsible ? this.#restoreTask?.failure : undefined
+      return reason === undefined ? conditionOf(undefined) : { state: 'recovering', reason }
+    }
+    const [first] = loadingPartitions(this.#ports.metadata.image)
+    const reason = `No backup is written until the restore is complete, which waits for the replicas of ${first ?? 'no partition'}. Start their brokers`
+    return { state: 'recovering', reason }
   }
 
   #conditionOf(replica: LocalReplica): Condition {

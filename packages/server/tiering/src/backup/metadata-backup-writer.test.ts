@@ -13,7 +13,7 @@ function setUp() {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   const broker = new TestBroker(clock, store)
   const { cluster, ports } = broker
-  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
   /** Runs the writer of a broker that has just started. */
   const backUp = async () => {
     const writer = new MetadataBackupWriter(ports)
@@ -35,7 +35,7 @@ function setUp() {
 it('keeps a backup with lost changes, however far the restored metadata advances', async () => {
   const count = (min: number) => fc.integer({ min, max: 4 })
   const property = fc.asyncProperty(count(0), count(1), count(0), async (kept, lost, later) => {
-    const { clock, store, broker, ports, backUp, copy, stored } = setUp()
+    const { clock, broker, ports, backUp, copy, stored } = setUp()
     const change = async (prefix: string, times: number) => {
       for (let index = 0; index < times; index++) {
         broker.createTopic(`${prefix}-${index}`)
@@ -49,20 +49,12 @@ it('keeps a backup with lost changes, however far the restored metadata advances
     restore()
     await change('later', later)
     broker.cluster.index += 100n
-    const message = expect.stringContaining('lost-0')
-    const rejected = { isValidated: false, status: { failure: { code: 'DIVERGED', message } } }
-    expect(await backUp()).toMatchObject(rejected)
-    const other = new MetadataBackupWriter(ports)
-    await clock.drive(other.validateOnce())
-    expect(other).toMatchObject(rejected)
-    expect(await clock.drive(verifyMetadataBackup(ports))).toMatchObject({ corrupt: 1 })
+    expect((await backUp()).status.failure?.code).toBe('FENCED')
+    expect(broker.aheadReports).toBeGreaterThan(0)
+    expect(await clock.drive(verifyMetadataBackup(ports.bucket, ports.metadata))).toMatchObject({
+      corrupt: 1,
+    })
     expect(stored()).toEqual(latest)
-
-    store.remove(metadataKey)
-    await change('after', 2)
-    expect(stored().backup.topics).toHaveLength(kept + later + 2)
-    await clock.drive(clock.sleep(1_000).then(() => other.validateOnce()))
-    expect(other.isValidated).toBe(true)
   })
   await fc.assert(property, { numRuns: 30 })
 })
@@ -81,22 +73,9 @@ it('keeps the backup when a longer copy of an abandoned history is restored', as
   broker.createTopic('current')
   await backUp()
   restoreAbandoned()
-  expect((await backUp()).status.failure?.code).toBe('DIVERGED')
+  expect((await backUp()).status.failure?.code).toBe('FENCED')
+  expect(broker.aheadReports).toBe(1)
   expect(stored().backup.topics).toMatchObject([{ name: 'current' }])
-})
-
-it('replaces a later backup that differs only in a lower bound of producer ids', async () => {
-  const { cluster, backUp, copy, stored } = setUp()
-  await backUp()
-  const restore = copy()
-  cluster.image.nextProducerId = 1_000n
-  cluster.index += 10n
-  await backUp()
-  restore()
-  expect((await backUp()).status.failure?.code).toBe('DIVERGED')
-  cluster.image.nextProducerId = 2_000n
-  expect((await backUp()).status.failure).toBeUndefined()
-  expect(stored().backup.nextProducerId).toBe(2_000n)
 })
 
 it('reports no divergence on a broker that lags behind the writer', async () => {
@@ -108,15 +87,20 @@ it('reports no divergence on a broker that lags behind the writer', async () => 
   fallBehind()
   const isCurrent = vi.spyOn(ports.metadata, 'isCurrent').mockResolvedValue(false)
   expect((await backUp()).status.failure?.code).toBe('FENCED')
-  await expect(clock.drive(verifyMetadataBackup(ports))).rejects.toThrow('without a controller')
+  await expect(clock.drive(verifyMetadataBackup(ports.bucket, ports.metadata))).rejects.toThrow(
+    'without a controller',
+  )
   isCurrent.mockImplementation(async () => {
     catchUp()
     return true
   })
-  expect(await clock.drive(verifyMetadataBackup(ports))).toMatchObject({ findings: [] })
+  expect(await clock.drive(verifyMetadataBackup(ports.bucket, ports.metadata))).toMatchObject({
+    findings: [],
+  })
   fallBehind()
   expect((await backUp()).status.failure?.code).toBe('FENCED')
   expect(stored().backup.topics).toHaveLength(1)
+  expect(broker.aheadReports).toBe(0)
 })
 
 it('reports no failure if two brokers write the same backup at once', async () => {
@@ -138,8 +122,8 @@ it('backs up changes without a controller, and announces the backup later', asyn
     broker.createTopic(name)
     await backUp()
   }
-  expect(stored()).toMatchObject({ generation: -1n, backup: { topics: [{}, {}] } })
+  expect(stored()).toMatchObject({ stamp: -1n, backup: { topics: [{}, {}] } })
   submit.mockRestore()
   await backUp()
-  expect(stored().generation).toBe(ports.metadata.image.backupGeneration)
+  expect(stored().stamp).toBe(ports.metadata.image.backupStamp)
 })

@@ -1,10 +1,15 @@
 import { max, TimeSlicer } from '@naru/base'
 import { backUpInSteps, type MetadataBackup } from '@naru/metadata'
-import { retryOnRace, withRemedy } from '../errors.ts'
+import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
-import { fenced, isInMetadataLog, remedyOf, validateNothingLost } from './metadata-lineage.ts'
-import { contentCodec, metadataKey, readSealed, storedMetadataCodec } from './stored-metadata.ts'
+import {
+  contentCodec,
+  isAhead,
+  metadataKey,
+  readMetadataBackup,
+  storedMetadataCodec,
+} from './stored-metadata.ts'
 
 const announceTimeoutMs = 2_000
 /** A change is backed up within this many task intervals. Each backup visits every partition. */
@@ -13,11 +18,6 @@ const tasksPerUpdate = 3
 /** Keeps `backups/metadata` up to date. Two brokers may do so at once. */
 export class MetadataBackupWriter {
   readonly status: TaskStatus
-  /**
-   * Whether the backup is known to have no change that the cluster has lost. That is final, because
-   * the metadata can only be rolled back while this broker is stopped.
-   */
-  isValidated = false
   readonly #ports: ClusterPorts
   readonly #slicer: TimeSlicer
   #confirmed: { backup: MetadataBackup; content: Buffer; index: bigint } | undefined
@@ -59,60 +59,56 @@ export class MetadataBackupWriter {
     this.#confirmed = update
   }
 
-  /** For a broker that does not write the backup. Reads it until `isValidated` holds. */
-  async validateOnce(): Promise<void> {
-    const { settings, clock, signal } = this.#ports
-    if (this.isValidated || clock.monotonic() < this.#nextUpdateMs) return
-    if (await this.status.attempt(async () => void (await this.#read()), signal)) return
-    this.#nextUpdateMs = clock.monotonic() + tasksPerUpdate * settings.taskIntervalMs
-  }
-
   async #write(update: { backup: MetadataBackup; content: Buffer; index: bigint }): Promise<void> {
     const { backup, content, index } = update
     const { bucket, clock } = this.#ports
     const { ownerEpoch, stored } = await this.#read()
-    const isOurs = stored !== undefined && isInMetadataLog(this.#ports, stored)
+    const isOurs = stored?.ownerEpoch === ownerEpoch
     const isCurrent = isOurs && contentCodec.encode(stored.backup).equals(content)
-    if (isCurrent && (stored.generation >= 0n || stored.index > index)) return
+    if (isCurrent && (stored.stamp >= 0n || stored.index > index)) return
     if (isOurs && stored.index > index)
       throw fenced(`it has index ${stored.index}, expected <= ${index}`)
     // Writing without an announcement saves the last changes before the loss of a quorum.
-    const generation = await this.#announce()
-    if (isCurrent && generation < 0n) return
+    const stamp = await this.#announce()
+    if (isCurrent && stamp < 0n) return
     const timestampMs = BigInt(Math.floor(clock.now()))
-    const epochs = { ownerEpoch, authorEpoch: ownerEpoch }
-    const bytes = storedMetadataCodec.encode({ ...epochs, index, generation, timestampMs, backup })
+    const epochs = { ownerEpoch, authorEpoch: ownerEpoch, isFromDisks: false }
+    const bytes = storedMetadataCodec.encode({ ...epochs, index, stamp, timestampMs, backup })
     await bucket.store.replace(metadataKey, bytes, stored?.version)
   }
 
   /** Rejects unless this cluster may replace the stored backup. */
   async #read() {
-    const { bucket } = this.#ports
+    const { bucket, metadata } = this.#ports
     const ownerEpoch = await bucket.ownerEpoch()
-    const stored = await readSealed(bucket.store, metadataKey, storedMetadataCodec).catch(
-      (error: unknown) => {
-        throw withRemedy(error, remedyOf(this.#ports))
-      },
-    )
+    const stored = await readMetadataBackup(bucket.store).catch((error: unknown) => {
+      throw withRemedy(error, `To replace it, delete ${bucket.store.location}/${metadataKey}`)
+    })
     // Rule T1: a directory that was unmounted since the last check has no backup either.
-    if (stored === undefined) await bucket.verify?.()
+    if (stored === undefined) await bucket.verify()
     else if (stored.ownerEpoch > ownerEpoch) throw fenced('a restored cluster has taken it over')
-    else await validateNothingLost(this.#ports, stored)
-    this.isValidated = true
+    else if (isAhead(stored, metadata)) {
+      await bucket.reportAhead(() => isAhead(stored, metadata))
+      if (isAhead(stored, metadata)) throw fenced('it has changes that this broker lacks')
+    }
     return { ownerEpoch, stored }
   }
 
   /**
-   * Resolves with a new generation, or with -1 if no controller has recorded it. It is based on the
+   * Resolves with a new stamp, or with -1 if no controller has recorded it. It is based on the
    * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
    */
   async #announce(): Promise<bigint> {
     const { metadata, clock } = this.#ports
-    const { remoteStoreId: storeId, backupGeneration: previous } = metadata.image
+    const { remoteStoreId: storeId, backupStamp: previous } = metadata.image
     if (storeId === undefined) return -1n
-    const generation = max(previous + 1n, BigInt(Math.floor(clock.now())))
-    const command = { type: 'bindRemoteStore', storeId, backupGeneration: generation } as const
+    const stamp = max(previous + 1n, BigInt(Math.floor(clock.now())))
+    const command = { type: 'bindRemoteStore', storeId, backupStamp: stamp } as const
     await metadata.submit(command, announceTimeoutMs)
-    return metadata.image.backupGeneration >= generation ? generation : -1n
+    return metadata.image.backupStamp >= stamp ? stamp : -1n
   }
+}
+
+function fenced(reason: string): RemoteLogError {
+  return new RemoteLogError('FENCED', `Cannot replace the backup of the metadata: ${reason}`)
 }

@@ -1,7 +1,7 @@
 import { Semaphore } from '@naru/async'
 import { ObjectStoreError, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
-import { recoveryEpochGap, type TopicImage } from '@naru/metadata'
+import type { ClusterRestore, TopicImage } from '@naru/metadata'
 import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@naru/records'
 import { emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
@@ -9,12 +9,15 @@ import { TestLog } from '@naru/replicas/testing'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BackupLoader } from '../restore/backup-loader.ts'
+import { ClusterRestorer } from '../restore/cluster-restorer.ts'
 import { TestBroker } from '../testing/test-broker.ts'
 import { Backups } from './backups.ts'
 import { readCommittedChunk } from './committed-batches.ts'
 import { PartitionBackup } from './partition-backup.ts'
 
 const manifestKey = 'backups/topics/id/0/manifest'
+
+const loading: ClusterRestore = { phase: 'loading', choice: 'store', ownerEpoch: 1, leaderEpoch: 9 }
 
 /** A compacted log as the leader of `leaderEpoch`, and a bucket with the objects of `source`. */
 async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
@@ -23,6 +26,8 @@ async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   for (const key of source?.keys() ?? []) store.write(key, source?.read(key) as Buffer)
   const broker = new TestBroker(clock, store)
+  const topic = { partitions: [{ leaderEpoch, electionCause: 'store' }] } as unknown as TopicImage
+  broker.cluster.image.topicsById.set('id', topic)
   const leader = { leaderEpoch, highWatermark: 0n, epochStartOffset: 0n } as NonNullable<
     LocalReplica['leader']
   >
@@ -34,6 +39,7 @@ async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
     directory,
     leader,
     isOnline: true,
+    isLeading: true,
     config: { compaction: {}, tiering: { uploadIntervalMs: 0 } },
     epochOf: (offset: bigint) => state.epochs.epochOf(offset) ?? -1,
     get lastStableOffset() {
@@ -47,7 +53,7 @@ async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
 /** The latest offset of each key after a load of the backup, whose loader keeps restarting. */
 async function restore(source: SimulatedObjectStore) {
   const { test, broker, replica } = await openPartition(source)
-  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  broker.cluster.image.restore = loading
   for (let isLoaded = false; !isLoaded; ) {
     const loader = new BackupLoader(broker.ports)
     await test.clock.drive(loader.step(replica) as Promise<void>)
@@ -162,6 +168,22 @@ it.each([1, 5])(
   },
 )
 
+it.each([0, 1, 5])(
+  'replaces a backup that was given up with a log of %i records',
+  async (count) => {
+    const first = await openPartition()
+    for (const key of ['a', 'b', 'c']) await first.test.append(key, 1n)
+    await first.backUp()
+    const manifest = manifestCodec.decode(first.store.read(manifestKey) as Buffer)
+    first.store.write(manifestKey, manifestCodec.encode({ ...manifest, isReplaceable: true }))
+    const { test, store, backup, backUp } = await openPartition(first.store, 1)
+    for (let index = 0; index < count; index++) await test.append('z', 1n, { leaderEpoch: 1 })
+    await backUp()
+    expect(backup.manifest).toMatchObject({ endOffset: BigInt(count), isReplaceable: false })
+    expect([...(await restore(store)).latest.keys()]).toEqual(count > 0 ? ['z'] : [])
+  },
+)
+
 it.each([{ leaderEpoch: 1 }, { ownerEpoch: 1 }])('is fenced by %o', async (successor) => {
   const { test, store, backup, backUp } = await openPartition()
   await test.append('a', 1n)
@@ -237,15 +259,13 @@ it('never extends the backup of another history that ends with the same batch', 
   expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b'])
 })
 
-it('names the partition and the remedy if a backup has a later leader epoch', async () => {
+it('reports that the store is ahead if a backup has a later epoch than the current leader', async () => {
   const lost = await openPartition(undefined, 5)
   await lost.test.append('a', 1n)
   await lost.backUp()
-  const { test, backup, backUp } = await openPartition(lost.store, 2)
+  const { broker, backup, backUp } = await openPartition(lost.store, 2)
   await backUp()
-  expect(backup.failure?.message).toMatch(
-    new RegExp(`${test.log.name} has leader epoch 5, expected <= 2.*below .*backups/topics/id/0/`),
-  )
+  expect([backup.failure?.code, broker.aheadReports]).toEqual(['FENCED', 1])
 })
 
 it('rewrites an idle backup that has lost a segment', async () => {
@@ -261,25 +281,21 @@ it('rewrites an idle backup that has lost a segment', async () => {
   expect([...(await restore(store)).latest.keys()]).toEqual(['a'])
 })
 
-it.each([
-  { leaderEpoch: 0, failure: undefined, keys: ['z'] },
-  { leaderEpoch: 2 * recoveryEpochGap, failure: 'DIVERGED', keys: ['a', 'b'] },
-])("replaces an earlier cluster's backup only in an added partition: %o", async (expected) => {
-  const { leaderEpoch } = expected
+it('replaces a backup that an earlier history has left, and that no takeover has claimed', async () => {
   const zombie = await openPartition()
   for (const key of ['a', 'b']) await zombie.test.append(key, 1n)
   await zombie.backUp()
-  const { test, store, broker, backup, backUp } = await openPartition(zombie.store, leaderEpoch)
+  const { test, store, broker, backup, backUp } = await openPartition(zombie.store)
   broker.ownerEpoch = 1
-  await test.append('z', 1n, { leaderEpoch })
+  await test.append('z', 1n)
   await backUp()
-  expect(backup.status.failure?.code).toBe(expected.failure)
-  expect([...(await restore(store)).latest.keys()]).toEqual(expected.keys)
+  expect(backup.status.failure).toBeUndefined()
+  expect([...(await restore(store)).latest.keys()]).toEqual(['z'])
 })
 
 /** Runs a loader for at most ten steps. Returns the errors that it has logged. */
 async function load({ test, broker, replica }: Awaited<ReturnType<typeof openPartition>>) {
-  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  broker.cluster.image.restore = loading
   const errors: unknown[] = []
   const logger = { ...silentLogger, error: (_: string, fields: unknown) => errors.push(fields) }
   const loader = new BackupLoader({ ...broker.ports, logger })
@@ -292,14 +308,14 @@ async function load({ test, broker, replica }: Awaited<ReturnType<typeof openPar
 }
 
 it.each([false, true])(
-  "loads an earlier cluster's backup only if restored: %s",
+  'loads a backup only into a partition that is restored from it: %s',
   async (isRestored) => {
     const zombie = await openPartition()
     await zombie.test.append('a', 1n)
     await zombie.backUp()
     const partition = await openPartition(zombie.store)
     partition.broker.ownerEpoch = 1
-    const state = { isRecovering: true, leaderEpoch: isRestored ? 2 * recoveryEpochGap : 1 }
+    const state = { electionCause: isRestored ? 'store' : 'restored-replicas' }
     const topic = { partitions: [state] } as unknown as TopicImage
     partition.broker.cluster.image.topicsById.set('id', topic)
     expect(await load(partition)).toEqual({ isLoaded: true, errors: [] })
@@ -382,15 +398,12 @@ it('reports an empty log whose backup has records as diverged', async () => {
 
 it('shows in the status why a restore cannot load a backup', async () => {
   const { test, store, broker, replica } = await openPartition()
-  broker.cluster.image.restore = { phase: 'loading', ownerEpoch: 1, leaderEpoch: 9 }
+  broker.cluster.image.restore = loading
   const loader = new BackupLoader(broker.ports)
   const conditionAfterStep = async () => {
     await test.clock.drive(loader.step(replica) as Promise<void>)
-    return new Backups(broker.ports, loader).condition({
-      *all() {
-        yield replica
-      },
-    })
+    const restorer = new ClusterRestorer(broker.ports)
+    return new Backups(broker.ports, { loader, restorer }).condition()
   }
   store.fault = () => new ObjectStoreError('UNAVAILABLE', 'down')
   expect(await conditionAfterStep()).toEqual({

@@ -7,11 +7,8 @@ import {
   append,
   backupsRoot,
   clear,
-  compareLog,
-  type LocalLog,
   type Loss,
   type Manifest,
-  markDiverged,
   newObjectName,
   noFingerprint,
   SegmentBuilder,
@@ -22,7 +19,7 @@ import type { LocalReplica } from '@naru/replicas'
 import { RemoteLogError, type TieringError, withRemedy } from '../errors.ts'
 import { sweep } from '../leader/garbage.ts'
 import { Losses } from '../leader/losses.ts'
-import { compareLastBatch, ManifestWriter } from '../leader/manifest-writer.ts'
+import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -76,7 +73,7 @@ export class PartitionBackup {
       backupsRoot,
     )
     this.#losses = new Losses(this.#objects, logger, replica.log.name)
-    this.#writer = new ManifestWriter(this.#objects, options.bucket)
+    this.#writer = this.#newWriter()
   }
 
   get failure(): TieringError | undefined {
@@ -134,7 +131,7 @@ export class PartitionBackup {
     const { uploadIntervalMs } = replica.config.tiering
     this.#retryMs = clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
     // Also starts afresh after an operator has deleted the backup.
-    this.#writer = new ManifestWriter(this.#objects, this.#options.bucket)
+    this.#writer = this.#newWriter()
     this.#isSweepDue = true
   }
 
@@ -159,7 +156,7 @@ export class PartitionBackup {
       return
     }
     const { claimed, isExtensible } = await this.#claim()
-    const isIntact = this.#losses.known.length === 0
+    const isIntact = this.#losses.known.length === 0 && !claimed.isReplaceable
     if (this.#isBehind(claimed) || !isIntact) {
       const extended = isIntact && isExtensible ? await this.#extend(claimed) : undefined
       const manifest = extended ?? (await this.#rewrite(claimed))
@@ -189,22 +186,11 @@ export class PartitionBackup {
    * not extensible if its last batch can no longer be compared with the log's.
    */
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
-    const { bucket, replica, metadata } = this.#options
-    const ownerEpoch = await bucket.ownerEpoch()
-    if (!this.#writer.isClaimed) {
-      const { leaderEpoch } = this.leader
-      const truncation = mirrorTruncationOf(metadata.image, replica.topic, replica.partition)
-      const claimant = { ownerEpoch, leaderEpoch, truncation, local: this.#local() }
-      await this.#request(() => this.#writer.claim(claimant))
-    }
-    const manifest = this.#writer.manifest as Manifest
-    const lastBatch = await this.#withSlot(() => compareLastBatch(replica.log, manifest))
-    const local = this.#local()
-    const hasDiverged = lastBatch === 'different' || compareLog(manifest, local) === 'diverged'
-    if (local.startOffset > manifest.endOffset || !hasDiverged)
-      return { claimed: manifest, isExtensible: lastBatch === 'same' }
-    if (!manifest.hasDiverged)
-      await this.#withSlot(() => this.#writer.write(markDiverged(manifest)))
+    const { replica } = this.#options
+    if (!this.#writer.isClaimed) await this.#writer.claim()
+    const claimed = this.#writer.manifest as Manifest
+    if (claimed.isReplaceable || (await this.#writer.compare()) !== 'diverged')
+      return { claimed, isExtensible: this.#writer.sharesLastBatch }
     throw new RemoteLogError(
       'DIVERGED',
       `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${this.#remedy}`,
@@ -246,7 +232,8 @@ export class PartitionBackup {
       segments.push(...more)
       endOffset = segments.at(-1)?.extent.endOffset ?? endOffset
     } while (segments.length > 0 && endOffset < log.compactedOffset)
-    if (endOffset < manifest.endOffset || endOffset < log.compactedOffset) throw this.#changed()
+    const isShorter = endOffset < manifest.endOffset && !manifest.isReplaceable
+    if (isShorter || endOffset < log.compactedOffset) throw this.#changed()
     return append(clear(manifest, logStartOffset), segments)
   }
 
@@ -301,12 +288,7 @@ export class PartitionBackup {
   /** Like `withSlot`, for a request that fails for good if the stored manifest is unusable. */
   #request<T>(send: () => Promise<T>): Promise<T> {
     return this.#withSlot(send).catch((error: unknown) => {
-      const { laterEpoch } = this.#writer
-      if (laterEpoch === undefined) throw withRemedy(error, this.#remedy)
-      throw new RemoteLogError(
-        'FENCED',
-        `The backup of ${this.#options.replica.log.name} has leader epoch ${laterEpoch}, expected <= ${this.leader.leaderEpoch}. If this persists, the brokers were restored from older disks, and the backup is kept for naru cluster restore. ${this.#remedy}`,
-      )
+      throw withRemedy(error, this.#remedy)
     })
   }
 
@@ -319,9 +301,15 @@ export class PartitionBackup {
     return new RemoteLogError('FENCED', 'The log has changed while it was being copied')
   }
 
-  #local(): LocalLog {
-    const { replica } = this.#options
-    const { logStartOffset: startOffset, logEndOffset: endOffset } = replica.log
-    return { startOffset, endOffset, epochOf: (offset) => replica.epochOf(offset) }
+  #newWriter(): ManifestWriter {
+    const { bucket, replica, metadata } = this.#options
+    return new ManifestWriter({
+      objects: this.#objects,
+      bucket,
+      replica,
+      leaderEpoch: this.leader.leaderEpoch,
+      truncation: mirrorTruncationOf(metadata.image, replica.topic, replica.partition),
+      request: (send) => this.#request(send),
+    })
   }
 }

@@ -1,9 +1,10 @@
 /** The object that holds the backup of the metadata. */
 import { DecodeError, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'
-import { int32, int64, struct, tagged } from '@naru/protocol'
+import { boolean, int32, int64, struct, tagged } from '@naru/protocol'
 import { type SealedCodec, sealedCodec } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
+import type { ClusterPorts } from '../ports.ts'
 
 export const metadataKey = 'backups/metadata'
 
@@ -14,7 +15,9 @@ export interface StoredMetadata {
   /** The last entry of the writer's metadata log. Orders the writes of one cluster. */
   readonly index: bigint
   /** What the writer announced in the metadata log before the write, or -1 if it could not. */
-  readonly generation: bigint
+  readonly stamp: bigint
+  /** Set by a takeover that has kept the metadata of its cluster. */
+  readonly isFromDisks: boolean
   readonly timestampMs: bigint
   readonly backup: MetadataBackup
 }
@@ -26,12 +29,31 @@ export const storedMetadataCodec = sealedCodec<StoredMetadata>(
     timestampMs: int64,
     backup: metadataBackup,
     authorEpoch: tagged(0, 0, int32, 0),
-    generation: tagged(1, 0, int64, -1n),
+    stamp: tagged(1, 0, int64, -1n),
+    isFromDisks: tagged(2, 0, boolean, false),
   }),
 )
 
 /** Encodes a backup in order to compare it. */
 export const contentCodec = sealedCodec(metadataBackup)
+
+/** Resolves with undefined if there is none. */
+export function readMetadataBackup(store: ObjectStore) {
+  return readSealed(store, metadataKey, storedMetadataCodec)
+}
+
+/**
+ * Rule B2: whether the metadata log lacks the state in `stored`. A restored log soon reaches any
+ * index again, but lacks the stamps that were announced for the later backups.
+ */
+export function isAhead(
+  { ownerEpoch, stamp, index }: StoredMetadata,
+  { image, lastIndex }: Pick<ClusterPorts['metadata'], 'image' | 'lastIndex'>,
+): boolean {
+  // The store was rolled back to a history that this one has already been compared with.
+  if (ownerEpoch < (image.restore?.ownerEpoch ?? 0)) return false
+  return stamp >= 0n && image.backupStamp >= 0n ? stamp > image.backupStamp : index > lastIndex
+}
 
 /** Resolves with undefined if there is no such object. */
 export async function readSealed<T>(

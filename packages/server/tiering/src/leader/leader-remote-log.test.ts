@@ -17,6 +17,7 @@ import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import { markerKey } from '../marker.ts'
 import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
+import { ownBucket, TestBroker } from '../testing/test-broker.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
 
 const prefix = 'logs/id/0/'
@@ -41,11 +42,10 @@ class TestPartition {
   readonly #registered = new Set<number>()
   /** While set, no manifest is registered. */
   isControllerDown = false
-  mayExpire = true
   /** Each round of a remote log looks up its registration. */
   lookups = 0
   bucket: Bucket | undefined
-  readonly skips: object[] = []
+  aheadReports = 0
 
   get manifest(): Manifest {
     return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
@@ -54,20 +54,21 @@ class TestPartition {
   async lead(leaderEpoch: number, configs: object = {}, change: object = {}) {
     const { clock } = this
     const remoteLogs = new LeaderRemoteLogs({
-      bucket: this.bucket ?? { store: this.store.connect(), ownerEpoch: async () => 0 },
+      bucket: this.bucket ?? {
+        ...ownBucket(this.store.connect()),
+        reportAhead: async () => void this.aheadReports++,
+      },
       settings,
       clock,
       random: this.#random,
       logger: silentLogger,
       idOf: () => 'id',
-      mayExpire: () => this.mayExpire,
       manifests: {
         has: ({ partition }) => {
           this.lookups++
           return this.#registered.has(partition)
         },
         add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
-        skipEpochs: async (_, epochs) => this.skips.push(epochs),
       },
       onFatal: (error) => expect.unreachable(String(error)),
     })
@@ -237,16 +238,14 @@ it('continues once an unclean election has replaced the leader that lacked recor
   expect([complete.log.logStartOffset, test.manifest.endOffset]).toEqual([0n, 5n])
 })
 
-it.each([true, false])(
-  'asks to skip the leader epochs of its manifest only while it cannot lead (recovering: %s)',
-  async (isRecovering) => {
+it.each(['operator', 'clean'])(
+  'reports a later leader epoch in its manifest after a(n) %s election',
+  async (electionCause) => {
     const test = new TestPartition()
     await test.write(await test.lead(9), 3)
-    const replica = await test.lead(4, {}, { electionCause: isRecovering ? 'operator' : 'clean' })
-    await test.run(replica, 1_000)
-    // A request that has no effect is repeated.
-    const request = { leaderEpoch: 4, manifestEpoch: 9 }
-    expect(test.skips.slice(0, 2)).toEqual(isRecovering ? [request, request] : [])
+    await test.run(await test.lead(4, {}, { electionCause }), 1_000)
+    // A report that has no effect is repeated.
+    expect(test.aheadReports).toBeGreaterThan(1)
     expect(test.manifest.leaderEpoch).toBe(9)
   },
 )
@@ -259,18 +258,6 @@ it('a new leader deletes expired records only at a retention check', async () =>
   const replica = await test.lead(2, { 'retention.ms': 1 }, { electionCause: 'operator' })
   await test.clock.drive(test.clock.sleep(10_000))
   expect(test.manifest).toMatchObject({ leaderEpoch: 2, startOffset: 0n, endOffset: 3n })
-  await test.run(replica, 1_000)
-  expect(test.manifest.startOffset).toBe(3n)
-})
-
-it('keeps expired records until the metadata is known to have the latest retention', async () => {
-  const test = new TestPartition()
-  test.mayExpire = false
-  const replica = await test.lead(1, { 'retention.ms': 1 })
-  await test.write(replica, 3, 7n)
-  await test.run(replica, 5_000)
-  expect(test.manifest).toMatchObject({ startOffset: 0n, endOffset: 3n })
-  test.mayExpire = true
   await test.run(replica, 1_000)
   expect(test.manifest.startOffset).toBe(3n)
 })
@@ -340,11 +327,9 @@ it('reports the loss of all objects to a later leader, instead of skipping their
 it('starts no remote log in a directory that was unmounted since the last check', async () => {
   const test = new TestPartition()
   const { clock, store } = test
-  let storeId: string | undefined
-  const recordStoreId = async (id: string) => (storeId ??= id)
   using bucket = new ClusterBucket({
     store: store.connect(),
-    owner: { clusterId: 'ours', storeId: () => storeId, recordStoreId },
+    metadata: new TestBroker(clock, store).ports.metadata,
     checkIntervalMs: 3_600_000,
     clock,
     random: new SeededRandom(3),
@@ -402,6 +387,20 @@ it('a clean leader with other records neither uploads nor deletes', async () => 
   expect(failureOf(replica)?.code).toBe('DIVERGED')
   expect(test.manifest.endOffset).toBe(5n)
   expect(replica.log.logStartOffset).toBe(0n)
+  expect(test.aheadReports).toBeGreaterThan(0)
+})
+
+it('an unclean leader keeps its log if the store was rolled back to before its start', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 2)
+  const outdated = test.store.read(manifestKey) as Buffer
+  await test.write(replica, 8)
+  test.store.write(manifestKey, outdated)
+  replica.applyAssignment({ ...soleLeader, leaderEpoch: 3, electionCause: 'operator' })
+  await test.run(replica, 1_000)
+  expect(failureOf(replica)?.code).toBe('DIVERGED')
+  expect([replica.log.logEndOffset, test.aheadReports]).toEqual([10n, 0])
 })
 
 it('an unclean leader with a longer log of other records continues after the remote log', async () => {

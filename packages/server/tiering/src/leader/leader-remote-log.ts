@@ -9,13 +9,9 @@ import {
   compareLog,
   inlineFirstPage,
   isPage,
-  type Lineage,
-  type LocalLog,
   type Loss,
   type Manifest,
-  markDiverged,
   newObjectName,
-  noFingerprint,
   pageCodec,
   recordLosses,
   segmentsToPage,
@@ -27,7 +23,7 @@ import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-lo
 import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
 import { deleteExpired, sweep } from './garbage.ts'
 import { Losses } from './losses.ts'
-import { compareLastBatch, ManifestWriter } from './manifest-writer.ts'
+import { localLogOf, ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
 
@@ -42,7 +38,6 @@ export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>,
   /** Bounds this broker's metadata commands, which may wait for a controller. */
   readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
-  readonly mayExpire: () => boolean
   /** Added to each pause between two rounds. */
   readonly jitterMs: () => number
   readonly onFatal: (error: unknown) => void
@@ -71,8 +66,6 @@ export class LeaderRemoteLog implements RemoteLog {
   readonly #key: ManifestKey
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
-  /** The fingerprint of the last batch that the remote log and the local one are known to share. */
-  #sharedFingerprint = noFingerprint
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
@@ -90,7 +83,9 @@ export class LeaderRemoteLog implements RemoteLog {
     this.losses = new Losses(options.objects, options.logger, options.replica.log.name)
     const onLoss = (loss: Loss) => this.losses.add([loss])
     this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
-    this.#writer = new ManifestWriter(options.objects, options.bucket)
+    const { leaderEpoch, truncation, electionCause } = options.assignment
+    const term = { leaderEpoch, truncation, isUnclean: electionCause !== 'clean' }
+    this.#writer = new ManifestWriter({ ...options, ...term, request: (it) => this.#request(it) })
     this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
   }
 
@@ -124,7 +119,8 @@ export class LeaderRemoteLog implements RemoteLog {
   recovery(): ReturnType<RemoteLog['recovery']> {
     const { manifest } = this.#writer
     if (manifest === undefined) return 'pending'
-    return this.#lineage(manifest) === 'diverged' ? manifest.endOffset : 'complete'
+    const lineage = compareLog(manifest, localLogOf(this.#options.replica))
+    return lineage === 'diverged' ? manifest.endOffset : 'complete'
   }
 
   applyRetention(): void {
@@ -186,7 +182,6 @@ export class LeaderRemoteLog implements RemoteLog {
       })
       if (this.#isClosed) return
       this.#report(failure)
-      if (failure?.code === 'FENCED' && !(await this.#skipEpochs())) return
       failures = failure === undefined ? 0 : failures + 1
       const delayMs = failures > 0 ? backoffMs(backoff, failures - 1) : settings.taskIntervalMs
       if (!hasMore) await sleep(clock, delayMs + jitterMs(), this.#closing.signal)
@@ -223,16 +218,9 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #claim(): Promise<void> {
     if (this.#writer.isClaimed) return
-    const { bucket, manifests, assignment, onClaimed } = this.#options
-    const ownerEpoch = await bucket.ownerEpoch()
-    const { leaderEpoch, truncation, electionCause } = assignment
-    const isUnclean = electionCause !== 'clean'
-    const hadManifest = manifests.has(this.#key)
-    const claimant = { ownerEpoch, leaderEpoch, truncation, isUnclean, hadManifest }
+    const { manifests, onClaimed } = this.#options
     try {
-      const { losses } = await this.#request(() =>
-        this.#writer.claim({ ...claimant, local: this.#local }),
-      )
+      const { losses } = await this.#writer.claim(manifests.has(this.#key))
       this.losses.add(losses)
     } catch (error) {
       // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
@@ -242,19 +230,6 @@ export class LeaderRemoteLog implements RemoteLog {
     // A write with an unknown outcome may have advanced the start offset.
     this.#hasExpiredObjects ||= this.#nextSweepMs > 0
     if (!this.#isClosed) onClaimed()
-  }
-
-  /**
-   * Rule T6: on restored disks, a partition has forgotten the leader epochs that its manifest has
-   * seen, and would never lead again. Returns false unless that may be so.
-   */
-  async #skipEpochs(): Promise<boolean> {
-    const { manifests, replica, assignment } = this.#options
-    const manifestEpoch = this.#writer.laterEpoch
-    if (manifestEpoch === undefined || replica.leader !== undefined) return false
-    const epochs = { leaderEpoch: assignment.leaderEpoch, manifestEpoch }
-    await this.#submit(() => manifests.skipEpochs(this.#key, epochs))
-    return true
   }
 
   async #submit(send: () => Promise<unknown>): Promise<void> {
@@ -278,26 +253,17 @@ export class LeaderRemoteLog implements RemoteLog {
   async #reconcile(): Promise<Manifest> {
     await this.#claim()
     const manifest = this.#writer.manifest as Manifest
-    const isShared = await this.#sharesLastBatch(manifest)
+    const lineage = await this.#writer.compare()
     this.#throwIfClosed()
-    const lineage = isShared ? this.#lineage(manifest) : 'diverged'
     this.#publish(lineage === 'continues' ? manifest : undefined)
     if (lineage === 'continues') return manifest
-    const { startOffset, endOffset } = this.#local
+    const { startOffset, endOffset } = localLogOf(this.#options.replica)
     if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
-    if (startOffset < manifest.endOffset && !manifest.hasDiverged)
-      await this.#writer.write(markDiverged(manifest))
     this.#writer.release()
+    // Only an undeclared restore can make a leader lack uploaded records.
+    if (lineage === 'diverged') await this.#writer.reportAhead()
     const message = `The local log, from ${startOffset} to ${endOffset}, does not continue the remote log, which ends at ${manifest.endOffset}`
     throw new RemoteLogError('DIVERGED', message)
-  }
-
-  async #sharesLastBatch(manifest: Manifest): Promise<boolean> {
-    if (manifest.lastFingerprint === this.#sharedFingerprint) return true
-    const { log } = this.#options.replica
-    if ((await this.#request(() => compareLastBatch(log, manifest))) === 'different') return false
-    this.#sharedFingerprint = manifest.lastFingerprint
-    return true
   }
 
   async #recordLosses(manifest: Manifest): Promise<Manifest> {
@@ -308,9 +274,9 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   async #expire(current: Manifest): Promise<Manifest> {
-    const { replica, objects, mayExpire } = this.#options
+    const { replica, objects } = this.#options
     let manifest = current
-    while (this.#isRetentionDue && mayExpire()) {
+    while (this.#isRetentionDue) {
       const [first] = manifest.extents
       if (first !== undefined && isPage(first))
         manifest = await this.#write(inlineFirstPage(manifest, await objects.segmentsOf(first)))
@@ -356,7 +322,6 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#throwIfClosed()
     await this.#writer.write(manifest)
     this.#throwIfClosed()
-    this.#sharedFingerprint = manifest.lastFingerprint
     this.#publish(manifest)
     return manifest
   }
@@ -386,24 +351,6 @@ export class LeaderRemoteLog implements RemoteLog {
 
   #throwIfClosed(): void {
     if (this.#isClosed) throw new RemoteLogError('FENCED', 'The leadership has ended')
-  }
-
-  #lineage(manifest: Manifest): Lineage {
-    return compareLog(manifest, this.#local)
-  }
-
-  /** A live view: a claim reads it after the store has responded. */
-  get #local(): LocalLog {
-    const { replica } = this.#options
-    return {
-      get startOffset() {
-        return replica.log.logStartOffset
-      },
-      get endOffset() {
-        return replica.log.logEndOffset
-      },
-      epochOf: (offset) => replica.epochOf(offset),
-    }
   }
 
   #report(failure: TieringError | undefined): void {

@@ -1,46 +1,56 @@
 import { assert } from '@naru/base'
-import { type Log, LogDirectoryError } from '@naru/log'
-import { recoveryEpochGap } from '@naru/metadata'
-import type { MirrorTruncation } from '@naru/model'
+import { LogDirectoryError } from '@naru/log'
 import {
-  claim,
+  type Claimant,
+  compareLog,
+  decideClaim,
   emptyManifest,
+  type Fence,
   fingerprintOf,
-  isFenced,
+  type Lineage,
   type LocalLog,
   type Manifest,
   manifestName,
+  markDiverged,
   noFingerprint,
   parseObjectName,
-  truncateEnd,
-  type WriterEpoch,
 } from '@naru/remote-log'
+import type { TieredReplica } from '@naru/replicas'
 import { RemoteLogError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import type { Bucket } from '../ports.ts'
 
-export interface Claimant extends WriterEpoch {
-  readonly local: LocalLog
-  /** Whether a manifest is known to have existed before the claim began. */
-  readonly hadManifest?: boolean
-  /** An unclean election may have brought back the records that an earlier leader lacked. */
+type Replica = Pick<TieredReplica, 'topicId' | 'partition' | 'log' | 'epochOf'>
+
+export interface ManifestWriterOptions extends Pick<Claimant, 'leaderEpoch' | 'truncation'> {
+  readonly objects: PartitionObjects
+  readonly bucket: Bucket
+  readonly replica: Replica
+  /** Whether the leader was elected uncleanly. Default: false. */
   readonly isUnclean?: boolean
-  /** Set if the topic has been demoted to a mirror topic. */
-  readonly truncation: MirrorTruncation | undefined
+  /** Bounds the requests of this broker. Rejects once the leadership has ended. */
+  request<T>(send: () => Promise<T>): Promise<T>
 }
 
-/** One leader's right to replace a manifest. The caller runs one method at a time. */
+const fenceReasons: Record<Fence, string> = {
+  deletion: 'it is deleted',
+  'later-history': 'a restored cluster has taken it over',
+  'later-leader': 'it has a later leader epoch',
+}
+
+/**
+ * One leader's right to replace the manifest of a remote log or a backup. The caller runs one
+ * method at a time.
+ */
 export class ManifestWriter {
-  /** Set if the last claim has found a later leader epoch of this cluster. */
-  laterEpoch: number | undefined
-  readonly #objects: PartitionObjects
-  readonly #bucket: Bucket
+  readonly #options: ManifestWriterOptions
   #manifest: Manifest | undefined
   #version: string | undefined
+  /** The fingerprint of the last batch that the manifest and the log are known to share. */
+  #sharedFingerprint = noFingerprint
 
-  constructor(objects: PartitionObjects, bucket: Bucket) {
-    this.#objects = objects
-    this.#bucket = bucket
+  constructor(options: ManifestWriterOptions) {
+    this.#options = options
   }
 
   /** The last manifest that the store confirmed to this leader. */
@@ -53,41 +63,69 @@ export class ManifestWriter {
     return this.#version !== undefined
   }
 
+  /** Whether the log has the last batch of the manifest as it was uploaded. Set by `compare`. */
+  get sharesLastBatch(): boolean {
+    return [noFingerprint, this.#sharedFingerprint].includes(this.#manifest?.lastFingerprint ?? 0n)
+  }
+
   /**
    * Rule T2: writes this leader's epoch into the manifest. That changes its version, so every write
    * that is still in flight fails, including this leader's own.
    */
-  async claim(claimant: Claimant): Promise<Manifest> {
-    this.laterEpoch = undefined
-    const stored = await this.#objects.readManifest()
-    let manifest = stored?.manifest ?? (await this.#firstManifest(claimant))
-    const isOurs = manifest.ownerEpoch === claimant.ownerEpoch && !manifest.isDeleted
-    if (isOurs && manifest.leaderEpoch > claimant.leaderEpoch)
-      this.laterEpoch = manifest.leaderEpoch
-    if (isFenced(manifest, claimant)) throw fenced(manifest, claimant)
-    // Rule B5: a partition that was added after a restore discards what the old cluster has left.
-    // The leader epochs of a restored partition begin above the gap.
-    if (manifest.ownerEpoch < claimant.ownerEpoch && claimant.leaderEpoch < recoveryEpochGap)
-      manifest = { ...emptyManifest(claimant.local), sequence: manifest.sequence }
-    const { truncation } = claimant
-    const predatesDemotion =
-      truncation !== undefined &&
-      manifest.leaderEpoch < truncation.leaderEpoch &&
-      claimant.leaderEpoch >= truncation.leaderEpoch
-    if (stored !== undefined && predatesDemotion)
-      manifest = truncateEnd(manifest, truncation.offset)
-    if (claimant.isUnclean && this.#manifest === undefined)
-      manifest = { ...manifest, hasDiverged: false }
-    return this.#write(claim(manifest, claimant), stored?.version)
+  async claim(hadManifest = false): Promise<Manifest> {
+    const { objects, bucket, replica, leaderEpoch, truncation, isUnclean, request } = this.#options
+    const ownerEpoch = await bucket.ownerEpoch()
+    const outcome = await request(async () => {
+      const stored = await objects.readManifest()
+      const found = stored?.manifest ?? (await this.#firstManifest(hadManifest))
+      const forgetsDivergence = isUnclean === true && this.#manifest === undefined
+      const claimant = { ownerEpoch, leaderEpoch, truncation, hadManifest, forgetsDivergence }
+      const claimed = decideClaim(found, { ...claimant, local: localLogOf(replica) })
+      return typeof claimed === 'string' ? claimed : this.#write(claimed, stored?.version)
+    })
+    if (typeof outcome !== 'string') return outcome
+    // If this leader has no successor, the later epoch is from a future that the disks have lost.
+    if (outcome === 'later-leader') await this.reportAhead()
+    throw new RemoteLogError('FENCED', `Cannot claim the remote log: ${fenceReasons[outcome]}`)
+  }
+
+  /**
+   * Rules T6 and B2: compares the log with the claimed manifest. It records a divergence there,
+   * because later appends and compaction could hide it from the next leader.
+   */
+  async compare(): Promise<Lineage> {
+    const { replica, request } = this.#options
+    const manifest = this.#manifest as Manifest
+    const local = localLogOf(replica)
+    const fingerprint = this.sharesLastBatch
+      ? manifest.lastFingerprint
+      : await request(() => readFingerprint(replica, manifest))
+    const lineage = compareLog(manifest, local, fingerprint)
+    if (lineage !== 'diverged') this.#sharedFingerprint = fingerprint
+    else if (!manifest.hasDiverged && local.startOffset < manifest.endOffset)
+      await request(() => this.#write(markDiverged(manifest), this.#version))
+    return lineage
+  }
+
+  /** Rule H3: holds the cluster, provided that this leader's epoch is the current one. */
+  reportAhead(): Promise<void> {
+    const { bucket, replica, leaderEpoch } = this.#options
+    return bucket.reportAhead(
+      ({ topicsById }) =>
+        topicsById.get(replica.topicId)?.partitions[replica.partition]?.leaderEpoch === leaderEpoch,
+    )
   }
 
   /** Writes the successor of `manifest`. After a failure, the manifest must be claimed again. */
-  write(manifest: Manifest): Promise<Manifest> {
-    assert(this.isClaimed, `Manifest ${this.#objects.keyOf(manifestName)} is not claimed`)
+  async write(manifest: Manifest): Promise<Manifest> {
+    const key = this.#options.objects.keyOf(manifestName)
+    assert(this.isClaimed, `Manifest ${key} is not claimed`)
     // Rule T7 deletes the objects of a sequence number that was skipped or used twice.
     const sequence = (this.#manifest as Manifest).sequence + 1n
     assert(manifest.sequence === sequence, `sequence must be ${sequence}, got ${manifest.sequence}`)
-    return this.#write(manifest, this.#version)
+    await this.#write(manifest, this.#version)
+    this.#sharedFingerprint = manifest.lastFingerprint
+    return manifest
   }
 
   /** Makes the next operation begin with a claim. */
@@ -97,41 +135,45 @@ export class ManifestWriter {
 
   async #write(manifest: Manifest, version: string | undefined): Promise<Manifest> {
     this.#version = undefined
-    const stored = await this.#objects.writeManifest(manifest, version)
+    const stored = await this.#options.objects.writeManifest(manifest, version)
     this.#version = stored.version
     this.#manifest = manifest
     return manifest
   }
 
   /** A manifest precedes every other object. Replacing a lost one would make them all garbage. */
-  async #firstManifest({ local, hadManifest }: Claimant): Promise<Manifest> {
+  async #firstManifest(hadManifest: boolean): Promise<Manifest> {
+    const { objects, bucket, replica } = this.#options
     // Rule T1: a directory that was unmounted since the last check has no manifest either.
-    await this.#bucket.verify?.()
-    if (this.#manifest !== undefined || hadManifest) throw this.#objects.missing(manifestName)
-    await assertManifestNotLost(this.#objects)
-    return emptyManifest(local)
+    await bucket.verify()
+    if (this.#manifest !== undefined || hadManifest) throw objects.missing(manifestName)
+    await assertManifestNotLost(objects)
+    return emptyManifest(localLogOf(replica))
   }
 }
 
-/**
- * Rule T6: compares the last batch of `manifest` with the local one. Leader epochs cannot tell two
- * histories apart once restored disks have made the cluster reuse them. `unknown` means that the
- * local batch has been compacted or damaged. With nothing to compare, the result is `same`.
- */
-export async function compareLastBatch(
-  log: Log,
-  { endOffset, lastFingerprint }: Manifest,
-): Promise<'same' | 'different' | 'unknown'> {
-  if (lastFingerprint === noFingerprint || log.logStartOffset >= endOffset) return 'same'
+/** A live view of the replica's log. */
+export function localLogOf(replica: Replica): LocalLog {
+  return {
+    get startOffset() {
+      return replica.log.logStartOffset
+    },
+    get endOffset() {
+      return replica.log.logEndOffset
+    },
+    epochOf: (offset) => replica.epochOf(offset),
+  }
+}
+
+/** The fingerprint of the local batch where `manifest` ends, if that is present and intact. */
+export async function readFingerprint({ log }: Replica, { endOffset }: Manifest): Promise<bigint> {
   const upTo = log.confirmedOffset
-  if (upTo < endOffset) return 'different'
+  if (log.logStartOffset >= endOffset || upTo < endOffset) return noFingerprint
   try {
     const batch = await log.read({ offset: endOffset - 1n, upTo, maxBytes: 1, minOneBatch: true })
-    const local = batch.length === 0 ? noFingerprint : fingerprintOf(batch)
-    if (local === noFingerprint) return 'unknown'
-    return local === lastFingerprint ? 'same' : 'different'
+    return batch.length === 0 ? noFingerprint : fingerprintOf(batch)
   } catch (error) {
-    if (error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT') return 'unknown'
+    if (error instanceof LogDirectoryError && error.code === 'LOG_CORRUPT') return noFingerprint
     throw error
   }
 }
@@ -144,11 +186,4 @@ export async function assertManifestNotLost(partition: PartitionObjects): Promis
     if (objects.some(({ name }) => parseObjectName(name) !== undefined))
       throw partition.missing(manifestName)
   }
-}
-
-function fenced(manifest: Manifest, writer: WriterEpoch): RemoteLogError {
-  let reason = `it has leader epoch ${manifest.leaderEpoch}, expected <= ${writer.leaderEpoch}`
-  if (manifest.ownerEpoch > writer.ownerEpoch) reason = 'a restored cluster has taken it over'
-  if (manifest.isDeleted) reason = 'it is deleted'
-  return new RemoteLogError('FENCED', `Cannot claim the remote log: ${reason}`)
 }

@@ -35,6 +35,7 @@ import { describe, expect, it } from 'vitest'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { TieringSettings } from '../ports.ts'
+import { ownBucket } from '../testing/test-broker.ts'
 import { readTimeoutMs } from './remote-log-reader.ts'
 
 const { CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, NONE, OFFSET_OUT_OF_RANGE } = kafkaErrors
@@ -64,14 +65,13 @@ class TestBroker {
 
   constructor(settings: Partial<TieringSettings> = {}) {
     this.remoteLogs = new LeaderRemoteLogs({
-      bucket: { store: this.store.connect(), ownerEpoch: async () => 0 },
+      bucket: ownBucket(this.store.connect()),
       settings: { ...defaultSettings, ...settings },
       clock: this.clock,
       random: new SeededRandom(2),
       logger: { ...silentLogger, error: (event) => this.errorsLogged.push(event) },
       idOf: () => undefined,
-      mayExpire: () => true,
-      manifests: { has: () => false, add: async () => {}, skipEpochs: async () => {} },
+      manifests: { has: () => false, add: async () => {} },
       onFatal: (error) => expect.unreachable(String(error)),
     })
   }

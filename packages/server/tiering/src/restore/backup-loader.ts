@@ -1,6 +1,6 @@
 import { Semaphore } from '@naru/async'
 import { sleep } from '@naru/base'
-import { isRestoring, recoveryEpochGap } from '@naru/metadata'
+import { isLoading, isRestoring } from '@naru/metadata'
 import { baseOffsetAt, lastOffsetAt, readBatchHeader } from '@naru/records'
 import { backupsRoot, emptyManifest, extentOf, type Manifest } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
@@ -26,6 +26,7 @@ interface Load {
 export class BackupLoader {
   readonly #ports: ClusterPorts
   readonly #loads = new WeakMap<LocalReplica, Load>()
+  readonly #failures = new Map<LocalReplica, TieringError>()
   readonly #slots = new Semaphore(maxConcurrentSegments)
 
   constructor(ports: ClusterPorts) {
@@ -39,6 +40,8 @@ export class BackupLoader {
     // A demotion suspends the cleanup policy.
     const mayHaveBackup = config.compaction !== undefined || config.mirrorState === 'demoting'
     if (!isRestoring(metadata.image) || !mayHaveBackup || replica.isTiered) return undefined
+    const state = metadata.image.topicsById.get(replica.topicId)?.partitions[replica.partition]
+    if (state === undefined || !isLoading(state)) return undefined
     const load = this.#loads.get(replica) ?? {
       status: new TaskStatus(logger, 'backup-load', { log: log.name }),
       manifest: undefined,
@@ -50,9 +53,13 @@ export class BackupLoader {
     return isLoaded ? undefined : this.#attempt(replica, load)
   }
 
-  /** Why the last step for `replica` failed, if it did. */
-  failureOf(replica: LocalReplica): TieringError | undefined {
-    return this.#loads.get(replica)?.status.failure
+  /** A replica whose last step has failed, and why. */
+  get firstFailure(): readonly [LocalReplica, TieringError] | undefined {
+    for (const [replica, failure] of this.#failures) {
+      if (replica.isLeading && !replica.isRemoved) return [replica, failure]
+      this.#failures.delete(replica)
+    }
+    return undefined
   }
 
   async #attempt(replica: LocalReplica, load: Load): Promise<void> {
@@ -66,29 +73,20 @@ export class BackupLoader {
     await this.#slots.acquire()
     const isDone = await load.status
       .attempt(async () => {
-        const ownerEpoch = await bucket.ownerEpoch()
+        await bucket.ownerEpoch()
+        // An operator may have given the backup up.
         load.manifest ??=
-          (await this.#readManifest(replica, objects, ownerEpoch)) ??
+          (await objects.readManifest())?.manifest ??
           emptyManifest({ startOffset: 0n, endOffset: 0n })
         await this.#copy(replica, objects, load.manifest)
       }, signal)
       .finally(() => this.#slots.release())
+    if (load.status.failure === undefined) this.#failures.delete(replica)
+    else this.#failures.set(replica, load.status.failure)
     if (!isDone) load.manifest = undefined
     if (!isDone) await sleep(clock, retryBackoffMs, signal)
     // The replica would ask again at once, although its broker has stopped.
     if (signal.aborted) await new Promise(() => {})
-  }
-
-  /** Resolves with undefined if the partition was not restored, or its backup was given up. */
-  async #readManifest(replica: LocalReplica, objects: PartitionObjects, ownerEpoch: number) {
-    const { manifest } = (await objects.readManifest()) ?? {}
-    if (manifest === undefined) return undefined
-    const { topicsById } = this.#ports.metadata.image
-    const state = topicsById.get(replica.topicId)?.partitions[replica.partition]
-    // Rule B5. A restored partition accepts an older manifest, which an operator has put back.
-    const isAdded = state !== undefined && state.leaderEpoch < recoveryEpochGap
-    if (manifest.ownerEpoch < ownerEpoch && isAdded) return undefined
-    return manifest
   }
 
   async #copy(replica: LocalReplica, objects: PartitionObjects, manifest: Manifest): Promise<void> {

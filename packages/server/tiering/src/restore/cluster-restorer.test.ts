@@ -1,6 +1,6 @@
 import { ObjectStoreError } from '@naru/base'
-import { configKey, recoveryEpochGap, replay } from '@naru/metadata'
-import { isError, offsetsTopic, resourceTypes } from '@naru/model'
+import { configKey, replay } from '@naru/metadata'
+import { isError, LEADER_EPOCHS_PER_HISTORY, offsetsTopic, resourceTypes } from '@naru/model'
 import { backupsRoot, claim, emptyManifest, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
@@ -21,16 +21,16 @@ it('reaches the same state after an outage from any request on, and a rerun', as
     isInterrupted = isError(await restore())
     store.fault = undefined
     expect(await restore()).toMatchObject({ report: undefined })
-    expect(image.restore).toMatchObject({ phase: 'loading', ownerEpoch: 1 })
+    const ownerEpoch = 5_000_000 + LEADER_EPOCHS_PER_HISTORY
+    expect(image.restore).toMatchObject({ phase: 'loading', ownerEpoch })
     expect([...image.topics.keys()]).toEqual(['orders', 'plain', offsetsTopic])
     expect(image.remoteLogIds).toEqual(old.cluster.image.remoteLogIds)
     expect([...image.remoteManifests.values()]).toEqual([new Set([0, 1, 2])])
     const orders = { partitions: [false, true, false].map((isMissing) => ({ isMissing })) }
     expect(await restore(true)).toMatchObject({ report: { topics: [orders, {}, {}] } })
     expect(image.nextProducerId).toBeGreaterThan(10n ** 9n)
-    const leaderEpoch = 5_000_000 + recoveryEpochGap
     const partition = {
-      leaderEpoch,
+      leaderEpoch: ownerEpoch + 1,
       isRecovering: true,
       electionCause: 'store',
       isr: [expect.any(Number)],
@@ -40,7 +40,7 @@ it('reaches the same state after an outage from any request on, and a rerun', as
     const manifests = store.keys().filter((key) => key.endsWith('manifest'))
     expect(
       manifests.map((key) => manifestCodec.decode(store.read(key) as Buffer).ownerEpoch),
-    ).toEqual([1, 1, 1, 1, 1, 1])
+    ).toEqual(manifests.map((key) => (key.startsWith('logs/later/') ? 0 : ownerEpoch)))
     expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
   }
 })
@@ -51,7 +51,7 @@ it('does not take over again once it is complete and its report is gone', async 
   await restore()
   image.restore = image.restore && { ...image.restore, phase: 'complete' }
   expect(await restore()).toMatchObject({ report: { topics: { length: 3 } } })
-  store.remove(reportKey(1))
+  store.remove(reportKey(image.restore?.ownerEpoch ?? 0))
   store.onChange = ({ key }) => expect.unreachable(key)
   expect(await restore()).toMatchObject({ message: expect.stringContaining('has no report') })
 })
@@ -197,27 +197,22 @@ it('restores every credential of a user, but none of a user that the new cluster
   expect(credentials).toHaveLength(1 + 2 * names.length)
 })
 
-it('backs up only changed metadata, and none that is older or has lost a topic', async () => {
+it('backs up only changed metadata, and none that is older', async () => {
   const { store, old, writer, backUp } = await setUp()
   const { cluster } = old
   const first = store.read(metadataKey)
   cluster.fence(2)
   await backUp()
   expect(store.read(metadataKey)).toBe(first)
-  const topicId = old.createTopic('prices', { 'cleanup.policy': 'compact' })
+  old.createTopic('prices', { 'cleanup.policy': 'compact' })
   await backUp()
   const second = store.read(metadataKey)
   expect(second).not.toBe(first)
-  const failureAfter = async (step: bigint) => {
-    cluster.index += step
-    await backUp()
-    expect(store.read(metadataKey)).toBe(second)
-    return writer.status.failure?.code
-  }
   cluster.image.topics.delete('prices')
-  expect(await failureAfter(-5n)).toBe('DIVERGED')
-  cluster.image.topicsById.delete(topicId)
-  expect(await failureAfter(100n)).toBe('DIVERGED')
+  cluster.index -= 5n
+  await backUp()
+  expect(store.read(metadataKey)).toBe(second)
+  expect([writer.status.failure?.code, old.aheadReports]).toEqual(['FENCED', 1])
 })
 
 it('inherits the deleted topics, whose backups may remain', async () => {
@@ -278,14 +273,16 @@ it('completes in one run although every request fails at first', async () => {
   }
   const restorer = new ClusterRestorer(broker.ports)
   while (image.restore?.phase !== 'loading')
-    expect(await clock.drive(restorer.restore(false))).toMatchObject({ report: undefined })
+    expect(await clock.drive(restorer.restore({ isDryRun: false }))).toMatchObject({
+      report: undefined,
+    })
   store.fault = undefined
   expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
 })
 
 it('tells the loser of a race for the marker that another cluster has won', async () => {
   const { store, newCluster } = await setUp()
-  const winner = { format: 0, storeId: 's', clusterId: 'winner', ownerEpoch: 1 }
+  const winner = { format: 0, storeId: 's', clusterId: 'winner', ownerEpoch: 10 ** 9 }
   store.fault = ({ method }) =>
     void (method === 'replace' && store.write(markerKey, Buffer.from(JSON.stringify(winner))))
   expect(await newCluster('loser').restore()).toMatchObject({
@@ -311,13 +308,18 @@ it('keeps a topic compacted until its backup is loaded', async () => {
   alter('prices', 'delete')
 })
 
-it('empties the backup of a topic that is no longer compacted', async () => {
-  const { store, old, upload, newCluster } = await setUp()
-  const prefix = `${backupsRoot}${old.cluster.image.topics.get('plain')?.topicId}/0/`
-  upload(prefix)
-  await newCluster('new').restore()
-  const manifest = manifestCodec.decode(store.read(`${prefix}manifest`) as Buffer)
-  expect(manifest).toMatchObject({ ownerEpoch: 1, endOffset: 0n, extents: [] })
+it('never restores the backup of a topic that was no longer compacted at a restore', async () => {
+  const { clock, old, upload, newCluster } = await setUp()
+  upload(`${backupsRoot}${old.cluster.image.topics.get('plain')?.topicId}/0/`)
+  const { image, broker, restore } = newCluster('second')
+  await restore()
+  broker.ownerEpoch = image.restore?.ownerEpoch as number
+  const resource = { resourceType: resourceTypes.topic, resourceName: 'plain' }
+  replay(image, { type: 'config', ...resource, name: 'cleanup.policy', value: 'compact' })
+  await clock.drive(new MetadataBackupWriter(broker.ports).runOnce())
+  expect(await newCluster('third').restore()).toMatchObject({
+    message: expect.stringMatching(/A fenced cluster.*restore plain-0 without records/),
+  })
 })
 
 it('reports the topics whose uploads were disabled', async () => {
@@ -332,13 +334,13 @@ it('reports the topics whose uploads were disabled', async () => {
 
 it('lets the restored cluster replace a backup that the old one has announced', async () => {
   const { clock, old, backUp, newCluster } = await setUp(true)
-  old.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  old.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
   old.createTopic('later')
   await backUp()
   const { broker, restore } = newCluster('second')
   await restore()
-  broker.ownerEpoch = 1
-  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupGeneration: 0n })
+  broker.ownerEpoch = broker.cluster.image.restore?.ownerEpoch as number
+  broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
   const writer = new MetadataBackupWriter(broker.ports)
   await clock.drive(writer.runOnce())
   expect(writer.status.failure).toBeUndefined()
@@ -348,18 +350,20 @@ it('takes no partition that a fenced cluster has added into the next restore', a
   const { clock, upload, newCluster, pricesPrefix } = await setUp(true)
   const { broker, restore } = newCluster('second')
   await restore()
-  broker.ownerEpoch = 1
+  broker.ownerEpoch = broker.cluster.image.restore?.ownerEpoch as number
   const backUp = () => clock.drive(new MetadataBackupWriter(broker.ports).runOnce())
   await backUp()
   upload(pricesPrefix.replace(/0\/$/, '2/'))
   const prices = { name: 'prices', partitions: { length: 2 } }
   const third = newCluster('third')
   expect(await third.restore(true)).toMatchObject({ report: { topics: [{}, {}, prices, {}] } })
+  const { image } = broker.cluster
+  image.restore = image.restore && { ...image.restore, phase: 'complete' }
   const growth = { name: 'prices', count: 3, assignments: null, validateOnly: false }
   broker.cluster.runOrThrow({ type: 'createPartitions', ...growth })
   await backUp()
   expect(await third.restore()).toMatchObject({
-    message: expect.stringMatching(/a fenced cluster.*restore prices-2 without records/),
+    message: expect.stringMatching(/A fenced cluster.*restore prices-2 without records/),
   })
 })
 
@@ -411,7 +415,7 @@ it.each([true, false])(
     old.cluster.runOrThrow({ type: 'createAcls', acls: [acl] })
     await backUp()
     const restorer = new ClusterRestorer({ ...newCluster('new').broker.ports, hasAuthorizer })
-    expect(await clock.drive(restorer.restore(true))).toMatchObject({
+    expect(await clock.drive(restorer.restore({ isDryRun: true }))).toMatchObject({
       report: { unenforcedAclCount: hasAuthorizer ? 0 : 1, changedTopicDefaults: [] },
     })
   },

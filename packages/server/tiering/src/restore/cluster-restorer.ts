@@ -1,22 +1,32 @@
-/** `naru cluster restore`, on the broker that serves it. See docs/internals/CLUSTER-RESTORE.md. */
-import { mapConcurrently } from '@naru/async'
-import { ObjectStoreError, sleep } from '@naru/base'
+/**
+ * Gives the store to a new history: by itself if the store has nothing that the disks lack, and
+ * otherwise on `naru cluster restore`. See docs/internals/CLUSTER-RESTORE.md.
+ */
+import { sleep } from '@naru/base'
 import {
-  type BackupTopic,
+  backUpMetadata,
   type ClusterRestore,
-  type Command,
+  historyIdOf,
+  isHeld,
   isRestoring,
+  isUndecided,
   loadingPartitions,
-  type MetadataBackup,
-  recoveryEpochGap,
 } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
-import { RemoteLogError, retryOnRace, toTieringError } from '../errors.ts'
-import { markerKey, probeConditionalWrites, readMarker, writeMarker } from '../marker.ts'
+import {
+  metadataKey,
+  readMetadataBackup,
+  readSealed,
+  type StoredMetadata,
+  storedMetadataCodec,
+} from '../backup/stored-metadata.ts'
+import { missingBucket } from '../cluster-bucket.ts'
+import { RemoteLogError, retryOnRace, toTieringError, withRemedy } from '../errors.ts'
+import { isOwnMarker, markerKey, readMarker, takeMarker } from '../marker.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { holdsPositions } from './clamp-positions.ts'
-import { type RestoredTopic, type RestoreReport, reportCodec, reportKey } from './restore-report.ts'
+import { applyRestore } from './apply-restore.ts'
+import { conflictOver, metadataConflicts } from './conflicts.ts'
+import { type Conflict, type RestoreReport, reportCodec, reportKey } from './restore-report.ts'
 import { retryingStore } from './retrying-store.ts'
 import { supersededError, Takeover } from './takeover.ts'
 
@@ -24,7 +34,14 @@ const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
 /** How long a call waits for the outcome. */
 const maxWaitMs = 5_000
 const pollIntervalMs = 100
-const maxConcurrentCommands = 16
+
+type Choice = ClusterRestore['choice']
+
+export interface RestoreRequest {
+  readonly isDryRun: boolean
+  /** What prevails where the store is ahead of the disks. An empty cluster needs no choice. */
+  readonly source?: 'disks' | 'store' | undefined
+}
 
 export interface RestoreStatus {
   /** Undefined while the restore is running. */
@@ -36,122 +53,163 @@ export interface RestoreStatus {
 /** Every step is idempotent, so a restore may be repeated, on any broker and at any time. */
 export class ClusterRestorer {
   readonly #ports: ClusterPorts
-  /** By whether it is a dry run. */
-  readonly #runs = new Map<boolean, Promise<Result<RestoreReport>>>()
+  /** By request. */
+  readonly #runs = new Map<string, Promise<Result<RestoreReport>>>()
 
   constructor(ports: ClusterPorts) {
-    const bucket = { store: retryingStore(ports), ownerEpoch: () => ports.bucket.ownerEpoch() }
-    this.#ports = { ...ports, bucket }
+    this.#ports = { ...ports, bucket: { ...missingBucket(), store: retryingStore(ports) } }
   }
 
   /** Starts a run unless one is in progress, and waits a few seconds for it. */
-  async restore(isDryRun: boolean): Promise<Result<RestoreStatus>> {
+  async restore(request: RestoreRequest): Promise<Result<RestoreStatus>> {
     const { clock, metadata } = this.#ports
-    const run =
-      this.#runs.get(isDryRun) ??
-      this.#run(isDryRun)
-        .catch(toKafkaError)
-        .finally(() => this.#runs.delete(isDryRun))
-    this.#runs.set(isDryRun, run)
     const waiting = new AbortController()
     const timeout = sleep(clock, maxWaitMs, waiting.signal).then(() => undefined)
-    const report = await Promise.race([run, timeout]).finally(() => waiting.abort())
+    const report = await Promise.race([this.run(request), timeout]).finally(() => waiting.abort())
     if (isError(report)) return report
     return { report, loadingPartitions: report ? [] : loadingPartitions(metadata.image) }
   }
 
-  async #run(isDryRun: boolean): Promise<Result<RestoreReport>> {
+  /** Resolves when the restore is complete, or needs an operator. */
+  run(request: RestoreRequest): Promise<Result<RestoreReport>> {
+    const key = `${request.isDryRun} ${request.source}`
+    const run =
+      this.#runs.get(key) ??
+      this.#run(request)
+        .catch(toKafkaError)
+        .finally(() => this.#runs.delete(key))
+    this.#runs.set(key, run)
+    return run
+  }
+
+  async #run(request: RestoreRequest): Promise<Result<RestoreReport>> {
     const { metadata, bucket, clock, logger, signal } = this.#ports
     const { image } = metadata
-    if (image.restore === undefined) {
-      const planned = await this.#begin(isDryRun)
-      if (isDryRun || isError(planned)) return planned
+    if (isUndecided(image)) {
+      const planned = await this.#begin(request)
+      if (request.isDryRun || isError(planned)) return planned
     }
     const restore = image.restore as ClusterRestore
+    const historyId = historyIdOf(image)
+    if (restore.phase === 'comparing') throw supersededError()
+    if (restore.choice !== 'none' && restore.choice !== (request.source ?? restore.choice))
+      return INVALID_REQUEST.withMessage(`The cluster is restored from its ${restore.choice}`)
     const written = await readSealed(bucket.store, reportKey(restore.ownerEpoch), reportCodec)
     // The store may have been replaced, and another takeover would fence this cluster's leaders.
-    if (written === undefined && restore.phase === 'complete')
+    if (written === undefined && !isHeld(image))
       return INVALID_REQUEST.withMessage(
         `The restore is complete, and the store has no report of it at ${bucket.store.location}/${reportKey(restore.ownerEpoch)}`,
       )
-    if (isDryRun) return written ?? new Takeover(this.#ports, await this.#readMetadata()).run()
-    await this.#takeMarker(restore)
+    if (request.isDryRun) return written ?? (await this.#survey(restore.choice)).report
+    if (isRestoring(image)) await this.#takeMarker()
     const report = written ?? (await this.#takeOver(restore))
-    if (restore.phase === 'creating') {
-      const error = await this.#createAll(report, (await this.#readMetadata()).backup)
+    if (isError(report)) return report
+    if (isHeld(image)) {
+      const { backup } = await this.#readMetadata(restore.choice)
+      const error = await applyRestore(this.#ports, { historyId, report, backup })
       if (error !== undefined) return error
-      logger.info('cluster-restored', { previousClusterId: report.previousClusterId })
+      const { previousClusterId } = report
+      logger.info('cluster-restored', { previousClusterId, choice: restore.choice })
     }
-    while (isRestoring(image) && !signal.aborted) await sleep(clock, pollIntervalMs, signal)
-    return signal.aborted ? kafkaErrors.BROKER_NOT_AVAILABLE : report
+    const isCurrent = () => historyIdOf(image) === historyId && !signal.aborted
+    while (isRestoring(image) && isCurrent()) await sleep(clock, pollIntervalMs, signal)
+    if (signal.aborted) return kafkaErrors.BROKER_NOT_AVAILABLE
+    if (!isCurrent()) throw supersededError()
+    return report
   }
 
-  /** Writes nothing to the bucket. From here on, the metadata keeps backups from being written. */
-  async #begin(isDryRun: boolean): Promise<Result<RestoreReport>> {
+  /** Compares, and records the choice. Writes nothing to the bucket. */
+  async #begin({ isDryRun, source }: RestoreRequest): Promise<Result<RestoreReport>> {
     const { metadata, bucket } = this.#ports
+    const { image } = metadata
+    const { restore, remoteStoreId } = image
+    const historyId = historyIdOf(image)
     const marker = await readMarker(bucket.store)
-    if (marker === undefined || marker.clusterId === metadata.image.clusterId) {
+    if (restore === undefined && (!marker || marker.clusterId === image.clusterId)) {
       return INVALID_REQUEST.withMessage(
-        `The store at ${bucket.store.location} belongs to no other cluster. Start a new cluster whose naru.remote.storage.url is that of the lost one`,
+        `The cluster needs no restore: the store at ${bucket.store.location} is not ahead of it, and belongs to no other cluster. To restore a lost cluster, start an empty one with its naru.remote.storage.url`,
       )
     }
-    const stored = await this.#readMetadata()
-    const { leaderEpoch, nextProducerId, features } = stored.backup
-    const ownerEpoch = marker.ownerEpoch + 1
-    const begin = {
-      type: 'beginRestore',
-      ownerEpoch,
-      leaderEpoch,
-      nextProducerId,
-      features,
-    } as const
-    const validated = await metadata.dryRun(begin)
-    if (isError(validated)) return validated
-    const survey = new Takeover(this.#ports, stored)
-    const report = await survey.run()
+    if (!marker || (restore !== undefined && marker.storeId !== remoteStoreId))
+      return INVALID_REQUEST.withMessage(
+        `The store at ${bucket.store.location} must be store ${remoteStoreId}. Correct naru.remote.storage.url, or if the store is lost for good, see naru storage replace`,
+      )
+    if (restore === undefined && source === 'disks')
+      return INVALID_REQUEST.withMessage('A new cluster can only be restored from the store')
+    const begin = { type: 'beginRestore', historyId, storeId: marker.storeId } as const
+    if (restore === undefined) {
+      const { backup } = await this.#readMetadata('store')
+      const validated = await metadata.dryRun({ ...backup, ...begin, choice: 'store' })
+      if (isError(validated)) return validated
+    }
+    const survey = await this.#survey(
+      restore === undefined || source === 'store' ? 'store' : 'none',
+    )
+    const { report, stored } = survey
+    if (restore !== undefined && marker.ownerEpoch > restore.ownerEpoch) {
+      const rival = `what cluster ${marker.clusterId} has not uploaded. It took the store over later, and stops serving records if it still runs`
+      report.conflicts.push(conflictOver('disks', '', rival), conflictOver('store', '', rival))
+    }
+    if (restore === undefined || !isStoreAhead(report)) report.conflicts = []
     if (isDryRun) return report
-    // A cluster that has taken only the marker has left no trace of its leader epochs.
-    const untraced = Math.max(0, marker.ownerEpoch - stored.ownerEpoch) * recoveryEpochGap
-    const highest = Math.min(survey.leaderEpoch + untraced, 2 ** 31 - 1)
-    return (await this.#submit({ ...begin, leaderEpoch: highest })) ?? report
+    const choice = restore === undefined ? 'store' : isStoreAhead(report) ? source : 'none'
+    if (choice === undefined) return undecided(report)
+    const result = await metadata.submit({
+      ...begin,
+      choice,
+      leaderEpoch: Math.max(survey.leaderEpoch, marker.ownerEpoch),
+      nextProducerId: stored.backup.nextProducerId,
+      features: choice === 'store' ? stored.backup.features : [],
+    })
+    return isError(result) ? result : report
   }
 
-  async #takeMarker({ ownerEpoch }: ClusterRestore): Promise<void> {
-    const { metadata, bucket } = this.#ports
-    const { store } = bucket
-    const { clusterId } = metadata.image
+  /** Reports the outcome of choosing the store, and what either choice loses. */
+  async #survey(choice: Choice) {
+    const stored = await this.#readMetadata(choice === 'disks' ? choice : 'store')
+    const takeover = new Takeover(this.#ports, { stored, choice })
+    const report = await takeover.run()
+    report.conflicts.unshift(...stored.conflicts)
+    return { stored, report, leaderEpoch: takeover.leaderEpoch }
+  }
+
+  async #takeMarker(): Promise<void> {
+    const { bucket, metadata } = this.#ports
     await retryOnRace(async () => {
-      const marker = await readMarker(store)
-      if (marker === undefined) throw missing(store.location, markerKey)
-      if (marker.clusterId === clusterId) return
-      if (marker.ownerEpoch >= ownerEpoch) throw supersededError()
-      await probeConditionalWrites(store, marker)
-      const { version } = marker
-      if (!(await writeMarker(store, { ...marker, clusterId, ownerEpoch }, version)))
-        throw new ObjectStoreError('CONFLICT', `Object ${store.location}/${markerKey} has changed`)
+      const marker = await readMarker(bucket.store)
+      if (marker === undefined) throw missing(bucket.store.location, markerKey)
+      if (!isOwnMarker(await takeMarker(bucket.store, marker, metadata.image), metadata.image))
+        throw supersededError()
     })
   }
 
-  /** The metadata goes first: the old cluster deletes only what its last backup does not need. */
-  async #takeOver(restore: ClusterRestore): Promise<RestoreReport> {
+  /**
+   * The metadata goes first: the old cluster deletes only what its last backup does not need. That
+   * cluster may have written since the comparison, so without a choice, it is repeated here.
+   */
+  async #takeOver(writer: ClusterRestore): Promise<Result<RestoreReport>> {
     const { metadata, bucket } = this.#ports
     const { store } = bucket
-    const { ownerEpoch } = restore
+    const { ownerEpoch, leaderEpoch, choice } = writer
     const stored = await retryOnRace(async () => {
-      const current = await this.#readMetadata()
+      const current = await this.#readMetadata(choice)
       if (current.ownerEpoch > ownerEpoch) throw supersededError()
+      if (choice === 'none' && current.conflicts.length > 0) return current
       if (current.ownerEpoch === ownerEpoch) return current
       // If this cluster is lost before its first backup, the next one must still skip its ids.
       const { nextProducerId } = metadata.image
-      const backup = { ...current.backup, nextProducerId, leaderEpoch: restore.leaderEpoch }
-      const taken = { ...current, ownerEpoch, index: 0n, generation: -1n, backup }
+      const backup = { ...current.backup, nextProducerId, leaderEpoch }
+      const taken = { ...current, ownerEpoch, index: 0n, stamp: -1n, backup }
       await store.replace(metadataKey, storedMetadataCodec.encode(taken), current.version)
       return taken
     })
+    if (choice === 'none' && stored.conflicts.length > 0) return undecided(stored)
     // If another run has finished meanwhile, `stored` may have topics that were never restored.
     const finished = await readSealed(store, reportKey(ownerEpoch), reportCodec)
     if (finished !== undefined) return finished
-    const report = await new Takeover(this.#ports, stored, restore).run()
+    const outcome = await new Takeover(this.#ports, { stored, choice, writer }).run()
+    if (choice === 'none' && isStoreAhead(outcome)) return undecided(outcome)
+    const report = { ...outcome, conflicts: [] }
     return retryOnRace(async () => {
       const written = await readSealed(store, reportKey(ownerEpoch), reportCodec)
       if (!written)
@@ -160,56 +218,63 @@ export class ClusterRestorer {
     })
   }
 
-  async #createAll(report: RestoreReport, backup: MetadataBackup): Promise<KafkaError | undefined> {
-    const { settings, deletedRemoteLogs, deletedTopicIds, topicDefaults } = backup
-    const byId = new Map(backup.topics.map((topic) => [topic.topicId, topic]))
-    const create = ({
-      topicId,
-      replicationFactor,
-      partitions,
-      source,
-    }: RestoredTopic): Command[] => {
-      const backedUp: BackupTopic | undefined = byId.get(topicId)
-      // Another run has completed the restore, and the topic has been deleted since.
-      if (backedUp === undefined) return []
-      const topic = { ...backedUp, replicationFactor, partitions: partitions.length }
-      return [{ type: 'restoreTopic', topic, topicDefaults, hasRecords: source !== 'none' }]
+  /**
+   * The metadata that the cluster is to have: that of the store if it is ahead and not given up,
+   * and otherwise its own. A takeover stores the result, so that every run continues from it.
+   */
+  async #readMetadata(choice: Choice): Promise<ChosenMetadata> {
+    const { bucket, metadata, topicDefault, clock } = this.#ports
+    const { image } = metadata
+    const { restore, history, backupStamp } = image
+    const stored = await readMetadataBackup(bucket.store).catch((error: unknown) => {
+      throw restore ? withRemedy(error, 'Put back an intact copy, or delete it') : error
+    })
+    const isNew = restore === undefined || (history?.cause ?? newCluster) === newCluster
+    const isTaken = restore?.phase !== 'comparing' && stored?.ownerEpoch === restore?.ownerEpoch
+    if (stored !== undefined && (isTaken || isNew))
+      return { ...stored, isFromDisks: isTaken && stored.isFromDisks, conflicts: [] }
+    if (isNew) throw missing(bucket.store.location, metadataKey)
+    const own = backUpMetadata(image, topicDefault)
+    // Only its contents can show whether the disks have a backup that was never announced.
+    const isKnown = stored === undefined || (stored.stamp >= 0n && stored.stamp <= backupStamp)
+    const conflicts = isKnown ? [] : metadataConflicts(own, stored.backup)
+    if (stored !== undefined && conflicts.length > 0 && choice !== 'disks')
+      return { ...stored, isFromDisks: false, conflicts }
+    const { leaderEpoch = 0, nextProducerId = 0n } = stored?.backup ?? {}
+    const none = { ownerEpoch: -1, authorEpoch: 0, index: 0n, stamp: -1n, version: undefined }
+    return {
+      ...(stored ?? none),
+      timestampMs: BigInt(Math.floor(clock.now())),
+      backup: { ...own, leaderEpoch, nextProducerId },
+      isFromDisks: true,
+      conflicts: [],
     }
-    const stages: Command[][] = [
-      settings.map((batch) => ({
-        type: 'restoreSettings',
-        settings: [batch],
-        deletedRemoteLogs: [],
-        deletedTopicIds: [],
-      })),
-      [{ type: 'restoreSettings', settings: [], deletedRemoteLogs, deletedTopicIds }],
-      report.topics.filter(({ name }) => !holdsPositions(name)).flatMap(create),
-      // A coordinator deletes the positions in topics that do not exist.
-      report.topics.filter(({ name }) => holdsPositions(name)).flatMap(create),
-      [{ type: 'finishRestore' }],
-    ]
-    for (const commands of stages) {
-      let error: KafkaError | undefined
-      await mapConcurrently(commands, maxConcurrentCommands, async (command) => {
-        const rejection = error ?? (await this.#submit(command))
-        error ??= rejection
-      })
-      if (error !== undefined) return error
-    }
-    return undefined
   }
+}
 
-  async #submit(command: Command): Promise<KafkaError | undefined> {
-    const response = await this.#ports.metadata.submit(command)
-    return isError(response) ? response : undefined
-  }
+const newCluster = 'restored-from-store'
 
-  async #readMetadata() {
-    const { store } = this.#ports.bucket
-    const stored = await readSealed(store, metadataKey, storedMetadataCodec)
-    if (stored === undefined) throw missing(store.location, metadataKey)
-    return stored
-  }
+interface ChosenMetadata extends StoredMetadata {
+  readonly version: string | undefined
+  readonly conflicts: Conflict[]
+}
+
+function isStoreAhead({ conflicts }: Pick<RestoreReport, 'conflicts'>): boolean {
+  return conflicts.some(({ lostBy }) => lostBy === 'disks')
+}
+
+function undecided({ conflicts }: Pick<RestoreReport, 'conflicts'>): KafkaError {
+  const all = conflicts.filter(({ lostBy }) => lostBy === 'disks')
+  const certain = all.filter(({ isUncertain }) => !isUncertain)
+  const { topic, partition, description } = certain[0] ?? (all[0] as Conflict)
+  const subject = `${topic || 'the cluster'}${partition < 0 ? '' : `:${partition}`}`
+  const more = all.length > 1 ? `, and ${all.length - 1} more` : ''
+  const choose = 'naru cluster restore --dry-run, and choose with --from store or --from disks'
+  return INVALID_REQUEST.withMessage(
+    certain.length > 0
+      ? `The store is ahead of the disks (${subject}: ${description}${more}). Run ${choose}`
+      : `Partitions without a leader cannot be compared with the store (${subject}${more}). Start their brokers. If those are lost, run ${choose}`,
+  )
 }
 
 function missing(location: string, key: string): RemoteLogError {

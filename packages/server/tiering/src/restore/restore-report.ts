@@ -1,6 +1,6 @@
-import { DecodeError, max } from '@naru/base'
+import { max } from '@naru/base'
 import type { RetentionPolicy } from '@naru/log'
-import { decodeMetadataRecords, type MetadataBackup, type MetadataRecord } from '@naru/metadata'
+import { type MetadataBackup, settingsOf } from '@naru/metadata'
 import { resourceTypes, topicConfigKey } from '@naru/model'
 import {
   array,
@@ -34,6 +34,8 @@ const restoredPartition = struct({
   lostEndOffset: tagged(3, 0, int64, 0n),
   /** The offsets below `endOffset` whose objects are missing or corrupt. */
   damagedRanges: tagged(4, 0, array(struct({ startOffset: int64, endOffset: int64 })), []),
+  /** The log on the disks stays, and `endOffset` is its end. */
+  isKept: tagged(5, 0, boolean, false),
 })
 
 const restoredTopic = struct({
@@ -50,6 +52,21 @@ const restoredTopic = struct({
 
 const changedDefault = struct({ name: string, previousValue: string, value: string })
 
+/** Something that one of the choices loses. */
+const conflict = struct({
+  /** `disks` or `store`. */
+  lostBy: string,
+  /** Empty for the cluster as a whole. */
+  topic: string,
+  /** -1, like the offsets, unless records are lost. */
+  partition: int32,
+  startOffset: int64,
+  endOffset: int64,
+  description: string,
+  /** The partition has no leader that could be compared, so nothing may be lost after all. */
+  isUncertain: boolean,
+})
+
 const report = struct({
   previousClusterId: string,
   /** When the backup of the metadata last changed. */
@@ -63,8 +80,13 @@ const report = struct({
   changedTopicDefaults: tagged(1, 0, array(changedDefault), []),
   /** The restored ACLs, if the broker has no authorizer. */
   unenforcedAclCount: tagged(2, 0, int32, 0),
+  /** The store has no later metadata than the disks, or that was given up. */
+  keepsMetadata: tagged(3, 0, boolean, false),
+  /** Empty unless the store is ahead of the disks, and no choice has been made. */
+  conflicts: tagged(4, 0, array(conflict), []),
 })
 
+export type Conflict = ValueOf<typeof conflict>
 export type RestoredPartition = ValueOf<typeof restoredPartition>
 export type RestoredTopic = ValueOf<typeof restoredTopic>
 export type RestoreReport = ValueOf<typeof report>
@@ -89,7 +111,7 @@ interface PartitionContext {
 export function describePartition(
   manifest: Manifest,
   { retention, nowMs, authorEpoch, storedEndOffset, damagedRanges }: PartitionContext,
-): RestoredPartition {
+): Omit<RestoredPartition, 'isKept'> {
   const { startOffset, endOffset, extents, sequence, ownerEpoch, lostEndOffset } = manifest
   // A demotion may have cut the last segment short.
   const listedEndOffset = parseObjectName(extents.at(-1)?.name ?? '')?.endOffset ?? 0n
@@ -111,9 +133,9 @@ export function describePartition(
 /** Finds the static configs by which the new brokers treat the restored contents differently. */
 export function compareSettings(
   { settings, otherTopicDefaults }: MetadataBackup,
-  { topicDefault, hasAuthorizer }: ClusterPorts,
+  { topicDefault, hasAuthorizer }: Pick<ClusterPorts, 'topicDefault' | 'hasAuthorizer'>,
 ): Pick<RestoreReport, 'changedTopicDefaults' | 'unenforcedAclCount'> {
-  const records = settings.flatMap(decodeSettings)
+  const records = settingsOf({ settings })
   // The cluster-wide configs are restored, and override the static ones.
   const clusterWide = new Map<string, string | null>()
   for (const record of records) {
@@ -128,14 +150,4 @@ export function compareSettings(
   })
   const unenforced = hasAuthorizer ? [] : records.filter(({ type }) => type === 'acl')
   return { changedTopicDefaults, unenforcedAclCount: unenforced.length }
-}
-
-/** The controller rejects a malformed batch when it restores the settings. */
-function decodeSettings(batch: Buffer): readonly MetadataRecord[] {
-  try {
-    return decodeMetadataRecords(batch)
-  } catch (error) {
-    if (error instanceof DecodeError) return []
-    throw error
-  }
 }

@@ -2,28 +2,32 @@
 import { ObjectStoreError } from '@naru/base'
 import { isRestoring } from '@naru/metadata'
 import { manifestName, parseObjectName } from '@naru/remote-log'
-import { type LineagePorts, validateNothingLost } from '../backup/metadata-lineage.ts'
-import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
+import { isAhead, metadataKey, readMetadataBackup } from '../backup/stored-metadata.ts'
 import { RemoteLogError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
 import { emptyVerification, type Verification } from './verification.ts'
 
 /** Rejects with ObjectStoreError. */
-export async function verifyMetadataBackup(ports: LineagePorts): Promise<Verification> {
-  const { store } = ports.bucket
+export async function verifyMetadataBackup(
+  { store }: Pick<ClusterPorts['bucket'], 'store'>,
+  metadata: Pick<ClusterPorts['metadata'], 'image' | 'lastIndex' | 'isCurrent'>,
+): Promise<Verification> {
   const lost = (kind: 'missing' | 'corrupt', reason: string) => {
     return { ...emptyVerification(), [kind]: 1, findings: [{ kind, key: metadataKey, reason }] }
   }
   try {
-    const stored = await readSealed(store, metadataKey, storedMetadataCodec)
+    const stored = await readMetadataBackup(store)
     if (stored === undefined)
       return lost('missing', `Object ${store.location}/${metadataKey} is missing`)
-    if (!isRestoring(ports.metadata.image)) await validateNothingLost(ports, stored)
-    return emptyVerification()
+    // This broker may merely lag behind the writer.
+    if (isAhead(stored, metadata) && !(await metadata.isCurrent()))
+      throw new ObjectStoreError('UNAVAILABLE', `Cannot verify ${metadataKey} without a controller`)
+    if (isRestoring(metadata.image) || !isAhead(stored, metadata)) return emptyVerification()
+    return lost('corrupt', 'The backup of the metadata has changes that this cluster has lost')
   } catch (error) {
     if (!(error instanceof RemoteLogError)) throw error
-    if (error.code !== 'FENCED') return lost('corrupt', error.message)
-    throw new ObjectStoreError('UNAVAILABLE', `Cannot verify ${metadataKey} without a controller`)
+    return lost('corrupt', error.message)
   }
 }
 

@@ -75,7 +75,7 @@ export async function setUp(hasCompactedTopic = false) {
     commit('gone', 7, 1n),
   ]
   upload(`${backupsRoot}${offsetsId}/0/`, commits)
-  const marker = { storeId: 's', clusterId: 'old', ownerEpoch: 0 }
+  const marker = { storeId: 's', clusterId: 'old', historyId: 0n, ownerEpoch: 0 }
   await clock.drive(writeMarker(old.ports.bucket.store, marker, undefined))
   const writer = new MetadataBackupWriter(old.ports)
   const backUp = () => clock.drive(clock.sleep(1_000).then(() => writer.runOnce()))
@@ -84,7 +84,7 @@ export async function setUp(hasCompactedTopic = false) {
     const broker = new TestBroker(clock, store, [1, 2])
     broker.cluster.image.clusterId = clusterId
     const restore = (isDryRun = false) =>
-      clock.drive(new ClusterRestorer(broker.ports).restore(isDryRun))
+      clock.drive(new ClusterRestorer(broker.ports).restore({ isDryRun }))
     return { ...broker.cluster, broker, restore }
   }
   return {

@@ -1,14 +1,22 @@
-import { silentLogger } from '@naru/base'
+import { type ObjectStore, silentLogger } from '@naru/base'
 import { SeededRandom, type SimulatedClock, type SimulatedObjectStore } from '@naru/fakes'
 import { type Command, decide, decodeCommand, encodeCommand } from '@naru/metadata'
 import { idOf, settingsWith, TestCluster } from '@naru/metadata/testing'
-import type { ClusterPorts } from '../ports.ts'
+import type { Bucket, ClusterPorts } from '../ports.ts'
+
+/** A store that is always ours. */
+export function ownBucket(store: ObjectStore): Bucket {
+  return { store, ownerEpoch: async () => 0, async verify() {}, async reportAhead() {} }
+}
 
 /** The metadata of a cluster with a synchronous controller, and the ports of its broker 1. */
 export class TestBroker {
   readonly cluster: TestCluster
   readonly ports: ClusterPorts
   ownerEpoch = 0
+  aheadReports = 0
+  /** By default, no leader responds. */
+  compareLog: ClusterPorts['compareLog'] = async () => undefined
 
   constructor(clock: SimulatedClock, store: SimulatedObjectStore, nodeIds = [1]) {
     const cluster = new TestCluster(...nodeIds)
@@ -26,7 +34,14 @@ export class TestBroker {
     }
     this.ports = {
       nodeId: 1,
-      bucket: { store: store.connect(), ownerEpoch: async () => this.ownerEpoch },
+      bucket: {
+        ...ownBucket(store.connect()),
+        ownerEpoch: async () => this.ownerEpoch,
+        reportAhead: async (isProven) => {
+          if ((await metadata.isCurrent()) && isProven(cluster.image)) this.aheadReports++
+        },
+      },
+      compareLog: async (key, manifest) => this.compareLog(key, manifest),
       metadata: metadata as ClusterPorts['metadata'],
       topicDefault: (name) => cluster.settings.configDefault(name),
       hasAuthorizer: true,

@@ -74,8 +74,8 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'a new controller applies all committed entries before handling commands',
     file: consensus('controller/active-controller'),
-    from: '    await node.readBarrier()\n    const image = cloneImage(committed)\n',
-    to: '    const image = cloneImage(committed)\n',
+    from: ' : node.readBarrier())',
+    to: ' : undefined)',
   },
   {
     rule: 'the controller image includes uncommitted records',
@@ -278,8 +278,8 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'partitions: a leader change bumps the leader epoch',
     file: metadata('partitions/partition-change'),
-    from: '    leaderEpoch: before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0),\n',
-    to: '    leaderEpoch: before.leaderEpoch + (isReassigned || isWiped ? 1 : 0),\n',
+    from: '(isLeaderChange || isReassigned || isWiped ? 1',
+    to: '(isReassigned || isWiped ? 1',
   },
   {
     rule: 'partitions: every change bumps the partition epoch',

@@ -358,16 +358,16 @@ const controller: readonly Mutation[] = [
     'controller: a leader change bumps the leader epoch',
     metadata('partitions/partition-change'),
     {
-      from: '    leaderEpoch: before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0),\n',
-      to: '    leaderEpoch: before.leaderEpoch + (isReassigned || isWiped ? 1 : 0),\n',
+      from: '(isLeaderChange || isReassigned || isWiped ? 1',
+      to: '(isReassigned || isWiped ? 1',
     },
   ),
   rule(
     'controller: removing a replica bumps the leader epoch',
     metadata('partitions/partition-change'),
     {
-      from: '    leaderEpoch: before.leaderEpoch + (isLeaderChange || isReassigned || isWiped ? 1 : 0),\n',
-      to: '    leaderEpoch: before.leaderEpoch + (isLeaderChange || isWiped ? 1 : 0),\n',
+      from: '(isLeaderChange || isReassigned || isWiped ? 1',
+      to: '(isLeaderChange || isWiped ? 1',
     },
   ),
   rule(
@@ -436,8 +436,8 @@ const controller: readonly Mutation[] = [
     detectedBy: 'packages/core/metadata',
   }),
   rule('controller: an unclean election clears the ELR', metadata('partitions/elections'), {
-    from: ', elr: [], lastKnownElr: [] }\n',
-    to: ' }\n',
+    from: 'context), elr: [], lastKnownElr: [] }',
+    to: 'context) }',
     detectedBy: 'packages/core/metadata',
   }),
 ]

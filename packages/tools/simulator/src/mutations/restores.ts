@@ -16,8 +16,8 @@ export const restoredRaftMutations: readonly Mutation[] = [
   {
     rule: 'R15: a restored replica recovers only after a new commit',
     file: raft('roles/leader'),
-    from: ' && log.commitIndex >= progress.recoveryBarrier',
-    to: '',
+    from: 'max(barrier, progress.recoveryBarrier)',
+    to: 'barrier',
     detectedBy: 'packages/core/raft',
   },
   {

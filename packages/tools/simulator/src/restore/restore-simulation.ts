@@ -116,7 +116,7 @@ class RestoreSimulation {
       const brokers = serving()
       if (brokers.length === 0 || (called && brokers.includes(called))) return [status]
       called = random.pick(brokers)
-      const call = called.restorer?.restore(false).then((result) => {
+      const call = called.restorer?.restore({ isDryRun: false }).then((result) => {
         called = undefined
         if (!isError(result)) report = result.report
         status = isError(result) ? result.message : `loading ${result.loadingPartitions}`

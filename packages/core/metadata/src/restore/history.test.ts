@@ -1,0 +1,129 @@
+import { historyOf, upgradeTypes } from '@naru/model'
+import fc from 'fast-check'
+import { beforeEach, expect, it } from 'vitest'
+import { cloneImage, emptyImage } from '../image.ts'
+import { imageRecords, restoreImage } from '../records/image-records.ts'
+import { naruVersion } from '../settings/feature-levels.ts'
+import { idOf, TestCluster } from '../testing/cluster.ts'
+import { isHeld } from './cluster-restore.ts'
+import { highestLeaderEpoch, historyIdOf } from './history.ts'
+
+const nowMs = Date.UTC(2027, 0, 1)
+let cluster: TestCluster
+
+beforeEach(() => {
+  cluster = new TestCluster(1, 2, 3)
+  cluster.nowMs = nowMs
+})
+
+const start = (cause: 'restored-disks' | 'store-ahead' = 'restored-disks') =>
+  ({ type: 'startHistory', cause, parentId: historyIdOf(cluster.image) }) as const
+const setLevel = (level: number) =>
+  ({
+    type: 'updateFeatures',
+    updates: [{ name: naruVersion, level, upgradeType: upgradeTypes['safe-downgrade'] }],
+    validateOnly: false,
+  }) as const
+
+function createTopic(id: number, partitions: number) {
+  const topic = { name: `t${id}`, partitions, replicationFactor: 3, assignments: [], configs: [] }
+  return { type: 'createTopic', topic, topicId: idOf(id), validateOnly: false } as const
+}
+
+function leaderEpochs(): Set<number> {
+  const partitions = cluster.image.topics.values().flatMap((topic) => topic.partitions)
+  return new Set(partitions.map(({ leaderEpoch }) => leaderEpoch))
+}
+
+it('moves old and new partitions to its first epoch, without changing a leader or an ISR', () => {
+  cluster.topic([1, 2, 3])
+  const before = cluster.partition
+  cluster.runOrThrow(createTopic(2, 250))
+  cluster.runOrThrow(start())
+  cluster.runOrThrow(createTopic(3, 1))
+  expect(leaderEpochs()).toEqual(new Set([cluster.image.history?.firstLeaderEpoch]))
+  const { leader, isr } = before
+  expect(cluster.partition).toMatchObject({ leader, isr, electionCause: 'clean' })
+})
+
+it('is completed by the next controller if its own fails between two batches', () => {
+  cluster.runOrThrow(createTopic(2, 250))
+  cluster.onPartialBatch = () => {
+    throw new Error('deposed')
+  }
+  expect(() => cluster.run(start())).toThrow('deposed')
+  cluster.onPartialBatch = () => {}
+  cluster.unfence(1)
+  expect(leaderEpochs()).toEqual(new Set([cluster.image.history?.firstLeaderEpoch]))
+})
+
+it('starts once, however many brokers report the same parent', () => {
+  const report = start('store-ahead')
+  cluster.runOrThrow(report)
+  const { history } = cluster.image
+  cluster.nowMs += 1_000
+  cluster.runOrThrow(report)
+  expect(cluster.image.history).toBe(history)
+  expect(history).toMatchObject({ id: BigInt(nowMs), parentId: 0n, cause: 'store-ahead' })
+})
+
+it('skips the epochs and producer ids of its parent, whatever the clock says', () => {
+  const clocks = fc.array(fc.integer({ min: 0, max: Date.UTC(2200, 0) }), { maxLength: 3 })
+  const property = fc.property(clocks, (times) => {
+    cluster = new TestCluster(1, 2, 3)
+    cluster.topic([1, 2, 3])
+    for (const time of times) {
+      const parent = cloneImage(cluster.image)
+      cluster.nowMs = time
+      cluster.runOrThrow(start())
+      const { leaderEpoch } = cluster.partition
+      expect(historyOf(leaderEpoch)).toBeGreaterThan(historyOf(highestLeaderEpoch(parent)))
+      expect(cluster.image.nextProducerId).toBeGreaterThan(parent.nextProducerId + 10n ** 9n)
+      expect(historyIdOf(cluster.image)).toBeGreaterThan(historyIdOf(parent))
+    }
+  })
+  fc.assert(property)
+})
+
+it('starts ahead of an earlier restore from the same copy', () => {
+  const copy = imageRecords(cluster.image)
+  const [first, second] = [0, 60_000].map((laterMs) => {
+    restoreImage(cluster.image, copy)
+    cluster.nowMs = nowMs + laterMs
+    cluster.runOrThrow(start())
+    return cloneImage(cluster.image)
+  }) as [typeof cluster.image, typeof cluster.image]
+  expect(highestLeaderEpoch(second) - highestLeaderEpoch(first)).toBe(60)
+  expect(second.nextProducerId - first.nextProducerId).toBe(60_000_000n)
+})
+
+it.each([
+  { storeId: undefined, hasRemoteStorage: true, expected: false },
+  { storeId: 's', hasRemoteStorage: false, expected: false },
+  { storeId: 's', hasRemoteStorage: true, expected: true },
+])('holds only a cluster that uses a store: %o', ({ storeId, hasRemoteStorage, expected }) => {
+  cluster.settings = { ...cluster.settings, hasRemoteStorage }
+  cluster.topic([1])
+  if (storeId) cluster.runOrThrow({ type: 'bindRemoteStore', storeId, backupStamp: 0n })
+  cluster.runOrThrow(start())
+  const restored = emptyImage()
+  restoreImage(restored, imageRecords(cluster.image))
+  expect([isHeld(restored), restored.history]).toEqual([expected, cluster.image.history])
+  const changes = [
+    createTopic(2, 1),
+    { type: 'deleteTopic', name: null, topicId: idOf(1) } as const,
+  ]
+  for (const command of changes)
+    expect(cluster.errorOf(command) === 'REPLICA_NOT_AVAILABLE').toBe(expected)
+})
+
+it('raises naru.version for good, but not on a report while a node lacks the level', () => {
+  cluster.runOrThrow(setLevel(11))
+  const { features } = cluster
+  cluster.features = [{ name: naruVersion, min: 1, max: 11 }]
+  expect(cluster.errorOf(start('store-ahead'))).toBe('INVALID_UPDATE_VERSION')
+  cluster.features = features
+  cluster.runOrThrow(start())
+  expect(cluster.image.features.get(naruVersion)).toBe(12)
+  expect(cluster.errorOf(setLevel(11))).toBe('INVALID_UPDATE_VERSION')
+})

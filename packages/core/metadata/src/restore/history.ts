@@ -1,0 +1,107 @@
+/**
+ * A cluster that goes back in time starts a new history, like a timeline in PostgreSQL. The history
+ * that it abandons may have issued any number of leader epochs and producer ids, which clients, the
+ * store and other disks still hold, so the new one skips far ahead of both.
+ * See docs/internals/decisions/0015-one-history.md.
+ */
+import { max } from '@naru/base'
+import { isError, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
+import { partitionChanges } from '../brokers/brokers.ts'
+import type { DecideContext } from '../controller-settings.ts'
+import type { Decision } from '../decision.ts'
+import type { History, MetadataImage } from '../image.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import { encodingLevel, historyLevel, naruVersion } from '../settings/feature-levels.ts'
+import { validateUpgrade } from '../settings/features.ts'
+
+/** Leaves room for the elections of the last history. */
+export const maxLeaderEpoch = 2 ** 31 - 1 - LEADER_EPOCHS_PER_HISTORY
+/** The least that a history adds to the producer id. */
+const producerIdGap = 10n ** 12n
+/** The first history counts from 2026-01-01. */
+const originMs = 1_767_225_600_000n
+/** Keeps a clock that is set decades ahead from using up the leader epochs. */
+const maxElapsedMs = 2 ** 29 * 1_000
+
+export interface HistoryStart {
+  readonly cause: History['cause']
+  readonly nowMs: number
+  /** Whether the brokers are configured with an object store. */
+  readonly hasRemoteStorage: boolean
+  /** The highest leader epoch that is known to be in use outside the metadata. */
+  readonly usedLeaderEpoch?: number
+  /** The same for the producer id. */
+  readonly usedProducerId?: bigint
+}
+
+/** Identifies the current history by its start time, in epoch milliseconds. The first one is 0. */
+export function historyIdOf({ history }: MetadataImage): bigint {
+  return history?.id ?? 0n
+}
+
+/**
+ * The time since `sinceMs`, or since the origin if that is 0. Each gap grows with it, so that a
+ * second restore from the same copy also skips what the first one went on to use.
+ */
+export function elapsedMs(sinceMs: bigint, nowMs: number): number {
+  return Math.min(Math.max(0, Math.floor(nowMs) - Number(max(sinceMs, originMs))), maxElapsedMs)
+}
+
+/** The records that start a history. The partitions enter it with their next change. */
+export function startHistory(image: MetadataImage, start: HistoryStart): MetadataRecord[] {
+  const { cause, nowMs, usedLeaderEpoch = 0, usedProducerId = 0n } = start
+  const parentId = historyIdOf(image)
+  const id = max(BigInt(Math.floor(nowMs)), parentId + 1n)
+  const ageMs = elapsedMs(image.history?.id ?? image.recovery?.timestampMs ?? 0n, nowMs)
+  const usedEpoch = Math.max(highestLeaderEpoch(image) + Math.floor(ageMs / 1_000), usedLeaderEpoch)
+  const firstLeaderEpoch = Math.min(usedEpoch + LEADER_EPOCHS_PER_HISTORY, maxLeaderEpoch)
+  const usedId = max(image.nextProducerId + BigInt(ageMs) * 1_000n, usedProducerId)
+  const records: MetadataRecord[] = [
+    { type: 'history', id, parentId, cause, firstLeaderEpoch },
+    { type: 'producerIds', nextProducerId: usedId + producerIdGap },
+  ]
+  if (encodingLevel(image, []) < historyLevel)
+    records.unshift({ type: 'feature', name: naruVersion, level: historyLevel })
+  const usesStore = start.hasRemoteStorage || image.remoteLogIds.size > 0
+  if (image.remoteStoreId === undefined || !usesStore) return records
+  // Rule H2: the store may hold what the abandoned history wrote at the offsets that come next.
+  const { ownerEpoch = 0, leaderEpoch = 0 } = image.restore ?? {}
+  const restore = { phase: 'comparing', choice: 'none', ownerEpoch, leaderEpoch } as const
+  return [...records, { type: 'clusterRestore', ...restore }]
+}
+
+/** Exceeds or equals every leader epoch that this metadata has issued. */
+export function highestLeaderEpoch({ history, topics }: MetadataImage): number {
+  let highest = history?.firstLeaderEpoch ?? 0
+  for (const { partitions } of topics.values())
+    for (const { leaderEpoch } of partitions) highest = Math.max(highest, leaderEpoch)
+  return highest
+}
+
+/**
+ * Starts a history unless `parentId` has a successor already, as after the reports of several
+ * brokers. Then moves every partition into the current history, which ends its leader's epoch.
+ */
+export function decideStartHistory(
+  image: MetadataImage,
+  { cause, parentId }: Pick<History, 'cause' | 'parentId'>,
+  context: DecideContext,
+): Decision<Result<object>> {
+  if (parentId !== historyIdOf(image)) return enterHistory(image, context)
+  // A report may arrive during a rolling upgrade, whose older nodes could not read the record.
+  const rejection = cause === 'store-ahead' && validateUpgrade(image, historyLevel, context)
+  if (isError(rejection)) return { records: [], response: rejection }
+  const { nowMs, settings } = context
+  const hasRemoteStorage = settings.hasRemoteStorage === true
+  const records = startHistory(image, { cause, nowMs, hasRemoteStorage })
+  return { records, response: {}, isPartial: true }
+}
+
+/** Gives the partitions that are still in an earlier history their first epoch in this one. */
+export function enterHistory(image: MetadataImage, context: DecideContext): Decision<object> {
+  const first = image.history?.firstLeaderEpoch ?? 0
+  const changes = partitionChanges(image, { context }, ({ leaderEpoch }) =>
+    leaderEpoch < first ? {} : undefined,
+  )
+  return { ...changes, response: {} }
+}

@@ -1,0 +1,60 @@
+/** What a leader, or a history that takes the store over, makes of the manifest that it finds. */
+import type { LocalLog } from './lineage.ts'
+import type { Manifest, WriterEpoch } from './manifest.ts'
+import { claim, emptyManifest, truncateEnd } from './transitions.ts'
+
+/** Where the demotion of a topic to a mirror topic has ended a partition. */
+export interface Truncation {
+  readonly offset: bigint
+  /** The first leader epoch after the demotion. */
+  readonly leaderEpoch: number
+}
+
+export interface Claimant extends WriterEpoch {
+  readonly local: Pick<LocalLog, 'startOffset' | 'endOffset'>
+  /** Whether the metadata knows that the partition has had a manifest. */
+  readonly hadManifest: boolean
+  /** An unclean election may have brought back the records that an earlier leader lacked. */
+  readonly forgetsDivergence: boolean
+  readonly truncation: Truncation | undefined
+}
+
+/** What has superseded a writer. */
+export type Fence = 'deletion' | 'later-history' | 'later-leader'
+
+/** Rule T2: returns the version that makes `claimant` the only writer, unless it is superseded. */
+export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fence {
+  const { ownerEpoch, leaderEpoch, local, truncation } = claimant
+  if (found.isDeleted) return 'deletion'
+  if (found.ownerEpoch > ownerEpoch) return 'later-history'
+  if (found.ownerEpoch === ownerEpoch && found.leaderEpoch > leaderEpoch) return 'later-leader'
+  let manifest = isLeftover(found, claimant) ? discard(found, local) : found
+  if (truncation !== undefined && leaderEpoch >= truncation.leaderEpoch)
+    manifest = applyTruncation(manifest, truncation)
+  if (claimant.forgetsDivergence) manifest = { ...manifest, hasDiverged: false }
+  return claim(manifest, claimant)
+}
+
+/**
+ * Rule B5: whether an earlier history wrote `manifest` for a partition that the later one did not
+ * take over. Its records have offsets that the later one has assigned again.
+ */
+export function isLeftover(
+  manifest: Manifest,
+  { ownerEpoch, hadManifest }: Pick<Claimant, 'ownerEpoch' | 'hadManifest'>,
+): boolean {
+  return manifest.sequence > 0n && manifest.ownerEpoch < ownerEpoch && !hadManifest
+}
+
+/** Empties `manifest`, whose objects become garbage. Like the next one, it keeps the sequence. */
+export function discard(manifest: Manifest, local: Claimant['local']): Manifest {
+  return { ...emptyManifest(local), sequence: manifest.sequence }
+}
+
+/** Truncates a manifest that no leader has claimed since the demotion. */
+export function applyTruncation(manifest: Manifest, truncation: Truncation | undefined): Manifest {
+  const { sequence, leaderEpoch } = manifest
+  if (truncation === undefined || sequence === 0n || leaderEpoch >= truncation.leaderEpoch)
+    return manifest
+  return { ...truncateEnd(manifest, truncation.offset), sequence }
+}

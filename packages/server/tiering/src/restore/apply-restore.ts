@@ -1,0 +1,91 @@
+/** Changes the metadata as the report of a takeover says, and ends the hold. */
+import { mapConcurrently } from '@naru/async'
+import { sleep } from '@naru/base'
+import {
+  addSettings,
+  backUpMetadata,
+  type Command,
+  type MetadataBackup,
+  replaceSettings,
+} from '@naru/metadata'
+import { isError, type KafkaError, transactionStateTopic } from '@naru/model'
+import type { ClusterPorts } from '../ports.ts'
+import type { RestoreReport } from './restore-report.ts'
+
+const maxConcurrentCommands = 16
+const pollIntervalMs = 100
+/** After this long, the controller's rejection names the broker that has not deleted its logs. */
+const deletionTimeoutMs = 30_000
+
+interface Restore {
+  readonly historyId: bigint
+  readonly report: RestoreReport
+  readonly backup: MetadataBackup
+}
+
+export async function applyRestore(
+  ports: ClusterPorts,
+  restore: Restore,
+): Promise<KafkaError | undefined> {
+  const { metadata, clock, signal } = ports
+  const { historyId, report } = restore
+  const { image } = metadata
+  const restored = new Map(report.topics.map((topic) => [topic.topicId, topic]))
+  const topicIds = [...image.topics.values()].flatMap(({ topicId, name }) => {
+    const topic = restored.get(topicId)
+    const isDeleted = topic === undefined && name !== transactionStateTopic && !report.keepsMetadata
+    const isReplaced = topic?.source === 'backup' && topic.partitions.every((it) => !it.isKept)
+    return isDeleted || isReplaced ? topicId : []
+  })
+  const error = await submitAll(ports, [{ type: 'clearTopics', historyId, topicIds }])
+  if (error !== undefined) return error
+  const deadlineMs = clock.monotonic() + deletionTimeoutMs
+  const isDeleting = () => image.deletedTopics.keys().some((topicId) => restored.has(topicId))
+  while (isDeleting() && clock.monotonic() < deadlineMs && !signal.aborted)
+    await sleep(clock, pollIntervalMs, signal)
+  return (
+    (await submitAll(ports, settingCommands(ports, restore))) ??
+    (await submitAll(ports, topicCommands(restore))) ??
+    (await submitAll(ports, [{ type: 'finishRestore', historyId }]))
+  )
+}
+
+function settingCommands(ports: ClusterPorts, { historyId, report, backup }: Restore): Command[] {
+  if (report.keepsMetadata) return []
+  const { image } = ports.metadata
+  const current = backUpMetadata(image, ports.topicDefault)
+  const isNew = (image.history?.cause ?? 'restored-from-store') === 'restored-from-store'
+  const { deletedRemoteLogs, deletedTopicIds } = backup
+  const none = { settings: [], deletedRemoteLogs: [], deletedTopicIds: [] }
+  const command = { type: 'restoreSettings', historyId, ...none } as const
+  return [
+    ...(isNew ? addSettings : replaceSettings)(current, backup).map((batch) => {
+      return { ...command, settings: [batch] }
+    }),
+    { ...command, deletedRemoteLogs, deletedTopicIds },
+  ]
+}
+
+function topicCommands({ historyId, report, backup }: Restore): Command[] {
+  const { topicDefaults } = backup
+  const byId = new Map(backup.topics.map((topic) => [topic.topicId, topic]))
+  return report.topics.flatMap(({ topicId, source, replicationFactor, partitions }) => {
+    const backedUp = byId.get(topicId)
+    // Another run has completed the restore, and the topic has been deleted since.
+    if (backedUp === undefined) return []
+    const loading = partitions.flatMap(({ isKept }, i) => (isKept || source === 'none' ? [] : i))
+    if (report.keepsMetadata && loading.length === 0) return []
+    const topic = { ...backedUp, replicationFactor, partitions: partitions.length }
+    return { type: 'restoreTopic', historyId, topic, topicDefaults, loading }
+  })
+}
+
+/** Stops at the first rejection. */
+async function submitAll({ metadata }: ClusterPorts, commands: readonly Command[]) {
+  let error: KafkaError | undefined
+  await mapConcurrently(commands, maxConcurrentCommands, async (command) => {
+    const response = error ?? (await metadata.submit(command))
+    if (isError(response)) error ??= response
+  })
+  return error
+}

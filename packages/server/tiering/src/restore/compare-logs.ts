@@ -1,0 +1,64 @@
+/** Asks the leader of a partition how its log relates to a manifest, while it may not lead. */
+import { max, min } from '@naru/base'
+import { array, boolean, bytes, int32, int64, string, struct, uuid } from '@naru/protocol'
+import { compareLog, type Manifest, manifestCodec, sharedEndOffset } from '@naru/remote-log'
+import type { Partitions } from '@naru/replicas'
+import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
+import { toTieringError } from '../errors.ts'
+import { localLogOf, readFingerprint } from '../leader/manifest-writer.ts'
+import type { ClusterPorts, LogComparison } from '../ports.ts'
+
+const comparison = struct({
+  startOffset: int64,
+  endOffset: int64,
+  isBehind: boolean,
+  sharedEndOffset: int64,
+  stableEndOffset: int64,
+})
+
+const compareLogOperation = defineOperation({
+  name: 'compareLog',
+  request: struct({ topic: string, topicId: uuid, partition: int32, manifest: bytes }),
+  /** Empty unless the broker is the leader, and can read its log. */
+  response: struct({ logs: array(comparison) }),
+  timeoutMs: 10_000,
+})
+
+type Operations = Pick<BrokerOperations, 'call' | 'register'>
+
+export function serveLogComparisons(operations: Operations, replicas: Pick<Partitions, 'get'>) {
+  async function compare(replica: NonNullable<ReturnType<Partitions['get']>>, manifest: Manifest) {
+    await replica.open()
+    const local = localLogOf(replica)
+    const { startOffset, endOffset } = local
+    const lineage = compareLog(manifest, local, await readFingerprint(replica, manifest))
+    const isBehind = lineage === 'diverged'
+    const shared = isBehind ? sharedEndOffset(manifest, local) : min(manifest.endOffset, endOffset)
+    const stable = max(
+      replica.state.producers.unstable.firstOpenOffset(startOffset) ?? endOffset,
+      startOffset,
+    )
+    return { startOffset, endOffset, isBehind, sharedEndOffset: shared, stableEndOffset: stable }
+  }
+  operations.register(compareLogOperation, async ({ topic, topicId, partition, manifest }) => {
+    const replica = replicas.get(topic, partition)
+    // Until its broker has registered, a replica does not lead, and may yet prove to be restored.
+    if (replica?.topicId !== topicId || !replica.isLeading) return { logs: [] }
+    const result = await compare(replica, manifestCodec.decode(manifest)).catch(toTieringError)
+    return { logs: result instanceof Error ? [] : [result] }
+  })
+}
+
+/** Implements {@link ClusterPorts.compareLog}. */
+export function logComparer(
+  operations: Operations,
+  { image }: Pick<ClusterPorts['metadata'], 'image'>,
+): ClusterPorts['compareLog'] {
+  return async ({ topicId, partition }, manifest): Promise<LogComparison | undefined> => {
+    const { name: topic = '', partitions } = image.topicsById.get(topicId) ?? {}
+    const leader = partitions?.[partition]?.leader ?? -1
+    if (leader < 0) return undefined
+    const request = { topic, topicId, partition, manifest: manifestCodec.encode(manifest) }
+    return (await operations.call(leader, compareLogOperation, request))?.logs[0]
+  }
+}

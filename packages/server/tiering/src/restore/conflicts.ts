@@ -1,0 +1,77 @@
+/** Describes what each choice between the disks and the store loses (rule H2). */
+import { pluralize } from '@naru/base'
+import { countOwnSettings, type MetadataBackup, topicDifferences } from '@naru/metadata'
+import type { TopicPartition } from '@naru/model'
+import type { Manifest } from '@naru/remote-log'
+import type { LogComparison } from '../ports.ts'
+import type { Conflict } from './restore-report.ts'
+
+type Source = 'disks' | 'store'
+
+/** A conflict that is not about records. An empty `topic` stands for the cluster. */
+export function conflictOver(lostBy: Source, topic: string, description: string): Conflict {
+  const noRecords = { partition: -1, startOffset: -1n, endOffset: -1n }
+  return { lostBy, topic, ...noRecords, description, isUncertain: false }
+}
+
+/** For a backup of the metadata that has changes which the disks may lack. Empty if it has none. */
+export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup): Conflict[] {
+  const sides = [
+    { lostBy: 'disks', lost: store, kept: disks, place: 'in the store' },
+    { lostBy: 'store', lost: disks, kept: store, place: 'on the disks' },
+  ] as const
+  const conflicts = sides.flatMap(({ lostBy, lost, kept, place }) => {
+    const keptTopics = new Map(kept.topics.map((topic) => [topic.topicId, topic]))
+    const topics = lost.topics.flatMap((topic) => {
+      const other = keptTopics.get(topic.topicId)
+      if (other === undefined)
+        return conflictOver(
+          lostBy,
+          topic.name,
+          `the topic and its records, which are only ${place}`,
+        )
+      const changed = topicDifferences(topic, other).join(', ')
+      return changed === '' ? [] : conflictOver(lostBy, topic.name, `its ${changed} as ${place}`)
+    })
+    const count = countOwnSettings(lost, kept)
+    const settings = `${pluralize(count, 'setting')} (ACLs, users, quotas, configs) as ${place}`
+    return count === 0 ? topics : [...topics, conflictOver(lostBy, '', settings)]
+  })
+  // Whatever only the disks have was deleted since, which is a change too.
+  if (conflicts.length > 0 && conflicts.every(({ lostBy }) => lostBy === 'store'))
+    conflicts.unshift(conflictOver('disks', '', 'the deletion of what is only on the disks'))
+  return conflicts
+}
+
+/** `undefined` if the leader has not compared its log, and `absent` if the disks have none. */
+export type LocalState = LogComparison | 'absent' | undefined
+
+/** Whether the store has records of a partition that its leader lacks, or is not known to have. */
+export function isStoreAhead({ startOffset, endOffset }: Manifest, local: LocalState): boolean {
+  return typeof local === 'object' ? local.isBehind : endOffset > startOffset
+}
+
+/** The records that are lost if `manifest` is cut back to `local`, or else replaces it. */
+export function recordConflicts(
+  subject: TopicPartition,
+  { manifest, local, isReplaced }: { manifest: Manifest; local: LocalState; isReplaced: boolean },
+): Conflict[] {
+  const conflicts: Conflict[] = []
+  const isUncertain = local === undefined
+  const add = (lostBy: Source, [startOffset, endOffset]: [bigint, bigint], remark: string) => {
+    const description = `offsets ${startOffset} to ${endOffset - 1n}${remark}`
+    if (endOffset > startOffset)
+      conflicts.push({ lostBy, ...subject, startOffset, endOffset, description, isUncertain })
+  }
+  const { startOffset, endOffset } = manifest
+  if (typeof local === 'object') {
+    const { sharedEndOffset: shared, stableEndOffset: stable } = local
+    if (local.isBehind)
+      add('disks', [stable < shared ? stable : shared, endOffset], ' in the store')
+    if (isReplaced) add('store', [shared, local.endOffset], ' on the disks')
+  } else {
+    const remark = isUncertain ? ', unless its next leader has them (it has none now)' : ''
+    add('disks', [startOffset, endOffset], ` in the store${remark}`)
+  }
+  return conflicts
+}

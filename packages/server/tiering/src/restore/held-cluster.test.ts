@@ -1,0 +1,193 @@
+// A cluster on its own disks, in a new history, with a store that may be ahead of them.
+import { ObjectStoreError } from '@naru/base'
+import { configKey, imageRecords, isHeld, replay, restoreImage } from '@naru/metadata'
+import { isError, offsetsTopic, resourceTypes } from '@naru/model'
+import { manifestCodec } from '@naru/remote-log'
+import { expect, it } from 'vitest'
+import { metadataKey, storedMetadataCodec } from '../backup/stored-metadata.ts'
+import { setUp } from '../testing/lost-cluster.ts'
+import { ClusterRestorer, type RestoreRequest } from './cluster-restorer.ts'
+
+type Source = RestoreRequest['source']
+
+/** The disks have every record of the store, until `ends` says otherwise. */
+async function hold(changeAfterCopy?: (test: Awaited<ReturnType<typeof setUp>>) => void) {
+  const test = await setUp(true)
+  const { clock, store, old, backUp, logPrefix } = test
+  const { cluster } = old
+  const { image } = cluster
+  for (const key of [...store.keys('logs/later/'), ...store.keys(`${logPrefix}2/`)])
+    store.remove(key)
+  image.clusterId = 'old'
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
+  await backUp()
+  const copy = imageRecords(image)
+  changeAfterCopy?.(test)
+  await backUp()
+  restoreImage(image, copy)
+  cluster.runOrThrow({ type: 'startHistory', cause: 'restored-disks', parentId: 0n })
+  /** By partition name. Undefined stands for a partition without a leader. */
+  const ends = new Map<string, bigint | undefined>()
+  old.compareLog = async ({ topicId, partition }, manifest) => {
+    const name = `${image.topicsById.get(topicId)?.name}-${partition}`
+    const endOffset = ends.has(name) ? ends.get(name) : manifest.endOffset
+    if (endOffset === undefined) return undefined
+    const isBehind = endOffset < manifest.endOffset
+    const sharedEndOffset = isBehind ? endOffset : manifest.endOffset
+    return { startOffset: 0n, endOffset, isBehind, sharedEndOffset, stableEndOffset: endOffset }
+  }
+  /** Plays the brokers, which delete the logs of a topic that is replaced. */
+  async function restore(source?: Source, isDryRun = false) {
+    const running = new ClusterRestorer(old.ports).restore({ isDryRun, source })
+    await clock.drive(clock.sleep(1_000))
+    for (const { topicId, pendingBrokers } of [...image.deletedTopics.values()])
+      for (const nodeId of pendingBrokers)
+        cluster.run({ type: 'confirmDeletion', nodeId, deletions: [{ topicId, partition: -1 }] })
+    return clock.drive(running)
+  }
+  async function losses() {
+    const status = await restore(undefined, true)
+    const conflicts = isError(status) ? [] : (status.report?.conflicts ?? [])
+    return conflicts.map((it) => `${it.lostBy} ${it.topic}: ${it.description}`)
+  }
+  const manifestAt = (prefix: string) =>
+    manifestCodec.decode(store.read(`${prefix}manifest`) as Buffer)
+  const causes = (topic: string) =>
+    image.topics.get(topic)?.partitions.map((it) => it.electionCause)
+  return { ...test, image, ends, restore, losses, manifestAt, causes }
+}
+
+const undecided = { message: expect.stringMatching(/The store is ahead.*--from store/) }
+
+it('takes over a store that is not ahead by itself, and changes no topic', async () => {
+  const { image, ends, restore, losses, manifestAt, logPrefix, positions } = await hold()
+  ends.set('orders-0', 9n)
+  const topics = structuredClone(image.topics)
+  expect(await losses()).toEqual([])
+  expect(await restore()).toMatchObject({ report: { keepsMetadata: true } })
+  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
+  const { firstLeaderEpoch: ownerEpoch } = image.history ?? {}
+  expect(manifestAt(`${logPrefix}0/`)).toMatchObject({ ownerEpoch, endOffset: 3n })
+  expect([...image.topics.keys()]).toEqual([...topics.keys()])
+  expect(await positions()).toHaveLength(4)
+})
+
+it('writes nothing to a store that is ahead, and shows what each choice loses', async () => {
+  const { store, image, ends, restore, losses } = await hold(({ old }) => {
+    old.createTopic('later')
+    old.deleteTopic('plain')
+  })
+  ends.set('orders-0', 1n).set('prices-0', undefined).set('prices-1', 4n)
+  store.onChange = ({ key }) => expect.unreachable(key)
+  expect(await restore()).toMatchObject(undecided)
+  expect((await losses()).sort()).toEqual([
+    'disks later: the topic and its records, which are only in the store',
+    'disks orders: offsets 1 to 2 in the store',
+    'disks prices: offsets 0 to 0 in the store, unless its next leader has them (it has none now)',
+    'store plain: the topic and its records, which are only on the disks',
+    'store prices: offsets 0 to 3 on the disks',
+  ])
+  expect(image.restore?.phase).toBe('comparing')
+})
+
+it('waits for a leader of each partition, and then takes over by itself', async () => {
+  const { image, ends, restore } = await hold()
+  ends.set('orders-0', undefined)
+  expect(await restore()).toMatchObject({ message: expect.stringContaining('Start their brokers') })
+  ends.clear()
+  await restore()
+  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
+})
+
+it('waits for a choice about the records of a topic that no metadata has', async () => {
+  const { upload, restore } = await hold()
+  upload('logs/later/0/')
+  expect(await restore()).toMatchObject(undecided)
+})
+
+it('keeps the hold if the old cluster uploads between the comparison and the takeover', async () => {
+  const { store, image, ends, restore, manifestAt, logPrefix } = await hold()
+  store.onChange = () => ends.set('orders-0', 2n)
+  expect(await restore()).toMatchObject(undecided)
+  expect([isHeld(image), manifestAt(`${logPrefix}0/`).endOffset]).toEqual([true, 3n])
+  await restore('disks')
+  expect([isHeld(image), manifestAt(`${logPrefix}0/`).endOffset]).toEqual([false, 2n])
+})
+
+it.each(['disks', 'store'] as const)(
+  'reaches the same state from the %s after an outage from any request on',
+  async (source) => {
+    for (let failing = 1, isInterrupted = true; isInterrupted; failing += 3) {
+      const test = await hold(({ old }) => {
+        old.createTopic('later')
+        const resource = { resourceType: resourceTypes.topic, resourceName: 'plain' }
+        replay(old.cluster.image, { type: 'config', ...resource, name: 'retention.ms', value: '7' })
+      })
+      const { store, image, ends, restore, manifestAt, causes, logPrefix, pricesPrefix } = test
+      ends.set('orders-0', 1n).set('prices-0', 0n).set('plain-0', 5n)
+      const plain = image.topics.get('plain')
+      let requests = 0
+      store.fault = () =>
+        ++requests >= failing ? new ObjectStoreError('MISCONFIGURED', 'down') : undefined
+      isInterrupted = isError(await restore(source))
+      store.fault = undefined
+      await restore(source)
+      const { backup } = storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
+      const state = {
+        hasLater: [image.topics.has('later'), backup.topics.some(({ name }) => name === 'later')],
+        retention: image.configs.get(configKey(resourceTypes.topic, 'plain'))?.get('retention.ms'),
+        ends: [`${logPrefix}0/`, pricesPrefix].map((prefix) => manifestAt(prefix).endOffset),
+        isReplaceable: manifestAt(pricesPrefix).isReplaceable,
+        causes: ['orders', 'prices', offsetsTopic, 'plain'].map((name) => causes(name)?.join()),
+        positions: (await test.positions()).slice(4),
+      }
+      const expected = {
+        disks: {
+          hasLater: [false, false],
+          retention: undefined,
+          ends: [1n, 1n],
+          isReplaceable: true,
+          causes: Array(4).fill('clean,clean'),
+          positions: [],
+        },
+        store: {
+          hasLater: [true, true],
+          retention: '7',
+          ends: [3n, 1n],
+          isReplaceable: false,
+          causes: ['store,clean', 'store,store', 'store,store', 'clean,clean'],
+          positions: ['ahead:3', 'gone:undefined'],
+        },
+      }
+      expect(state).toEqual(expected[source])
+      expect([isHeld(image), image.deletedIds.size]).toEqual([false, 0])
+      expect(image.topics.get('plain')).toBe(plain)
+    }
+  },
+)
+
+it('takes revoked and granted access from the store', async () => {
+  const resource = {
+    resourceType: 'TOPIC',
+    resourceName: 'orders',
+    patternType: 'LITERAL',
+  } as const
+  const aclOf = (principal: string) =>
+    ({ ...resource, principal, host: '*', operation: 'READ', permission: 'ALLOW' }) as const
+  const { image, restore } = await hold(({ old }) =>
+    old.cluster.runOrThrow({ type: 'createAcls', acls: [aclOf('User:granted')] }),
+  )
+  replay(image, { type: 'acl', acl: aclOf('User:revoked') })
+  expect(await restore()).toMatchObject(undecided)
+  await restore('store')
+  expect([...image.acls.values()]).toEqual([aclOf('User:granted')])
+})
+
+it('rejects the other choice once one is recorded', async () => {
+  const { ends, restore } = await hold()
+  ends.set('orders-0', 1n)
+  await restore('disks')
+  expect(await restore('store')).toMatchObject({
+    message: 'The cluster is restored from its disks',
+  })
+})
