@@ -228,6 +228,7 @@ async function startBroker(
     coordinators: { group, transaction, share },
     storageProblems: () => services.storageAdmin.problems(),
   })
+  options.testHooks?.onJoined?.({ health, partitionAdmin: services.partitionAdmin })
   await reconcileMinIsr(metadata, services.topicConfigs, logger)
   cleanup.start()
   services.tiering.startBackups(services.partitions, services.storageAdmin)

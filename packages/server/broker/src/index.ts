@@ -15,3 +15,4 @@ export { describeRejoin, recordedRecovery, rejoinQuorum } from './recovery/rejoi
 export type { OfflineOptions } from './recovery/stopped-broker.ts'
 export { noSecurity } from './security/security.ts'
 export { DirectoryValidationError } from './storage/validation.ts'
+export type { OperatorServices } from './test-hooks.ts'

@@ -1,8 +1,15 @@
+import type { BrokerHealth, PartitionAdmin } from '@naru/admin'
 import type { lockDirectory, MetadataRuntime } from '@naru/consensus'
 import type { StateStore } from '@naru/coordinators'
 import type { LogDirectory } from '@naru/log'
 import type { Partitions } from '@naru/replicas'
 import type { ClusterRestorer, TieringSettings } from '@naru/tiering'
+
+/** What `naru cluster health` and `naru partition` call. */
+export interface OperatorServices {
+  readonly health: BrokerHealth
+  readonly partitionAdmin: PartitionAdmin
+}
 
 /**
  * Lets the simulator replace LevelDB, whose I/O bypasses the injected file system, and observe the
@@ -18,5 +25,7 @@ export interface TestHooks {
   readonly onPartitions: (partitions: Partitions) => void
   /** The simulator has no gRPC listener through which to request a restore. */
   readonly onRestorer?: (restorer: ClusterRestorer) => void
+  /** Called once the broker has joined the cluster. */
+  readonly onJoined?: (services: OperatorServices) => void
   readonly tieringSettings?: Partial<TieringSettings>
 }

@@ -2,6 +2,7 @@
 import { simulateApplications } from './applications/application-simulation.ts'
 import { simulateClient } from './client/client-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
+import { simulateDisasters } from './disasters/disaster-simulation.ts'
 import { simulateGroups } from './groups/group-simulation.ts'
 import { simulateLog, simulateLogFaults } from './log/index.ts'
 import { simulateMoves } from './moves/move-simulation.ts'
@@ -22,6 +23,8 @@ import { simulateTransactions } from './transactions/transaction-simulation.ts'
 export interface SimulationSummary {
   readonly trace: string
   readonly virtualMs: number
+  /** The cases that occurred, once for each time. */
+  readonly coverage?: readonly string[]
 }
 
 /** Runs one deterministic simulation from a seed. Rejects on an invariant violation. */
@@ -39,6 +42,7 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['client-failover', simulateClient],
   ['cluster', simulateCluster],
   ['controllers', simulateDedicatedControllers],
+  ['disasters', simulateDisasters],
   ['groups', simulateGroups],
   ['hosts', simulateHosts],
   ['large-cluster', simulateLargeCluster],

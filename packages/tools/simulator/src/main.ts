@@ -56,10 +56,12 @@ async function simulate({
   const uncaughtError = rejectOnUncaughtError()
   let seed = first
   let virtualMs = 0
+  const coverage = new Map<string, number>()
   for (; seed < first + seeds && elapsed() < seconds; seed++) {
     try {
       const summary = await Promise.race([simulation(seed), uncaughtError])
       virtualMs += summary?.virtualMs ?? 0
+      for (const name of summary?.coverage ?? []) coverage.set(name, (coverage.get(name) ?? 0) + 1)
       if (seeds === 1 && summary !== undefined) print(`trace ${summary.trace}`)
     } catch (error) {
       print(`violation in seed ${seed}: ${error instanceof Error ? error.message : error}`)
@@ -67,6 +69,8 @@ async function simulate({
       process.exit(1)
     }
   }
+  for (const name of [...coverage.keys()].sort())
+    print(`${String(coverage.get(name)).padStart(7)}  ${name}`)
   const runs = seed - first
   const rate = `${(runs / elapsed()).toFixed(1)} runs/s`
   print(

@@ -24,7 +24,8 @@ export interface NodeProgram {
 
 export interface NodeEnvironment {
   readonly options: ClusterOptions
-  readonly archive: LogArchive
+  /** Undefined if the logs are not checked against each other. */
+  readonly archive: LogArchive | undefined
   /** The internal addresses of all nodes. */
   readonly addresses: readonly Address[]
   /** The duration of the next operation on the node's metadata log. */
@@ -138,6 +139,7 @@ export class ClusterNode {
         incarnation.restoredIndex = index
       },
     })
+    if (env.archive === undefined) return storage
     const { snapshot, entries } = storage.stored
     const base = snapshot === undefined ? undefined : env.archive.at(snapshot.index, snapshot.term)
     incarnation.view = new LogView(env.archive, disk.key, base, entries)

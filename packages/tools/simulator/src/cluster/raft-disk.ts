@@ -101,15 +101,15 @@ export class RaftDisk {
     if (entry !== undefined) this.#corruptIndex = entry.index
   }
 
-  /** Copies the durable state. The returned function restores it while no process runs. */
-  backUp(): () => void {
+  /** Copies the durable state. The returned function restores it to a disk that is not in use. */
+  backUp(): (target?: RaftDisk) => void {
     const { hardState, entries, isRecovering, isRestored, recoveryEpoch } = this
     const snapshots = this.#snapshots
-    return () => {
-      for (const { index, term } of this.entries) this.#lost.set(index, term)
-      Object.assign(this, { hardState, entries, isRecovering, isRestored, recoveryEpoch })
-      this.#snapshots = snapshots
-      this.hasLostState = true
+    return (target = this) => {
+      for (const { index, term } of target.entries) target.#lost.set(index, term)
+      Object.assign(target, { hardState, entries, isRecovering, isRestored, recoveryEpoch })
+      target.#snapshots = snapshots
+      target.hasLostState = true
     }
   }
 

@@ -25,7 +25,7 @@ export class SimulatedCluster implements NodeEnvironment {
   readonly options: ClusterOptions
   readonly clock: SimulatedClock
   readonly network: SimulatedNetwork
-  readonly archive = new LogArchive()
+  readonly archive: LogArchive | undefined = new LogArchive()
   readonly committedMetadata: CommittedMetadata
   readonly nodes: readonly ClusterNode[]
   readonly random: SeededRandom
@@ -269,9 +269,10 @@ export class SimulatedCluster implements NodeEnvironment {
       () => `${key} at ${lastIndex}`,
     )
     incarnation.checkedIndex = lastIndex
+    if (view === undefined) return
     const from = checkedIndex > restoredIndex ? checkedIndex : restoredIndex
     for (let index = from + 1n; index <= lastIndex; index++) {
-      const item = view?.at(index)
+      const item = view.at(index)
       if (item !== undefined) this.committedMetadata.recordApplied(key, item)
     }
     if (image !== undefined) this.committedMetadata.checkImage(key, lastIndex, image)

@@ -50,11 +50,11 @@ export class CheckpointDisk {
     this.#hasBeenCorrupted = true
   }
 
-  /** Copies the content. The returned function restores it while no process runs. */
-  backUp(): () => void {
+  /** Copies the content. The returned function restores it to a disk that is not in use. */
+  backUp(): (target?: CheckpointDisk) => void {
     const entries = new Map(this.#entries)
-    return () => {
-      this.#entries = new Map(entries)
+    return (target = this) => {
+      target.#entries = new Map(entries)
     }
   }
 

@@ -1,6 +1,12 @@
 /** Runs `createBroker` on a simulated machine, and reports its state changes to the invariants. */
 import type { MessageNetwork } from '@naru/base'
-import { type Broker, type ClusterRestorer, createBroker, noSecurity } from '@naru/broker'
+import {
+  type Broker,
+  type ClusterRestorer,
+  createBroker,
+  noSecurity,
+  type OperatorServices,
+} from '@naru/broker'
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
@@ -57,6 +63,8 @@ export class SimulatedBroker implements NodeProgram {
   isStarted = false
   /** Set once the broker serves requests. */
   restorer: ClusterRestorer | undefined
+  /** Set once the broker has joined the cluster. */
+  services: OperatorServices | undefined
   /** By directory id. */
   readonly logDirectories = new Map<string, LogDirectory>()
   readonly #cluster: BrokerEnvironment
@@ -115,6 +123,9 @@ export class SimulatedBroker implements NodeProgram {
         tieringSettings: cluster.dataOptions.tiering ?? {},
         onRestorer: (created) => {
           restorer = created
+        },
+        onJoined: (services) => {
+          this.services = services
         },
         onPartitions: (partitions) => {
           this.partitions = partitions

@@ -2,6 +2,8 @@
 import type { SeededRandom, SimulatedDisk } from '@naru/fakes'
 import { decodeMetadataRecords } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
+import type { RaftDisk } from '../cluster/raft-disk.ts'
+import type { CheckpointDisk } from './checkpoint-disk.ts'
 import type { DataDisk } from './data-disk.ts'
 import type { ReplicationCluster } from './replication-cluster.ts'
 
@@ -12,8 +14,8 @@ export interface Backup {
   readonly index: bigint
   /** Includes the metadata directory. */
   readonly volumes: ReadonlyMap<DataDisk, SimulatedDisk>
-  readonly restoreRaftState: () => void
-  readonly restoreCheckpoints: () => void
+  readonly restoreRaftState: (target?: RaftDisk) => void
+  readonly restoreCheckpoints: (target?: CheckpointDisk) => void
 }
 
 /** Backs up a machine, whether or not its broker runs. */

@@ -12,6 +12,8 @@ export interface ClientOptions {
   readonly transactionalId: string
   readonly transactionVersion: 1 | 2
   readonly transactionTimeoutMs: number
+  /** By default, each request chooses at random. */
+  readonly acks?: -1 | 1
 }
 
 const groupId = 'g'
@@ -137,7 +139,8 @@ export class TransactionClient {
         partitionData: [{ index: name.partition, records }],
       },
     ]
-    const request = { ...this.#options, acks: this.#random.pick([-1, -1, 1]), timeoutMs, topicData }
+    const acks = this.#options.acks ?? this.#random.pick([-1, -1, 1])
+    const request = { ...this.#options, acks, timeoutMs, topicData }
     return new Promise((resolve) =>
       connection.send(
         apis.produce,

@@ -1,0 +1,136 @@
+/** The clients of one history, which write records, transactions and a group's position. */
+import type { SeededRandom } from '@naru/fakes'
+import { isError } from '@naru/model'
+import { encodeBatch, type ProducerIdAndEpoch } from '@naru/records'
+import { fixedTopic } from '../replication/fixed-topic.ts'
+import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import { TransactionClient } from '../transactions/transaction-client.ts'
+import type { History } from './history.ts'
+import { userTopics } from './topic-changes.ts'
+import { type AcknowledgedWrite, deletableKey, entryOf, type Write } from './writes.ts'
+
+const keys = ['k0', 'k1', 'k2', deletableKey]
+
+/** Called as a write is sent. The returned function is called if it is acknowledged. */
+export type WriteObserver = (write: Write) => (acknowledged: AcknowledgedWrite) => void
+
+export class Clients {
+  /** When the last acknowledged commit of each kind was sent. Monotonic. */
+  readonly committedMs = { transaction: -1, position: -1 }
+  readonly #history: History
+  readonly #random: SeededRandom
+  readonly #observer: WriteObserver
+  readonly #clients: TransactionClient[]
+  /** By topic id and partition. A client keeps a connection for each of these objects. */
+  readonly #names = new Map<string, TopicIdPartition>()
+  #lastId = 0
+  #turn = 0
+  #isClosed = false
+
+  constructor(history: History, observer: WriteObserver) {
+    this.#history = history
+    this.#random = history.random.split()
+    this.#observer = observer
+    const options = { transactionVersion: 2, transactionTimeoutMs: 700, acks: -1 } as const
+    const connect = (transactionalId: string) =>
+      new TransactionClient(history, this.#random, { ...options, transactionalId })
+    const [plain, group, transactional] = [connect('plain'), connect('group'), connect('first')]
+    this.#clients = [plain, group, transactional]
+    void this.#repeat(40, () => this.#write(plain, this.#nextPartition()))
+    void this.#repeat(300, () => this.#commitPosition(group))
+    void this.#runTransactions(transactional)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const client of this.#clients) client.close()
+  }
+
+  async #repeat(meanPauseMs: number, action: () => Promise<unknown>): Promise<void> {
+    while (!this.#isClosed) {
+      await action()
+      await this.#history.clock.sleep(1 + this.#random.below(2 * meanPauseMs))
+    }
+  }
+
+  /** Any failure leads to a new epoch, which aborts the transaction. */
+  #runTransactions(client: TransactionClient): Promise<void> {
+    let producer: ProducerIdAndEpoch | undefined
+    return this.#repeat(120, async () => {
+      const next = await (producer === undefined
+        ? client.initProducerId({ producerId: -1n, producerEpoch: -1 })
+        : this.#transact(client, producer))
+      producer =
+        next === undefined || isError(next)
+          ? undefined
+          : { producerId: next.producerId, producerEpoch: next.producerEpoch }
+    })
+  }
+
+  async #transact(client: TransactionClient, producer: ProducerIdAndEpoch) {
+    const random = this.#random
+    const { clock } = this.#history
+    const partitions = this.#partitions()
+    if (partitions.length === 0) return undefined
+    for (const name of new Set([random.pick(partitions), random.pick(partitions)]))
+      if (!(await this.#write(client, name, producer))) return undefined
+    await clock.sleep(random.below(60))
+    const sentMs = clock.monotonic()
+    const result = await client.endTransaction(producer, random.chance(0.7))
+    if (!isError(result)) this.committedMs.transaction = sentMs
+    return result
+  }
+
+  async #commitPosition(client: TransactionClient): Promise<void> {
+    const { writes, clock } = this.#history
+    const last = writes.findLast(
+      ({ name }) => name.topicId === fixedTopic.topicId && name.partition === 0,
+    )
+    const sentMs = clock.monotonic()
+    if (!isError(await client.commitOffset(Number(last?.offset ?? 0))))
+      this.committedMs.position = sentMs
+  }
+
+  /** Resolves with whether the write was acknowledged. */
+  async #write(
+    client: TransactionClient,
+    name: TopicIdPartition | undefined,
+    producer?: ProducerIdAndEpoch,
+  ): Promise<boolean> {
+    if (name === undefined || this.#isClosed) return false
+    const { clock, index } = this.#history
+    const id = `${index}.${++this.#lastId}`
+    const key = this.#random.pick(keys)
+    const isTombstone = key === deletableKey && this.#random.chance(0.5)
+    const record = {
+      key: Buffer.from(key),
+      value: isTombstone ? null : Buffer.from(id.padEnd(80)),
+      headers: [{ key: 'id', value: Buffer.from(id) }],
+      timestamp: BigInt(clock.now()),
+    }
+    const { content } = entryOf({ ...record, offset: -1n })
+    const isTransactional = producer !== undefined
+    const write = { name, history: index, key, content, isTransactional, sentMs: clock.monotonic() }
+    const onAcknowledged = this.#observer(write)
+    const options = producer && { ...producer, baseSequence: 0, isTransactional }
+    const offset = await client.produce(name, encodeBatch([record], options))
+    if (!isError(offset)) onAcknowledged({ ...write, offset })
+    return !isError(offset)
+  }
+
+  #nextPartition(): TopicIdPartition | undefined {
+    const partitions = this.#partitions()
+    return partitions[this.#turn++ % partitions.length]
+  }
+
+  #partitions(): TopicIdPartition[] {
+    return userTopics(this.#history.image).flatMap(({ name: topic, topicId, partitions }) =>
+      partitions.map(({ partition }) => {
+        const key = `${topicId}-${partition}`
+        const name = this.#names.get(key) ?? { topic, topicId, partition }
+        this.#names.set(key, name)
+        return name
+      }),
+    )
+  }
+}

@@ -1,0 +1,184 @@
+/** An operator, who sees only what the commands print, and follows docs/guides/RECOVERY.md. */
+import { isError, kafkaErrors } from '@naru/model'
+import { apis } from '@naru/protocol'
+import type { RestoreReport } from '@naru/tiering'
+import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import type { SimulatedBroker } from '../replication/simulated-broker.ts'
+import { requestLeader } from './leader-requests.ts'
+import { logEndOf, recoverQuorum } from './machine-copies.ts'
+import { locate, topicIdOf } from './stored-log.ts'
+import { alterTopic, tiered } from './topic-changes.ts'
+import type { World } from './world.ts'
+import { isSamePartition } from './writes.ts'
+
+/** For how long the machines must have been healthy before the operator gives up any data. */
+const stallTimeoutMs = 1_500
+/** Between a dry run and its confirmation. */
+const maxThinkingMs = 300
+const foundingEntries = 3n
+
+export interface Visit {
+  /** The reasons that `naru cluster health` gives. */
+  readonly status: readonly string[]
+  /** The procedure that the operator has followed, if any. */
+  readonly action: string | undefined
+}
+
+/**
+ * Looks at the last history through `broker`, which is undefined if none responds. A hasty operator
+ * restores the cluster without waiting for the status to persist.
+ */
+export async function operate(
+  world: World,
+  broker: SimulatedBroker | undefined,
+  { isHasty }: { isHasty: boolean },
+): Promise<Visit> {
+  const isStuck = world.nowMs > world.healthySinceMs + stallTimeoutMs
+  if (broker?.services === undefined) {
+    const action = isStuck ? await recoverLostMajority(world) : undefined
+    return { status: ['No controller responded'], action }
+  }
+  const { reasons: status } = await broker.services.health.clusterHealth()
+  const text = status.join('\n')
+  let action = isHasty || isStuck ? await restoreCluster(world, broker, text) : undefined
+  if (isStuck) {
+    action ??= deleteBackup(world, text)
+    action ??= await restartTiering(world, broker, text)
+    action ??= await electUnclean(world, broker, text)
+    action ??= await abortHangingTransactions(world)
+  }
+  return { status, action }
+}
+
+/** Confirms the dry run, with a random choice if it asks for one. */
+async function restoreCluster(world: World, { restorer }: SimulatedBroker, status: string) {
+  if (!/(with|run) naru cluster restore/i.test(status)) return undefined
+  const dryRun = await restorer?.restore({ isDryRun: true })
+  if (dryRun === undefined || isError(dryRun) || dryRun.report === undefined) return undefined
+  const { conflicts, unknownRemoteLogIds, unknownBackupIds } = dryRun.report
+  const isEmptyCluster = status.includes('belongs to cluster')
+  if (conflicts.length === 0 && !isEmptyCluster) return undefined
+  await world.clock.sleep(world.random.below(maxThinkingMs))
+  const source = isEmptyCluster ? undefined : world.random.pick(['disks', 'store'] as const)
+  for (const conflict of conflicts) if (conflict.lostBy === source) acceptLoss(world, conflict)
+  for (const id of [...unknownRemoteLogIds, ...unknownBackupIds]) acceptUnknownLog(world, id)
+  await restorer?.restore({ isDryRun: false, source })
+  return source === undefined ? 'cluster restore' : `cluster restore --from ${source}`
+}
+
+/** The report names the logs that no metadata lists, and that either choice leaves behind. */
+function acceptUnknownLog({ audit, current }: World, id: string): void {
+  audit.agree(current, [{ kind: 'records', topicId: topicIdOf(id), partition: -1, fromOffset: 0n }])
+}
+
+function acceptLoss({ audit, current }: World, conflict: RestoreReport['conflicts'][number]): void {
+  const { topic, partition, startOffset, description } = conflict
+  const isWholeTopic = description.includes('its records')
+  const fromOffset = isWholeTopic ? 0n : startOffset
+  if (conflict.lostBy === 'store') {
+    current.forgetWrites(
+      ({ name, offset }) =>
+        name.topic === topic &&
+        (isWholeTopic || name.partition === partition) &&
+        offset >= fromOffset,
+    )
+    return
+  }
+  const known = [...audit.topics.values(), ...current.image.topics.values()]
+  for (const { topicId } of known.filter(({ name }) => name === topic)) {
+    if (partition < 0) audit.agree(current, [{ kind: 'metadata', topicId }])
+    if (partition < 0 && !isWholeTopic) continue
+    audit.agree(current, [{ kind: 'records', topicId, partition, fromOffset }])
+  }
+}
+
+/** "A lost majority", which applies only if a voter has no disk. */
+async function recoverLostMajority(world: World) {
+  const history = world.current
+  // The voters of a new cluster have at most the entries that found it.
+  const survivors = history.nodes.filter(({ disk }) => disk.lastIndex > foundingEntries)
+  const isLost = survivors.length > 0 && history.nodes.some(({ disk }) => disk.lastIndex === 0n)
+  if (!isLost || history.leader !== undefined) return undefined
+  for (const node of history.nodes) {
+    world.stoppedNodes.add(node)
+    history.kill(node, { isPowerLost: false })
+  }
+  const [survivor, ...intact] = survivors
+    .map((node) => ({ node, ...logEndOf(node.disk) }))
+    .sort((a, b) => Number(b.term - a.term || b.index - a.index))
+    .map(({ node }) => node)
+  if (survivor !== undefined) await recoverQuorum(history, survivor, intact)
+  history.forgetWrites(() => true)
+  world.start(history)
+  return 'quorum recover'
+}
+
+function deleteBackup({ store, audit, current }: World, status: string) {
+  const [, key] = new RegExp(`delete [^.]*?${store.location}/([\\w/-]+)`).exec(status) ?? []
+  if (key === undefined) return undefined
+  const isMetadata = locate(`${key}manifest`) === undefined
+  const topicIds = isMetadata ? [...audit.topics.keys()] : []
+  audit.agree(
+    current,
+    topicIds.map((topicId) => ({ kind: 'metadata', topicId })),
+  )
+  for (const found of store.keys(key)) store.remove(found)
+  return 'delete a backup'
+}
+
+async function restartTiering({ audit, current }: World, broker: SimulatedBroker, status: string) {
+  const [, name = ''] = /\(([\w-]+):\d+.*disable and enable tiering/.exec(status) ?? []
+  const topicId = current.image.topics.get(name)?.topicId ?? ''
+  const remoteLogId = current.image.remoteLogIds.get(topicId)
+  if (remoteLogId === undefined) return undefined
+  audit.agree(current, [{ kind: 'remote-log', remoteLogId }])
+  current.forgetWrites((write) => write.name.topicId === topicId)
+  const disabled = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+  for (const configs of [disabled, tiered])
+    await broker.incarnation.runtime?.submit(alterTopic(name, configs))
+  return 'disable and enable tiering'
+}
+
+/** "Offline partitions". */
+async function electUnclean(world: World, { services }: SimulatedBroker, status: string) {
+  const { audit, current } = world
+  if (!status.includes('Partitions without a leader')) return undefined
+  const offline = partitionsOf(world).filter(({ leader }) => leader === -1)
+  audit.agree(
+    current,
+    offline.map(({ topicId, partition }) => ({
+      kind: 'records',
+      topicId,
+      partition,
+      fromOffset: 0n,
+    })),
+  )
+  current.forgetWrites(({ name }) => offline.some((it) => isSamePartition(it, name)))
+  await services?.partitionAdmin.elect('unclean', offline, () => 1_000)
+  return 'unclean election'
+}
+
+/** "`read_committed` consumers stop at an offset". */
+async function abortHangingTransactions(world: World) {
+  const aborted = await Promise.all(partitionsOf(world).map((name) => abortHanging(world, name)))
+  return aborted.includes(true) ? 'abort a transaction' : undefined
+}
+
+async function abortHanging({ current, clock }: World, name: TopicIdPartition): Promise<boolean> {
+  const topics = [{ name: name.topic, partitionIndexes: [name.partition] }]
+  const described = await requestLeader(current, name, apis.describeProducers, { topics })
+  const markers = (described?.topics[0]?.partitions[0]?.activeProducers ?? [])
+    .filter(
+      (it) => it.currentTxnStartOffset >= 0n && it.lastTimestamp < clock.now() - stallTimeoutMs,
+    )
+    .map((it) => ({ ...it, topics, transactionResult: false, transactionVersion: 0 }))
+  if (markers.length === 0) return false
+  const response = await requestLeader(current, name, apis.writeTxnMarkers, { markers })
+  return response?.markers[0]?.topics[0]?.partitions[0]?.errorCode === kafkaErrors.NONE.code
+}
+
+function partitionsOf({ current }: World) {
+  return [...current.image.topics.values()].flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ topicId, partition, leader }) => ({ topic, topicId, partition, leader })),
+  )
+}

@@ -1,0 +1,251 @@
+/** Checks that no history loses or reassigns what the store has, unless an operator has agreed. */
+import { min } from '@naru/base'
+import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
+import type { BackupTopic } from '@naru/metadata'
+import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
+import { checkInvariant } from '../raft/raft-history.ts'
+import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import type { History } from './history.ts'
+import { type Listing, type LogLocation, listLog, locate } from './stored-log.ts'
+import { configsOf, hasRetentionLimit, userTopics, versionOf } from './topic-changes.ts'
+import { type Entry, isSamePartition, missingEntries } from './writes.ts'
+
+type PartitionId = Pick<TopicIdPartition, 'topicId' | 'partition'>
+
+/** `author` is the index of the history that has put something in the store. */
+type Authored<T> = T & { readonly author: number }
+
+/** The author of a log is that of its end offset. */
+type StoredLog = Authored<
+  LogLocation & Omit<Listing, 'entries'> & { readonly entries: readonly Authored<Entry>[] }
+>
+
+type StoredTopic = Authored<BackupTopic & { readonly version: number }>
+
+/** What an operator gives up, of all that earlier histories have put in the store. */
+export type Loss =
+  /** A partition of -1 stands for all. */
+  | ({ readonly kind: 'records'; readonly fromOffset: bigint } & PartitionId)
+  | { readonly kind: 'metadata'; readonly topicId: string }
+  /** Includes the records of the operator's own history. */
+  | { readonly kind: 'remote-log'; readonly remoteLogId: string }
+
+export class StoreAudit {
+  /** The index of the last history that has changed the marker. */
+  owner = 0
+  readonly #store: SimulatedObjectStore
+  readonly #histories: readonly History[]
+  readonly #deletedIds: ReadonlySet<string>
+  /** By prefix. */
+  #logs = new Map<string, StoredLog>()
+  /** The backup of the metadata, by topic id. */
+  #topics: ReadonlyMap<string, StoredTopic> = new Map()
+  /** Outlasts a rollback of the store, which may bring back what was given up. */
+  #agreed: readonly Authored<Loss>[] = []
+  /** By history, the backup of the metadata at its start. */
+  readonly #initialTopics = new Map<History, ReadonlyMap<string, StoredTopic>>()
+  /** By history and topic id, the last version of the configs that had a retention limit. */
+  readonly #limits = new Map<string, number>()
+  #violation: unknown
+
+  /** `histories` grows, oldest first. `deletedIds` has the topics that a client wants deleted. */
+  constructor(
+    store: SimulatedObjectStore,
+    histories: readonly History[],
+    deletedIds: ReadonlySet<string>,
+  ) {
+    this.#store = store
+    this.#histories = histories
+    this.#deletedIds = deletedIds
+    store.onChange = (change) => {
+      try {
+        this.#onChange(change)
+      } catch (error) {
+        this.#violation ??= error
+      }
+    }
+  }
+
+  get topics(): ReadonlyMap<string, StoredTopic> {
+    return this.#topics
+  }
+
+  /** Throws the first violation. */
+  check(): void {
+    if (this.#violation !== undefined) throw this.#violation
+    for (const history of this.#histories) if (!history.isDestroyed) this.#observe(history)
+  }
+
+  agree(history: History, losses: readonly Loss[]): void {
+    this.#agreed = [...this.#agreed, ...losses.map((loss) => ({ ...loss, author: history.index }))]
+  }
+
+  /** Copies all objects. The returned function rolls the store back, which is no violation. */
+  backUp(): () => void {
+    const store = this.#store
+    const objects = store.keys().map((key) => [key, store.read(key) as Buffer] as const)
+    const [logs, topics] = [new Map(this.#logs), this.#topics]
+    return () => {
+      const { onChange } = store
+      store.onChange = undefined
+      for (const key of store.keys()) store.remove(key)
+      for (const [key, bytes] of objects) store.write(key, bytes)
+      store.onChange = onChange
+      this.#logs = new Map(logs)
+      this.#topics = topics
+    }
+  }
+
+  /** What the remote logs and the backup of a partition have, and no operator has given up. */
+  logsOf(name: PartitionId): StoredLog[] {
+    const logs = [...this.#logs.values()].filter((log) => isSamePartition(log, name))
+    return logs.map((log) => this.#protectedPart(log))
+  }
+
+  #observe(history: History): void {
+    if (!this.#initialTopics.has(history)) this.#initialTopics.set(history, this.#topics)
+    const { image } = history
+    for (const { name, topicId } of userTopics(image)) {
+      const configs = configsOf(image, name)
+      if (hasRetentionLimit(configs))
+        this.#limits.set(`${history.index}/${topicId}`, versionOf(configs))
+    }
+  }
+
+  #onChange({ key, before, after, process }: ObjectChange): void {
+    if (after !== undefined && before?.equals(after)) return
+    // Undefined for an operator.
+    const writer = this.#histories.find(({ processes }) => processes.has(process))
+    const location = locate(key)
+    if (key === markerKey) this.owner = writer?.index ?? this.owner
+    else if (key === metadataKey) this.#onMetadata(after, writer)
+    else if (location !== undefined && (location.name === 'manifest' || before !== undefined))
+      this.#onLog(location, writer)
+  }
+
+  #onMetadata(bytes: Buffer | undefined, writer: History | undefined): void {
+    const previous = this.#topics
+    const backup = bytes && storedMetadataCodec.decode(bytes).backup
+    const topics = (backup?.topics ?? []).map((topic): StoredTopic => {
+      const version = versionOf(new Map(topic.configs.map(({ name, value }) => [name, value])))
+      const old = previous.get(topic.topicId)
+      const isSame = old !== undefined && describe(old) === describe({ ...topic, version })
+      return isSame ? old : { ...topic, version, author: writer?.index ?? 0 }
+    })
+    this.#topics = new Map(topics.map((topic) => [topic.topicId, topic]))
+    if (writer === undefined) return
+    for (const [topicId, old] of previous) {
+      const current = this.#topics.get(topicId)
+      const isKept =
+        current === undefined
+          ? this.#deletedIds.has(topicId) && backup?.deletedTopicIds.includes(topicId) === true
+          : this.#continues(old, current)
+      checkInvariant(
+        isKept || this.#isGivenUp(old),
+        'the store loses no backed-up topic or config',
+        () =>
+          `history ${writer.index} replaced ${describe(old)} with ${current && describe(current)}`,
+      )
+    }
+  }
+
+  #continues(old: StoredTopic, current: StoredTopic): boolean {
+    const { remoteLogId } = old
+    const hasRemoteLog =
+      remoteLogId === null || remoteLogId === current.remoteLogId || this.#isAbandoned(remoteLogId)
+    return hasRemoteLog && current.version >= old.version && current.partitions >= old.partitions
+  }
+
+  #onLog(location: LogLocation, writer: History | undefined): void {
+    const { prefix } = location
+    const old = this.#logs.get(prefix)
+    const listing = listLog(this.#store, prefix)
+    const author = writer?.index ?? 0
+    const known = new Map(old?.entries.map((entry) => [entry.offset, entry]))
+    const entries = listing.entries.map((entry) => {
+      const existing = known.get(entry.offset)
+      return existing?.content === entry.content ? existing : { ...entry, author }
+    })
+    const endAuthor = old?.endOffset === listing.endOffset ? old.author : author
+    const log = { ...location, ...listing, entries, author: endAuthor }
+    this.#logs.set(prefix, log)
+    if (writer === undefined) return
+    if (old !== undefined) this.#checkKept(old, log, writer)
+    for (const later of this.#histories.slice(author + 1))
+      checkNotAssigned(this.#protectedPart(log), writer, later)
+  }
+
+  #checkKept(previous: StoredLog, log: StoredLog, writer: History): void {
+    const old = this.#protectedPart(previous)
+    const { topicId, prefix, isBackup } = log
+    // A deletion must spare the records of a later history that has brought the topic back.
+    const isDeleted = this.#deletedIds.has(topicId) && writer.image.deletedIds.has(topicId)
+    if (isDeleted && old.author <= writer.index) return
+    const startOffset = this.#mayExpire(writer, topicId) ? log.startOffset : 0n
+    const expected = old.entries.filter(({ offset }) => offset >= startOffset)
+    const [lost] = missingEntries(expected, log.entries, { isCompacted: isBackup })
+    const mayEndEarlier = old.endOffset < previous.endOffset
+    checkInvariant(
+      lost === undefined && (mayEndEarlier || log.endOffset >= old.endOffset),
+      'the store loses no record',
+      () =>
+        `history ${writer.index} changed ${prefix} from [${old.startOffset}, ${old.endOffset}) to [${log.startOffset}, ${log.endOffset}), without offset ${lost?.offset} of history ${lost?.author}`,
+    )
+  }
+
+  /** A retention limit does not count if the store had a later change of the configs. */
+  #mayExpire(history: History, topicId: string): boolean {
+    this.#observe(history)
+    const version = this.#limits.get(`${history.index}/${topicId}`)
+    const initial = this.#initialTopics.get(history)?.get(topicId)
+    if (version === undefined) return false
+    return initial === undefined || version >= initial.version || this.#isGivenUp(initial)
+  }
+
+  #protectedPart(log: StoredLog): StoredLog {
+    let { endOffset, entries } = log
+    for (const loss of this.#agreed) {
+      if (loss.kind === 'remote-log' && loss.remoteLogId === log.logId) {
+        if (log.author <= loss.author) endOffset = 0n
+        entries = entries.filter(({ author }) => author > loss.author)
+      }
+      if (loss.kind !== 'records' || loss.topicId !== log.topicId) continue
+      if (loss.partition >= 0 && loss.partition !== log.partition) continue
+      if (log.author < loss.author) endOffset = min(endOffset, loss.fromOffset)
+      entries = entries.filter((it) => it.author >= loss.author || it.offset < loss.fromOffset)
+    }
+    return { ...log, endOffset, entries }
+  }
+
+  #isGivenUp({ topicId, author }: StoredTopic): boolean {
+    return this.#agreed.some(
+      (loss) => loss.kind === 'metadata' && loss.topicId === topicId && loss.author > author,
+    )
+  }
+
+  #isAbandoned(logId: string): boolean {
+    return this.#agreed.some((loss) => loss.kind === 'remote-log' && loss.remoteLogId === logId)
+  }
+}
+
+/** An old cluster must upload nothing at offsets that its successor has assigned. */
+function checkNotAssigned(log: StoredLog, writer: History, later: History): void {
+  const uploaded = log.entries.filter(({ author }) => author === writer.index)
+  const contents = new Map(uploaded.map(({ offset, content }) => [offset, content]))
+  const conflict = later.writes.find(
+    ({ name, history, offset, content }) =>
+      history === later.index &&
+      isSamePartition(name, log) &&
+      (contents.get(offset) ?? content) !== content,
+  )
+  checkInvariant(
+    conflict === undefined,
+    'an assigned offset is not uploaded with another record',
+    () => `history ${writer.index} at ${conflict?.offset} of ${log.prefix}`,
+  )
+}
+
+function describe(topic: Omit<StoredTopic, 'author'>): string {
+  const { name, version, partitions, remoteLogId } = topic
+  return `${name} (version ${version}, ${partitions} partitions, remote log ${remoteLogId})`
+}
