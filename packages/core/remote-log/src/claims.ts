@@ -1,7 +1,7 @@
 /** What a leader, or a history that takes the store over, makes of the manifest that it finds. */
 import type { LocalLog } from './lineage.ts'
 import type { Manifest, WriterEpoch } from './manifest.ts'
-import { claim, emptyManifest, truncateEnd } from './transitions.ts'
+import { claim, emptyManifest, markDiverged, truncateEnd } from './transitions.ts'
 
 /** Where the demotion of a topic to a mirror topic has ended a partition. */
 export interface Truncation {
@@ -33,6 +33,15 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
     manifest = applyTruncation(manifest, truncation)
   if (claimant.forgetsDivergence) manifest = { ...manifest, hasDiverged: false }
   return claim(manifest, claimant)
+}
+
+/**
+ * Rules T6 and B2: the version that records a divergence, if one is needed. Later appends and
+ * compaction could hide it from the next leader, unless the logs do not overlap at all.
+ */
+export function decideMark(manifest: Manifest, local: Claimant['local']): Manifest | undefined {
+  const isNeeded = !manifest.hasDiverged && local.startOffset < manifest.endOffset
+  return isNeeded ? markDiverged(manifest) : undefined
 }
 
 /**

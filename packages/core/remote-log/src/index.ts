@@ -1,5 +1,5 @@
 export type { Claimant, Fence } from './claims.ts'
-export { applyTruncation, decideClaim, discard, isLeftover } from './claims.ts'
+export { applyTruncation, decideClaim, decideMark, discard, isLeftover } from './claims.ts'
 export { findGap, findInconsistency } from './consistency.ts'
 export type { Lineage, LocalLog } from './lineage.ts'
 export { compareLog, fingerprintOf, sharedEndOffset } from './lineage.ts'
@@ -25,6 +25,7 @@ export {
   SegmentBuilder,
   segmentIndexCodec,
 } from './segment-format.ts'
+export { SweepSchedule } from './sweep-schedule.ts'
 export {
   addPage,
   advanceStart,
@@ -35,7 +36,6 @@ export {
   emptyManifest,
   inlineFirstPage,
   markDeleted,
-  markDiverged,
   pageExtent,
   recordLosses,
   replaceExtents,

@@ -17,7 +17,6 @@ import {
 } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { RemoteLogError, type TieringError, withRemedy } from '../errors.ts'
-import { sweep } from '../leader/garbage.ts'
 import { Losses } from '../leader/losses.ts'
 import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
@@ -52,11 +51,9 @@ export class PartitionBackup {
   readonly #losses: Losses
   #writer: ManifestWriter
   #isRunning = false
-  #isSweepDue = true
   /** Monotonic. When the last update began, if it succeeded and the backup has records. */
   #updatedMs: number | undefined
   #retryMs = 0
-  #nextSweepMs = 0
   #nextEmptyCheckMs = 0
   #pendingSinceMs: number | undefined
 
@@ -72,7 +69,7 @@ export class PartitionBackup {
       replica.partition,
       backupsRoot,
     )
-    this.#losses = new Losses(this.#objects, logger, replica.log.name)
+    this.#losses = new Losses(this.#objects, options, replica.log.name)
     this.#writer = this.#newWriter()
   }
 
@@ -110,15 +107,14 @@ export class PartitionBackup {
     if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
     // Until then, a new leader does not know what is committed (KIP-207).
     const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
-    const isSuspect = this.#losses.known.length > 0 || this.#losses.isCheckDue(0n)
+    const { known, schedule } = this.#losses
+    const isSuspect = known.length > 0 || schedule.isRequested
     const isUrgent = isSuspect && this.status.failure === undefined
     if (this.#isRunning || (startedMs < this.#nextUpdateMs && !isUrgent) || !isReadable) return
-    if (isSuspect || startedMs >= this.#nextSweepMs) {
-      this.#isSweepDue = true
-      // A new claim notices a lost manifest.
-      this.#writer.release()
-    }
-    if (!this.#isSweepDue && !this.#isBehind(this.#writer.manifest as Manifest)) return
+    if (known.length > 0) schedule.request()
+    // A new claim notices a lost manifest.
+    if (this.#losses.isSweepDue(0n)) this.#writer.release()
+    else if (!this.#isBehind(this.#writer.manifest as Manifest)) return
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
     this.#isRunning = false
@@ -132,7 +128,7 @@ export class PartitionBackup {
     this.#retryMs = clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
     // Also starts afresh after an operator has deleted the backup.
     this.#writer = this.#newWriter()
-    this.#isSweepDue = true
+    schedule.request()
   }
 
   /** Follows the current upload interval, which may have changed since the last update. */
@@ -162,8 +158,9 @@ export class PartitionBackup {
       const manifest = extended ?? (await this.#rewrite(claimed))
       await this.#withSlot(() => this.#writer.write(manifest))
     }
-    if (this.#isSweepDue) await this.#withSlot(() => this.#sweep())
-    this.#isSweepDue = false
+    if (!this.#losses.isSweepDue(0n)) return
+    const written = this.#writer.manifest as Manifest
+    await this.#withSlot(() => this.#losses.sweep(written, this.#options.signal))
   }
 
   /** Most of the coordinators' partitions are empty, so a failover does not claim such backups. */
@@ -173,12 +170,6 @@ export class PartitionBackup {
     const ownerEpoch = await bucket.ownerEpoch()
     const { manifest } = (await this.#request(() => this.#objects.readManifest())) ?? {}
     return manifest?.endOffset === 0n && manifest.ownerEpoch === ownerEpoch
-  }
-
-  async #sweep(): Promise<void> {
-    const { clock, settings, signal } = this.#options
-    await this.#losses.check(() => sweep(this.#objects, this.#writer.manifest as Manifest), signal)
-    this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
   }
 
   /**
@@ -208,7 +199,7 @@ export class PartitionBackup {
     const segments = await this.#upload(manifest, manifest.endOffset, { allowsCompacted: false })
     if (segments === undefined) return undefined
     const retained = advanceStart(manifest, logStartOffset)
-    this.#isSweepDue ||= retained.extents.length < manifest.extents.length
+    if (retained.extents.length < manifest.extents.length) this.#losses.schedule.request()
     return append({ ...retained, sequence: manifest.sequence }, segments)
   }
 
@@ -222,7 +213,7 @@ export class PartitionBackup {
   async #uploadAll(manifest: Manifest): Promise<Manifest> {
     const { log } = this.#options.replica
     const { logStartOffset } = log
-    this.#isSweepDue = true
+    this.#losses.schedule.request()
     const segments: UploadedSegment[] = []
     let endOffset = logStartOffset
     // A record may have been removed in favor of a later one, up to `compactedOffset`.

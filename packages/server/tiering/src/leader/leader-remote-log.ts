@@ -21,7 +21,7 @@ import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
-import { deleteExpired, sweep } from './garbage.ts'
+import { deleteExpired } from './garbage.ts'
 import { Losses } from './losses.ts'
 import { localLogOf, ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
@@ -74,13 +74,12 @@ export class LeaderRemoteLog implements RemoteLog {
   /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
   #isRetentionDue = false
   #hasExpiredObjects = false
-  #nextSweepMs = 0
 
   constructor(options: LeaderRemoteLogOptions) {
     this.#options = options
     const { topicId, partition } = options.replica
     this.#key = { remoteLogId: options.id, topicId, partition }
-    this.losses = new Losses(options.objects, options.logger, options.replica.log.name)
+    this.losses = new Losses(options.objects, options, options.replica.log.name)
     const onLoss = (loss: Loss) => this.losses.add([loss])
     this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
     const { leaderEpoch, truncation, electionCause } = options.assignment
@@ -228,7 +227,7 @@ export class LeaderRemoteLog implements RemoteLog {
       throw error
     }
     // A write with an unknown outcome may have advanced the start offset.
-    this.#hasExpiredObjects ||= this.#nextSweepMs > 0
+    this.#hasExpiredObjects ||= this.losses.schedule.hasSwept
     if (!this.#isClosed) onClaimed()
   }
 
@@ -304,17 +303,15 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   async #collectGarbage(manifest: Manifest): Promise<void> {
-    const { objects, clock, settings } = this.#options
+    const { objects } = this.#options
     if (this.#hasExpiredObjects) await this.#request(() => deleteExpired(objects, manifest))
     this.#hasExpiredObjects = false
-    if (clock.monotonic() < this.#nextSweepMs && !this.losses.isCheckDue(manifest.startOffset))
-      return
+    if (!this.losses.isSweepDue(manifest.startOffset)) return
     // A new claim makes garbage of this leader's own failed uploads, and notices a lost manifest.
-    if (this.#nextSweepMs > 0) this.#writer.release()
+    if (this.losses.schedule.hasSwept) this.#writer.release()
     const claimed = await this.#reconcile()
     const { signal } = this.#closing
-    await this.#request(() => this.losses.check(() => sweep(objects, claimed), signal))
-    this.#nextSweepMs = clock.monotonic() + settings.sweepIntervalMs
+    await this.#request(() => this.losses.sweep(claimed, signal))
   }
 
   /** Rule T4: only a confirmed write changes what the replica may delete. */

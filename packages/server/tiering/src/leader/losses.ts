@@ -1,30 +1,39 @@
 /** Rule T10: what the leader of a partition knows to be missing or corrupt. */
-import type { Logger } from '@naru/base'
-import { type Extent, isPage, type Loss, manifestName, parseObjectName } from '@naru/remote-log'
+import {
+  type Extent,
+  isPage,
+  type Loss,
+  type Manifest,
+  manifestName,
+  parseObjectName,
+  SweepSchedule,
+} from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
 import { type VerificationOptions, verifySegment } from '../status/verify-segment.ts'
-import type { Inventory } from './garbage.ts'
+import { type Inventory, sweep } from './garbage.ts'
 
-/** Bounds the size of a manifest, and the downloads of a check. */
+/** Bounds the size of a manifest, and the downloads of a sweep. */
 export const maxLosses = 100
 
+type Ports = Pick<ClusterPorts, 'clock' | 'logger' | 'settings'>
+
 export class Losses {
+  readonly schedule: SweepSchedule
   readonly #objects: PartitionObjects
-  readonly #logger: Logger
+  readonly #ports: Ports
   readonly #log: string
   #known: readonly Loss[] = []
-  /** Counts the requests for a check. One that arrives during a check needs another. */
-  #requests = 0
-  #servedRequests = 0
 
-  constructor(objects: PartitionObjects, logger: Logger, log: string) {
+  constructor(objects: PartitionObjects, ports: Ports, log: string) {
+    this.schedule = new SweepSchedule(ports.settings.sweepIntervalMs)
     this.#objects = objects
-    this.#logger = logger
+    this.#ports = ports
     this.#log = log
   }
 
-  /** Not exhaustive: a check ends at the first loss that it confirms. */
+  /** Not exhaustive: a sweep ends at the first loss that it confirms. */
   get known(): readonly Loss[] {
     return this.#known
   }
@@ -36,22 +45,21 @@ export class Losses {
     return loss.isMissing ? this.#objects.missing(loss.name) : this.#objects.corrupt(loss.name)
   }
 
-  /** Whether a check was requested, or the records of a lost object have been deleted. */
-  isCheckDue(startOffset: bigint): boolean {
-    const isExpired = ({ name }: Loss) => (parseObjectName(name)?.endOffset ?? 0n) <= startOffset
-    return this.#requests > this.#servedRequests || this.#known.some(isExpired)
+  isSweepDue(startOffset: bigint): boolean {
+    return this.schedule.isDue(this.#ports.clock.monotonic(), this.#known, startOffset)
   }
 
-  /** Adds the findings of a read or of an earlier leader. Requests a check if one is new. */
+  /** Adds the findings of a read or of an earlier leader. Requests a sweep if one is new. */
   add(losses: readonly Loss[]): void {
-    // The claim that precedes a check examines the manifest.
-    if (this.#remember(losses) || losses.some(({ name }) => name === manifestName)) this.#requests++
+    // The claim that precedes a sweep examines the manifest.
+    if (this.#remember(losses) || losses.some(({ name }) => name === manifestName))
+      this.schedule.request()
   }
 
   /** Adds the findings of a verification, which may follow the repair of a known loss. */
   addVerified(losses: readonly Loss[]): void {
     this.add(losses)
-    if (this.#known.length > 0) this.#requests++
+    if (this.#known.length > 0) this.schedule.request()
   }
 
   /** Forgets the objects that a repair has replaced. */
@@ -59,13 +67,13 @@ export class Losses {
     this.#known = this.#known.filter(({ name }) => !names.includes(name))
   }
 
-  /** Forgets the objects that are intact or unneeded, and examines those that `sweep` suspects. */
-  async check(sweep: () => Promise<Inventory>, signal: AbortSignal): Promise<void> {
-    const requests = this.#requests
-    const inventory = await sweep()
+  /** Deletes garbage, forgets the objects that are intact or unneeded, and looks for a new loss. */
+  async sweep(manifest: Manifest, signal: AbortSignal): Promise<void> {
+    const complete = this.schedule.begin()
+    const inventory = await sweep(this.#objects, manifest)
     this.#known = this.#known.filter(({ name }) => inventory.listed.has(name))
     await this.#examine(inventory, signal)
-    this.#servedRequests = requests
+    complete(this.#ports.clock.monotonic())
   }
 
   async #examine({ listed, suspects }: Inventory, signal: AbortSignal): Promise<void> {
@@ -82,7 +90,7 @@ export class Losses {
       if (loss === undefined) continue
       this.#remember([loss])
       const key = this.#objects.keyOf(loss.name)
-      return this.#logger.error('remote-object-lost', { log: this.#log, key })
+      return this.#ports.logger.error('remote-object-lost', { log: this.#log, key })
     }
   }
 

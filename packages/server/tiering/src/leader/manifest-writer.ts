@@ -4,6 +4,7 @@ import {
   type Claimant,
   compareLog,
   decideClaim,
+  decideMark,
   emptyManifest,
   type Fence,
   fingerprintOf,
@@ -11,7 +12,6 @@ import {
   type LocalLog,
   type Manifest,
   manifestName,
-  markDiverged,
   noFingerprint,
   parseObjectName,
 } from '@naru/remote-log'
@@ -89,10 +89,7 @@ export class ManifestWriter {
     throw new RemoteLogError('FENCED', `Cannot claim the remote log: ${fenceReasons[outcome]}`)
   }
 
-  /**
-   * Rules T6 and B2: compares the log with the claimed manifest. It records a divergence there,
-   * because later appends and compaction could hide it from the next leader.
-   */
+  /** Rules T6 and B2: compares the log with the claimed manifest, and marks a divergence there. */
   async compare(): Promise<Lineage> {
     const { replica, request } = this.#options
     const manifest = this.#manifest as Manifest
@@ -102,8 +99,8 @@ export class ManifestWriter {
       : await request(() => readFingerprint(replica, manifest))
     const lineage = compareLog(manifest, local, fingerprint)
     if (lineage !== 'diverged') this.#sharedFingerprint = fingerprint
-    else if (!manifest.hasDiverged && local.startOffset < manifest.endOffset)
-      await request(() => this.#write(markDiverged(manifest), this.#version))
+    const marked = lineage === 'diverged' ? decideMark(manifest, local) : undefined
+    if (marked !== undefined) await request(() => this.#write(marked, this.#version))
     return lineage
   }
 
