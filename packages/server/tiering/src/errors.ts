@@ -1,4 +1,4 @@
-import { ObjectStoreError } from '@naru/base'
+import { type ObjectStore, ObjectStoreError } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import type { Loss } from '@naru/remote-log'
 
@@ -54,4 +54,15 @@ export async function retryOnRace<T>(attempt: () => Promise<T>): Promise<T> {
       if (!isRace || count === maxRaceAttempts) throw error
     }
   }
+}
+
+export function supersededError(): RemoteLogError {
+  return new RemoteLogError('FENCED', 'Another cluster has taken the store over in the meantime')
+}
+
+export function missingError(
+  { location }: Pick<ObjectStore, 'location'>,
+  key: string,
+): RemoteLogError {
+  return new RemoteLogError('MISSING', `Object ${location}/${key} is missing`)
 }

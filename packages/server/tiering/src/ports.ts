@@ -67,6 +67,11 @@ export interface ClusterPorts {
   readonly signal: AbortSignal
 }
 
+/** A restore works on a store that its cluster does not own yet. */
+export interface RestorePorts extends Omit<ClusterPorts, 'bucket'> {
+  readonly store: ObjectStore
+}
+
 /** A leader's log, in relation to a manifest. */
 export interface LogComparison {
   readonly startOffset: bigint

@@ -9,7 +9,8 @@ import {
   replaceSettings,
 } from '@naru/metadata'
 import { isError, type KafkaError, transactionStateTopic } from '@naru/model'
-import type { ClusterPorts } from '../ports.ts'
+import type { RestorePorts } from '../ports.ts'
+import { wasEmpty } from './chosen-metadata.ts'
 import type { RestoreReport } from './restore-report.ts'
 
 const maxConcurrentCommands = 16
@@ -24,7 +25,7 @@ interface Restore {
 }
 
 export async function applyRestore(
-  ports: ClusterPorts,
+  ports: RestorePorts,
   restore: Restore,
 ): Promise<KafkaError | undefined> {
   const { metadata, clock, signal } = ports
@@ -50,16 +51,15 @@ export async function applyRestore(
   )
 }
 
-function settingCommands(ports: ClusterPorts, { historyId, report, backup }: Restore): Command[] {
+function settingCommands(ports: RestorePorts, { historyId, report, backup }: Restore): Command[] {
   if (report.keepsMetadata) return []
   const { image } = ports.metadata
   const current = backUpMetadata(image, ports.topicDefault)
-  const isNew = (image.history?.cause ?? 'restored-from-store') === 'restored-from-store'
   const { deletedRemoteLogs, deletedTopicIds } = backup
   const none = { settings: [], deletedRemoteLogs: [], deletedTopicIds: [] }
   const command = { type: 'restoreSettings', historyId, ...none } as const
   return [
-    ...(isNew ? addSettings : replaceSettings)(current, backup).map((batch) => {
+    ...(wasEmpty(image) ? addSettings : replaceSettings)(current, backup).map((batch) => {
       return { ...command, settings: [batch] }
     }),
     { ...command, deletedRemoteLogs, deletedTopicIds },
@@ -81,7 +81,7 @@ function topicCommands({ historyId, report, backup }: Restore): Command[] {
 }
 
 /** Stops at the first rejection. */
-async function submitAll({ metadata }: ClusterPorts, commands: readonly Command[]) {
+async function submitAll({ metadata }: RestorePorts, commands: readonly Command[]) {
   let error: KafkaError | undefined
   await mapConcurrently(commands, maxConcurrentCommands, async (command) => {
     const response = error ?? (await metadata.submit(command))

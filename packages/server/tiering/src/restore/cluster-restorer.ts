@@ -4,7 +4,6 @@
  */
 import { sleep } from '@naru/base'
 import {
-  backUpMetadata,
   type ClusterRestore,
   historyIdOf,
   isHeld,
@@ -13,22 +12,16 @@ import {
   loadingPartitions,
 } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import {
-  metadataKey,
-  readMetadataBackup,
-  readSealed,
-  type StoredMetadata,
-  storedMetadataCodec,
-} from '../backup/stored-metadata.ts'
-import { missingBucket } from '../cluster-bucket.ts'
-import { RemoteLogError, retryOnRace, toTieringError, withRemedy } from '../errors.ts'
+import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
+import { missingError, retryOnRace, supersededError, toTieringError } from '../errors.ts'
 import { isOwnMarker, markerKey, readMarker, takeMarker } from '../marker.ts'
-import type { ClusterPorts } from '../ports.ts'
+import type { ClusterPorts, RestorePorts } from '../ports.ts'
 import { applyRestore } from './apply-restore.ts'
-import { conflictOver, metadataConflicts } from './conflicts.ts'
+import { chooseMetadata } from './chosen-metadata.ts'
+import { conflictOver } from './conflicts.ts'
 import { type Conflict, type RestoreReport, reportCodec, reportKey } from './restore-report.ts'
 import { retryingStore } from './retrying-store.ts'
-import { supersededError, Takeover } from './takeover.ts'
+import { takeOver } from './takeover.ts'
 
 const { INVALID_REQUEST, KAFKA_STORAGE_ERROR } = kafkaErrors
 /** How long a call waits for the outcome. */
@@ -52,12 +45,12 @@ export interface RestoreStatus {
 
 /** Every step is idempotent, so a restore may be repeated, on any broker and at any time. */
 export class ClusterRestorer {
-  readonly #ports: ClusterPorts
+  readonly #ports: RestorePorts
   /** By request. */
   readonly #runs = new Map<string, Promise<Result<RestoreReport>>>()
 
   constructor(ports: ClusterPorts) {
-    this.#ports = { ...ports, bucket: { ...missingBucket(), store: retryingStore(ports) } }
+    this.#ports = { ...ports, store: retryingStore(ports) }
   }
 
   /** Starts a run unless one is in progress, and waits a few seconds for it. */
@@ -83,7 +76,7 @@ export class ClusterRestorer {
   }
 
   async #run(request: RestoreRequest): Promise<Result<RestoreReport>> {
-    const { metadata, bucket, clock, logger, signal } = this.#ports
+    const { metadata, store, clock, logger, signal } = this.#ports
     const { image } = metadata
     if (isUndecided(image)) {
       const planned = await this.#begin(request)
@@ -94,18 +87,18 @@ export class ClusterRestorer {
     if (restore.phase === 'comparing') throw supersededError()
     if (restore.choice !== 'none' && restore.choice !== (request.source ?? restore.choice))
       return INVALID_REQUEST.withMessage(`The cluster is restored from its ${restore.choice}`)
-    const written = await readSealed(bucket.store, reportKey(restore.ownerEpoch), reportCodec)
+    const written = await readSealed(store, reportKey(restore.ownerEpoch), reportCodec)
     // The store may have been replaced, and another takeover would fence this cluster's leaders.
     if (written === undefined && !isHeld(image))
       return INVALID_REQUEST.withMessage(
-        `The restore is complete, and the store has no report of it at ${bucket.store.location}/${reportKey(restore.ownerEpoch)}`,
+        `The restore is complete, and the store has no report of it at ${store.location}/${reportKey(restore.ownerEpoch)}`,
       )
     if (request.isDryRun) return written ?? (await this.#survey(restore.choice)).report
     if (isRestoring(image)) await this.#takeMarker()
     const report = written ?? (await this.#takeOver(restore))
     if (isError(report)) return report
     if (isHeld(image)) {
-      const { backup } = await this.#readMetadata(restore.choice)
+      const { backup } = await chooseMetadata(this.#ports, restore.choice)
       const error = await applyRestore(this.#ports, { historyId, report, backup })
       if (error !== undefined) return error
       const { previousClusterId } = report
@@ -120,25 +113,25 @@ export class ClusterRestorer {
 
   /** Compares, and records the choice. Writes nothing to the bucket. */
   async #begin({ isDryRun, source }: RestoreRequest): Promise<Result<RestoreReport>> {
-    const { metadata, bucket } = this.#ports
+    const { metadata, store } = this.#ports
     const { image } = metadata
     const { restore, remoteStoreId } = image
     const historyId = historyIdOf(image)
-    const marker = await readMarker(bucket.store)
+    const marker = await readMarker(store)
     if (restore === undefined && (!marker || marker.clusterId === image.clusterId)) {
       return INVALID_REQUEST.withMessage(
-        `The cluster needs no restore: the store at ${bucket.store.location} is not ahead of it, and belongs to no other cluster. To restore a lost cluster, start an empty one with its naru.remote.storage.url`,
+        `The cluster needs no restore: the store at ${store.location} is not ahead of it, and belongs to no other cluster. To restore a lost cluster, start an empty one with its naru.remote.storage.url`,
       )
     }
     if (!marker || (restore !== undefined && marker.storeId !== remoteStoreId))
       return INVALID_REQUEST.withMessage(
-        `The store at ${bucket.store.location} must be store ${remoteStoreId}. Correct naru.remote.storage.url, or if the store is lost for good, see naru storage replace`,
+        `The store at ${store.location} must be store ${remoteStoreId}. Correct naru.remote.storage.url, or if the store is lost for good, see naru storage replace`,
       )
     if (restore === undefined && source === 'disks')
       return INVALID_REQUEST.withMessage('A new cluster can only be restored from the store')
     const begin = { type: 'beginRestore', historyId, storeId: marker.storeId } as const
     if (restore === undefined) {
-      const { backup } = await this.#readMetadata('store')
+      const { backup } = await chooseMetadata(this.#ports, 'store')
       const validated = await metadata.dryRun({ ...backup, ...begin, choice: 'store' })
       if (isError(validated)) return validated
     }
@@ -166,19 +159,18 @@ export class ClusterRestorer {
 
   /** Reports the outcome of choosing the store, and what either choice loses. */
   async #survey(choice: Choice) {
-    const stored = await this.#readMetadata(choice === 'disks' ? choice : 'store')
-    const takeover = new Takeover(this.#ports, { stored, choice })
-    const report = await takeover.run()
+    const stored = await chooseMetadata(this.#ports, choice === 'disks' ? choice : 'store')
+    const { report, leaderEpoch } = await takeOver(this.#ports, { stored, choice })
     report.conflicts.unshift(...stored.conflicts)
-    return { stored, report, leaderEpoch: takeover.leaderEpoch }
+    return { stored, report, leaderEpoch }
   }
 
   async #takeMarker(): Promise<void> {
-    const { bucket, metadata } = this.#ports
+    const { store, metadata } = this.#ports
     await retryOnRace(async () => {
-      const marker = await readMarker(bucket.store)
-      if (marker === undefined) throw missing(bucket.store.location, markerKey)
-      if (!isOwnMarker(await takeMarker(bucket.store, marker, metadata.image), metadata.image))
+      const marker = await readMarker(store)
+      if (marker === undefined) throw missingError(store, markerKey)
+      if (!isOwnMarker(await takeMarker(store, marker, metadata.image), metadata.image))
         throw supersededError()
     })
   }
@@ -188,11 +180,10 @@ export class ClusterRestorer {
    * cluster may have written since the comparison, so without a choice, it is repeated here.
    */
   async #takeOver(writer: ClusterRestore): Promise<Result<RestoreReport>> {
-    const { metadata, bucket } = this.#ports
-    const { store } = bucket
+    const { metadata, store } = this.#ports
     const { ownerEpoch, leaderEpoch, choice } = writer
     const stored = await retryOnRace(async () => {
-      const current = await this.#readMetadata(choice)
+      const current = await chooseMetadata(this.#ports, choice)
       if (current.ownerEpoch > ownerEpoch) throw supersededError()
       if (choice === 'none' && current.conflicts.length > 0) return current
       if (current.ownerEpoch === ownerEpoch) return current
@@ -207,7 +198,7 @@ export class ClusterRestorer {
     // If another run has finished meanwhile, `stored` may have topics that were never restored.
     const finished = await readSealed(store, reportKey(ownerEpoch), reportCodec)
     if (finished !== undefined) return finished
-    const outcome = await new Takeover(this.#ports, { stored, choice, writer }).run()
+    const { report: outcome } = await takeOver(this.#ports, { stored, choice, writer })
     if (choice === 'none' && isStoreAhead(outcome)) return undecided(outcome)
     const report = { ...outcome, conflicts: [] }
     return retryOnRace(async () => {
@@ -217,46 +208,6 @@ export class ClusterRestorer {
       return written ?? report
     })
   }
-
-  /**
-   * The metadata that the cluster is to have: that of the store if it is ahead and not given up,
-   * and otherwise its own. A takeover stores the result, so that every run continues from it.
-   */
-  async #readMetadata(choice: Choice): Promise<ChosenMetadata> {
-    const { bucket, metadata, topicDefault, clock } = this.#ports
-    const { image } = metadata
-    const { restore, history, backupStamp } = image
-    const stored = await readMetadataBackup(bucket.store).catch((error: unknown) => {
-      throw restore ? withRemedy(error, 'Put back an intact copy, or delete it') : error
-    })
-    const isNew = restore === undefined || (history?.cause ?? newCluster) === newCluster
-    const isTaken = restore?.phase !== 'comparing' && stored?.ownerEpoch === restore?.ownerEpoch
-    if (stored !== undefined && (isTaken || isNew))
-      return { ...stored, isFromDisks: isTaken && stored.isFromDisks, conflicts: [] }
-    if (isNew) throw missing(bucket.store.location, metadataKey)
-    const own = backUpMetadata(image, topicDefault)
-    // Only its contents can show whether the disks have a backup that was never announced.
-    const isKnown = stored === undefined || (stored.stamp >= 0n && stored.stamp <= backupStamp)
-    const conflicts = isKnown ? [] : metadataConflicts(own, stored.backup)
-    if (stored !== undefined && conflicts.length > 0 && choice !== 'disks')
-      return { ...stored, isFromDisks: false, conflicts }
-    const { leaderEpoch = 0, nextProducerId = 0n } = stored?.backup ?? {}
-    const none = { ownerEpoch: -1, authorEpoch: 0, index: 0n, stamp: -1n, version: undefined }
-    return {
-      ...(stored ?? none),
-      timestampMs: BigInt(Math.floor(clock.now())),
-      backup: { ...own, leaderEpoch, nextProducerId },
-      isFromDisks: true,
-      conflicts: [],
-    }
-  }
-}
-
-const newCluster = 'restored-from-store'
-
-interface ChosenMetadata extends StoredMetadata {
-  readonly version: string | undefined
-  readonly conflicts: Conflict[]
 }
 
 function isStoreAhead({ conflicts }: Pick<RestoreReport, 'conflicts'>): boolean {
@@ -275,10 +226,6 @@ function undecided({ conflicts }: Pick<RestoreReport, 'conflicts'>): KafkaError 
       ? `The store is ahead of the disks (${subject}: ${description}${more}). Run ${choose}`
       : `Partitions without a leader cannot be compared with the store (${subject}${more}). Start their brokers. If those are lost, run ${choose}`,
   )
-}
-
-function missing(location: string, key: string): RemoteLogError {
-  return new RemoteLogError('MISSING', `Object ${location}/${key} is missing`)
 }
 
 function toKafkaError(error: unknown): KafkaError {

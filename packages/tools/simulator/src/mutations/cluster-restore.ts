@@ -113,7 +113,7 @@ export const simulatedRestoreMutations: readonly Mutation[] = [
   },
   {
     rule: 'B3: a takeover fences every manifest',
-    file: `${source}/restore/takeover.ts`,
+    file: `${source}/restore/topic-takeover.ts`,
     from: '{ ownerEpoch: writer.ownerEpoch, leaderEpoch }',
     to: '{ ownerEpoch, leaderEpoch }',
   },

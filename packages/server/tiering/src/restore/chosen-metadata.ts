@@ -1,0 +1,53 @@
+import { backUpMetadata, type ClusterRestore, type MetadataImage } from '@naru/metadata'
+import { metadataKey, readMetadataBackup, type StoredMetadata } from '../backup/stored-metadata.ts'
+import { missingError, withRemedy } from '../errors.ts'
+import type { RestorePorts } from '../ports.ts'
+import { metadataConflicts } from './conflicts.ts'
+import type { Conflict } from './restore-report.ts'
+
+export interface ChosenMetadata extends StoredMetadata {
+  /** The version of the stored object. Undefined if there is none. */
+  readonly version: string | undefined
+  /** Empty unless the store has changes that the disks lack. */
+  readonly conflicts: Conflict[]
+}
+
+const noBackup = { ownerEpoch: -1, authorEpoch: 0, index: 0n, stamp: -1n, version: undefined }
+
+/** Whether the cluster is restored into empty disks, as it always was in older versions. */
+export function wasEmpty({ restore, history }: MetadataImage): boolean {
+  return restore === undefined || history === undefined || history.cause === 'restored-from-store'
+}
+
+/**
+ * The metadata that the cluster is to have: that of the store if it is ahead and not given up, and
+ * otherwise its own. A takeover stores the result, so that every run continues from the same.
+ */
+export async function chooseMetadata(
+  { store, metadata: { image }, topicDefault, clock }: RestorePorts,
+  choice: ClusterRestore['choice'],
+): Promise<ChosenMetadata> {
+  const stored = await readMetadataBackup(store).catch((error: unknown) => {
+    throw wasEmpty(image) ? error : withRemedy(error, 'Put back an intact copy, or delete it')
+  })
+  const { restore, backupStamp } = image
+  const isTaken = restore?.phase !== 'comparing' && stored?.ownerEpoch === restore?.ownerEpoch
+  if (stored !== undefined && (isTaken || wasEmpty(image)))
+    return { ...stored, isFromDisks: isTaken && stored.isFromDisks, conflicts: [] }
+  if (wasEmpty(image)) throw missingError(store, metadataKey)
+  const own = backUpMetadata(image, topicDefault)
+  // Only its contents can show whether the disks have a backup that was never announced.
+  const isKnown = stored === undefined || (stored.stamp >= 0n && stored.stamp <= backupStamp)
+  const conflicts = isKnown ? [] : metadataConflicts(own, stored.backup)
+  if (stored !== undefined && conflicts.length > 0 && choice !== 'disks')
+    return { ...stored, isFromDisks: false, conflicts }
+  // The bounds remain those of the store, which the new history must exceed.
+  const { leaderEpoch = 0, nextProducerId = 0n } = stored?.backup ?? {}
+  return {
+    ...(stored ?? noBackup),
+    timestampMs: BigInt(Math.floor(clock.now())),
+    backup: { ...own, leaderEpoch, nextProducerId },
+    isFromDisks: true,
+    conflicts: [],
+  }
+}

@@ -1,0 +1,308 @@
+/** Compares what the store has of one topic with the disks, and fences its writers (rule B3). */
+import { mapConcurrently, type Semaphore } from '@naru/async'
+import { min } from '@naru/base'
+import {
+  type BackupTopic,
+  type ClusterRestore,
+  isHeld,
+  type RecordSource,
+  recordSourceOf,
+  retentionOf,
+} from '@naru/metadata'
+import {
+  countHosts,
+  mirrorTruncationConfig,
+  parseMirrorTruncations,
+  topicPartitionKey,
+} from '@naru/model'
+import {
+  applyTruncation,
+  backupsRoot,
+  claim,
+  discard,
+  emptyManifest,
+  isLeftover,
+  logsRoot,
+  type Manifest,
+  manifestCodec,
+  manifestName,
+  type Root,
+  truncateEnd,
+} from '@naru/remote-log'
+import type { StoredMetadata } from '../backup/stored-metadata.ts'
+import { RemoteLogError, retryOnRace, supersededError, withRemedy } from '../errors.ts'
+import { assertManifestNotLost } from '../leader/manifest-writer.ts'
+import { listPartitions } from '../listing.ts'
+import { PartitionObjects, type StoredManifest } from '../partition-objects.ts'
+import type { RestorePorts } from '../ports.ts'
+import { readBackupSegment } from './backup-reader.ts'
+import { clampBackup, holdsPositions, type RestoredEnds } from './clamp-positions.ts'
+import { isStoreAhead, type LocalState, recordConflicts } from './conflicts.ts'
+import { damagedRanges, intactPrefix } from './intact-prefix.ts'
+import {
+  type Conflict,
+  describePartition,
+  type RestoredPartition,
+  type RestoredTopic,
+} from './restore-report.ts'
+
+const maxConcurrentPartitions = 8
+/** Clamping the positions of a partition holds a segment in memory. */
+const maxConcurrentClamps = 4
+const noLog = { startOffset: 0n, endOffset: 0n }
+
+export interface TakeoverPlan {
+  /** The metadata that the cluster is to have. */
+  readonly stored: StoredMetadata
+  readonly choice: ClusterRestore['choice']
+  /** Without a writer, the takeover is a survey: it reports what choosing the store yields. */
+  readonly writer?: ClusterRestore
+}
+
+interface TopicPlan extends TakeoverPlan {
+  /** Set for a topic that holds positions: the ends of all other topics. */
+  readonly ends: ReadonlyMap<string, RestoredEnds> | undefined
+  /** Bounds the segments that all topics hold in memory. */
+  readonly segmentSlots: Semaphore
+}
+
+interface Partition {
+  readonly manifest: Manifest
+  readonly local: LocalState
+  /** The highest end offset of its objects, if the disks have no log of it. */
+  readonly storedEndOffset: bigint
+}
+
+export class TopicTakeover {
+  /** The highest leader epoch in the manifests that were read. */
+  leaderEpoch = 0
+  readonly conflicts: Conflict[] = []
+  readonly #ports: RestorePorts
+  readonly #plan: TopicPlan
+  readonly #topic: BackupTopic
+  readonly #source: RecordSource
+  readonly #id: string
+  readonly #root: Root
+
+  constructor(ports: RestorePorts, plan: TopicPlan, topic: BackupTopic) {
+    this.#ports = ports
+    this.#plan = plan
+    this.#topic = topic
+    this.#source = recordSourceOf(plan.stored.backup, topic)
+    this.#id = topic.remoteLogId ?? topic.topicId
+    this.#root = topic.remoteLogId === null ? backupsRoot : logsRoot
+  }
+
+  async run(): Promise<RestoredTopic> {
+    const { topicId, name, replicationFactor } = this.#topic
+    const count = await this.#countPartitions()
+    const found = await this.#forEach(count, (partition) => this.#takeOver(partition))
+    // A backup lacks the tombstones that compaction has removed, so it cannot continue a log, and
+    // the topic is restored as a whole. Positions must match the ends that the store supplies.
+    const isReplaced =
+      this.#source === 'backup' &&
+      (holdsPositions(name) || found.some((it) => isStoreAhead(it.manifest, it.local)))
+    const partitions = await this.#forEach(count, (partition) =>
+      this.#report(partition, found[partition] as Partition, isReplaced),
+    )
+    const hosts = countHosts(this.#ports.metadata.image.brokers.values())
+    return {
+      topicId,
+      name,
+      source: this.#source,
+      replicationFactor: Math.min(replicationFactor, hosts),
+      previousReplicationFactor: replicationFactor,
+      isCopyDisabled: this.#isCopyDisabled,
+      partitions,
+    }
+  }
+
+  get #isCopyDisabled(): boolean {
+    return this.#source !== 'none' && this.#config('remote.log.copy.disable') === 'true'
+  }
+
+  /** Partitions may have been added since the metadata was backed up. */
+  async #countPartitions(): Promise<number> {
+    let count = this.#topic.partitions
+    if (this.#source === 'none' || this.#plan.choice === 'disks') return count
+    for (const partition of await listPartitions(this.#ports.store, this.#id, this.#root)) {
+      if (partition < count) continue
+      const objects = this.#objectsOf(partition)
+      // A foreign object must not change the partition count, by which keys are assigned.
+      const stored = await objects.readManifest()
+      if (stored === undefined) await assertManifestNotLost(objects)
+      else if (!this.#isLeftover(stored.manifest, false)) count = partition + 1
+    }
+    return count
+  }
+
+  /** Reads, compares, amends and fences a manifest. A rerun reaches the same result. */
+  async #takeOver(partition: number): Promise<Partition> {
+    const { metadata, compareLog, signal } = this.#ports
+    const { topicId } = this.#topic
+    if (signal.aborted) throw new RemoteLogError('FENCED', 'The broker is stopping')
+    const isAbsent = metadata.image.topicsById.get(topicId)?.partitions[partition] === undefined
+    const compare = async (manifest: Manifest) =>
+      isAbsent ? ('absent' as const) : compareLog({ topicId, partition }, manifest)
+    if (this.#source === 'none') {
+      const manifest = emptyManifest(noLog)
+      return { manifest, local: await compare(manifest), storedEndOffset: 0n }
+    }
+    const objects = this.#objectsOf(partition)
+    // Listed first, so that the manifest has whatever a running cluster has completed.
+    const storedEndOffset = isAbsent ? await objects.highestEndOffset() : 0n
+    const stored = await objects.readManifest()
+    this.leaderEpoch = Math.max(this.leaderEpoch, stored?.manifest.leaderEpoch ?? 0)
+    const hadManifest = metadata.image.remoteManifests.get(this.#id)?.has(partition) ?? false
+    const isVoid = await this.#isVoid(objects, stored?.manifest, { isAbsent, hadManifest })
+    const found = stored?.manifest ?? emptyManifest(noLog)
+    const truncation = parseMirrorTruncations(this.#config(mirrorTruncationConfig) ?? '')[partition]
+    let manifest = isVoid ? discard(found, noLog) : applyTruncation(found, truncation)
+    let local = await compare(manifest)
+    if (isVoid && this.#source === 'remote-log' && typeof local === 'object')
+      manifest = discard(manifest, local)
+    const amended = await this.#amend(objects, manifest, local)
+    if (this.#plan.choice === 'disks' && amended !== manifest) local = await compare(amended)
+    // A leader writes the first manifest of its log, and reports one that is lost.
+    const isLeftToLeader = stored === undefined && !isAbsent && !(isVoid && hadManifest)
+    const fenced = isLeftToLeader ? amended : await this.#fence(objects, amended, stored)
+    return { manifest: fenced, local, storedEndOffset }
+  }
+
+  /** Whether the partition starts afresh in the store. Rejects if that would hide a loss. */
+  async #isVoid(
+    objects: PartitionObjects,
+    manifest: Manifest | undefined,
+    { isAbsent, hadManifest }: { isAbsent: boolean; hadManifest: boolean },
+  ): Promise<boolean> {
+    // The disks bring back a topic that was deleted since, together with its remote log.
+    if (this.#plan.choice === 'disks' && (manifest?.isDeleted ?? true)) return true
+    if (manifest === undefined) return assertManifestNotLost(objects).then(() => false)
+    if (manifest.isDeleted)
+      throw objects.corrupt(manifestName, `Topic ${this.#topic.name} needs it, but it is deleted`)
+    const isKnown = this.#source === 'remote-log' && (isAbsent || hadManifest)
+    if (!this.#isLeftover(manifest, isKnown)) return false
+    if (isAbsent) throw objects.corrupt(manifestName, 'A fenced cluster has written it')
+    return true
+  }
+
+  /** Returns a manifest with the same sequence, and the records that the choice keeps. */
+  async #amend(
+    objects: PartitionObjects,
+    manifest: Manifest,
+    local: LocalState,
+  ): Promise<Manifest> {
+    const source = this.#source
+    const { choice, writer } = this.#plan
+    if (choice === 'none' && writer !== undefined) return manifest
+    if (choice !== 'disks') {
+      if (source === 'remote-log' && isStoreAhead(manifest, local))
+        return intactPrefix(objects, manifest, this.#ports.signal)
+      const { ends } = this.#plan
+      if (writer === undefined || ends === undefined) return manifest
+      return clampBackup(this.#ports, { objects, manifest, topic: this.#topic.name, ends })
+    }
+    if (!isStoreAhead(manifest, local)) return manifest
+    // A backup has no consistent prefix: it lacks the records that later ones have superseded.
+    if (source === 'backup') return { ...manifest, isReplaceable: true }
+    if (typeof local !== 'object') return manifest
+    if (local.sharedEndOffset < local.startOffset) return discard(manifest, local)
+    // A segment would keep the old outcome of a transaction that is open on the disks.
+    const endOffset = min(local.sharedEndOffset, local.stableEndOffset)
+    return { ...truncateEnd(manifest, endOffset), sequence: manifest.sequence, hasDiverged: false }
+  }
+
+  /** Keeps the leader epoch, by which a slow run can tell that the partition is in use again. */
+  async #fence(objects: PartitionObjects, amended: Manifest, stored: StoredManifest | undefined) {
+    const { writer } = this.#plan
+    if (writer === undefined) return amended
+    const { ownerEpoch = -1, leaderEpoch = -1 } = stored?.manifest ?? {}
+    if (ownerEpoch > writer.ownerEpoch) throw supersededError()
+    if (stored !== undefined && ownerEpoch === writer.ownerEpoch) {
+      const isInUse = leaderEpoch >= writer.leaderEpoch || !isHeld(this.#ports.metadata.image)
+      const isDone = manifestCodec.encode(amended).equals(manifestCodec.encode(stored.manifest))
+      if (isInUse || isDone) return stored.manifest
+    }
+    const claimed = claim(amended, { ownerEpoch: writer.ownerEpoch, leaderEpoch })
+    return (await objects.writeManifest(claimed, stored?.version)).manifest
+  }
+
+  async #report(
+    partition: number,
+    { manifest, local, storedEndOffset }: Partition,
+    isTopicReplaced: boolean,
+  ): Promise<RestoredPartition> {
+    const { clock, signal } = this.#ports
+    const { stored, choice, writer } = this.#plan
+    const source = this.#source
+    const objects = this.#objectsOf(partition)
+    const isReplaced = isTopicReplaced || isStoreAhead(manifest, local)
+    // A remote log that is still ahead could not be cut back, because its partition is offline.
+    const prefersStore = choice === 'store' || writer === undefined || source === 'remote-log'
+    const isKept = local !== 'absent' && !(isReplaced && prefersStore)
+    if (!isKept && source === 'backup' && choice === 'store') await this.#verifyBackup(objects)
+    const isChecked = !isKept && source === 'remote-log'
+    const described = describePartition(manifest, {
+      retention: retentionOf(stored.backup, this.#topic),
+      authorEpoch: stored.authorEpoch,
+      nowMs: clock.now(),
+      storedEndOffset,
+      damagedRanges: isChecked ? await damagedRanges(objects, manifest, signal) : [],
+    })
+    const subject = { topic: this.#topic.name, partition }
+    this.conflicts.push(...recordConflicts(subject, { manifest, local, isReplaced }))
+    const isExpected = source === 'remote-log' || (source === 'backup' && !this.#isCopyDisabled)
+    return {
+      ...described,
+      endOffset: isKept && typeof local === 'object' ? local.endOffset : manifest.endOffset,
+      isMissing: described.isMissing && isExpected && !isKept,
+      isKept,
+    }
+  }
+
+  /**
+   * A leader that cannot load its backup would stall the restore, after the logs that it replaces
+   * are gone. Only a writer downloads the segments.
+   */
+  async #verifyBackup(objects: PartitionObjects): Promise<void> {
+    const { manifest } = (await objects.readManifest()) ?? {}
+    if (manifest === undefined || manifest.extents.length === 0) return
+    const { writer, segmentSlots } = this.#plan
+    if (writer === undefined) {
+      const missing = new Set(manifest.extents.map(({ name }) => name))
+      for await (const listed of objects.list()) for (const { name } of listed) missing.delete(name)
+      const [name] = missing
+      if (name !== undefined) throw objects.missing(name)
+      return
+    }
+    for (const extent of manifest.extents) {
+      await segmentSlots.acquire()
+      await readBackupSegment(objects, manifest, extent).finally(() => segmentSlots.release())
+    }
+  }
+
+  #forEach<T>(count: number, task: (partition: number) => Promise<T>): Promise<T[]> {
+    const partitions = Array.from({ length: count }, (_, partition) => partition)
+    const concurrency = this.#plan.ends ? maxConcurrentClamps : maxConcurrentPartitions
+    return mapConcurrently(partitions, concurrency, (partition) =>
+      retryOnRace(() => task(partition)).catch((error: unknown) => {
+        // Keys have ids in place of topic names, so the remedy names the partition.
+        const prefix = `${this.#ports.store.location}/${this.#objectsOf(partition).keyOf('')}`
+        const remedy = `Put back an intact copy, or move all objects out of ${prefix} to restore ${topicPartitionKey(this.#topic.name, partition)} without records`
+        throw withRemedy(error, remedy)
+      }),
+    )
+  }
+
+  #objectsOf(partition: number): PartitionObjects {
+    return new PartitionObjects(this.#ports.store, this.#id, partition, this.#root)
+  }
+
+  #config(key: string): string | undefined {
+    return this.#topic.configs.find(({ name }) => name === key)?.value
+  }
+
+  #isLeftover(manifest: Manifest, hadManifest: boolean): boolean {
+    return isLeftover(manifest, { ownerEpoch: this.#plan.stored.authorEpoch, hadManifest })
+  }
+}
