@@ -73,5 +73,10 @@ export function recordConflicts(
     const remark = isUncertain ? ', unless its next leader has them (it has none now)' : ''
     add('disks', [startOffset, endOffset], ` in the store${remark}`)
   }
+  if (isUncertain && isReplaced) {
+    const description = 'any records that are only on the disks (it has no leader to compare)'
+    const range = { startOffset: 0n, endOffset: -1n }
+    conflicts.push({ lostBy: 'store', ...subject, ...range, description, isUncertain })
+  }
   return conflicts
 }

@@ -85,6 +85,7 @@ it('writes nothing to a store that is ahead, and shows what each choice loses', 
     'disks orders: offsets 1 to 2 in the store',
     'disks prices: offsets 0 to 0 in the store, unless its next leader has them (it has none now)',
     'store plain: the topic and its records, which are only on the disks',
+    'store prices: any records that are only on the disks (it has no leader to compare)',
     'store prices: offsets 0 to 3 on the disks',
   ])
   expect(image.restore?.phase).toBe('comparing')
@@ -98,6 +99,20 @@ it('waits for a leader of each partition, and then takes over by itself', async 
   await restore()
   expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
 })
+
+it.each(['disks', 'store'] as const)(
+  'carries out the choice of the %s only once every leader has compared its log',
+  async (source) => {
+    const { image, ends, restore, causes, manifestAt, pricesPrefix } = await hold()
+    ends.set('orders-0', 1n).set('prices-0', undefined)
+    const message = expect.stringContaining('Cannot compare prices-0 with the store')
+    expect([await restore(source), isHeld(image)]).toMatchObject([{ message }, true])
+    ends.set('prices-0', 7n)
+    await restore(source)
+    expect([isHeld(image), manifestAt(pricesPrefix).isReplaceable]).toEqual([false, false])
+    expect(causes('prices')).toEqual(['clean', 'clean'])
+  },
+)
 
 it('waits for a choice about the records of a topic that no metadata has', async () => {
   const { upload, restore } = await hold()

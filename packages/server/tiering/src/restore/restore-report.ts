@@ -61,6 +61,7 @@ const conflict = struct({
   /** -1, like the offsets, unless records are lost. */
   partition: int32,
   startOffset: int64,
+  /** Also -1 if it is unknown. */
   endOffset: int64,
   description: string,
   /** The partition has no leader that could be compared, so nothing may be lost after all. */

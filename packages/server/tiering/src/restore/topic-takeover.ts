@@ -1,9 +1,11 @@
 /** Compares what the store has of one topic with the disks, and fences its writers (rule B3). */
 import { mapConcurrently, type Semaphore } from '@naru/async'
-import { min } from '@naru/base'
+import { min, ObjectStoreError } from '@naru/base'
 import {
+  awaitsAllReplicas,
   type BackupTopic,
   type ClusterRestore,
+  isActive,
   isHeld,
   type RecordSource,
   recordSourceOf,
@@ -138,12 +140,12 @@ export class TopicTakeover {
 
   /** Reads, compares, amends and fences a manifest. A rerun reaches the same result. */
   async #takeOver(partition: number): Promise<Partition> {
-    const { metadata, compareLog, signal } = this.#ports
+    const { metadata, signal } = this.#ports
     const { topicId } = this.#topic
     if (signal.aborted) throw new RemoteLogError('FENCED', 'The broker is stopping')
     const isAbsent = metadata.image.topicsById.get(topicId)?.partitions[partition] === undefined
     const compare = async (manifest: Manifest) =>
-      isAbsent ? ('absent' as const) : compareLog({ topicId, partition }, manifest)
+      isAbsent ? ('absent' as const) : this.#compare(partition, manifest)
     if (this.#source === 'none') {
       const manifest = emptyManifest(noLog)
       return { manifest, local: await compare(manifest), storedEndOffset: 0n }
@@ -167,6 +169,31 @@ export class TopicTakeover {
     const isLeftToLeader = stored === undefined && !isAbsent && !(isVoid && hadManifest)
     const fenced = isLeftToLeader ? amended : await this.#fence(objects, amended, stored)
     return { manifest: fenced, local, storedEndOffset }
+  }
+
+  /**
+   * The store counts as ahead of a log that was not compared, and may replace records that only the
+   * disks have. A choice is therefore not carried out while a leader is about to be elected.
+   */
+  async #compare(partition: number, manifest: Manifest): Promise<LocalState> {
+    const { topicId, name } = this.#topic
+    const { choice, writer } = this.#plan
+    const local = await this.#ports.compareLog({ topicId, partition }, manifest)
+    const isChosen = writer !== undefined && choice !== 'none' && this.#source !== 'none'
+    if (local !== undefined || !isChosen || !this.#expectsLeader(partition)) return local
+    const message = `Cannot compare ${topicPartitionKey(name, partition)} with the store until it has a leader that responds`
+    throw new ObjectStoreError('UNAVAILABLE', message)
+  }
+
+  #expectsLeader(partition: number): boolean {
+    const { topicsById, brokers } = this.#ports.metadata.image
+    const state = topicsById.get(this.#topic.topicId)?.partitions[partition]
+    if (state === undefined) return false
+    const { leader, replicas, isr, elr } = state
+    const isElectable = isr.length + elr.length > 0 || awaitsAllReplicas(state)
+    const areRunning = replicas.flatMap((id) => brokers.get(id) ?? []).every(isActive)
+    // A restore from the store needs every broker, so one that is down will return.
+    return leader >= 0 || (isElectable && (areRunning || this.#plan.choice === 'store'))
   }
 
   /** Whether the partition starts afresh in the store. Rejects if that would hide a loss. */
