@@ -59,6 +59,9 @@ export function logComparer(
     const leader = partitions?.[partition]?.leader ?? -1
     if (leader < 0) return undefined
     const request = { topic, topicId, partition, manifest: manifestCodec.encode(manifest) }
-    return (await operations.call(leader, compareLogOperation, request))?.logs[0]
+    const local = (await operations.call(leader, compareLogOperation, request))?.logs[0]
+    if (!local?.isBehind || image.history?.cause !== 'store-ahead') return local
+    // Undeclared snapshots use leader epochs again, so equal epochs do not prove equal records.
+    return { ...local, sharedEndOffset: min(local.sharedEndOffset, local.startOffset) }
   }
 }
