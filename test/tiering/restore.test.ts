@@ -32,8 +32,11 @@ async function read(client: Client, topic: string): Promise<string[]> {
   return records.map(({ offset, value }) => `${offset}:${value}`)
 }
 
-async function connectAsAdmin({ bootstrap, security }: TemporaryCluster): Promise<Client> {
-  return connect(bootstrap, { ...(await adminOptions(security)), retryTimeoutMs: 60_000 })
+async function connectAsAdmin(
+  { bootstrap, security }: TemporaryCluster,
+  retryTimeoutMs = 60_000,
+): Promise<Client> {
+  return connect(bootstrap, { ...(await adminOptions(security)), retryTimeoutMs })
 }
 
 function restore({ bootstrap, security }: TemporaryCluster, ...flags: string[]) {
@@ -148,7 +151,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   })
 
   expect((await restore(oldCluster, '--yes')).stderr).toMatch(
-    /^\S+ Cannot restore the cluster: The store at \S+ belongs to no other cluster/m,
+    /^\S+ Cannot restore the cluster: The cluster needs no restore: .* no other cluster/m,
   )
   await after.admin.createTopic('stray', { partitions: 1 })
   expect((await restore(newCluster, '--yes')).stderr).toContain(
@@ -191,11 +194,12 @@ it('a restore brings back settings and committed data, and fences the old cluste
   })
   expect(await after.admin.groups.lag('jobs')).toMatchObject([{ topic: 'orders', committed: 2n }])
 
-  // The old cluster still accepts records, but can neither upload nor delete.
+  // The old cluster is held, so it can neither upload nor delete.
   await before.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '200' })
-  await send('orders', 'fenced')
-  await logged(oldCluster, 'has taken it over')
-  await before.admin.deleteTopic('orders')
+  await logged(oldCluster, 'store-ahead')
+  await using impatient = await connectAsAdmin(oldCluster, 500)
+  await expect(impatient.producer().send({ topic: 'orders', value: 'fenced' })).rejects.toThrow()
+  await expect(impatient.admin.deleteTopic('orders')).rejects.toThrow('naru cluster restore')
   await after.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '200' })
   await after.producer().send({ topic: 'orders', value: 'new' })
   expect(await read(after, 'orders')).toEqual(['0:a', '1:b', '2:new'])
