@@ -17,8 +17,9 @@ export class AckRecorder {
   #waiters: { count: number; resolve: () => void }[] = []
   acknowledged = 0
 
-  constructor(client: Client, options: { topic: string; partitions: number }) {
-    this.#producer = client.producer({ batchSize: 2_000 })
+  /** `lingerMs` paces the loops, for a test that needs constant writes rather than many. */
+  constructor(client: Client, options: { topic: string; partitions: number; lingerMs?: number }) {
+    this.#producer = client.producer({ batchSize: 2_000, lingerMs: options.lingerMs ?? 0 })
     this.#topic = options.topic
     this.#byPartition = Array.from({ length: options.partitions }, () => [])
     this.#next = this.#byPartition.map(() => 0)

@@ -3,7 +3,6 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { type Client, connect } from '@naru/client'
-import { supportedFeatures } from '@naru/metadata'
 import { Kafka, logLevel } from 'kafkajs'
 import { beforeAll, expect, it } from 'vitest'
 import { AckRecorder } from '../support/ack-recorder.ts'
@@ -13,9 +12,9 @@ import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { entryPointOf, hasHistory, oldestCommit } from './installed-commit.ts'
+import { awaitInSync, latestLevel, levelOf } from './upgrade-steps.ts'
 
 const oldestLevel = 5
-const latestLevel = supportedFeatures.find(({ name }) => name === 'naru.version')?.max
 const topic = 'orders'
 const partitions = 3
 
@@ -25,19 +24,6 @@ const current = undefined
 beforeAll(async () => {
   oldest = await entryPointOf(oldestCommit)
 })
-
-async function levelOf({ admin }: Client): Promise<number | undefined> {
-  return (await admin.cluster.features()).find(({ feature }) => feature === 'naru.version')?.level
-}
-
-/** The condition for stopping the next broker. */
-async function awaitInSync(broker: ClusterBroker): Promise<void> {
-  await using client = await connect(broker.bootstrap)
-  await eventually('all replicas are in sync', async () => {
-    const all = await client.admin.partitions.list()
-    return all.every(({ isr, replicas }) => isr.length === replicas.length) || undefined
-  })
-}
 
 /** Writes one aborted and one committed record to a partition that `leader` leads. */
 async function writeTransactions(client: Client, leader: ClusterBroker): Promise<void> {
