@@ -464,3 +464,19 @@ it('a timestamp lookup skips a segment whose first append is still pending', asy
   expect(await env.clock.drive(lookup)).toBeUndefined()
   await env.waitForConfirmation()
 })
+
+it('a shutdown during the write of a witness is clean', async () => {
+  const env = await setup({ 'a-0': 'ack' })
+  env.append('a-0')
+  await env.waitForConfirmation()
+  let isWriting = false
+  env.disk.delay = (operation, path) => {
+    const isWitness = operation === 'write' && path.includes('.journal/')
+    isWriting ||= isWitness
+    return isWitness ? 1_000 : 0
+  }
+  await env.until(() => isWriting)
+  await env.close()
+  expect(await restartAndAudit(env)).toEqual([])
+  expect(env.directory.start.kind).toBe('clean')
+})

@@ -116,7 +116,7 @@ export class WritePipeline {
     for (const log of this.#logs.values()) await this.groupCommit.waitForIdle(log)
     await this.checkpointer.waitForIdle()
     // Nothing may be acknowledged after this point: recovery trusts the clean checkpoint.
-    this.groupCommit.stop()
+    await this.groupCommit.stopAfterWitness()
     await this.flusher.flushAll()
     await this.snapshotter.writeFinal(this.#logs.values().filter(isFullyWritten))
     for (const log of this.#logs.values()) await this.storage.waitForIdle(log)

@@ -114,6 +114,13 @@ export class GroupCommit {
     this.#notifyIdleWaiters()
   }
 
+  /** Stops once no witness is in flight, which would make a shutdown count as a crash. */
+  async stopAfterWitness(): Promise<void> {
+    while (!this.#isStopped && this.#roundsInFlight.some(({ runs }) => runs.length === 0))
+      await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+    this.stop()
+  }
+
   #hasOutstandingWrites(log: Log): boolean {
     return (
       (!log.isPaused && !log.pending.isEmpty) ||
