@@ -7,9 +7,17 @@ import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import { TransactionClient } from '../transactions/transaction-client.ts'
 import type { History } from './history.ts'
 import { userTopics } from './topic-changes.ts'
-import { type AcknowledgedWrite, deletableKey, entryOf, type Write } from './writes.ts'
+import {
+  type AcknowledgedWrite,
+  deletableKey,
+  entryOf,
+  isSamePartition,
+  type Write,
+} from './writes.ts'
 
 const keys = ['k0', 'k1', 'k2', deletableKey]
+
+export const consumed = { topicId: fixedTopic.topicId, partition: 0 }
 
 /** Called as a write is sent. The returned function is called if it is acknowledged. */
 export type WriteObserver = (write: Write) => (acknowledged: AcknowledgedWrite) => void
@@ -17,6 +25,8 @@ export type WriteObserver = (write: Write) => (acknowledged: AcknowledgedWrite) 
 export class Clients {
   /** When the last acknowledged commit of each kind was sent. Monotonic. */
   readonly committedMs = { transaction: -1, position: -1 }
+  /** The group's position before it has committed any in this history. -1 if it has none. */
+  initialPosition: bigint | undefined
   readonly #history: History
   readonly #random: SeededRandom
   readonly #observer: WriteObserver
@@ -36,7 +46,7 @@ export class Clients {
       new TransactionClient(history, this.#random, { ...options, transactionalId })
     const [plain, group, transactional] = [connect('plain'), connect('group'), connect('first')]
     this.#clients = [plain, group, transactional]
-    void this.#repeat(40, () => this.#write(plain, this.#nextPartition()))
+    void this.#repeat(50, () => this.#write(plain, this.#nextPartition()))
     void this.#repeat(300, () => this.#commitPosition(group))
     void this.#runTransactions(transactional)
   }
@@ -56,7 +66,7 @@ export class Clients {
   /** Any failure leads to a new epoch, which aborts the transaction. */
   #runTransactions(client: TransactionClient): Promise<void> {
     let producer: ProducerIdAndEpoch | undefined
-    return this.#repeat(120, async () => {
+    return this.#repeat(150, async () => {
       const next = await (producer === undefined
         ? client.initProducerId({ producerId: -1n, producerEpoch: -1 })
         : this.#transact(client, producer))
@@ -74,6 +84,9 @@ export class Clients {
     if (partitions.length === 0) return undefined
     for (const name of new Set([random.pick(partitions), random.pick(partitions)]))
       if (!(await this.#write(client, name, producer))) return undefined
+    const commitsPosition = this.initialPosition !== undefined && random.chance(0.3)
+    if (commitsPosition && isError(await client.commitOffset(this.#position, producer)))
+      return undefined
     await clock.sleep(random.below(60))
     const sentMs = clock.monotonic()
     const result = await client.endTransaction(producer, random.chance(0.7))
@@ -82,13 +95,16 @@ export class Clients {
   }
 
   async #commitPosition(client: TransactionClient): Promise<void> {
-    const { writes, clock } = this.#history
-    const last = writes.findLast(
-      ({ name }) => name.topicId === fixedTopic.topicId && name.partition === 0,
-    )
-    const sentMs = clock.monotonic()
-    if (!isError(await client.commitOffset(Number(last?.offset ?? 0))))
-      this.committedMs.position = sentMs
+    this.initialPosition ??= await readPosition(client)
+    if (this.initialPosition === undefined) return
+    const sentMs = this.#history.clock.monotonic()
+    if (!isError(await client.commitOffset(this.#position))) this.committedMs.position = sentMs
+  }
+
+  /** The group has consumed all that was acknowledged. */
+  get #position(): number {
+    const last = this.#history.writes.findLast(({ name }) => isSamePartition(name, consumed))
+    return Number(last?.offset ?? -1) + 1
   }
 
   /** Resolves with whether the write was acknowledged. */
@@ -133,4 +149,11 @@ export class Clients {
       }),
     )
   }
+}
+
+/** Resolves with undefined after a failure, as while a transaction has a pending position. */
+async function readPosition(client: TransactionClient): Promise<bigint | undefined> {
+  const response = await client.fetchStableOffset()
+  if (isError(response)) return undefined
+  return response.groups[0]?.topics[0]?.partitions[0]?.committedOffset
 }

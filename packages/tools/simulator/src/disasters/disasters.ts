@@ -125,7 +125,8 @@ export class Disasters {
     // Undeclared snapshots of different ages break the guarantees of Raft, with or without a store.
     const isMixed = !isUndeclared && random.chance(0.5)
     let copies = pickSet().map((copy, index) => (isMixed ? (pickSet()[index] ?? copy) : copy))
-    if (kind === 'two of three disks') copies = copies.toSpliced(random.below(copies.length), 1)
+    if (kind === 'two of three disks')
+      copies = copies.toSpliced(random.below(history.options.voters), 1)
     const medium = isUndeclared ? 'snapshot' : random.pick<Medium>(['files', 'declared snapshot'])
     this.#install(copies, medium)
     if (isUndeclared) world.undeclared = history
@@ -136,6 +137,7 @@ export class Disasters {
   #install(copies: readonly MachineCopy[], medium: Medium): ClusterNode[] {
     const history = this.#world.current
     history.writes = [...new Set(copies.flatMap(({ writes }) => writes))]
+    history.copiedIndex = Math.min(...copies.map((copy) => copy.history.index))
     return copies.map((copy) => installCopy(history, copy, medium))
   }
 

@@ -1,6 +1,7 @@
 /** The machines of a cluster from one disaster to the next, on a network of their own. */
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { emptyImage, type MetadataImage } from '@naru/metadata'
+import type { RestoreReport } from '@naru/tiering'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -27,6 +28,10 @@ export class History extends ReplicationCluster {
   readonly declaredNodes = new Set<ClusterNode>()
   /** What consumers must find, including the writes that the copied disks have brought along. */
   writes: AcknowledgedWrite[] = []
+  /** The index of the earliest history of which it has a disk, or -1. */
+  copiedIndex = -1
+  /** The last restore that the operator has seen to its end, and when it began. Monotonic. */
+  restored: { readonly report: RestoreReport; readonly sinceMs: number } | undefined
   isDestroyed = false
   readonly #previous: History | undefined
   readonly #settings: Settings
@@ -35,7 +40,7 @@ export class History extends ReplicationCluster {
   constructor(seed: number, shared: Shared, previous: History | undefined) {
     const settings = brokerSettings()
     const data = (random: SeededRandom) => ({ ...dataOptions(random), brokerSettings: settings })
-    super(seed, { cluster: clusterOptions, data }, shared)
+    super(seed, { cluster: (random) => clusterOptions(random, previous), data }, shared)
     this.index = previous === undefined ? 0 : previous.index + 1
     this.#previous = previous
     this.#settings = settings
@@ -88,11 +93,11 @@ export class History extends ReplicationCluster {
 }
 
 /** Other components cover the faults of networks and disks. */
-function clusterOptions(random: SeededRandom): ClusterOptions {
+function clusterOptions(random: SeededRandom, previous: History | undefined): ClusterOptions {
   return {
     ...randomFailoverOptions(random),
     voters: 3,
-    observers: 0,
+    observers: previous?.options.observers ?? (random.chance(0.12) ? 1 : 0),
     electionTimeoutMs: 300,
     liveness: { sessionTimeoutMs: 600 },
     logLimits: {
@@ -117,7 +122,8 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
     lossChance: 0,
     slowDiskChance: 0,
     journalBytes: 32_768,
-    segmentBytes: random.pick([500, 2_000]),
+    coordinatorCacheBytes: random.pick([0, undefined, undefined]),
+    segmentBytes: random.pick([700, 2_500]),
     tiering: {
       segmentBytes: random.pick([500, 8_000]),
       chunkBytes: 1_000,
@@ -134,8 +140,8 @@ function brokerSettings(): Settings {
     'transaction.state.log.replication.factor': 3,
     'remote.log.storage.system.enable': true,
     'naru.remote.storage.url': 's3://simulated',
-    'naru.remote.upload.interval.ms': 200,
-    'remote.log.manager.task.interval.ms': 80,
+    'naru.remote.upload.interval.ms': 240,
+    'remote.log.manager.task.interval.ms': 120,
     'naru.remote.storage.sweep.interval.ms': 1_500,
     'log.retention.check.interval.ms': 400,
   }

@@ -19,6 +19,7 @@ import type { History } from './history.ts'
 import type { AcknowledgedWrite } from './writes.ts'
 
 export interface MachineCopy extends Backup {
+  readonly history: History
   /** The replica key of the metadata log. */
   readonly key: string
   /** The writes in the local logs of the broker's eligible replicas. */
@@ -36,7 +37,7 @@ export function copyMachine(history: History, node: ClusterNode): MachineCopy {
     const isEligible = state !== undefined && [...state.isr, ...state.elr].includes(node.id)
     return isEligible && offset >= (startOffsets.get(`${name.topic}-${name.partition}`) ?? 0n)
   })
-  return { ...backUp(history, node), key: node.disk.key, writes }
+  return { ...backUp(history, node), history, key: node.disk.key, writes }
 }
 
 /** Fills the machine that has the same node id in `history`, and returns its node. */

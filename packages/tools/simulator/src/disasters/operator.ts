@@ -53,6 +53,7 @@ export async function operate(
 /** Confirms the dry run, with a random choice if it asks for one. */
 async function restoreCluster(world: World, { restorer }: SimulatedBroker, status: string) {
   if (!/(with|run) naru cluster restore/i.test(status)) return undefined
+  const { audit, current, nowMs: sinceMs } = world
   const dryRun = await restorer?.restore({ isDryRun: true })
   if (dryRun === undefined || isError(dryRun) || dryRun.report === undefined) return undefined
   const { conflicts, unknownRemoteLogIds, unknownBackupIds } = dryRun.report
@@ -62,7 +63,9 @@ async function restoreCluster(world: World, { restorer }: SimulatedBroker, statu
   const source = isEmptyCluster ? undefined : world.random.pick(['disks', 'store'] as const)
   for (const conflict of conflicts) if (conflict.lostBy === source) acceptLoss(world, conflict)
   for (const id of [...unknownRemoteLogIds, ...unknownBackupIds]) acceptUnknownLog(world, id)
-  await restorer?.restore({ isDryRun: false, source })
+  audit.agree(current, [{ kind: source === 'disks' ? 'later-writes' : 'later-logs', sinceMs }])
+  const result = await restorer?.restore({ isDryRun: false, source })
+  if (!isError(result) && result?.report) current.restored = { report: result.report, sinceMs }
   return source === undefined ? 'cluster restore' : `cluster restore --from ${source}`
 }
 

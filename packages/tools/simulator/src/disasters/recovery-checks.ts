@@ -7,6 +7,7 @@ import { endOffsetOf } from '@naru/records'
 import { checkInvariant } from '../raft/raft-history.ts'
 import { fetchRequest } from '../replication/fetch-request.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import { consumed } from './clients.ts'
 import type { History } from './history.ts'
 import { requestLeader } from './leader-requests.ts'
 import { entriesIn } from './stored-log.ts'
@@ -89,6 +90,7 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
     return write.key !== key || (write.offset ?? offset) !== offset
   })
   checkInvariant(unwritten === undefined, 'what is read was written', () => subject(unwritten))
+  checkContinuation(world, name, read.entries)
   // The audit checks how the start offset of a remote log advances.
   const startOffset = logOf(world, name)?.startOffset ?? 0n
   for (const [invariant, entries] of [
@@ -99,6 +101,33 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
     const [lost] = missingEntries(expected, read.entries, options)
     checkInvariant(lost === undefined, invariant, () => subject(lost))
   }
+}
+
+/** New records must begin neither below the end that a restore reported, nor below a position. */
+function checkContinuation(world: World, name: TopicIdPartition, entries: readonly Entry[]): void {
+  const { current: history } = world
+  const { report, sinceMs = 0 } = history.restored ?? {}
+  const first = entries.find(({ content }) => {
+    const write = world.writes.get(content)
+    return write?.history === history.index && write.sentMs >= sinceMs
+  })
+  // Undeclared snapshots serve clients before they are held.
+  if (first === undefined || history === world.undeclared) return
+  const subject = `history ${history.index} wrote offset ${first.offset} of ${name.topic}-${name.partition}`
+  const topic = report?.topics.find(({ topicId }) => topicId === name.topicId)
+  const { isKept = true, endOffset = 0n } = topic?.partitions[name.partition] ?? {}
+  checkInvariant(
+    isKept || first.offset >= endOffset,
+    'a partition continues at its reported end',
+    () => `${subject}, expected >= ${endOffset}`,
+  )
+  const position = world.clients.get(history)?.initialPosition ?? -1n
+  const isFromStore = report !== undefined && history.image.restore?.choice === 'store'
+  checkInvariant(
+    !isFromStore || !isSamePartition(name, consumed) || first.offset >= position,
+    'a position from the store skips no new record',
+    () => `${subject}, expected >= ${position}`,
+  )
 }
 
 /** Reads as `read_uncommitted`. Resolves with undefined if the topic is deleted meanwhile. */

@@ -12,8 +12,8 @@ import { type Entry, isSamePartition, missingEntries } from './writes.ts'
 
 type PartitionId = Pick<TopicIdPartition, 'topicId' | 'partition'>
 
-/** `author` is the index of the history that has put something in the store. */
-type Authored<T> = T & { readonly author: number }
+/** `author` is the index of the history that has put something in the store at `writtenMs`. */
+type Authored<T> = T & { readonly author: number; readonly writtenMs: number }
 
 /** The author of a log is that of its end offset. */
 type StoredLog = Authored<
@@ -27,6 +27,10 @@ export type Loss =
   /** A partition of -1 stands for all. */
   | ({ readonly kind: 'records'; readonly fromOffset: bigint } & PartitionId)
   | { readonly kind: 'metadata'; readonly topicId: string }
+  /** What a previous owner, which still runs, writes from the dry run on. Monotonic. */
+  | { readonly kind: 'later-writes'; readonly sinceMs: number }
+  /** The same, but only in logs that the backup of the metadata does not list (rule B5). */
+  | { readonly kind: 'later-logs'; readonly sinceMs: number }
   /** Includes the records of the operator's own history. */
   | { readonly kind: 'remote-log'; readonly remoteLogId: string }
 
@@ -40,8 +44,10 @@ export class StoreAudit {
   #logs = new Map<string, StoredLog>()
   /** The backup of the metadata, by topic id. */
   #topics: ReadonlyMap<string, StoredTopic> = new Map()
+  /** The index of the history that has written it. */
+  #topicsAuthor = 0
   /** Outlasts a rollback of the store, which may bring back what was given up. */
-  #agreed: readonly Authored<Loss>[] = []
+  #agreed: readonly (Loss & { readonly author: number })[] = []
   /** By history, the backup of the metadata at its start. */
   readonly #initialTopics = new Map<History, ReadonlyMap<string, StoredTopic>>()
   /** By history and topic id, the last version of the configs that had a retention limit. */
@@ -84,7 +90,7 @@ export class StoreAudit {
   backUp(): () => void {
     const store = this.#store
     const objects = store.keys().map((key) => [key, store.read(key) as Buffer] as const)
-    const [logs, topics] = [new Map(this.#logs), this.#topics]
+    const [logs, topics, author] = [new Map(this.#logs), this.#topics, this.#topicsAuthor]
     return () => {
       const { onChange } = store
       store.onChange = undefined
@@ -93,6 +99,7 @@ export class StoreAudit {
       store.onChange = onChange
       this.#logs = new Map(logs)
       this.#topics = topics
+      this.#topicsAuthor = author
     }
   }
 
@@ -117,23 +124,31 @@ export class StoreAudit {
     // Undefined for an operator.
     const writer = this.#histories.find(({ processes }) => processes.has(process))
     const location = locate(key)
-    if (key === markerKey) this.owner = writer?.index ?? this.owner
+    if (key === markerKey && writer !== undefined) this.#onMarker(writer)
     else if (key === metadataKey) this.#onMetadata(after, writer)
     else if (location !== undefined && (location.name === 'manifest' || before !== undefined))
       this.#onLog(location, writer)
   }
 
+  #onMarker(writer: History): void {
+    this.owner = writer.index
+    this.agree(writer, [{ kind: 'later-logs', sinceMs: writer.clock.monotonic() }])
+  }
+
   #onMetadata(bytes: Buffer | undefined, writer: History | undefined): void {
-    const previous = this.#topics
+    const [previous, previousAuthor] = [this.#topics, this.#topicsAuthor]
+    const origin = this.#originOf(writer)
     const backup = bytes && storedMetadataCodec.decode(bytes).backup
     const topics = (backup?.topics ?? []).map((topic): StoredTopic => {
       const version = versionOf(new Map(topic.configs.map(({ name, value }) => [name, value])))
       const old = previous.get(topic.topicId)
       const isSame = old !== undefined && describe(old) === describe({ ...topic, version })
-      return isSame ? old : { ...topic, version, author: writer?.index ?? 0 }
+      return isSame ? old : { ...topic, version, ...origin }
     })
     this.#topics = new Map(topics.map((topic) => [topic.topicId, topic]))
-    if (writer === undefined) return
+    this.#topicsAuthor = origin.author
+    // The store was rolled back to a history that the one on the disks has already replaced.
+    if (writer === undefined || previousAuthor < writer.copiedIndex) return
     for (const [topicId, old] of previous) {
       const current = this.#topics.get(topicId)
       const isKept =
@@ -160,19 +175,23 @@ export class StoreAudit {
     const { prefix } = location
     const old = this.#logs.get(prefix)
     const listing = listLog(this.#store, prefix)
-    const author = writer?.index ?? 0
+    const origin = this.#originOf(writer)
     const known = new Map(old?.entries.map((entry) => [entry.offset, entry]))
     const entries = listing.entries.map((entry) => {
       const existing = known.get(entry.offset)
-      return existing?.content === entry.content ? existing : { ...entry, author }
+      return existing?.content === entry.content ? existing : { ...entry, ...origin }
     })
-    const endAuthor = old?.endOffset === listing.endOffset ? old.author : author
-    const log = { ...location, ...listing, entries, author: endAuthor }
+    const { author, writtenMs } = old?.endOffset === listing.endOffset ? old : origin
+    const log = { ...location, ...listing, entries, author, writtenMs }
     this.#logs.set(prefix, log)
     if (writer === undefined) return
     if (old !== undefined) this.#checkKept(old, log, writer)
-    for (const later of this.#histories.slice(author + 1))
+    for (const later of this.#histories.slice(writer.index + 1))
       checkNotAssigned(this.#protectedPart(log), writer, later)
+  }
+
+  #originOf(writer: History | undefined): Authored<unknown> {
+    return { author: writer?.index ?? 0, writtenMs: writer?.clock.monotonic() ?? 0 }
   }
 
   #checkKept(previous: StoredLog, log: StoredLog, writer: History): void {
@@ -209,23 +228,40 @@ export class StoreAudit {
         if (log.author <= loss.author) endOffset = 0n
         entries = entries.filter(({ author }) => author > loss.author)
       }
+      if (loss.kind === 'later-writes' || (loss.kind === 'later-logs' && !this.#isListed(log))) {
+        entries = entries.filter((entry) => !isWrittenSince(entry, loss))
+        if (isWrittenSince(log, loss))
+          endOffset = min(endOffset, (entries.at(-1)?.offset ?? -1n) + 1n)
+      }
       if (loss.kind !== 'records' || loss.topicId !== log.topicId) continue
       if (loss.partition >= 0 && loss.partition !== log.partition) continue
-      if (log.author < loss.author) endOffset = min(endOffset, loss.fromOffset)
+      const keptEndOffset = loss.fromOffset > log.startOffset ? loss.fromOffset : 0n
+      if (log.author < loss.author) endOffset = min(endOffset, keptEndOffset)
       entries = entries.filter((it) => it.author >= loss.author || it.offset < loss.fromOffset)
     }
     return { ...log, endOffset, entries }
   }
 
-  #isGivenUp({ topicId, author }: StoredTopic): boolean {
-    return this.#agreed.some(
-      (loss) => loss.kind === 'metadata' && loss.topicId === topicId && loss.author > author,
+  #isListed({ topicId, partition, logId }: LogLocation): boolean {
+    const { partitions = 0, remoteLogId } = this.#topics.get(topicId) ?? {}
+    return partition < partitions && logId === (remoteLogId ?? topicId)
+  }
+
+  #isGivenUp(topic: StoredTopic): boolean {
+    return this.#agreed.some((loss) =>
+      loss.kind === 'later-writes'
+        ? isWrittenSince(topic, loss)
+        : loss.kind === 'metadata' && loss.topicId === topic.topicId && loss.author > topic.author,
     )
   }
 
   #isAbandoned(logId: string): boolean {
     return this.#agreed.some((loss) => loss.kind === 'remote-log' && loss.remoteLogId === logId)
   }
+}
+
+function isWrittenSince(it: Authored<unknown>, loss: { author: number; sinceMs: number }): boolean {
+  return it.author < loss.author && it.writtenMs >= loss.sinceMs
 }
 
 /** An old cluster must upload nothing at offsets that its successor has assigned. */
@@ -245,7 +281,7 @@ function checkNotAssigned(log: StoredLog, writer: History, later: History): void
   )
 }
 
-function describe(topic: Omit<StoredTopic, 'author'>): string {
+function describe(topic: Omit<StoredTopic, 'author' | 'writtenMs'>): string {
   const { name, version, partitions, remoteLogId } = topic
   return `${name} (version ${version}, ${partitions} partitions, remote log ${remoteLogId})`
 }
