@@ -129,6 +129,43 @@ it('keeps the hold if the old cluster uploads between the comparison and the tak
   expect([isHeld(image), manifestAt(`${logPrefix}0/`).endOffset]).toEqual([false, 2n])
 })
 
+it('keeps the hold if the old cluster backs up a topic between the comparison and the takeover', async () => {
+  const { store, image, restore } = await hold()
+  const stored = storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
+  const topic = { topicId: `${'A'.repeat(21)}Q`, name: 'later', remoteLogId: null, configs: [] }
+  const topics = [...stored.backup.topics, { ...topic, partitions: 1, replicationFactor: 1 }]
+  const later = { ...stored, stamp: stored.stamp + 1n, backup: { ...stored.backup, topics } }
+  store.onChange = () => {
+    store.onChange = undefined
+    store.write(metadataKey, storedMetadataCodec.encode(later))
+  }
+  expect([await restore(), isHeld(image)]).toMatchObject([undecided, true])
+})
+
+it('cuts a remote log back to before a transaction that is open on the disks', async () => {
+  const { old, ends, restore, losses, manifestAt, logPrefix } = await hold()
+  const { compareLog } = old
+  ends.set('orders-0', 2n)
+  old.compareLog = async (name, manifest) => {
+    const local = await compareLog(name, manifest)
+    return local?.isBehind ? { ...local, stableEndOffset: 1n } : local
+  }
+  expect(await losses()).toContain('disks orders: offsets 1 to 2 in the store')
+  await restore('disks')
+  expect(manifestAt(`${logPrefix}0/`).endOffset).toBe(1n)
+})
+
+it('recreates a topic only once every broker has deleted its logs', async () => {
+  const { clock, old, image, ends, restore } = await hold()
+  ends.set('prices-0', 0n)
+  const running = new ClusterRestorer(old.ports).run({ isDryRun: false, source: 'store' })
+  await clock.drive(clock.sleep(60_000))
+  expect(image.topics.has('prices')).toBe(false)
+  expect(await running).toMatchObject({ message: expect.stringContaining('has deleted its logs') })
+  await restore('store')
+  expect([image.topics.has('prices'), isHeld(image)]).toEqual([true, false])
+})
+
 it.each(['disks', 'store'] as const)(
   'reaches the same state from the %s after an outage from any request on',
   async (source) => {

@@ -5,6 +5,7 @@ import { compactionMutations } from './compaction.ts'
 import { controllerMutations } from './controller.ts'
 import { demotionMutations } from './demotion.ts'
 import { groupMutations } from './groups.ts'
+import { historyMutations } from './histories.ts'
 import { logMutations } from './log.ts'
 import type { Mutation } from './mutation.ts'
 import { partitionMutations } from './partition.ts'
@@ -29,6 +30,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['shares', shareMutations],
   ['tiering', [...tieringMutations, ...clusterRestoreMutations]],
   ['restore', simulatedRestoreMutations],
+  ['disasters', historyMutations],
 ])
 
 export function mutationNamed(rule: string): Mutation {
