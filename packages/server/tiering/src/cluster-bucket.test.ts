@@ -170,6 +170,16 @@ it('allows no write before it has compared the metadata with its backup', async 
   expect(isHeld(cluster.image)).toBe(true)
 })
 
+it('accepts its own backup after a lower naru.version has made it forget the store', async () => {
+  const { clock, clusterOf, start, epochOf } = setUp()
+  await epochOf(start())
+  const { cluster, ports } = clusterOf()
+  await clock.drive(new MetadataBackupWriter(ports).runOnce())
+  for (const level of [9, 12])
+    replay(cluster.image, { type: 'feature', name: 'naru.version', level })
+  expect([await epochOf(start()), isHeld(cluster.image)]).toEqual([0, false])
+})
+
 it('takes the marker again if the store is rolled back to an earlier history', async () => {
   const { clock, store, clusterOf, start, epochOf, advance } = setUp()
   const bucket = start()

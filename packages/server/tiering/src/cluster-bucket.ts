@@ -1,5 +1,5 @@
 /** Rule T1: establishes that the store is this history's, and keeps checking that it still is. */
-import { backoffMs, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
+import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import {
   historyIdOf,
   isHeld,
@@ -8,7 +8,7 @@ import {
   validateTieringEnabled,
 } from '@naru/metadata'
 import { isError } from '@naru/model'
-import { isAhead, readMetadataBackup } from './backup/stored-metadata.ts'
+import { isAhead, readMetadataBackup, type StoredMetadata } from './backup/stored-metadata.ts'
 import { RemoteLogError } from './errors.ts'
 import {
   isOwnMarker,
@@ -130,15 +130,27 @@ export class ClusterBucket implements Bucket, Disposable {
    */
   async #compareMetadata(): Promise<void> {
     const { store, metadata } = this.#options
-    // The writer of the backup reports a corrupt one.
-    const stored = await readMetadataBackup(store).catch((error: unknown) => {
-      if (!(error instanceof RemoteLogError)) throw error
-    })
+    const stored = await this.#readBackup()
     if (stored === undefined || !isAhead(stored, metadata)) return
     await this.reportAhead(() => isAhead(stored, metadata))
     if (!isAhead(stored, metadata)) return
-    const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore`
+    const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore, which needs naru.version 12`
     throw new ObjectStoreError('MISCONFIGURED', message)
+  }
+
+  /** Ignores a corrupt backup, which its writer reports. */
+  #readBackup(): Promise<StoredMetadata | undefined> {
+    return readMetadataBackup(this.store).catch((error: unknown) => {
+      if (error instanceof RemoteLogError) return undefined
+      throw error
+    })
+  }
+
+  /** A cluster forgets its stamp below naru.version 10. Its own backup would then seem ahead. */
+  async #lastStamp(): Promise<bigint> {
+    const { metadata } = this.#options
+    const stored = metadata.image.history === undefined ? await this.#readBackup() : undefined
+    return stored === undefined || isAhead(stored, metadata) ? 0n : max(stored.stamp, 0n)
   }
 
   async #createMarker(knownId: string | undefined): Promise<StoredMarker> {
@@ -156,7 +168,11 @@ export class ClusterBucket implements Bucket, Disposable {
     // Below that level, the controller may not know the command.
     const result =
       validateTieringEnabled(metadata.image) ??
-      (await metadata.submit({ type: 'bindRemoteStore', storeId, backupStamp: 0n }))
+      (await metadata.submit({
+        type: 'bindRemoteStore',
+        storeId,
+        backupStamp: await this.#lastStamp(),
+      }))
     if (!isError(result)) return result.storeId
     const message = `Cannot record the id of ${this.store.location} in the metadata: ${result.message}`
     throw new ObjectStoreError('UNAVAILABLE', message)
