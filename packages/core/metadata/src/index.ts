@@ -101,6 +101,7 @@ export {
   isRestoring,
   isUndecided,
   loadingPartitions,
+  wasEmpty,
 } from './restore/cluster-restore.ts'
 export { historyIdOf } from './restore/history.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'

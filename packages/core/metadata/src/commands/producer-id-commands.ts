@@ -25,7 +25,7 @@ export const producerIdCommands = {
       }
     },
   }),
-  /** A restored broker below `naru.version` 12 waits for this. A new history skips the ids. */
+  /** A restored broker of an older version waits for this. If ids were lost, a history skips them. */
   skipProducerIds: defineCommand({
     request: struct({}),
     response: struct({}),

@@ -3,7 +3,7 @@ import { kafkaErrors } from '@naru/model'
 import { int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { isRestoring } from '../restore/cluster-restore.ts'
+import { isRestoring, wasEmpty } from '../restore/cluster-restore.ts'
 import { validateTieringEnabled } from '../settings/feature-levels.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
@@ -55,6 +55,13 @@ export const tieringCommands = {
         (remoteLogId): MetadataRecord => ({ type: 'remoteLogDeletionConfirmed', remoteLogId }),
       )
       records.push({ type: 'remoteStore', storeId, backupStamp: image.backupStamp })
+      if (image.restore?.phase === 'fencing')
+        records.push({
+          type: 'clusterRestore',
+          ...image.restore,
+          phase: 'comparing',
+          choice: 'none',
+        })
       return { records, response: {} }
     },
   }),
@@ -78,8 +85,9 @@ function validateReplaceable(image: MetadataImage, previousStoreId: string): str
   if (image.remoteStoreId !== previousStoreId)
     return `The cluster uses store ${image.remoteStoreId}, expected ${previousStoreId}`
   // A held cluster has no other way out if its store is lost for good.
-  if (isRestoring(image) && image.restore?.phase !== 'comparing')
-    return 'The cluster is being restored from its store'
+  const { phase } = image.restore ?? {}
+  const hasOwnState = !wasEmpty(image) && (phase === 'comparing' || phase === 'fencing')
+  if (isRestoring(image) && !hasOwnState) return 'The cluster is being restored from its store'
   const [topicId] = image.remoteLogIds.keys()
   if (topicId === undefined) return undefined
   return `Topic ${image.topicsById.get(topicId)?.name} is tiered. To give up its remote records, set remote.storage.enable=false and remote.log.delete.on.disable=true`

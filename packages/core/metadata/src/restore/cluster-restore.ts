@@ -49,6 +49,11 @@ export function isUndecided({ restore }: MetadataImage): boolean {
   return restore.phase === 'fencing' && restore.choice === 'none'
 }
 
+/** Whether the cluster is restored into empty disks, as it always was in older versions. */
+export function wasEmpty({ restore, history }: MetadataImage): boolean {
+  return restore === undefined || history === undefined || history.cause === 'restored-from-store'
+}
+
 /** A topic could take the name of one that is yet to be restored, or lose its place in the plan. */
 export function validateNotHeld(image: MetadataImage, action: string): KafkaError | undefined {
   if (!isHeld(image)) return undefined

@@ -4,6 +4,7 @@ import { beforeEach, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { naruVersion } from '../settings/feature-levels.ts'
+import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { isHeld } from './cluster-restore.ts'
 import { highestLeaderEpoch, historyIdOf } from './history.ts'
@@ -117,12 +118,32 @@ it.each([
     expect(cluster.errorOf(command) === 'REPLICA_NOT_AVAILABLE').toBe(expected)
 })
 
-it('raises naru.version for good, but not on a report while a node lacks the level', () => {
+it('holds the cluster on the report of a broker, although the controller has no store', () => {
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
+  cluster.runOrThrow(start('store-ahead'))
+  expect(isHeld(cluster.image)).toBe(true)
+})
+
+it('holds a cluster whose brokers alone are configured with a store', () => {
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
+  cluster.image.staticConfigs.set(1, [{ name: remoteStorageKey, value: 'true' }])
+  cluster.runOrThrow(start())
+  expect(isHeld(cluster.image)).toBe(true)
+})
+
+it('compares again if the store is replaced during the takeover', () => {
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
+  cluster.runOrThrow(start('store-ahead'))
+  const bounds = { leaderEpoch: 0, nextProducerId: 0n, features: [] }
+  const historyId = historyIdOf(cluster.image)
+  cluster.runOrThrow({ type: 'beginRestore', historyId, storeId: 's', choice: 'store', ...bounds })
+  cluster.runOrThrow({ type: 'replaceRemoteStore', previousStoreId: 's', storeId: 'new' })
+  expect(cluster.image.restore).toMatchObject({ phase: 'comparing', choice: 'none' })
+})
+
+it('raises naru.version for good, but not on the report of a broker', () => {
   cluster.runOrThrow(setLevel(11))
-  const { features } = cluster
-  cluster.features = [{ name: naruVersion, min: 1, max: 11 }]
-  expect(cluster.errorOf(start('store-ahead'))).toBe('INVALID_UPDATE_VERSION')
-  cluster.features = features
+  expect(cluster.errorOf(start('store-ahead'))).toBe('UNSUPPORTED_VERSION')
   cluster.runOrThrow(start())
   expect(cluster.image.features.get(naruVersion)).toBe(12)
   expect(cluster.errorOf(setLevel(11))).toBe('INVALID_UPDATE_VERSION')

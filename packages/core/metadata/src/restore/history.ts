@@ -5,14 +5,14 @@
  * See docs/internals/decisions/0015-one-history.md.
  */
 import { max } from '@naru/base'
-import { isError, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
+import { kafkaErrors, LEADER_EPOCHS_PER_HISTORY, type Result } from '@naru/model'
 import { partitionChanges } from '../brokers/brokers.ts'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
 import type { History, MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { encodingLevel, historyLevel, naruVersion } from '../settings/feature-levels.ts'
-import { validateUpgrade } from '../settings/features.ts'
+import { hasBrokerWithStore } from '../settings/static-configs.ts'
 
 /** Leaves room for the elections of the last history. */
 export const maxLeaderEpoch = 2 ** 31 - 1 - LEADER_EPOCHS_PER_HISTORY
@@ -26,7 +26,7 @@ const maxElapsedMs = 2 ** 29 * 1_000
 export interface HistoryStart {
   readonly cause: History['cause']
   readonly nowMs: number
-  /** Whether the brokers are configured with an object store. */
+  /** Whether the caller knows of an object store. A dedicated controller has none of its own. */
   readonly hasRemoteStorage: boolean
   /** The highest leader epoch that is known to be in use outside the metadata. */
   readonly usedLeaderEpoch?: number
@@ -62,7 +62,8 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   ]
   if (encodingLevel(image, []) < historyLevel)
     records.unshift({ type: 'feature', name: naruVersion, level: historyLevel })
-  const usesStore = start.hasRemoteStorage || image.remoteLogIds.size > 0
+  const usesStore =
+    start.hasRemoteStorage || hasBrokerWithStore(image) || image.remoteLogIds.size > 0
   if (image.remoteStoreId === undefined || !usesStore) return records
   // Rule H2: the store may hold what the abandoned history wrote at the offsets that come next.
   const { ownerEpoch = 0, leaderEpoch = 0 } = image.restore ?? {}
@@ -88,11 +89,15 @@ export function decideStartHistory(
   context: DecideContext,
 ): Decision<Result<object>> {
   if (parentId !== historyIdOf(image)) return enterHistory(image, context)
-  // A report may arrive during a rolling upgrade, whose older nodes could not read the record.
-  const rejection = cause === 'store-ahead' && validateUpgrade(image, historyLevel, context)
-  if (isError(rejection)) return { records: [], response: rejection }
+  const isReport = cause === 'store-ahead'
+  // A report about what an older version has tolerated must not finalize an upgrade.
+  if (isReport && encodingLevel(image, []) < historyLevel) {
+    const message = `A hold requires naru.version >= ${historyLevel}, got ${encodingLevel(image, [])}`
+    return { records: [], response: kafkaErrors.UNSUPPORTED_VERSION.withMessage(message) }
+  }
   const { nowMs, settings } = context
-  const hasRemoteStorage = settings.hasRemoteStorage === true
+  // Without the hold, the broker would repeat its report until the leader epochs are used up.
+  const hasRemoteStorage = isReport || settings.hasRemoteStorage === true
   const records = startHistory(image, { cause, nowMs, hasRemoteStorage })
   return { records, response: {}, isPartial: true }
 }

@@ -12,7 +12,7 @@ import { type BackupPart, type BackupTopic, isRestorableSetting } from './metada
 
 type Records = Result<readonly MetadataRecord[]>
 
-/** Applies the result of `settingChanges`, and inherits the deletions that the store awaits. */
+/** Applies the result of `replaceSettings` or `addSettings`, and inherits the deletions that the store awaits. */
 export function decideRestoreSettings(
   image: MetadataImage,
   {
@@ -75,9 +75,12 @@ export function decideRestoreTopic(
   )
   const configs = new Map([...pinned, ...topic.configs].map((it) => [it.name, it.value]))
   const settingOf = (key: string) => configs.get(key) ?? defaultOf(key)
-  const added = assignment.map((replicas, index) =>
-    newPartition(image, { topicId, partition: current.length + index, replicas, settingOf }),
-  )
+  // A restore that an older version has begun has a first leader epoch, but no history.
+  const { leaderEpoch } = image.restore
+  const added = assignment.map((replicas, index) => ({
+    ...newPartition(image, { topicId, partition: current.length + index, replicas, settingOf }),
+    leaderEpoch,
+  }))
   const isLoading = new Set(loading)
   const partitions = [...current, ...added].flatMap((state): MetadataRecord[] => {
     if (isLoading.has(state.partition)) return [{ ...recoverFromStore(state), type: 'partition' }]

@@ -56,6 +56,11 @@ function reportedConfig(image: MetadataImage, name: string): string | undefined 
   return latest
 }
 
+/** Whether the brokers have reported that they use an object store. */
+export function hasBrokerWithStore(image: MetadataImage): boolean {
+  return reportedConfig(image, remoteStorageKey) === 'true'
+}
+
 /** On a dedicated controller, what a broker sets takes precedence over its own settings. */
 export function inheritSettings(image: MetadataImage, own: ControllerSettings): ControllerSettings {
   if (own.isDedicated !== true) return own
@@ -73,7 +78,7 @@ export function inheritSettings(image: MetadataImage, own: ControllerSettings): 
     isDeletionEnabled: deletion === undefined ? own.isDeletionEnabled : deletion === 'true',
     // Only brokers use the registry and the object store.
     hasSchemaRegistry: inherited(schemaRegistryKey) !== undefined,
-    hasRemoteStorage: inherited(remoteStorageKey) === 'true',
+    hasRemoteStorage: hasBrokerWithStore(image),
     configDefault: (name) => inherited(name) ?? own.configDefault(name),
   }
 }

@@ -104,8 +104,7 @@ async function prepare(
     ...log,
     survivor,
     intactIds: options.intactIds,
-    // A dedicated controller does not have the configs of the brokers.
-    hasRemoteStorage: config.role === 'controller' || config.get(remoteStorageKey),
+    hasRemoteStorage: config.get(remoteStorageKey),
     nowMs: max(BigInt(Math.floor(options.clock.now())), supersededAtMs + 1n),
     lastEpochOf: ({ name }, partition) =>
       assigned.get(topicPartitionKey(name, partition))?.lastEpoch,

@@ -184,7 +184,7 @@ export class PartitionBackup {
       return { claimed, isExtensible: this.#writer.sharesLastBatch }
     throw new RemoteLogError(
       'DIVERGED',
-      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for naru cluster restore, and lacks all newer records. ${this.#remedy}`,
+      `Log ${replica.log.name} has lost records that its backup has, so the backup is kept for a restore, and lacks all newer records. ${this.#remedy}`,
     )
   }
 
