@@ -25,7 +25,7 @@ export const producerIdCommands = {
       }
     },
   }),
-  /** A restored broker of an older version waits for this. If ids were lost, a history skips them. */
+  /** A restored broker of an older version waits for this. A history skips any lost ids. */
   skipProducerIds: defineCommand({
     request: struct({}),
     response: struct({}),

@@ -174,6 +174,8 @@ const handlers: ReplayHandlers = {
   remoteLog(image, { remoteLogId, topicId, manifests }) {
     assert(image.topicsById.has(topicId), `remoteLog record for unknown topic ${topicId}`)
     image.remoteLogIds.set(topicId, remoteLogId)
+    // A restore may bring back a remote log whose deletion is pending.
+    image.deletedRemoteLogs.delete(remoteLogId)
     if (manifests.length === 0) return
     const partitions = image.remoteManifests.get(remoteLogId) ?? new Set()
     for (const partition of manifests) partitions.add(partition)

@@ -12,7 +12,7 @@ import { type BackupPart, type BackupTopic, isRestorableSetting } from './metada
 
 type Records = Result<readonly MetadataRecord[]>
 
-/** Applies the result of `replaceSettings` or `addSettings`, and inherits the deletions that the store awaits. */
+/** Applies a batch of settings, and inherits the deletions that the store awaits. */
 export function decideRestoreSettings(
   image: MetadataImage,
   {

@@ -1,5 +1,5 @@
 import { max, TimeSlicer } from '@naru/base'
-import { backUpInSteps, type MetadataBackup } from '@naru/metadata'
+import { backUpInSteps, historyIdOf, type MetadataBackup } from '@naru/metadata'
 import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
@@ -15,12 +15,19 @@ const announceTimeoutMs = 2_000
 /** A change is backed up within this many task intervals. Each backup visits every partition. */
 const tasksPerUpdate = 3
 
+interface Update {
+  readonly backup: MetadataBackup
+  readonly content: Buffer
+  readonly index: bigint
+  readonly historyId: bigint
+}
+
 /** Keeps `backups/metadata` up to date. Two brokers may do so at once. */
 export class MetadataBackupWriter {
   readonly status: TaskStatus
   readonly #ports: ClusterPorts
   readonly #slicer: TimeSlicer
-  #confirmed: { backup: MetadataBackup; content: Buffer; index: bigint } | undefined
+  #lastUpdate: Update | undefined
   /** Monotonic times. */
   #nextUpdateMs = 0
   #nextReadMs = 0
@@ -36,6 +43,12 @@ export class MetadataBackupWriter {
     return this.#confirmed?.backup
   }
 
+  /** The backup of an earlier history may list the deletion of a topic that has been restored. */
+  get #confirmed(): Update | undefined {
+    const update = this.#lastUpdate
+    return update?.historyId === historyIdOf(this.#ports.metadata.image) ? update : undefined
+  }
+
   async runOnce(): Promise<void> {
     const { metadata, topicDefault, settings, clock, signal } = this.#ports
     const nowMs = clock.monotonic()
@@ -45,22 +58,22 @@ export class MetadataBackupWriter {
     const index = metadata.lastIndex
     if (nowMs < this.#nextUpdateMs || confirmed?.index === index) return
     this.#nextUpdateMs = nowMs + Math.min(intervalMs, tasksPerUpdate * settings.taskIntervalMs)
+    const historyId = historyIdOf(metadata.image)
     const steps = backUpInSteps(metadata.image, topicDefault)
     let step = steps.next()
     for (; !step.done; step = steps.next()) await this.#slicer.yield()
     const backup = step.value
-    const update = { backup, content: contentCodec.encode(backup), index }
+    const update = { backup, content: contentCodec.encode(backup), index, historyId }
     if (!confirmed?.content.equals(update.content)) {
-      this.#confirmed = undefined
+      this.#lastUpdate = undefined
       const write = () => retryOnRace(() => this.#write(update))
       if (!(await this.status.attempt(write, signal))) return
       this.#nextReadMs = nowMs + intervalMs
     }
-    this.#confirmed = update
+    this.#lastUpdate = update
   }
 
-  async #write(update: { backup: MetadataBackup; content: Buffer; index: bigint }): Promise<void> {
-    const { backup, content, index } = update
+  async #write({ backup, content, index }: Update): Promise<void> {
     const { bucket, clock } = this.#ports
     const { ownerEpoch, stored } = await this.#read()
     const isOurs = stored?.ownerEpoch === ownerEpoch

@@ -7,10 +7,10 @@ import {
   type Command,
   type MetadataBackup,
   replaceSettings,
+  wasEmpty,
 } from '@naru/metadata'
 import { isError, type KafkaError, transactionStateTopic } from '@naru/model'
 import type { RestorePorts } from '../ports.ts'
-import { wasEmpty } from './chosen-metadata.ts'
 import type { RestoreReport } from './restore-report.ts'
 
 const maxConcurrentCommands = 16
@@ -35,8 +35,7 @@ export async function applyRestore(
   const topicIds = [...image.topics.values()].flatMap(({ topicId, name }) => {
     const topic = restored.get(topicId)
     const isDeleted = topic === undefined && name !== transactionStateTopic && !report.keepsMetadata
-    const isReplaced = topic?.source === 'backup' && topic.partitions.every((it) => !it.isKept)
-    return isDeleted || isReplaced ? topicId : []
+    return isDeleted || topic?.isReplaced ? topicId : []
   })
   const error = await submitAll(ports, [{ type: 'clearTopics', historyId, topicIds }])
   if (error !== undefined) return error
@@ -46,7 +45,7 @@ export async function applyRestore(
     await sleep(clock, pollIntervalMs, signal)
   return (
     (await submitAll(ports, settingCommands(ports, restore))) ??
-    (await submitAll(ports, topicCommands(restore))) ??
+    (await submitAll(ports, topicCommands(restore), maxConcurrentCommands)) ??
     (await submitAll(ports, [{ type: 'finishRestore', historyId }]))
   )
 }
@@ -81,9 +80,13 @@ function topicCommands({ historyId, report, backup }: Restore): Command[] {
 }
 
 /** Stops at the first rejection. */
-async function submitAll({ metadata }: RestorePorts, commands: readonly Command[]) {
+async function submitAll(
+  { metadata }: RestorePorts,
+  commands: readonly Command[],
+  concurrency = 1,
+) {
   let error: KafkaError | undefined
-  await mapConcurrently(commands, maxConcurrentCommands, async (command) => {
+  await mapConcurrently(commands, concurrency, async (command) => {
     const response = error ?? (await metadata.submit(command))
     if (isError(response)) error ??= response
   })

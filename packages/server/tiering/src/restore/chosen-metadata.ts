@@ -1,4 +1,4 @@
-import { backUpMetadata, type ClusterRestore, type MetadataImage } from '@naru/metadata'
+import { backUpMetadata, type ClusterRestore, wasEmpty } from '@naru/metadata'
 import { metadataKey, readMetadataBackup, type StoredMetadata } from '../backup/stored-metadata.ts'
 import { missingError, withRemedy } from '../errors.ts'
 import type { RestorePorts } from '../ports.ts'
@@ -13,11 +13,6 @@ export interface ChosenMetadata extends StoredMetadata {
 }
 
 const noBackup = { ownerEpoch: -1, authorEpoch: 0, index: 0n, stamp: -1n, version: undefined }
-
-/** Whether the cluster is restored into empty disks, as it always was in older versions. */
-export function wasEmpty({ restore, history }: MetadataImage): boolean {
-  return restore === undefined || history === undefined || history.cause === 'restored-from-store'
-}
 
 /**
  * The metadata that the cluster is to have: that of the store if it is ahead and not given up, and

@@ -1,5 +1,5 @@
 /** Describes what each choice between the disks and the store loses (rule H2). */
-import { pluralize } from '@naru/base'
+import { min, pluralize } from '@naru/base'
 import { countOwnSettings, type MetadataBackup, topicDifferences } from '@naru/metadata'
 import type { TopicPartition } from '@naru/model'
 import type { Manifest } from '@naru/remote-log'
@@ -49,6 +49,39 @@ export type LocalState = LogComparison | 'absent' | undefined
 /** Whether the store has records of a partition that its leader lacks, or is not known to have. */
 export function isStoreAhead({ startOffset, endOffset }: Manifest, local: LocalState): boolean {
   return typeof local === 'object' ? local.isBehind : endOffset > startOffset
+}
+
+/** Whether a remote log has deleted records that the disks still have. */
+export function hasDeletedRecords(manifest: Manifest, local: LocalState): local is LogComparison {
+  return typeof local === 'object' && local.startOffset < min(manifest.startOffset, local.endOffset)
+}
+
+/** The deletion may be the mistake that the restore is to undo, so it needs a choice too. */
+export function deletionConflicts(
+  subject: TopicPartition,
+  manifest: Manifest,
+  local: LocalState,
+): Conflict[] {
+  if (!hasDeletedRecords(manifest, local)) return []
+  const [startOffset, endOffset] = [local.startOffset, min(manifest.startOffset, local.endOffset)]
+  const offsets = `offsets ${startOffset} to ${endOffset - 1n}`
+  const common = { ...subject, isUncertain: false }
+  const uploaded = { startOffset: manifest.startOffset, endOffset: manifest.endOffset }
+  return [
+    {
+      lostBy: 'disks',
+      ...common,
+      ...uploaded,
+      description: `the deletion of ${offsets}. Its log is uploaded again`,
+    },
+    {
+      lostBy: 'store',
+      ...common,
+      startOffset,
+      endOffset,
+      description: `${offsets} on the disks, which were deleted since`,
+    },
+  ]
 }
 
 /** The records that are lost if `manifest` is cut back to `local`, or else replaces it. */

@@ -2,8 +2,9 @@
 import { ObjectStoreError } from '@naru/base'
 import { configKey, imageRecords, isHeld, replay, restoreImage } from '@naru/metadata'
 import { isError, offsetsTopic, resourceTypes } from '@naru/model'
-import { manifestCodec } from '@naru/remote-log'
+import { advanceStart, manifestCodec } from '@naru/remote-log'
 import { expect, it } from 'vitest'
+import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { metadataKey, storedMetadataCodec } from '../backup/stored-metadata.ts'
 import { setUp } from '../testing/lost-cluster.ts'
 import { ClusterRestorer, type RestoreRequest } from './cluster-restorer.ts'
@@ -113,6 +114,60 @@ it.each(['disks', 'store'] as const)(
     expect(causes('prices')).toEqual(['clean', 'clean'])
   },
 )
+
+it.each([
+  { source: 'disks', expected: { startOffset: 0n, endOffset: 0n } },
+  { source: 'store', expected: { startOffset: 2n, endOffset: 3n } },
+] as const)(
+  'lets the $source decide about records that were deleted since the copy',
+  async ({ source, expected }) => {
+    const { store, restore, losses, manifestAt, logPrefix } = await hold()
+    const deleted = advanceStart(manifestAt(`${logPrefix}0/`), 2n)
+    store.write(`${logPrefix}0/manifest`, manifestCodec.encode(deleted))
+    expect(await restore()).toMatchObject(undecided)
+    expect(await losses()).toEqual([
+      'disks orders: the deletion of offsets 0 to 1. Its log is uploaded again',
+      'store orders: offsets 0 to 1 on the disks, which were deleted since',
+    ])
+    await restore(source)
+    expect(manifestAt(`${logPrefix}0/`)).toMatchObject(expected)
+  },
+)
+
+it('replaces a tiered topic whose disks have other records at the end of its remote log', async () => {
+  const { old, store, image, restore, losses, manifestAt, logPrefix } = await hold()
+  const before = image.topics.get('orders')
+  const remoteLogIds = new Map(image.remoteLogIds)
+  const { compareLog } = old
+  old.compareLog = async (target, manifest) => {
+    const local = await compareLog(target, manifest)
+    if (local === undefined || target.topicId !== before?.topicId) return local
+    // The fingerprint of the first owner exposes the first partition.
+    const isBehind = target.partition === 0 && (manifest.ownerEpoch === 0 || manifest.hasDiverged)
+    return { ...local, endOffset: 9n, isBehind, sharedEndOffset: isBehind ? 0n : 3n }
+  }
+  expect((await losses()).filter((loss) => loss.startsWith('store orders'))).toEqual([
+    'store orders: offsets 0 to 8 on the disks',
+    'store orders: offsets 3 to 8 on the disks',
+  ])
+  const outage = new ObjectStoreError('MISCONFIGURED', 'down')
+  store.fault = () => (manifestAt(`${logPrefix}0/`).ownerEpoch > 0 ? outage : undefined)
+  expect(isError(await restore('store'))).toBe(true)
+  store.fault = undefined
+  await restore('store')
+  expect(image.topics.get('orders')).not.toBe(before)
+  expect([isHeld(image), image.remoteLogIds]).toEqual([false, remoteLogIds])
+  expect([...image.deletedRemoteLogs.values()].map(({ topic }) => topic)).not.toContain('orders')
+})
+
+it('offers the deleter no backup of an earlier history', async () => {
+  const { clock, old } = await setUp(true)
+  const writer = new MetadataBackupWriter(old.ports)
+  await clock.drive(writer.runOnce())
+  expect(writer.backup).toBeDefined()
+  old.cluster.runOrThrow({ type: 'startHistory', cause: 'store-ahead', parentId: 0n })
+  expect(writer.backup).toBeUndefined()
+})
 
 it('waits for a choice about the records of a topic that no metadata has', async () => {
   const { upload, restore } = await hold()

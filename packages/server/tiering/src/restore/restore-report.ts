@@ -48,6 +48,8 @@ const restoredTopic = struct({
   partitions: array(restoredPartition),
   /** `remote.log.copy.disable` was set, so the records may be of any age. */
   isCopyDisabled: tagged(0, 0, boolean, false),
+  /** The topic is deleted from the disks, and created again under its id. */
+  isReplaced: tagged(1, 0, boolean, false),
 })
 
 const changedDefault = struct({ name: string, previousValue: string, value: string })

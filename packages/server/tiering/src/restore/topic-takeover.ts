@@ -39,7 +39,13 @@ import { PartitionObjects, type StoredManifest } from '../partition-objects.ts'
 import type { RestorePorts } from '../ports.ts'
 import { readBackupSegment } from './backup-reader.ts'
 import { clampBackup, holdsPositions, type RestoredEnds } from './clamp-positions.ts'
-import { isStoreAhead, type LocalState, recordConflicts } from './conflicts.ts'
+import {
+  deletionConflicts,
+  hasDeletedRecords,
+  isStoreAhead,
+  type LocalState,
+  recordConflicts,
+} from './conflicts.ts'
 import { damagedRanges, intactPrefix } from './intact-prefix.ts'
 import {
   type Conflict,
@@ -73,6 +79,11 @@ interface Partition {
   readonly local: LocalState
   /** The highest end offset of its objects, if the disks have no log of it. */
   readonly storedEndOffset: bigint
+  /**
+   * The disks have other records where the remote log ends. A follower finds those by their leader
+   * epochs, which undeclared snapshots use again, so only the deletion of its log is certain.
+   */
+  readonly isOverwritten: boolean
 }
 
 export class TopicTakeover {
@@ -102,8 +113,9 @@ export class TopicTakeover {
     // A backup lacks the tombstones that compaction has removed, so it cannot continue a log, and
     // the topic is restored as a whole. Positions must match the ends that the store supplies.
     const isReplaced =
-      this.#source === 'backup' &&
-      (holdsPositions(name) || found.some((it) => isStoreAhead(it.manifest, it.local)))
+      this.#source === 'backup'
+        ? holdsPositions(name) || found.some((it) => isStoreAhead(it.manifest, it.local))
+        : found.some(({ isOverwritten }) => isOverwritten)
     const partitions = await this.#forEach(count, (partition) =>
       this.#report(partition, found[partition] as Partition, isReplaced),
     )
@@ -115,6 +127,7 @@ export class TopicTakeover {
       replicationFactor: Math.min(replicationFactor, hosts),
       previousReplicationFactor: replicationFactor,
       isCopyDisabled: this.#isCopyDisabled,
+      isReplaced: isReplaced && partitions.every(({ isKept }) => !isKept),
       partitions,
     }
   }
@@ -148,7 +161,7 @@ export class TopicTakeover {
       isAbsent ? ('absent' as const) : this.#compare(partition, manifest)
     if (this.#source === 'none') {
       const manifest = emptyManifest(noLog)
-      return { manifest, local: await compare(manifest), storedEndOffset: 0n }
+      return { manifest, local: await compare(manifest), storedEndOffset: 0n, isOverwritten: false }
     }
     const objects = this.#objectsOf(partition)
     // Listed first, so that the manifest has whatever a running cluster has completed.
@@ -157,18 +170,25 @@ export class TopicTakeover {
     this.leaderEpoch = Math.max(this.leaderEpoch, stored?.manifest.leaderEpoch ?? 0)
     const hadManifest = metadata.image.remoteManifests.get(this.#id)?.has(partition) ?? false
     const isVoid = await this.#isVoid(objects, stored?.manifest, { isAbsent, hadManifest })
-    const found = stored?.manifest ?? emptyManifest(noLog)
+    const current = stored?.manifest ?? emptyManifest(noLog)
     const truncation = parseMirrorTruncations(this.#config(mirrorTruncationConfig) ?? '')[partition]
-    let manifest = isVoid ? discard(found, noLog) : applyTruncation(found, truncation)
+    let manifest = isVoid ? discard(current, noLog) : applyTruncation(current, truncation)
     let local = await compare(manifest)
     if (isVoid && this.#source === 'remote-log' && typeof local === 'object')
       manifest = discard(manifest, local)
     const amended = await this.#amend(objects, manifest, local)
     if (this.#plan.choice === 'disks' && amended !== manifest) local = await compare(amended)
+    const isOverwritten =
+      this.#source === 'remote-log' &&
+      typeof local === 'object' &&
+      local.isBehind &&
+      local.endOffset >= manifest.endOffset
     // A leader writes the first manifest of its log, and reports one that is lost.
     const isLeftToLeader = stored === undefined && !isAbsent && !(isVoid && hadManifest)
-    const fenced = isLeftToLeader ? amended : await this.#fence(objects, amended, stored)
-    return { manifest: fenced, local, storedEndOffset }
+    const found = { manifest: amended, local, storedEndOffset, isOverwritten }
+    return isLeftToLeader
+      ? found
+      : { ...found, manifest: await this.#fence(objects, found, stored) }
   }
 
   /**
@@ -229,6 +249,9 @@ export class TopicTakeover {
       if (writer === undefined || ends === undefined) return manifest
       return clampBackup(this.#ports, { objects, manifest, topic: this.#topic.name, ends })
     }
+    // The leader would delete its log up to the start of the remote one.
+    if (source === 'remote-log' && hasDeletedRecords(manifest, local))
+      return discard(manifest, local)
     if (!isStoreAhead(manifest, local)) return manifest
     // A backup has no consistent prefix: it lacks the records that later ones have superseded.
     if (source === 'backup') return { ...manifest, isReplaceable: true }
@@ -240,7 +263,11 @@ export class TopicTakeover {
   }
 
   /** Keeps the leader epoch, by which a slow run can tell that the partition is in use again. */
-  async #fence(objects: PartitionObjects, amended: Manifest, stored: StoredManifest | undefined) {
+  async #fence(
+    objects: PartitionObjects,
+    { manifest: amended, isOverwritten }: Partition,
+    stored: StoredManifest | undefined,
+  ) {
     const { writer } = this.#plan
     if (writer === undefined) return amended
     const { ownerEpoch = -1, leaderEpoch = -1 } = stored?.manifest ?? {}
@@ -251,7 +278,9 @@ export class TopicTakeover {
       if (isInUse || isDone) return stored.manifest
     }
     const claimed = claim(amended, { ownerEpoch: writer.ownerEpoch, leaderEpoch })
-    return (await objects.writeManifest(claimed, stored?.version)).manifest
+    // A claim drops the fingerprint, without which a rerun would miss the divergence.
+    const marked = isOverwritten ? { ...claimed, hasDiverged: true } : claimed
+    return (await objects.writeManifest(marked, stored?.version)).manifest
   }
 
   async #report(
@@ -278,6 +307,7 @@ export class TopicTakeover {
     })
     const subject = { topic: this.#topic.name, partition }
     this.conflicts.push(...recordConflicts(subject, { manifest, local, isReplaced }))
+    if (source === 'remote-log') this.conflicts.push(...deletionConflicts(subject, manifest, local))
     const isExpected = source === 'remote-log' || (source === 'backup' && !this.#isCopyDisabled)
     return {
       ...described,
