@@ -3,7 +3,7 @@
  * and resolved into one codec per version, so decoding needs no version checks. Flexible versions
  * (KIP-482) use compact lengths and tagged fields.
  */
-import { assert, type ByteReader, ByteWriter, DecodeError } from '@naru/base'
+import { assert, ByteReader, ByteWriter, DecodeError } from '@naru/base'
 import { maxStringBytes, type TopicId, topicIdFromBytes, topicIdToBytes } from '@naru/model'
 import { BoundedReader } from './bounded-reader.ts'
 
@@ -241,6 +241,36 @@ export function incrementalArray<T>(inner: Type<T>) {
           if (encoding?.version !== version.version) return codec.write(writer, values)
           writeLength(writer, values.length, { isFlexible: version.isFlexible, isShort: false })
           for (const chunk of encoding.writer.finishChunks()) writer.reference(chunk)
+        },
+      }
+    },
+  }
+}
+
+/**
+ * A response that ends with an array that may be too large to decode in one step. The `elements`
+ * are decoded as they are iterated, which is possible once and may throw a DecodeError. The tagged
+ * fields of the response are ignored, so `head` must have neither those nor strings or arrays.
+ */
+export function withLazyArray<F extends Fields, T>(
+  head: F,
+  inner: Type<T>,
+): Type<StructOf<F> & { elements: Iterable<T> }> {
+  return {
+    resolve(version) {
+      const headCodec = requireCodec(struct(head), { ...version, isFlexible: false })
+      const element = requireCodec(inner, version)
+      function* readElements(reader: ByteReader): Generator<T> {
+        const length = readLength(reader, version.isFlexible, false)
+        for (let i = 0; i < length; i++) yield element.read(reader)
+      }
+      return {
+        read: (reader) => ({
+          ...headCodec.read(reader),
+          elements: readElements(new ByteReader(reader.bytes(reader.remaining))),
+        }),
+        write() {
+          throw new TypeError('A lazy array cannot be encoded')
         },
       }
     },

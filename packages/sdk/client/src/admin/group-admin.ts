@@ -20,9 +20,9 @@ import {
   type TopicPartition,
 } from '../partition-views.ts'
 import { checkOptions, is } from '../validation.ts'
-import { listFromAllBrokers } from './all-brokers.ts'
 import { type CoordinatorRequest, findGroup, withCoordinator } from './describe-group.ts'
 import type { GroupListing, GroupMemberView, GroupView } from './group-views.ts'
+import { listGroups } from './list-groups.ts'
 import {
   asCommitted,
   checkReset,
@@ -72,14 +72,7 @@ export class GroupAdmin {
 
   /** Lists the groups of all brokers, sorted by id. */
   async list(): Promise<GroupListing[]> {
-    const groups = await listFromAllBrokers(this.#cluster, async (connection) => {
-      const request = { statesFilter: [], typesFilter: [] }
-      const response = await connection.request(apis.listGroups, request)
-      checkErrorCode(response.errorCode, 'list groups', { address: connection.address })
-      return response.groups.map(({ groupId, groupType, protocolType, groupState }) => {
-        return { groupId, type: groupType.toLowerCase(), protocolType, state: groupState }
-      })
-    })
+    const groups = await listGroups(this.#cluster)
     return groups.sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
   }
 

@@ -1,5 +1,7 @@
 import type { Address } from '@naru/base'
 import type { ForwardedIdentity } from '@naru/protocol'
+import type { GroupListing } from '../admin/group-views.ts'
+import { listGroupsLazily } from '../admin/list-groups.ts'
 import { Client } from '../client.ts'
 import { Cluster } from '../cluster.ts'
 import { type ConnectOptions, resolveOptions } from '../connect.ts'
@@ -39,6 +41,11 @@ export class ForwardingClient extends Client {
     ...options
   }: GroupConsumerOptions<K, V> & RejoinHook): GroupConsumer<K, V> {
     return new GroupConsumer(this.#cluster, options, willRejoin && { willRejoin })
+  }
+
+  /** The groups of all brokers, unsorted. They can be iterated once, which decodes them. */
+  listGroups(signal: AbortSignal): Promise<Iterable<GroupListing>> {
+    return listGroupsLazily(this.#cluster.withSignal(signal))
   }
 
   /** Joins a share group. The caller must close the result. */

@@ -1,5 +1,6 @@
 /** The `naru.admin.v1` services, for cluster operators. */
 import type { BrokerHealth } from '@naru/admin'
+import type { Clock } from '@naru/base'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { AnyService } from '../calls/service.ts'
 import { brokerService } from './broker-service.ts'
@@ -13,6 +14,7 @@ import { topicService } from './topic-service.ts'
 
 export interface AdminPorts extends ClusterServices {
   readonly localMetadata: LocalMetadata
+  readonly clock: Clock
   readonly localAdmin: LocalAdminPorts
   readonly partitions: PartitionExplainer
   readonly storage: StorageInspector
@@ -30,6 +32,6 @@ export function adminServices(ports: AdminPorts): AnyService[] {
     brokerService({ nodeId, image, health, adminFor }),
     partitionService({ partitions, image, adminFor }),
     storageService(ports.storage, adminFor),
-    operationService(localMetadata, adminFor),
+    operationService(localMetadata, adminFor, ports.clock),
   ]
 }

@@ -1,3 +1,4 @@
+import { type Clock, TimeSlicer } from '@naru/base'
 import { isError, type Result, type TopicPartition } from '@naru/model'
 import type { WatchOperationResponse } from '@naru/proto/admin'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
@@ -10,13 +11,16 @@ import { findOperation, listOperations, parseOperationName } from './operation.t
 export function operationService(
   localMetadata: LocalMetadata,
   adminFor: AdminFor,
+  clock: Clock,
 ): Service<'naru.admin.v1.OperationService'> {
   const { image } = localMetadata
+  const slicer = new TimeSlicer(clock)
   return {
     name: 'naru.admin.v1.OperationService',
     unary: {
       ListOperations: async (request) => {
-        const page = paginate(listOperations(image), ({ name }) => name, request)
+        const operations = listOperations(image)
+        const page = await paginate(operations, request, { nameOf: ({ name }) => name, slicer })
         if (isError(page)) return page
         return { operations: page.items, nextPageToken: page.nextPageToken }
       },

@@ -1,4 +1,4 @@
-import type { Clock } from '@naru/base'
+import { type Clock, TimeSlicer } from '@naru/base'
 import type { Client, GroupListing } from '@naru/client'
 import type { MetadataImage } from '@naru/metadata'
 import { isError } from '@naru/model'
@@ -20,6 +20,7 @@ export function groupService(
 ): Service<'naru.v1.GroupService'> {
   // Watchers buffer no records, but each one polls the coordinator every second.
   const watchers = new StreamQuota(limits, { totalBytes: 0, maxBytes: 0 })
+  const slicer = new TimeSlicer(clock)
   /** Wraps a handler with validation of the group id. */
   const withGroup =
     <Q extends { readonly group: string }, R>(handle: (groups: Groups, request: Q) => Promise<R>) =>
@@ -31,7 +32,7 @@ export function groupService(
     name: 'naru.v1.GroupService',
     unary: {
       ListGroups: async (request, { caller, signal }) =>
-        paginateGroups(await caller.client.withSignal(signal).admin.groups.list(), request),
+        paginateGroups(await caller.client.listGroups(signal), request, slicer),
       GetGroup: withGroup(async (groups, { group }) => groupMessage(await groups.describe(group))),
       GetGroupOffsets: withGroup(async (groups, { group }) => {
         return { offsets: (await groups.lag(group)).map(offsetMessage) }
@@ -56,10 +57,13 @@ export function groupService(
   }
 }
 
-function paginateGroups(listings: readonly GroupListing[], request: PageRequest) {
-  // During a coordinator change, both coordinators may list the group.
-  const groups = [...new Map(listings.map((listing) => [listing.groupId, listing])).values()]
-  const page = paginate(groups, ({ groupId }) => groupId, request)
+/** During a coordinator change, both coordinators may list a group. A page has it once. */
+async function paginateGroups(
+  groups: Iterable<GroupListing>,
+  request: PageRequest,
+  slicer: TimeSlicer,
+) {
+  const page = await paginate(groups, request, { nameOf: ({ groupId }) => groupId, slicer })
   if (isError(page)) return page
   return {
     groups: page.items.map(({ groupId: group, type, state }) => {

@@ -93,7 +93,7 @@ async function listTopics(
     if (slicer.shouldYield()) await slicer.yield()
     if (isVisible(name)) selected.push(topic)
   }
-  const page = paginate(selected, ({ name }) => name, request, isFull)
+  const page = await paginate(selected, request, { nameOf: ({ name }) => name, slicer, isFull })
   if (isError(page)) return page
   return { topics: page.items.map(topicMessage), nextPageToken: page.nextPageToken }
 }
