@@ -199,10 +199,18 @@ export class ResidentState<R, S> {
     }
   }
 
+  /** Pauses within a large group, which no request can see before the load has ended. */
   async #restoreAll(ids: ReadonlySet<string>, lastWrites: Map<string, number>): Promise<void> {
-    for await (const state of this.fetch([...ids])) {
-      this.restore(state)
-      lastWrites.set(state.id, state.lastWriteMs)
+    const { core, slicer } = this.#options
+    for await (const { id, records, lastWriteMs } of this.fetch([...ids])) {
+      this.#signal.throwIfAborted()
+      for (const record of records) {
+        if (slicer.shouldYield()) await slicer.yield()
+        this.#signal.throwIfAborted()
+        core.replay(record)
+      }
+      this.onWritten(id, 0n)
+      lastWrites.set(id, lastWriteMs)
     }
   }
 
