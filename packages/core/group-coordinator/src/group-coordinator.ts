@@ -363,6 +363,11 @@ export class GroupCoordinator {
   replay(record: GroupRecord, producerId?: bigint): void {
     if (record.type === 'offset') this.#offsets.replay(record, producerId)
     this.#groups.replay(record)
+    if (record.type === 'consumerMember' && record.value?.topicPattern) {
+      // A load pauses between records, but the first request would match all patterns in one step.
+      const group = this.#groups.get(record.groupId)
+      if (group?.kind === 'consumer') group.subscriptions.resolvePatterns(this.#topics)
+    }
     this.#owners.onChanged(record.groupId)
   }
 

@@ -217,3 +217,23 @@ it.each(['uniform', 'range', 'share'])(
     expect(operationsAt(200) / operationsAt(100)).toBeLessThan(1.2)
   },
 )
+
+it('no request visits all matches of all distinct patterns', () => {
+  const operationsAt = (size: number) => {
+    const harness = new CoordinatorHarness()
+    for (const name of topicNames(size)) harness.setTopic(name, 1)
+    const consumer = (index: number) =>
+      new Consumer(harness, `m${index}`, { topicNames: [], topicPattern: `t.*|x${index}` })
+    for (const member of times(size, consumer)) member.heartbeat()
+    const afterFailover = () => consumer(size).heartbeat()
+    const afterNewTopic = () => {
+      harness.setTopic('topic', 1)
+      consumer(0).heartbeat()
+    }
+    const counts = [afterNewTopic, () => consumer(1).leave()].map(countOperations)
+    harness.failOver()
+    return [...counts, countOperations(afterFailover)]
+  }
+  const [small, large] = [operationsAt(50), operationsAt(200)]
+  for (const [index, count] of small.entries()) expect(large[index]).toBeLessThan(5 * count)
+})

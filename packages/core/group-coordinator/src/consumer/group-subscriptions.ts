@@ -2,6 +2,7 @@ import { type ClassicMemberFields, ClassicTotals } from '../classic-totals.ts'
 import { Tally } from '../tally.ts'
 import type { ConsumerMember, MemberSubscription, VisibleMatches } from './consumer-member.ts'
 import type { GroupTopics } from './group-topics.ts'
+import { PatternUnion } from './pattern-union.ts'
 import { noTopics, TopicLists } from './topic-lists.ts'
 
 type Subscriber = Pick<ConsumerMember, 'memberId' | 'subscription' | 'visibleMatches'>
@@ -14,6 +15,8 @@ export class GroupSubscriptions {
   readonly classic = new ClassicTotals()
   /** The patterns of members without `visibleMatches`. */
   readonly #patterns = new Tally<string>()
+  /** Undefined while there are no `#patterns`, as in most groups. */
+  #union: PatternUnion | undefined
   readonly #onTopicsChanged: () => void
 
   /** `onTopicsChanged` is called when a change of a member may have changed `topicNames`. */
@@ -24,9 +27,14 @@ export class GroupSubscriptions {
 
   /** The names of the topics that any member subscribes to; some may not exist. */
   topicNames(topics: GroupTopics): ReadonlySet<string> {
-    const names = new Set(this.lists.names())
-    for (const matches of this.patternMatches(topics)) for (const name of matches) names.add(name)
-    return names
+    return new Set([...this.lists.names(), ...this.resolvePatterns(topics)])
+  }
+
+  /** The union of `patternMatches`. It costs only as much as has changed since the last call. */
+  resolvePatterns(topics: GroupTopics): Iterable<string> {
+    if (this.#patterns.counts.size === 0) return noTopics
+    this.#union ??= new PatternUnion()
+    return this.#union.update(this.#patterns.counts, topics)
   }
 
   /** The matches of each distinct pattern, apart from those that are in `lists`. */
@@ -62,6 +70,7 @@ export class GroupSubscriptions {
     if (assignor !== null) this.assignors.add(assignor, delta)
     if (topicPattern === '' || member.visibleMatches !== undefined) return
     if (this.#patterns.add(topicPattern, delta)) this.#onTopicsChanged()
+    if (this.#patterns.counts.size === 0) this.#union = undefined
   }
 }
 

@@ -25,6 +25,8 @@ const maxCacheSize = 500_000
 const minEntrySize = 50
 /** The part of the cache that one match takes, in the units of `maxCacheSize`. */
 const matchSize = 1 / 8
+/** How many of the latest topic changes `changesSince` can tell. */
+const maxRecentChanges = 1_000
 
 /** Cluster topic metadata and regex matches, shared by all groups on a broker. */
 export class GroupTopics {
@@ -34,6 +36,9 @@ export class GroupTopics {
    * Names of the matched topics. A deletion carries only the id, which the metadata has dropped.
    */
   readonly #matchedNames = new Map<TopicId, string>()
+  readonly #recentChanges: { readonly name: string; readonly version: number }[] = []
+  /** The version of the latest change that has left `#recentChanges`. */
+  #forgottenVersion = 0
   #cacheSize = 0
   #version = 0
 
@@ -55,6 +60,7 @@ export class GroupTopics {
   onTopicsChanged(names: Iterable<string>): void {
     this.#version++
     for (const name of names) {
+      this.#recordChange(name)
       const topic = this.get(name)
       for (const cached of this.#matching.values()) {
         const isMatch = topic !== undefined && cached.pattern.matches(name)
@@ -71,6 +77,13 @@ export class GroupTopics {
     const name = this.#matchedNames.get(topicId)
     this.#matchedNames.delete(topicId)
     this.onTopicsChanged(name === undefined ? [] : [name])
+  }
+
+  /** The names of the topics that have changed after `version`, or undefined if it is too old. */
+  changesSince(version: number): ReadonlySet<string> | undefined {
+    if (version < this.#forgottenVersion) return undefined
+    const start = this.#recentChanges.findLastIndex((change) => change.version <= version) + 1
+    return new Set(this.#recentChanges.slice(start).map(({ name }) => name))
   }
 
   /** Topics that match a pattern, including internal ones as in Kafka. */
@@ -92,5 +105,10 @@ export class GroupTopics {
     const matches = { pattern, names, version: this.#version }
     this.#matching.set(text, matches)
     return matches
+  }
+
+  #recordChange(name: string): void {
+    if (this.#recentChanges.push({ name, version: this.#version }) <= maxRecentChanges) return
+    this.#forgottenVersion = this.#recentChanges.shift()?.version ?? 0
   }
 }
