@@ -54,7 +54,7 @@ export class ClusterMetrics {
     await collectSharePartitions(samples, sharePartitions, this.#slicer)
     await this.#collectDisks(samples)
     samples.set('naru_producer_state_utilization_ratio', this.#options.producerLimit.utilization)
-    await collectTiering(samples, this.#options, image)
+    await collectTiering(samples, this.#options, { image, slicer: this.#slicer })
     await collectReplicas(samples, { replicas: [...partitions.all()], image }, this.#slicer)
   }
 

@@ -1,4 +1,4 @@
-import { Semaphore } from '@naru/async'
+import { Semaphore, type Slicer } from '@naru/async'
 import type { Clock, Logger, Random } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
@@ -72,9 +72,13 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   }
 
   /** The totals of each topic, which a change of leader does not reset. */
-  traffic(): ReadonlyMap<TopicId, Traffic> {
+  async traffic(slicer: Slicer): Promise<ReadonlyMap<TopicId, Traffic>> {
+    // Copied together, so that a remote log that ends during a pause is counted once.
     const totals = new Map(this.#pastTraffic)
-    for (const [{ traffic }, topicId] of this.#running) addTraffic(totals, topicId, traffic)
+    for (const [{ traffic }, topicId] of [...this.#running]) {
+      if (slicer.shouldYield()) await slicer.yield()
+      addTraffic(totals, topicId, traffic)
+    }
     return totals
   }
 

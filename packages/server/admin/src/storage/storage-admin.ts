@@ -56,7 +56,7 @@ export class StorageAdmin {
     })
     options.operations.register(storageStatusOperation, async ({ topic }) => ({
       store: this.store,
-      backups: this.backups,
+      backups: await this.backups(),
       deletions: this.deletions,
       partitions: topic === null ? [] : await this.ledPartitions(topic),
     }))
@@ -90,7 +90,7 @@ export class StorageAdmin {
   }
 
   /** The state of the backups that this broker writes. */
-  get backups(): Condition {
+  async backups(): Promise<Condition> {
     return this.#options.backups?.condition() ?? conditionOf(undefined)
   }
 

@@ -1,4 +1,5 @@
 import type { StorageAdmin } from '@naru/admin'
+import type { TimeSlicer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
 import { type LeaderRemoteLogs, remoteLogStates } from '@naru/tiering'
 import type { Samples } from '../samples.ts'
@@ -14,24 +15,27 @@ const prefix = 'kafka_server_brokertopicmetrics_remote'
 export async function collectTiering(
   samples: Samples,
   { storageAdmin, tiering: { remoteLogs } }: TieringSources,
-  image: MetadataImage,
+  { image, slicer }: { image: MetadataImage; slicer: TimeSlicer },
 ): Promise<void> {
   const statuses = await storageAdmin.ledPartitions()
-  for (const { topic, partition, remoteBytes, lagBytes, lagMs } of statuses) {
+  const counts = new Map<string, number>()
+  for (const { topic, partition, state, remoteBytes, lagBytes, lagMs } of statuses) {
+    if (slicer.shouldYield()) await slicer.yield()
+    counts.set(state, (counts.get(state) ?? 0) + 1)
     const labels = { topic, partition }
     if (remoteBytes >= 0n) samples.add(`${prefix}logsizebytes`, labels, remoteBytes)
     if (lagBytes >= 0n) samples.add(`${prefix}copylagbytes`, labels, lagBytes)
     if (lagMs >= 0n) samples.add('naru_remote_copy_lag_seconds', labels, Number(lagMs) / 1000)
   }
-  const byState = Map.groupBy(statuses, ({ state }) => state)
   for (const state of remoteLogStates)
-    samples.add('naru_remote_logs', { state }, byState.get(state)?.length ?? 0)
+    samples.add('naru_remote_logs', { state }, counts.get(state) ?? 0)
   for (const state of ['unavailable', 'misconfigured'])
     samples.add('naru_remote_store_failing', { state }, Number(storageAdmin.store.state === state))
-  samples.set('naru_backups_stale', storageAdmin.backups.state !== 'ok')
+  samples.set('naru_backups_stale', (await storageAdmin.backups()).state !== 'ok')
   samples.set('naru_remote_deletions_failing', storageAdmin.deletions.state !== 'ok')
   samples.set('naru_remote_cache_used_bytes', remoteLogs.cache.usedBytes)
-  for (const [topicId, traffic] of remoteLogs.traffic()) {
+  for (const [topicId, traffic] of await remoteLogs.traffic(slicer)) {
+    if (slicer.shouldYield()) await slicer.yield()
     const topic = image.topicsById.get(topicId)?.name
     if (topic === undefined) continue
     samples.add(`${prefix}copybytes_total`, { topic }, traffic.uploadedBytes)

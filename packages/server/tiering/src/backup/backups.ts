@@ -31,10 +31,12 @@ export class Backups {
   readonly #deleter: RemoteLogDeleter
   readonly #backups = new Map<LocalReplica, PartitionBackup>()
   readonly #slots = new Semaphore(maxConcurrentRequests)
+  readonly #slicer: TimeSlicer
   #failingPeers: ReadonlySet<NodeId> = new Set()
 
   constructor(ports: ClusterPorts, restore?: { loader: BackupLoader; restorer: ClusterRestorer }) {
     this.#ports = ports
+    this.#slicer = new TimeSlicer(ports.clock)
     this.#loader = restore?.loader
     this.#restoreTask = restore && new RestoreTask(ports, restore.restorer)
     this.#metadataBackup = new MetadataBackupWriter(ports)
@@ -44,9 +46,9 @@ export class Backups {
   /** Works until the signal aborts. Rejects only with a bug. */
   async run(partitions: Pick<Partitions, 'all' | 'get'>, peers?: StoragePeers): Promise<void> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
-    const slicer = new TimeSlicer(this.#ports.clock)
+    const slicer = this.#slicer
     const tasks = [
-      this.#repeat(async () => this.#restoreTask?.load(partitions)),
+      this.#repeat(async () => this.#restoreTask?.load(partitions, slicer)),
       this.#repeat(async () => {
         if (this.#isResponsible) await this.#restoreTask?.attempt()
       }),
@@ -58,8 +60,10 @@ export class Backups {
         if (backup !== undefined && this.#isResponsible) await this.#deleter.runOnce(backup)
       }),
       this.#repeat(async () => {
-        for (const replica of this.#backups.keys())
+        for (const replica of this.#backups.keys()) {
+          if (slicer.shouldYield()) await slicer.yield()
           if (replica.isRemoved || !needsBackup(replica)) this.#backups.delete(replica)
+        }
         for (const replica of partitions.all()) {
           if (slicer.shouldYield()) await slicer.yield()
           if (!this.#isReady || this.#ports.signal.aborted) return
@@ -73,14 +77,17 @@ export class Backups {
   }
 
   /** The first reason for which a backup of this broker is stale. */
-  condition(): Condition {
+  async condition(): Promise<Condition> {
     const { bucket, metadata } = this.#ports
     if (bucket.failure === undefined && isRestoring(metadata.image)) return this.#restoreCondition()
     if (!this.#isReady) return conditionOf(bucket.failure)
     const stale = [
       conditionOf(this.#isResponsible ? this.#metadataBackup.status.failure : undefined),
     ]
-    for (const replica of this.#backups.keys()) stale.push(this.#conditionOf(replica))
+    for (const replica of this.#backups.keys()) {
+      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      stale.push(this.#conditionOf(replica))
+    }
     const [first = conditionOf(undefined), ...others] = stale.filter(({ state }) => state !== 'ok')
     if (others.length === 0) return first
     return { ...first, reason: `${first.reason} (and ${pluralize(others.length, 'other backup')})` }

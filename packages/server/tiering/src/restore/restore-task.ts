@@ -1,3 +1,4 @@
+import type { Slicer } from '@naru/async'
 import { historyIdOf, isHeld, isLoading, isRestoring, loadingPartitions } from '@naru/metadata'
 import { isError } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
@@ -37,13 +38,16 @@ export class RestoreTask {
   }
 
   /** For every broker. */
-  async load(partitions: Pick<Partitions, 'get'>): Promise<void> {
-    const { metadata } = this.#ports
+  async load(partitions: Pick<Partitions, 'get'>, slicer: Slicer): Promise<void> {
+    const { metadata, signal } = this.#ports
     const { image } = metadata
-    if (!isRestoring(image) || isHeld(image)) return
+    const isDue = () => isRestoring(image) && !isHeld(image)
+    if (!isDue()) return
     // A sole replica is otherwise loaded on first use, and only its leader can end its recovery.
     for (const topic of image.topics.values()) {
       for (const state of topic.partitions) {
+        if (slicer.shouldYield()) await slicer.yield()
+        if (!isDue() || signal.aborted) return
         const replica = isLoading(state) ? partitions.get(topic.name, state.partition) : undefined
         if (replica?.isLoaded === false) void replica.open().catch(toTieringError)
       }
