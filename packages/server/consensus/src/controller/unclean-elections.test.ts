@@ -3,7 +3,7 @@
 import { SimulatedClock } from '@naru/fakes'
 import type { Candidate, Command, LogEndQuery } from '@naru/metadata'
 import { idOf, TestCluster } from '@naru/metadata/testing'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { ConsensusError } from '../errors.ts'
 import { UncleanElections } from './unclean-elections.ts'
 
@@ -282,6 +282,21 @@ describe('thousands of partitions', () => {
     expect(querySizes).toEqual([500, 500, 200])
     expect(queries.filter(({ replicas }) => replicas.includes(2))).toHaveLength(500)
     expect(leaders()?.every((leader) => leader === 3)).toBe(true)
+  })
+
+  it.each([1_500, 3_000])('are not searched again for each batch of %i', async (count) => {
+    createOfflineTopic(count)
+    cluster.unfence(2)
+    endOf = () => undefined
+    using lookups = vi.spyOn(cluster.image.brokers, 'get')
+    const lookupsPerBatch = new Set<number>()
+    beforeResponse = () => {
+      lookupsPerBatch.add(lookups.mock.calls.length)
+      lookups.mockClear()
+    }
+    start()
+    await advanceTime(electionWaitMs)
+    expect([...lookupsPerBatch]).toEqual([500 * 3])
   })
 
   it('without candidates are retried only after a backoff', async () => {

@@ -96,9 +96,11 @@ export class UncleanElections {
 
   /** Attempts each electable partition once, in batches. */
   async #electAll(): Promise<void> {
-    const attempted = new Set<string>()
+    const { image, settings } = this.#options
+    // Evaluated lazily, so that an unresponsive replica is skipped once it has been fenced.
+    const candidates = uncleanElectionCandidates(image, settings)
     while (!this.#isStopped) {
-      const batch = this.#nextBatch(attempted)
+      const batch = nextBatch(candidates)
       if (batch.length === 0) return
       await this.#elect(batch)
     }
@@ -117,18 +119,15 @@ export class UncleanElections {
     if (partitions.length === 0 || this.#isStopped) return
     await submit({ type: 'electLeaders', kind: 'unclean', isManual: false, partitions })
   }
+}
 
-  /** Recomputed per batch, so that an unresponsive replica is skipped once it has been fenced. */
-  #nextBatch(attempted: Set<string>): LogEndQuery[] {
-    const { image, settings } = this.#options
-    const batch: LogEndQuery[] = []
-    for (const query of uncleanElectionCandidates(image, settings)) {
-      const key = `${query.topicId}-${query.partition}`
-      if (attempted.has(key)) continue
-      attempted.add(key)
-      batch.push(query)
-      if (batch.length >= maxPartitions) break
-    }
-    return batch
+/** Unlike `take`, leaves the iterator open. */
+function nextBatch(candidates: Iterator<LogEndQuery>): LogEndQuery[] {
+  const batch: LogEndQuery[] = []
+  while (batch.length < maxPartitions) {
+    const { done, value } = candidates.next()
+    if (done) break
+    batch.push(value)
   }
+  return batch
 }
