@@ -165,6 +165,31 @@ it.each([10, 1_000])('a ping checks each disk once, with %i replicas', (count) =
   expect(checks).toBe(directories.length)
 })
 
+it.each([10, 1_000])('the backoff skips %i replicas until their disk responds', (count) => {
+  let isStalled = true
+  let checks = 0
+  const isDiskStalled = () => {
+    checks++
+    return isStalled
+  }
+  const replicas = Array.from({ length: count }, (_, partition) =>
+    Object.defineProperties(follower(partition, [], false), {
+      unwrittenBytes: { value: 1 << 20 },
+      isDiskStalled: { get: isDiskStalled },
+    }),
+  )
+  const harness = new Harness(replicas)
+  const subscribedAfterBackoff = () => {
+    harness.fireBackoff()
+    return replicas.filter(({ id }) => id !== undefined).length
+  }
+  harness.ping(1)
+  checks = 0
+  expect([subscribedAfterBackoff(), subscribedAfterBackoff(), checks]).toEqual([0, 0, 2])
+  isStalled = false
+  expect(subscribedAfterBackoff()).toBe(count)
+})
+
 it('counts no missed pings while the stream is connecting', () => {
   const harness = new Harness([follower(0, [], false)], { isLeaderUp: false })
   harness.isConnecting = true

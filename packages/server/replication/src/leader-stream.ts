@@ -38,6 +38,8 @@ const bytesPerPing = 1 << 20
 /** How much of the stream's window the replicas on stalled disks may occupy: a quarter. */
 const maxStalledBytes = 8 << 20
 
+type ByDirectory = Map<LogDirectory, Set<FollowerReplica>>
+
 export interface LeaderStreamOptions {
   readonly leader: number
   readonly network: MessageNetwork
@@ -56,7 +58,7 @@ export interface LeaderStreamOptions {
 export class LeaderStream implements LeaderLink, StreamProgress {
   readonly #options: LeaderStreamOptions
   readonly #replicas = new Set<FollowerReplica>()
-  readonly #byDirectory = new Map<LogDirectory, Set<FollowerReplica>>()
+  readonly #byDirectory: ByDirectory = new Map()
   readonly #byId = new Map<number, FollowerReplica>()
   #stream: MessageStream | undefined
   /**
@@ -71,7 +73,8 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   #pingsLeft = 0
   #isAwaitingPong = false
   #receivedFrames = 0
-  #resubscribe: { readonly timer: Timer; readonly replicas: Set<FollowerReplica> } | undefined
+  readonly #toResubscribe: ByDirectory = new Map()
+  #resubscribeTimer: Timer | undefined
   #subscriptions: Subscription[] = []
   readonly #toAcknowledge = new TransientSet<FollowerReplica>()
   readonly #credits: ReplicaCredits
@@ -103,8 +106,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
 
   add(replica: FollowerReplica): void {
     this.#replicas.add(replica)
-    const { directory } = replica
-    this.#byDirectory.set(directory, (this.#byDirectory.get(directory) ?? new Set()).add(replica))
+    addTo(this.#byDirectory, replica)
     replica.attach(this)
     this.subscribe(replica)
   }
@@ -113,7 +115,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     this.#replicas.delete(replica)
     this.#byDirectory.get(replica.directory)?.delete(replica)
     this.#toAcknowledge.delete(replica)
-    this.#resubscribe?.replicas.delete(replica)
+    this.#toResubscribe.get(replica.directory)?.delete(replica)
     this.#cancel(replica)
   }
 
@@ -134,15 +136,10 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   }
 
   subscribeLater(replica: FollowerReplica): void {
-    if (this.#resubscribe === undefined) {
-      const replicas = new Set<FollowerReplica>()
-      const timer = this.#options.clock.setTimer(resubscribeBackoffMs, () => {
-        this.#resubscribe = undefined
-        for (const pending of replicas) this.subscribe(pending)
-      })
-      this.#resubscribe = { timer, replicas }
-    }
-    this.#resubscribe.replicas.add(replica)
+    // The wait for a stalled disk has no limit, and other replicas can use the credit.
+    this.#credits.end(replica)
+    addTo(this.#toResubscribe, replica)
+    this.#scheduleResubscribe()
   }
 
   throttleChanged(replica: FollowerReplica): void {
@@ -154,7 +151,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     this.#byDirectory.clear()
     this.#credits.endAll()
     this.#reconnectTimer?.cancel()
-    this.#resubscribe?.timer.cancel()
+    this.#resubscribeTimer?.cancel()
     this.#pingTimer?.cancel()
     this.#stream?.reset()
   }
@@ -187,6 +184,20 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     stream.send({ handshake, subscriptions: [], acknowledgements: [], cancelled: [] })
     this.#pingsLeft = maxMissedPings
     this.#schedulePing(stream)
+  }
+
+  #scheduleResubscribe(): void {
+    this.#resubscribeTimer ??= this.#options.clock.setTimer(resubscribeBackoffMs, () => {
+      this.#resubscribeTimer = undefined
+      // A copy, because a replica that cannot subscribe yet is added again.
+      for (const [directory, replicas] of [...this.#toResubscribe]) {
+        if (isDiskStalled(replicas)) this.#scheduleResubscribe()
+        else {
+          this.#toResubscribe.delete(directory)
+          for (const replica of replicas) this.subscribe(replica)
+        }
+      }
+    })
   }
 
   #schedulePing(stream: MessageStream): void {
@@ -279,12 +290,12 @@ export class LeaderStream implements LeaderLink, StreamProgress {
    * with those on other disks. The leader frees the share of a cancelled subscription.
    */
   #suspendStalled(): void {
-    const stalled = [...this.#byDirectory.values()].flatMap((replicas) => {
-      const [first] = replicas
-      return first?.isDiskStalled ? [...replicas] : []
-    })
-    if (stalled.reduce((sum, replica) => sum + replica.unwrittenBytes, 0) < maxStalledBytes) return
-    for (const replica of stalled) if (replica.id !== undefined) this.#suspend(replica)
+    const stalled = [...this.#byDirectory.values()].filter(isDiskStalled)
+    let bytes = 0
+    for (const replicas of stalled) for (const replica of replicas) bytes += replica.unwrittenBytes
+    if (bytes < maxStalledBytes) return
+    for (const replicas of stalled)
+      for (const replica of replicas) if (replica.id !== undefined) this.#suspend(replica)
   }
 
   #suspend(replica: FollowerReplica): void {
@@ -349,4 +360,14 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     this.#cancelled = []
     this.#send({ subscriptions, acknowledgements, cancelled, credits })
   }
+}
+
+function addTo(byDirectory: ByDirectory, replica: FollowerReplica): void {
+  const { directory } = replica
+  byDirectory.set(directory, (byDirectory.get(directory) ?? new Set()).add(replica))
+}
+
+/** For the replicas of one directory. */
+function isDiskStalled([first]: ReadonlySet<FollowerReplica>): boolean {
+  return first?.isDiskStalled ?? false
 }
