@@ -69,3 +69,11 @@ it('is discarded when the group becomes empty', () => {
   b.leave()
   expect(finish(start('c'))).toEqual({ epoch: 6, targetEpoch: 6, c: 'orders:0,1 payments:0,1' })
 })
+
+it('the first member gets an epoch, however many steps its assignment takes', () => {
+  const harness = new CoordinatorHarness()
+  harness.setTopic('orders', 1)
+  const missing = Array.from({ length: 30_000 }, (_, index) => `t${index}`)
+  const member = new Consumer(harness, 'm', { instanceId: 'i', topicNames: ['orders', ...missing] })
+  expect(member.heartbeat()).toBe('2 orders:0')
+})

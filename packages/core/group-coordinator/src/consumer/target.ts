@@ -44,7 +44,9 @@ export function maybeUpdateTargetAssignment(group: ConsumerGroup, context: Group
   const { assignmentIntervalMs } = groupTimeouts(group, settings)
   if (nowMs - group.lastAssignmentMs < assignmentIntervalMs) return
   group.pendingTarget ??= beginTarget(group, context)
-  const targets = group.pendingTarget.advance()
+  let targets = group.pendingTarget.advance()
+  // Without a first target, the sole member would get epoch 0, which means that it has not joined.
+  while (targets === undefined && group.targetEpoch === 0) targets = group.pendingTarget.advance()
   if (targets === undefined) return
   group.lastAssignmentMs = nowMs
   const { groupId } = group
