@@ -122,7 +122,8 @@ it('backs up changes without a controller, and announces the backup later', asyn
     broker.createTopic(name)
     await backUp()
   }
-  expect(stored()).toMatchObject({ stamp: -1n, backup: { topics: [{}, {}] } })
+  expect(stored()).toMatchObject({ backup: { topics: [{}, {}] } })
+  expect(-stored().stamp).toBeGreaterThan(ports.metadata.image.backupStamp)
   submit.mockRestore()
   await backUp()
   expect(stored().stamp).toBe(ports.metadata.image.backupStamp)

@@ -108,7 +108,7 @@ export class MetadataBackupWriter {
   }
 
   /**
-   * Resolves with a new stamp, or with -1 if no controller has recorded it. It is based on the
+   * Resolves with a new stamp, which is negated if no controller has recorded it. It is based on the
    * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
    */
   async #announce(): Promise<bigint> {
@@ -118,7 +118,7 @@ export class MetadataBackupWriter {
     const stamp = max(previous + 1n, BigInt(Math.floor(clock.now())))
     const command = { type: 'bindRemoteStore', storeId, backupStamp: stamp } as const
     await metadata.submit(command, announceTimeoutMs)
-    return metadata.image.backupStamp >= stamp ? stamp : -1n
+    return metadata.image.backupStamp >= stamp ? stamp : -stamp
   }
 }
 

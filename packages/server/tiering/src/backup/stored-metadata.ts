@@ -14,7 +14,10 @@ export interface StoredMetadata {
   readonly authorEpoch: number
   /** The last entry of the writer's metadata log. Orders the writes of one cluster. */
   readonly index: bigint
-  /** What the writer announced in the metadata log before the write, or -1 if it could not. */
+  /**
+   * What the writer announced in the metadata log before the write, or -1. It is negated if no
+   * controller confirmed it, in which case the log may have it or not.
+   */
   readonly stamp: bigint
   /** Set by a takeover that has kept the metadata of its cluster. */
   readonly isFromDisks: boolean

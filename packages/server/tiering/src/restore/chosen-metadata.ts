@@ -1,3 +1,4 @@
+import { max } from '@naru/base'
 import { backUpMetadata, type ClusterRestore, wasEmpty } from '@naru/metadata'
 import { metadataKey, readMetadataBackup, type StoredMetadata } from '../backup/stored-metadata.ts'
 import { missingError, withRemedy } from '../errors.ts'
@@ -31,8 +32,10 @@ export async function chooseMetadata(
     return { ...stored, isFromDisks: isTaken && stored.isFromDisks, conflicts: [] }
   if (wasEmpty(image)) throw missingError(store, metadataKey)
   const own = backUpMetadata(image, topicDefault)
-  // Only its contents can show whether the disks have a backup that was never announced.
-  const isKnown = stored === undefined || (stored.stamp >= 0n && stored.stamp <= backupStamp)
+  // Only its contents can show whether the disks have a backup whose announcement they lack.
+  const isKnown =
+    stored === undefined ||
+    (stored.stamp !== -1n && max(stored.stamp, -stored.stamp) <= backupStamp)
   const conflicts = isKnown ? [] : metadataConflicts(own, stored.backup)
   if (stored !== undefined && conflicts.length > 0 && choice !== 'disks')
     return { ...stored, isFromDisks: false, conflicts }
