@@ -4,6 +4,7 @@
  */
 import { SeededRandom } from '@naru/fakes'
 import { decodeMetadataRecords } from '@naru/metadata'
+import { metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
 import { type DisasterKind, Disasters } from './disasters.ts'
@@ -38,6 +39,7 @@ class Recovery {
   readonly #kind: DisasterKind
   /** The last index of the metadata that the history began with. */
   readonly #copiedIndex: bigint
+  readonly #mayNeedOperator: boolean
   /** Only writes that are sent from then on show that the history is in service. Monotonic. */
   #sinceMs: number
   #nextVisitMs = 0
@@ -48,6 +50,10 @@ class Recovery {
   constructor(world: World, kind: DisasterKind) {
     this.#world = world
     this.#kind = kind
+    const stored = world.store.read(metadataKey)
+    // Nothing orders an unannounced backup and the changes that were in flight at the last stop.
+    const isUnannounced = stored !== undefined && storedMetadataCodec.decode(stored).stamp < 0n
+    this.#mayNeedOperator = kind !== 'move' || isUnannounced
     this.#sinceMs = world.nowMs
     this.#copiedIndex = world.current.nodes
       .map(({ disk }) => disk.lastIndex)
@@ -106,7 +112,7 @@ class Recovery {
     if (action === undefined) return
     world.coverage.push(`operator: ${action}`)
     this.#sinceMs = world.nowMs
-    checkInvariant(this.#kind !== 'move', 'a move needs no operator', () => `${action}: ${status}`)
+    checkInvariant(this.#mayNeedOperator, 'a move needs no operator', () => `${action}: ${status}`)
   }
 
   #checkNoUncleanElection(): void {
