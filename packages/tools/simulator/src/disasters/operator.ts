@@ -79,11 +79,12 @@ function acceptLoss({ audit, current }: World, conflict: RestoreReport['conflict
   const isWholeTopic = description.includes('its records')
   const fromOffset = isWholeTopic ? 0n : startOffset
   if (conflict.lostBy === 'store') {
+    const isPrefix = description.includes('deleted since')
     current.forgetWrites(
       ({ name, offset }) =>
         name.topic === topic &&
         (isWholeTopic || name.partition === partition) &&
-        offset >= fromOffset,
+        (isPrefix ? offset < conflict.endOffset : offset >= fromOffset),
     )
     return
   }
