@@ -103,7 +103,7 @@ export {
   loadingPartitions,
   wasEmpty,
 } from './restore/cluster-restore.ts'
-export { historyIdOf } from './restore/history.ts'
+export { firstProducerIdOf, historyIdOf } from './restore/history.ts'
 export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metadata-backup.ts'
 export {
   backUpInSteps,

@@ -47,7 +47,7 @@ export interface TransactionSettings {
 
 export interface TransactionPorts {
   readonly allocateProducerId: AllocateProducerId
-  /** Lower ids predate a quorum recovery, which may have lost the record of their last epochs. */
+  /** Lower ids predate the current history, which may have lost the record of their last epochs. */
   firstProducerId(): bigint
   /** The sum of `heldBy` over the coordinators of this broker. */
   usedBytes(owner?: string): number

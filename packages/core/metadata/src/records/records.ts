@@ -197,6 +197,8 @@ const schemas = {
     cause: historyCause,
     /** Every leader epoch of an earlier history is lower. */
     firstLeaderEpoch: int32,
+    /** So is every producer id. */
+    firstProducerId: int64,
   }),
 }
 

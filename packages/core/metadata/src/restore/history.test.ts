@@ -7,7 +7,7 @@ import { naruVersion } from '../settings/feature-levels.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { isHeld } from './cluster-restore.ts'
-import { highestLeaderEpoch, historyIdOf } from './history.ts'
+import { firstProducerIdOf, highestLeaderEpoch, historyIdOf } from './history.ts'
 
 const nowMs = Date.UTC(2027, 0, 1)
 let cluster: TestCluster
@@ -80,6 +80,7 @@ it('skips the epochs and producer ids of its parent, whatever the clock says', (
       const { leaderEpoch } = cluster.partition
       expect(historyOf(leaderEpoch)).toBeGreaterThan(historyOf(highestLeaderEpoch(parent)))
       expect(cluster.image.nextProducerId).toBeGreaterThan(parent.nextProducerId + 10n ** 9n)
+      expect(firstProducerIdOf(cluster.image)).toBe(cluster.image.nextProducerId)
       expect(historyIdOf(cluster.image)).toBeGreaterThan(historyIdOf(parent))
     }
   })

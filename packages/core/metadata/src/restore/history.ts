@@ -39,6 +39,11 @@ export function historyIdOf({ history }: MetadataImage): bigint {
   return history?.id ?? 0n
 }
 
+/** Lower producer ids may have had epochs and owners that the cluster has forgotten. */
+export function firstProducerIdOf({ history, recovery }: MetadataImage): bigint {
+  return history?.firstProducerId ?? recovery?.firstProducerId ?? 0n
+}
+
 /**
  * The time since `sinceMs`, or since the origin if that is 0. Each gap grows with it, so that a
  * second restore from the same copy also skips what the first one went on to use.
@@ -56,9 +61,10 @@ export function startHistory(image: MetadataImage, start: HistoryStart): Metadat
   const usedEpoch = Math.max(highestLeaderEpoch(image) + Math.floor(ageMs / 1_000), usedLeaderEpoch)
   const firstLeaderEpoch = Math.min(usedEpoch + LEADER_EPOCHS_PER_HISTORY, maxLeaderEpoch)
   const usedId = max(image.nextProducerId + BigInt(ageMs) * 1_000n, usedProducerId)
+  const firstProducerId = usedId + producerIdGap
   const records: MetadataRecord[] = [
-    { type: 'history', id, parentId, cause, firstLeaderEpoch },
-    { type: 'producerIds', nextProducerId: usedId + producerIdGap },
+    { type: 'history', id, parentId, cause, firstLeaderEpoch, firstProducerId },
+    { type: 'producerIds', nextProducerId: firstProducerId },
   ]
   if (encodingLevel(image, []) < historyLevel)
     records.unshift({ type: 'feature', name: naruVersion, level: historyLevel })

@@ -1,4 +1,5 @@
 import type { MetadataRuntime } from '@naru/consensus'
+import { firstProducerIdOf } from '@naru/metadata'
 import { isError, type KafkaError, type Result } from '@naru/model'
 
 /** How long to wait for a controller. Producers retry. */
@@ -21,16 +22,21 @@ export class ProducerIds {
 
   /** Returns undefined if the block is exhausted. */
   take(): bigint | undefined {
-    return this.#next < this.#end ? this.#next++ : undefined
+    return this.#hasId ? this.#next++ : undefined
   }
 
   /** Replaces the block if it is exhausted. */
   async reserve(): Promise<KafkaError | undefined> {
-    if (this.#next < this.#end) return undefined
+    if (this.#hasId) return undefined
     this.#pendingBlock ??= this.#requestBlock().finally(() => {
       this.#pendingBlock = undefined
     })
     return this.#pendingBlock
+  }
+
+  /** The block of an earlier history may have been issued twice. */
+  get #hasId(): boolean {
+    return this.#next < this.#end && this.#next >= firstProducerIdOf(this.#metadata.image)
   }
 
   async #requestBlock(): Promise<KafkaError | undefined> {

@@ -3,7 +3,7 @@
  * `__transaction_state` that it leads.
  */
 import type { MetadataRuntime } from '@naru/consensus'
-import { validateTransactionsEnabled } from '@naru/metadata'
+import { firstProducerIdOf, validateTransactionsEnabled } from '@naru/metadata'
 import {
   isError,
   type KafkaError,
@@ -76,7 +76,7 @@ export class TransactionCoordinators {
       createCore: (shard) =>
         new TransactionCoordinator(settings, {
           allocateProducerId: () => options.producerIds.take() ?? noProducerIdReserved,
-          firstProducerId: () => options.metadata.image.recovery?.firstProducerId ?? 0n,
+          firstProducerId: () => firstProducerIdOf(options.metadata.image),
           usedBytes: (owner) =>
             this.#host.shards.values().reduce((bytes, { core }) => bytes + core.heldBy(owner), 0),
           onLimitReached: (principal) => {

@@ -44,6 +44,13 @@ export const historyMutations: readonly Mutation[] = [
     detectedBy: historyTests,
   },
   {
+    rule: 'H1: a history retires the producer ids of its parent',
+    file: `${metadata}/history.ts`,
+    from: 'history?.firstProducerId ?? ',
+    to: '',
+    detectedBy: historyTests,
+  },
+  {
     rule: 'H2: a held replica does not lead',
     file: 'packages/server/replicas/src/partitions/local-replica.ts',
     from: 'if (this.isLeading && this.isHeld) this.#enter',
