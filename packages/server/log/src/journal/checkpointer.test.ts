@@ -1,5 +1,6 @@
 // The logs change while a checkpoint is paused between two of them.
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { Flusher } from '../flusher.ts'
 import { LogEnvironment } from '../testing/log-environment.ts'
 
 /** Appends to both logs, and starts a checkpoint that pauses after the first until `resume`. */
@@ -53,4 +54,15 @@ it('a checkpoint is discarded if a flush fails while it is being encoded', async
   env.mayFail = false
   await env.open()
   expect(await env.audit()).toEqual([])
+})
+
+it('a checkpoint is abandoned if a log that it has yet to encode fails to be deleted', async () => {
+  const { env, resume } = await pauseCheckpoint()
+  env.mayFail = true
+  env.disk.fault = (operation) => (operation === 'rename' ? 'EIO' : undefined)
+  await expect(env.clock.drive(env.directory.deleteLog(env.log('a-1')))).rejects.toThrow()
+  expect(env.offline).toBeDefined()
+  using recoveryPointOf = vi.spyOn(Flusher.prototype, 'recoveryPointOf')
+  await resume()
+  expect(recoveryPointOf).not.toHaveBeenCalled()
 })

@@ -42,6 +42,12 @@ export interface CheckpointerOptions {
   readonly onError: (error: unknown) => void
 }
 
+interface EncodedCheckpoint {
+  readonly content: Buffer
+  /** The first round that recovery replays. */
+  readonly lsn: bigint
+}
+
 export class Checkpointer {
   readonly #options: CheckpointerOptions
   #writing: Promise<void> | undefined
@@ -200,11 +206,11 @@ export class Checkpointer {
     try {
       do {
         this.#isRequested = false
-        const { content, lsn } = await runSliced(this.#encode({ isClean }), slicer)
+        const encoded = await runSliced(this.#encode({ isClean }), slicer)
         // After a failed flush, a log looks flushed, so its entry may claim data that was lost.
-        if (isOffline()) return
-        await replaceFile(fileSystem, join(path, checkpointName), content)
-        journal.release(lsn)
+        if (encoded === undefined || isOffline()) return
+        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)
+        journal.release(encoded.lsn)
       } while (this.#isRequested && !isOffline())
     } catch (error) {
       onError(error)
@@ -217,13 +223,15 @@ export class Checkpointer {
    * Encodes one log in each step, while the logs keep changing. The replay position is chosen
    * first: a later one could skip rounds that a log flushed after its entry was encoded.
    */
-  *#encode({ isClean }: { isClean: boolean }): Generator<void, { content: Buffer; lsn: bigint }> {
-    const { journal, flusher, logs, logCount, hasMissingLogs } = this.#options
+  *#encode({ isClean }: { isClean: boolean }): Generator<void, EncodedCheckpoint | undefined> {
+    const { journal, flusher, logs, logCount, hasMissingLogs, isOffline } = this.#options
     const lsn = flusher.firstNeededLsn
     const encoder = new CheckpointEncoder(logCount())
     for (const entries of logs()) {
       for (const entry of entries) encoder.add(entry)
       yield
+      // A failed deletion leaves a log that the flusher no longer knows.
+      if (isOffline()) return undefined
     }
     const header = { ...journal.replayRangeFrom(lsn), isClean, hasMissingLogs: hasMissingLogs() }
     return { content: encoder.finish(header), lsn }
