@@ -5,7 +5,7 @@ import { sleep } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'
 import { HttpError } from '@naru/service-kit'
 import { isRequested, matches } from '../definition.ts'
-import { describeDeletedKeys } from '../deleted-keys.ts'
+import { deletedKeysOf, describeDeletedKeys } from '../deleted-keys.ts'
 import { deletedError, messageOf } from '../errors.ts'
 import { checksumAt } from '../logs.ts'
 import { type Mirror, partitionsOf } from '../mirror.ts'
@@ -48,6 +48,7 @@ export interface PromotionOptions {
 /** The source's logs must not grow for this long, since a mirror cannot fence its producers. */
 const quietMs = 1000
 const catchUpAttempts = 5
+const stillReceiving = 'The source is still receiving records; stop its producers'
 /** The time for which a forced promotion tries to copy group offsets. */
 const forcedSyncMs = 5000
 
@@ -161,18 +162,34 @@ async function finishSync(mirror: Mirror, links: readonly Link[], patterns: read
   return sync.warnings
 }
 
+/** Runs the pending audits itself, because a worker may rest for long between two of them. */
 async function finishCopying(mirror: Mirror, links: readonly Link[]): Promise<void> {
-  let isQuiet = false
+  const ends = await waitUntilQuiet(mirror, links)
+  const unaudited = links
+    .flatMap((link) => partitionsOf(link).map((partition) => ({ link, partition })))
+    .filter(({ link, partition }) => mirror.context.store.audits.has(partitionKey(link, partition)))
+  for (const { link, partition } of unaudited) {
+    const deletedKeys = await deletedKeysOf(mirror, { link, partition }, mirror.signal)
+    if (deletedKeys === undefined) continue
+    throw new Error(
+      `Partition ${link.topic}:${partition}: ${describeDeletedKeys(deletedKeys, link)}`,
+    )
+  }
+  if (unaudited.length > 0 && (await waitUntilQuiet(mirror, links)) !== ends)
+    throw new Error(stillReceiving)
+}
+
+/** Resolves with the ends of the source's logs, once they are copied and no longer grow. */
+async function waitUntilQuiet(mirror: Mirror, links: readonly Link[]): Promise<string> {
   let before: string | undefined
-  for (let attempt = 1; !isQuiet; attempt++) {
+  for (let attempt = 1; ; attempt++) {
     if (attempt > 1) await sleep(mirror.context.clock, quietMs)
     const states = await Promise.all(links.map((link) => progressOf(mirror, link)))
     const problem = states.find(({ problem }) => problem !== undefined)?.problem
     const ends = states.map(({ sourceEnds }) => sourceEnds).join()
-    isQuiet = problem === undefined && ends === before
+    if (problem === undefined && ends === before) return ends
+    if (attempt === catchUpAttempts) throw new Error(problem ?? stillReceiving)
     before = ends
-    if (!isQuiet && attempt === catchUpAttempts)
-      throw new Error(problem ?? 'The source is still receiving records; stop its producers')
   }
 }
 
@@ -194,7 +211,6 @@ async function progressOf(mirror: Mirror, link: Link) {
       return `${subject} ends at offset ${end}, but at ${sourceEnd} on the source`
     const audit = store.audits.get(partitionKey(link, partition))
     if (audit?.deletedKeys) return `${subject}: ${describeDeletedKeys(audit.deletedKeys, link)}`
-    if (audit) return `${subject} may have missed tombstones, and its keys are yet to be compared`
     return stableEnds.get(partition) === end ? [] : `${subject} has an open transaction`
   })
   return { problem: problems[0], sourceEnds: [...sourceEnds.values()] }
