@@ -1,6 +1,8 @@
 import { type RestorableLog, RestorableLogs } from '@naru/fakes'
+import { kafkaErrors } from '@naru/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { brokerError } from '../errors.ts'
 import { formatPartition } from '../partition-views.ts'
 import { HistoryChangedError, HistoryGuard } from './history-guard.ts'
 import { decodeMarks, encodeMarks, type Mark, marksField, marksIn } from './marks.ts'
@@ -121,6 +123,51 @@ describe('after a restore', () => {
     logs.restore()
     await expect(guard.mark([{ ...out, offset: 1n }], 'read')).rejects.toThrow(HistoryChangedError)
     expect(() => guard.requireSameHistory()).toThrow('out:0 went from history 0 to 1')
+  })
+})
+
+describe('an output that is gone', () => {
+  async function withFormerOutput(cause: string) {
+    const logs = new RestorableLogs({ out: 1, former: 1 })
+    const offsets = ['out', 'former'].map((topic) => {
+      return { topic, partition: 0, offset: logs.log(topic).commit(7n) }
+    })
+    const marks = await new HistoryGuard(logs).mark(offsets, 'written')
+    if (cause === 'recreated') logs.createTopic('former', 1)
+    logs.findTopic = async (name) => {
+      if (name === 'out' || cause === 'recreated') return logs.cachedTopic(name)
+      if (cause === 'deleted') return undefined
+      throw brokerError(kafkaErrors.TOPIC_AUTHORIZATION_FAILED, 'fetch metadata')
+    }
+    return { logs, marks }
+  }
+  const causes = ['deleted', 'recreated', 'unauthorized']
+  const renew = (logs: RestorableLogs, marks: Mark[]) =>
+    new HistoryGuard(logs).renew(marks, [], 'read_committed')
+
+  it.each(causes)('loses its marks if it is %s within a history', async (cause) => {
+    const { logs, marks } = await withFormerOutput(cause)
+    expect(await check(logs, marks)).toBeUndefined()
+    expect(await new HistoryGuard(logs).isOutdated(marks[1] as Mark)).toBe(false)
+    const renewed = await renew(logs, marks)
+    expect(renewed).toMatchObject([out])
+    logs.restore()
+    expect(await check(logs, renewed)).toBeUndefined()
+  })
+
+  it.each(causes)('is a mismatch if it is %s after a restore', async (cause) => {
+    const { logs, marks } = await withFormerOutput(cause)
+    logs.restore()
+    expect(await check(logs, marks)).toContain('former:0 was written, but is missing')
+  })
+
+  it('is no mismatch once a task has passed the check of a later history', async () => {
+    const { logs, marks } = await withFormerOutput('deleted')
+    logs.restore()
+    const all = [...marks, ...(await renew(logs, marks))]
+    expect(await check(logs, all)).toBeUndefined()
+    logs.restore()
+    expect(await check(logs, all)).toBeUndefined()
   })
 })
 

@@ -1,5 +1,5 @@
-import { historyOf, kafkaErrors } from '@naru/model'
-import { NaruError } from '../errors.ts'
+import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'
+import { hasKafkaError, NaruError } from '../errors.ts'
 import type { IsolationLevel } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
 import type { TopicView } from '../topic-view.ts'
@@ -43,6 +43,17 @@ export class HistoryGuard {
     return mark.history < ((await this.#historyAt(mark)) ?? 0)
   }
 
+  /** Whether a partition has records of an earlier history. Reads no log in the first history. */
+  async hasRestoredRecords(at: TopicPartition): Promise<boolean> {
+    const { topic, partition } = at
+    const view = await this.#viewOf(topic)
+    const history = view === undefined ? 0 : historyIn(view, partition)
+    if (history === 0) return false
+    const starts = await this.#logs.offsets({ topic, partitions: [partition] }, 'earliest')
+    const end = await this.#logs.endOfEpoch(at, firstLeaderEpochOf(history) - 1)
+    return end > (starts.get(partition) as bigint)
+  }
+
   /**
    * Describes the partitions that were restored to another point than their marks, if any. Reads no
    * log unless the history has changed.
@@ -53,8 +64,9 @@ export class HistoryGuard {
     all: readonly Mark[],
     ownRecordsOf: (topic: string) => OwnRecords = () => 'none',
   ): Promise<string | undefined> {
-    const mismatches: string[] = []
-    for (const group of Map.groupBy(await this.#existing(all), formatPartition).values()) {
+    const existing = await this.existing(all)
+    const mismatches = await this.#findLostOutputs(all, existing)
+    for (const group of Map.groupBy(existing, formatPartition).values()) {
       // A task writes marks of a history only after those of all tasks have passed this check.
       const latest = group.reduce((a, b) => (b.history > a.history ? b : a))
       const history = (await this.#historyAt(latest)) ?? 0
@@ -65,7 +77,7 @@ export class HistoryGuard {
       const mismatch = await compare(this.#logs, log)
       if (mismatch !== undefined && mismatches.push(mismatch) > maxReported) break
     }
-    if (mismatches.length > maxReported) mismatches[maxReported] = 'and more'
+    if (mismatches.length > maxReported) mismatches.splice(maxReported, Infinity, 'and more')
     return mismatches.length === 0 ? undefined : mismatches.join('; ')
   }
 
@@ -79,7 +91,7 @@ export class HistoryGuard {
     outputs: readonly TopicPartition[],
     isolationLevel: IsolationLevel,
   ): Promise<Mark[]> {
-    const existing = await this.#existing(marks.filter(({ kind }) => kind !== 'read'))
+    const existing = await this.existing(marks.filter(({ kind }) => kind !== 'read'))
     const unmarked = new Map([...existing, ...outputs].map((at) => [formatPartition(at), at]))
     const renewed: Mark[] = []
     for (const mark of existing) {
@@ -122,18 +134,44 @@ export class HistoryGuard {
     }
   }
 
-  /** Omits the marks of topics that were deleted, and those that came from another cluster. */
-  async #existing(marks: readonly Mark[]): Promise<Mark[]> {
+  /**
+   * Omits the void marks: those that came from another cluster, and those of topics that were
+   * deleted or may no longer be described. A service that still uses such a topic fails by itself.
+   */
+  async existing(marks: readonly Mark[]): Promise<Mark[]> {
     const groups = byTopic(marks).map(async ([topic, group]) => {
-      const view = await this.#viewOf(topic)
+      const view = await this.#markedViewOf(topic)
       return group.filter((mark) => view !== undefined && isMarkOf(mark, view))
     })
     return (await Promise.all(groups)).flat()
   }
 
+  /**
+   * Restored metadata may predate a partition whose marks have survived. Only the other marks can
+   * tell that from a deletion: all of them are outdated until a task has passed the check.
+   */
+  async #findLostOutputs(all: readonly Mark[], existing: readonly Mark[]): Promise<string[]> {
+    if (existing.length === 0) return []
+    const latest = existing.reduce((a, b) => (b.history > a.history ? b : a))
+    if (!(await this.isOutdated(latest))) return []
+    const lost = [...new Set(all).difference(new Set(existing))].filter(
+      ({ kind, history }) => kind === 'written' && history >= latest.history,
+    )
+    return [...new Set(lost.map(formatPartition))].map(
+      (name) => `${name} was written, but is missing, was recreated or may not be described`,
+    )
+  }
+
   async #historyAt(mark: Mark): Promise<number | undefined> {
-    const view = await this.#viewOf(mark.topic)
+    const view = await this.#markedViewOf(mark.topic)
     return view && isMarkOf(mark, view) ? historyIn(view, mark.partition) : undefined
+  }
+
+  #markedViewOf(topic: string): Promise<TopicView | undefined> {
+    return this.#viewOf(topic).catch((error: unknown) => {
+      if (hasKafkaError(error, kafkaErrors.TOPIC_AUTHORIZATION_FAILED)) return undefined
+      throw error
+    })
   }
 
   async #viewOf(topic: string): Promise<TopicView | undefined> {
