@@ -25,7 +25,10 @@ export class Watermark {
 
 const version = 'naru1'
 
-/** Brokers accept 4096 bytes (`offset.metadata.max.bytes`), of which fixed fields take some. */
+/**
+ * Brokers accept 4096 bytes (`offset.metadata.max.bytes`), of which fixed fields take some. The
+ * marks of `PositionMarks` need no share: a task omits them if they do not fit.
+ */
 const availableBytes = 4000
 const watermarkBytes = 26
 /** Enough for a channel that is 78 billion records ahead. */

@@ -1,19 +1,23 @@
 import { silentLogger } from '@naru/base'
 import type { CommittedOffset } from '@naru/client'
-import { HistoryGuard, type LogOffset } from '@naru/client/internal'
+import { brokerError, HistoryGuard, type LogOffset } from '@naru/client/internal'
 import { RestorableLogs } from '@naru/fakes'
+import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
 import type { Deployment, TaskSpec } from './deployment.ts'
+import { isRecoverable } from './failures.ts'
 import { PositionMarks } from './position-marks.ts'
 
 /** One task, which reads `input` and writes `output`, whose group has its offset in `committed`. */
 function application({ outputs = 2, isRepartitioned = false, isExactlyOnce = true } = {}) {
-  const logs = new RestorableLogs({ input: 1, output: outputs })
+  const logs = new RestorableLogs({ input: 1, output: outputs, changelog: 1 })
   const input = { topic: 'input', partition: 0 }
-  const subtopology = { sinkTopics: ['output'], stores: [] }
+  const subtopology = { sinkTopics: ['output'], stores: [] as object[], nodes: [] as object[] }
   const task = { partition: 0, inputs: [input], subtopology } as unknown as TaskSpec
-  const plan = { repartitionTopics: new Map(isRepartitioned ? [['input', 1]] : []) }
-  const deployment = { plan, tasks: [task] } as unknown as Deployment
+  const repartitionTopics = new Map(isRepartitioned ? [['input', 1]] : [])
+  const plan = { repartitionTopics, subtopologies: [subtopology] }
+  const limits = { maxOffsetMetadataBytes: 4096 }
+  const deployment = { plan, tasks: [task], limits } as unknown as Deployment
   const config = {
     applicationId: 'app',
     processingGuarantee: isExactlyOnce ? 'exactly_once' : 'at_least_once',
@@ -24,8 +28,8 @@ function application({ outputs = 2, isRepartitioned = false, isExactlyOnce = tru
     const positions = new PositionMarks(new HistoryGuard(logs), deployment, config)
     await positions.check(group)
     const marks = await positions.load(task, group.offsets)
-    async function commit(written: LogOffset[] = []) {
-      const offsets = [{ ...input, offset: logs.log('input').endOffset, metadata: 'naru1 5' }]
+    async function commit(written: LogOffset[] = [], metadata = 'naru1 5') {
+      const offsets = [{ ...input, offset: logs.log('input').endOffset, metadata }]
       const attached = await positions.attach([{ marks, offsets }], written)
       group.offsets = attached.map((offset) => ({ ...offset, leaderEpoch: -1 }))
     }
@@ -34,9 +38,9 @@ function application({ outputs = 2, isRepartitioned = false, isExactlyOnce = tru
       const offset = logs.log('output', partition).commit(1n)
       return commit([{ topic: 'output', partition, offset }])
     }
-    return { marks, commit, process }
+    return { positions, marks, commit, process }
   }
-  return { logs, group, start }
+  return { logs, group, subtopology, start }
 }
 
 it('continues after restores that have lost nothing, and commits in each new history', async () => {
@@ -108,4 +112,66 @@ it('keeps its metadata within the limit, and then stops after any restore', asyn
   expect(group.offsets).toMatchObject([{ metadata: 'naru1 5 unmarked=0' }])
   logs.restore()
   await expect(start()).rejects.toThrow('has written to too many partitions')
+})
+
+it.each([true, false])(
+  'marks its output again after a passing overflow, if exactly-once is %s',
+  async (isExactlyOnce) => {
+    const { logs, group, start } = application({ isExactlyOnce })
+    const task = await start()
+    await task.commit([], 'x'.repeat(4080))
+    await task.process(1)
+    expect(group.offsets).toMatchObject([{ metadata: 'naru1 5 unmarked=0' }])
+    await (await start()).commit()
+    logs.restore()
+    await start()
+    logs.restore({ 'output:1': 0 })
+    await expect(start()).rejects.toThrow('output:1 was written up to offset 2')
+  },
+)
+
+it('recovers without marks if the brokers accept less metadata', async () => {
+  const { group, start } = application()
+  const error = brokerError(kafkaErrors.OFFSET_METADATA_TOO_LARGE, 'commit offsets')
+  const first = await start()
+  await first.commit()
+  expect(isRecoverable(first.positions.diagnose(error))).toBe(true)
+  const second = await start()
+  await second.commit()
+  expect(group.offsets).toMatchObject([{ metadata: 'naru1 5 unmarked=0' }])
+  expect(second.positions.diagnose(error)).toBe(error)
+})
+
+it.each([false, true])(
+  'keeps the marks of a topic that it does not name only if dynamic routing is %s',
+  async (isDynamic) => {
+    const { logs, group, subtopology, start } = application()
+    await (await start()).process(0)
+    subtopology.sinkTopics = []
+    if (isDynamic) subtopology.nodes.push({ kind: 'sink', topic: () => 'output' })
+    const task = await start()
+    expect(task.marks.needsCommit).toBe(!isDynamic)
+    const { offsets } = group
+    await task.commit()
+    expect(group.offsets[0]?.metadata.includes('output')).toBe(isDynamic)
+    group.offsets = offsets
+    logs.restore({ 'output:0': 0 })
+    if (isDynamic) await expect(start()).rejects.toThrow('output:0 was written')
+    else await start()
+  },
+)
+
+it('stops if its state was restored without any offset', async () => {
+  const { logs, subtopology, start } = application()
+  subtopology.stores.push({ topic: 'changelog', changelogConfig: {} })
+  logs.log('changelog').commit(1n)
+  await start()
+  expect(logs.reads).toBe(0)
+  logs.restore()
+  await expect(start()).rejects.toThrow(
+    /changelog:0 was restored, but its task has no offsets.* naru streams reset app$/,
+  )
+  logs.restore({ 'changelog:0': 0 })
+  logs.log('changelog').commit(1n)
+  await start()
 })

@@ -2,7 +2,12 @@
  * Ties the committed offsets of an application to its input, changelogs and output. Their metadata
  * holds marks, which are compared with the logs after the cluster has been restored.
  */
-import { type CommittedOffset, formatPartition, type TopicPartition } from '@naru/client'
+import {
+  type CommittedOffset,
+  formatPartition,
+  type TopicPartition,
+  TransactionError,
+} from '@naru/client'
 import {
   type HistoryGuard,
   type LogOffset,
@@ -10,14 +15,16 @@ import {
   marksField,
   marksIn,
 } from '@naru/client/internal'
+import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
 import type { TaskOffset } from '../processor/ports.ts'
+import type { Subtopology } from '../topology/plan.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment, TaskSpec } from './deployment.ts'
+import { hasKafkaError, StaleLimitsError } from './failures.ts'
 import type { TaskConsumer } from './task-consumer.ts'
 
-/** The default of `offset.metadata.max.bytes`. */
-const maxMetadataBytes = 4096
+const minMarkBytes = '0=0,'.length
 
 /** In place of the marks of a task that has too many: the history in which that happened. */
 const unmarkedField = (history: number) => ` unmarked=${history}`
@@ -25,7 +32,7 @@ const unmarkedIn = ({ metadata }: CommittedOffset) => / unmarked=(\d+)/.exec(met
 
 /** The output marks that one running task stores. Any task may store those of another. */
 export interface TaskMarks {
-  /** By partition name. Undefined once they have outgrown the metadata. */
+  /** By partition name. Undefined from when they outgrow the metadata until the task restarts. */
   outputs: Map<string, Mark> | undefined
   /** Whether the marks differ from the committed ones, even if the task has done nothing. */
   needsCommit: boolean
@@ -42,15 +49,28 @@ type Config = Pick<
   'applicationId' | 'processingGuarantee' | 'logger' | 'deadLetterTopic' | 'lateRecordTopic'
 >
 
+type Layout = Pick<Deployment, 'plan' | 'tasks' | 'limits'>
+
 export class PositionMarks {
   readonly #guard: HistoryGuard
-  readonly #deployment: Pick<Deployment, 'plan' | 'tasks'>
+  readonly #deployment: Layout
   readonly #config: Config
+  /** The topics that the application writes. Undefined if its records choose their topics. */
+  readonly #outputTopics: ReadonlySet<string> | undefined
+  /** The size of the largest metadata with marks in the last commit. */
+  #markedBytes = 0
 
-  constructor(guard: HistoryGuard, deployment: Pick<Deployment, 'plan' | 'tasks'>, config: Config) {
+  constructor(guard: HistoryGuard, deployment: Layout, config: Config) {
     this.#guard = guard
     this.#deployment = deployment
     this.#config = config
+    const { subtopologies } = deployment.plan
+    const isDynamic = subtopologies.some(({ nodes }) =>
+      nodes.some((node) => node.kind === 'sink' && typeof node.topic !== 'string'),
+    )
+    this.#outputTopics = isDynamic
+      ? undefined
+      : new Set(subtopologies.flatMap((subtopology) => this.#outputsOf(subtopology)))
   }
 
   get #isExactlyOnce(): boolean {
@@ -60,7 +80,8 @@ export class PositionMarks {
   /** @throws TopologyError if the offsets and a topic were restored to different points. */
   async check(group: Pick<TaskConsumer, 'committed'>): Promise<void> {
     const inputs = this.#deployment.tasks.flatMap((task) => task.inputs)
-    if (!(await this.#hasOutdated(await group.committed(inputs, { requireStable: false })))) return
+    const latest = await group.committed(inputs, { requireStable: false })
+    if (!(await this.#hasOutdated(latest)) && !(await this.#findStateWithoutOffsets(latest))) return
     // One by one, because running instances never have all their offsets stable at once.
     const committed: CommittedOffset[] = []
     for (const input of inputs) committed.push(...(await group.committed([input])))
@@ -68,7 +89,8 @@ export class PositionMarks {
       (await this.#findUnmarked(committed)) ??
       (await this.#guard.findMismatch(this.#withoutDrained(committed), () =>
         this.#isExactlyOnce ? 'transactions' : 'none',
-      ))
+      )) ??
+      (await this.#findStateWithoutOffsets(committed))
     if (mismatch === undefined) return
     const { applicationId } = this.#config
     throw new TopologyError(
@@ -83,20 +105,35 @@ export class PositionMarks {
 
   /** The marks of a task that starts at these offsets. */
   async load(spec: TaskSpec, committed: readonly CommittedOffset[]): Promise<TaskMarks> {
-    if (committed.some(unmarkedIn)) return { outputs: undefined, needsCommit: false }
+    if (committed.some(unmarkedIn)) return this.#loadUnmarked()
     const stored = committed.flatMap(marksIn)
+    const kept = stored.filter((mark) => this.#isInUse(mark))
     const outputs = this.#isExactlyOnce
-      ? await this.#guard.renew(stored, await this.#shareOfOutputs(spec), 'read_committed')
-      : await this.#guard.renew(stored, [], 'read_uncommitted')
-    const isNew = outputs.some((mark) => !stored.includes(mark))
+      ? await this.#guard.renew(kept, await this.#shareOfOutputs(spec), 'read_committed')
+      : await this.#guard.renew(kept, [], 'read_uncommitted')
+    const storedOutputs = new Set(stored.filter(({ kind }) => kind !== 'read'))
+    const isChanged = storedOutputs.symmetricDifference(new Set(outputs)).size > 0
     return {
-      outputs: new Map(outputs.map((mark) => [formatPartition(mark), mark])),
-      needsCommit: isNew || stored.length === 0 || (await this.#hasOutdated(committed)),
+      outputs: byPartition(outputs),
+      needsCommit: isChanged || stored.length === 0 || (await this.#hasOutdated(committed)),
     }
+  }
+
+  /**
+   * Returns the error with which to end the session. If a broker has rejected the size of the
+   * marks, it is recoverable: the next session omits those that are more than half as large.
+   */
+  diagnose(error: unknown): unknown {
+    const cause = error instanceof TransactionError ? error.cause : error
+    if (this.#markedBytes === 0 || !hasKafkaError(cause, kafkaErrors.OFFSET_METADATA_TOO_LARGE))
+      return error
+    this.#deployment.limits.maxOffsetMetadataBytes = Math.floor(this.#markedBytes / 2)
+    return new StaleLimitsError((error as Error).message, { cause: error })
   }
 
   /** The offsets to commit. `written` has the end of the commit's records in each partition. */
   async attach(tasks: readonly TaskCommit[], written: Iterable<LogOffset>): Promise<TaskOffset[]> {
+    this.#markedBytes = 0
     const holders = tasks.flatMap(({ marks }) => marks.outputs ?? [])
     for (const mark of holders.length === 0 ? [] : await this.#guard.mark(written, 'written')) {
       const name = formatPartition(mark)
@@ -108,6 +145,17 @@ export class PositionMarks {
     return (await Promise.all(tasks.map((task) => this.#offsetsOf(task)))).flat()
   }
 
+  /** The marks that the task has given up may have been those of any output of the application. */
+  async #loadUnmarked(): Promise<TaskMarks> {
+    const outputs = this.#outputTopics && (await this.#partitionsOf([...this.#outputTopics]))
+    const maxMarks = this.#deployment.limits.maxOffsetMetadataBytes / minMarkBytes
+    if (outputs === undefined || outputs.length > maxMarks)
+      return { outputs: undefined, needsCommit: false }
+    // The task's last records may follow the open transaction of another.
+    const baselines = await this.#guard.renew([], outputs, 'read_uncommitted')
+    return { outputs: byPartition(baselines), needsCommit: true }
+  }
+
   /** The first offset of a task holds all its marks. */
   async #offsetsOf({ marks, offsets }: TaskCommit): Promise<readonly TaskOffset[]> {
     const [first, ...others] = offsets
@@ -116,7 +164,10 @@ export class PositionMarks {
     if (first === undefined) return offsets
     if (marks.outputs !== undefined) {
       const metadata = first.metadata + marksField([...reads, ...marks.outputs.values()])
-      if (metadata.length <= maxMetadataBytes) return [{ ...first, metadata }, ...others]
+      if (metadata.length <= this.#deployment.limits.maxOffsetMetadataBytes) {
+        this.#markedBytes = Math.max(this.#markedBytes, metadata.length)
+        return [{ ...first, metadata }, ...others]
+      }
       const fields = { input: formatPartition(first), outputs: marks.outputs.size }
       this.#config.logger.warn('streams-too-many-output-partitions', fields)
       marks.outputs = undefined
@@ -140,6 +191,25 @@ export class PositionMarks {
     return undefined
   }
 
+  /** Such a task would apply its input to its state again. */
+  async #findStateWithoutOffsets(
+    committed: readonly CommittedOffset[],
+  ): Promise<string | undefined> {
+    const names = new Set(committed.map(formatPartition))
+    for (const { subtopology, partition, inputs } of this.#deployment.tasks) {
+      if (inputs.some((input) => names.has(formatPartition(input)))) continue
+      for (const topic of changelogsOf(subtopology)) {
+        if (await this.#guard.hasRestoredRecords({ topic, partition }))
+          return `${formatPartition({ topic, partition })} was restored, but its task has no offsets`
+      }
+    }
+    return undefined
+  }
+
+  #isInUse({ kind, topic }: Mark): boolean {
+    return kind === 'read' || (this.#outputTopics?.has(topic) ?? true)
+  }
+
   /**
    * Omits the marks of the repartition partitions whose records were all processed, and whose
    * offset the restore has moved back to their end. Their loss is as harmless as a purge.
@@ -147,27 +217,37 @@ export class PositionMarks {
   #withoutDrained(committed: readonly CommittedOffset[]): Mark[] {
     const { repartitionTopics } = this.#deployment.plan
     const offsets = new Map(committed.map((entry) => [formatPartition(entry), entry.offset]))
-    return [...Map.groupBy(committed.flatMap(marksIn), formatPartition)].flatMap(
-      ([name, marks]) => {
-        const read = marks.find(({ kind }) => kind === 'read')
-        if (read === undefined || !repartitionTopics.has(read.topic)) return marks
-        const isMovedBack = (offsets.get(name) ?? read.offset) < read.offset
-        return isMovedBack && marks.every(({ offset }) => offset <= read.offset) ? [] : marks
-      },
-    )
+    const inUse = committed.flatMap(marksIn).filter((mark) => this.#isInUse(mark))
+    return [...Map.groupBy(inUse, formatPartition)].flatMap(([name, marks]) => {
+      const read = marks.find(({ kind }) => kind === 'read')
+      if (read === undefined || !repartitionTopics.has(read.topic)) return marks
+      const isMovedBack = (offsets.get(name) ?? read.offset) < read.offset
+      return isMovedBack && marks.every(({ offset }) => offset <= read.offset) ? [] : marks
+    })
   }
 
   /** The tasks of a sub-topology divide the baselines of its outputs. */
   async #shareOfOutputs({ subtopology, partition }: TaskSpec): Promise<TopicPartition[]> {
-    const { deadLetterTopic, lateRecordTopic } = this.#config
-    const changelogs = subtopology.stores.filter((store) => store.changelogConfig !== undefined)
-    const topics = [
-      ...subtopology.sinkTopics,
-      ...changelogs.map(({ topic }) => topic),
-      ...[deadLetterTopic, lateRecordTopic].flatMap((topic) => topic ?? []),
-    ]
     const taskCount = this.#deployment.tasks.filter((it) => it.subtopology === subtopology).length
-    const partitions = await Promise.all(topics.map((topic) => this.#guard.partitionsOf(topic)))
-    return partitions.flat().filter((output) => output.partition % taskCount === partition)
+    const outputs = await this.#partitionsOf(this.#outputsOf(subtopology))
+    return outputs.filter((output) => output.partition % taskCount === partition)
   }
+
+  #outputsOf(subtopology: Subtopology): string[] {
+    const { deadLetterTopic, lateRecordTopic } = this.#config
+    const sideOutputs = [deadLetterTopic, lateRecordTopic].flatMap((topic) => topic ?? [])
+    return [...subtopology.sinkTopics, ...changelogsOf(subtopology), ...sideOutputs]
+  }
+
+  async #partitionsOf(topics: readonly string[]): Promise<TopicPartition[]> {
+    return (await Promise.all(topics.map((topic) => this.#guard.partitionsOf(topic)))).flat()
+  }
+}
+
+function changelogsOf({ stores }: Subtopology): string[] {
+  return stores.filter((store) => store.changelogConfig !== undefined).map(({ topic }) => topic)
+}
+
+function byPartition(marks: readonly Mark[]): Map<string, Mark> {
+  return new Map(marks.map((mark) => [formatPartition(mark), mark]))
 }

@@ -130,7 +130,7 @@ export class Session {
         // The results of the records before the one that failed would otherwise be discarded.
         await this.#commit().catch((err) => config.logger.warn('streams-commit-failed', { err }))
       }
-      throw await this.#producer.diagnose(error)
+      throw await this.#producer.diagnose(this.#marks.diagnose(error))
     } finally {
       await this.#close()
     }
@@ -156,6 +156,8 @@ export class Session {
     if (isRebalancing && (this.#producer.isTransactional || tasks.isCommitRequested)) {
       return sleep(clock, config.sessionTimeoutMs, this.#wakeUp.signal)
     }
+    // A restore that loses the commit of a first write must not lose its baseline with it.
+    if (this.#producer.isTransactional && tasks.hasUncommittedMarks) await this.#commit()
     let hasWork = await tasks.process(isPaused)
     if ((tasks.needsEndOffsets || this.#probe.hasNews) && !this.#probe.isBusy)
       this.#findEndOffsets().catch(this.#fail)

@@ -86,6 +86,10 @@ export class TaskSet {
     return this.#running().some(({ task }) => task.hasUncommittedWork)
   }
 
+  get hasUncommittedMarks(): boolean {
+    return this.#running().some(({ marks }) => marks.needsCommit)
+  }
+
   get hasStoppedAtRecord(): boolean {
     return this.#running().some(({ task }) => task.hasStoppedAtRecord)
   }

@@ -61,6 +61,8 @@ export function sizeOf({ key, value, headers }: ProposedRecord): number {
 
 /** Outlives sessions, so that the replay after a rejection knows what the broker rejected. */
 export class TopicLimits {
+  /** The default of `offset.metadata.max.bytes`, until a broker has rejected less. */
+  maxOffsetMetadataBytes = 4096
   readonly #topics = new Map<string, Limits>()
   readonly #clock: Pick<Clock, 'now'>
   readonly #compression: CompressionType
