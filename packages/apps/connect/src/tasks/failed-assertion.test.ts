@@ -1,7 +1,7 @@
 // A supervised exactly-once source with the most forgiving policies, and a recording producer.
 import { AssertionError, silentLogger } from '@naru/base'
 import { batchApi } from '@naru/client/internal'
-import type { SourceBatch } from '@naru/connect-api'
+import type { SourceBatch, SourceTaskContext } from '@naru/connect-api'
 import { SimulatedClock } from '@naru/fakes'
 import { expect, it, vi } from 'vitest'
 import { testPlanner } from '../testing/planner.ts'
@@ -23,7 +23,10 @@ const text = { schema: undefined, value: null }
 const records = [{ topic: 'data', key: text, value: text }] as unknown as SourceBatch['records']
 const offsets = [{ partition: {}, offset: { n: 1 } }]
 
-async function supervise(read: (stop: () => void) => AsyncIterable<SourceBatch>) {
+type Context = Pick<SourceTaskContext<never>, 'offset'>
+type Read = (stop: () => void, context: Context) => AsyncIterable<SourceBatch>
+
+async function supervise(read: Read, catchUp = async () => {}) {
   const plan = await testPlanner({ 'exactly.once.source.support': 'enabled' }).plan(config)
   const resolved = async () => {}
   const transaction = { sendAll: async () => [], commit: vi.fn(resolved) }
@@ -36,7 +39,10 @@ async function supervise(read: (stop: () => void) => AsyncIterable<SourceBatch>)
   }
   const marks = { addTopic: resolved, records: async () => [] } as unknown as SourceMarks
   using _ = vi.spyOn(SourceMarks, 'open').mockResolvedValue(marks)
-  const connector = { ...plan.connector, read: () => read(() => void supervisor.stop()) }
+  const connector = {
+    ...plan.connector,
+    read: (context: Context) => read(() => void supervisor.stop(), context),
+  }
   const clock = new SimulatedClock()
   const host = {
     clock,
@@ -51,7 +57,7 @@ async function supervise(read: (stop: () => void) => AsyncIterable<SourceBatch>)
       destroy: resolved,
       [batchApi]: { historyGuard() {} },
     }),
-    offsets: { of: async () => ({ records: () => [], copy: resolved, catchUp: resolved }) },
+    offsets: { of: async () => ({ records: () => [], copy: resolved, get() {}, catchUp }) },
     fenceZombies: resolved,
     onRecords() {},
   } as unknown as TaskHost
@@ -90,4 +96,17 @@ it('an exhausted source commits the records after its last offset', async () => 
     yield { records }
   })
   expect(outcome).toEqual({ statuses: [{ state: 'RUNNING' }], commits: 1 })
+})
+
+it('a source starts with one read of the offsets, and a commit of its marks', async () => {
+  const catchUp = vi.fn(async () => {})
+  using commitMarks = vi.spyOn(SourceWriter.prototype, 'commitMarks')
+  using write = vi.spyOn(SourceWriter.prototype, 'write')
+  await supervise(async function* (_, context) {
+    await context.offset({})
+    yield* [{ records }, { records }]
+  }, catchUp)
+  expect(catchUp).toHaveBeenCalledOnce()
+  expect(commitMarks).toHaveBeenCalledOnce()
+  expect(commitMarks).toHaveBeenCalledBefore(write)
 })

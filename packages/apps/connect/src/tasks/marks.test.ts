@@ -1,12 +1,14 @@
+import { silentLogger } from '@naru/base'
 import type { Producer, ProducerRecord } from '@naru/client'
-import { HistoryGuard } from '@naru/client/internal'
+import { brokerError, HistoryGuard } from '@naru/client/internal'
 import { RestorableLogs } from '@naru/fakes'
-import { describe, expect, it } from 'vitest'
+import { kafkaErrors } from '@naru/model'
+import { describe, expect, it, vi } from 'vitest'
 import { applyOffset, ConnectorOffsets } from '../storage/offset-store.ts'
-import { checkPositions, checkStoredOffset, withMarks } from './sink-marks.ts'
+import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SourceMarks } from './source-marks.ts'
 
-describe('an exactly-once source', () => {
+describe('a source', () => {
   /** A source with its marks in `stored`, and its offsets in partition 1 of the topic `offsets`. */
   function source() {
     const logs = new RestorableLogs({ offsets: 2, rows: 1 })
@@ -18,9 +20,9 @@ describe('an exactly-once source', () => {
       const producer = { sendAll: async (records: ProducerRecord[]) => stored.push(...records) }
       return new ConnectorOffsets('db', [topic as never], producer as unknown as Producer)
     }
-    async function start(taskId = 0) {
+    async function start(taskId = 0, { taskCount = 2, exactlyOnce = true } = {}) {
       const store = open()
-      const task = { taskId, exactlyOnce: true }
+      const task = { taskId, taskCount, exactlyOnce }
       const marks = await SourceMarks.open(new HistoryGuard(logs), store, task)
       return async function commit(topic = 'rows', partition = 0) {
         await marks.addTopic(topic)
@@ -81,6 +83,37 @@ describe('an exactly-once source', () => {
     await expect(start()).rejects.toThrow(`${ahead} was written up to offset 1 according to`)
   })
 
+  it('looks up no end of its output if it delivers at least once, but notices a loss', async () => {
+    const { logs, open, start } = source()
+    logs.createTopic('rows', 2)
+    const restart = () => start(0, { exactlyOnce: false })
+    const offsets = vi.spyOn(logs, 'offsets')
+    for (let run = 0; run < 2; run++) await (await restart())()
+    expect(offsets.mock.calls.map(([{ topic }]) => topic)).toEqual(['offsets'])
+    expect(
+      open()
+        .marks()
+        .get(0)
+        ?.filter(({ topic }) => topic === 'rows'),
+    ).toHaveLength(1)
+    logs.restore({ 'rows:0': 2 })
+    await expect(restart()).rejects.toThrow('rows:0 was written up to offset 3')
+  })
+
+  it.each([0, 1])('drops the marks of a forbidden topic that task %i has written', async (id) => {
+    const { logs, start } = source()
+    await (await start(id))('former')
+    logs.findTopic = async (name) => {
+      if (name !== 'former') return logs.cachedTopic(name)
+      throw brokerError(kafkaErrors.TOPIC_AUTHORIZATION_FAILED, 'fetch metadata')
+    }
+    const commit = await start(0, { taskCount: 1 })
+    await commit()
+    await expect(commit('former')).rejects.toThrow('fetch metadata')
+    logs.restore()
+    await start(0, { taskCount: 1 })
+  })
+
   it('covers every partition of a topic that its first record has created', async () => {
     const { logs, start } = source()
     await (await start())('new', 0)
@@ -106,13 +139,30 @@ describe('a sink', () => {
     logs.restore({ 'orders:0': 3 })
     grow()
     return checkPositions(new HistoryGuard(logs), 'lake', {
-      positions: [{ ...at, offset }],
+      assigned: [{ ...at, offset }],
+      supplied: [],
       committed,
     })
   }
 
   it('continues at a position that was restored, and records the new history', async () => {
     expect(await startAt(3n)).toMatchObject([{ offset: 3n, history: 1 }])
+  })
+
+  it('records a position without a committed offset only if it has supplied it', async () => {
+    const guard = new HistoryGuard(new RestorableLogs({ orders: 2 }))
+    const assigned = [0, 1].map((partition) => ({ topic: 'orders', partition, offset: 0n }))
+    const supplied = [{ topic: 'orders', partition: 1, offset: 5n }]
+    const positions = { assigned, supplied, committed: [] }
+    expect(await checkPositions(guard, 'lake', positions)).toMatchObject(supplied)
+  })
+
+  it('commits without marks if the brokers reject their size', async () => {
+    const error = brokerError(kafkaErrors.OFFSET_METADATA_TOO_LARGE, 'commit offsets')
+    const commit = vi.fn(async () => {}).mockRejectedValueOnce(error)
+    const offset = { topic: 'orders', partition: 0, offset: 1n, metadata: ' marks=' }
+    await commitMarked({ commit }, [offset], silentLogger)
+    expect(commit).toHaveBeenLastCalledWith([{ ...offset, metadata: '' }])
   })
 
   it('stops at a position that would skip new records', async () => {

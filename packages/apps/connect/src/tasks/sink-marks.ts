@@ -2,7 +2,8 @@
  * Ties the positions of a sink to the history of its input. After a restore, new records take the
  * offsets of the lost ones, and a position beyond the restored end would skip them.
  */
-import { type CommittedOffset, formatPartition } from '@naru/client'
+import type { Logger } from '@naru/base'
+import { type CommittedOffset, formatPartition, type GroupConsumer, NaruError } from '@naru/client'
 import { type HistoryGuard, type Mark, marksField, marksIn } from '@naru/client/internal'
 import {
   ConnectError,
@@ -11,11 +12,13 @@ import {
   type StoredOffset,
 } from '@naru/connect-api'
 
+type MarkedOffset = PartitionOffset & { readonly metadata: string }
+
 /** Adds the marks to offsets that are about to be committed. */
 export async function withMarks(
   guard: HistoryGuard,
   offsets: readonly PartitionOffset[],
-): Promise<(PartitionOffset & { readonly metadata: string })[]> {
+): Promise<MarkedOffset[]> {
   const marks = await guard.mark(offsets, 'read')
   return marks.map((mark) => {
     const { topic, partition, offset } = mark
@@ -23,20 +26,46 @@ export async function withMarks(
   })
 }
 
+/** Commits offsets with their marks, or without if the brokers accept too little metadata. */
+export async function commitMarked(
+  consumer: Pick<GroupConsumer, 'commit'>,
+  marked: readonly MarkedOffset[],
+  logger: Logger,
+): Promise<void> {
+  try {
+    await consumer.commit(marked)
+  } catch (err) {
+    if (!NaruError.is(err) || err.kafka?.name !== 'OFFSET_METADATA_TOO_LARGE') throw err
+    logger.warn('sink-offsets-unmarked', { err })
+    await consumer.commit(marked.map((offset) => ({ ...offset, metadata: '' })))
+  }
+}
+
+interface Positions {
+  /** Where the consumer starts. */
+  readonly assigned: readonly PartitionOffset[]
+  /** What the sink has returned from `open`, which takes precedence. */
+  readonly supplied: readonly PartitionOffset[]
+  readonly committed: readonly CommittedOffset[]
+}
+
 /**
  * Checks the positions of newly assigned partitions, be they the group's or the sink's own. Returns
  * those whose history the group has yet to record, or the next check would blame the restore for
- * what the sink writes from now on.
+ * what the sink writes from now on. A position from `auto.offset.reset` has no history to record.
  *
  * @throws ConnectError if a position is beyond the records that a restore has left.
  */
 export async function checkPositions(
   guard: HistoryGuard,
   connector: string,
-  { positions, committed }: { positions: PartitionOffset[]; committed: CommittedOffset[] },
+  { assigned, supplied, committed }: Positions,
 ): Promise<Mark[]> {
   const stored = new Map(committed.flatMap(marksIn).map((mark) => [formatPartition(mark), mark]))
-  const current = await guard.mark(positions, 'read')
+  const names = new Set(committed.map(formatPartition))
+  const positions = [...assigned.filter((at) => names.has(formatPartition(at))), ...supplied]
+  const byName = new Map(positions.map((position) => [formatPartition(position), position]))
+  const current = await guard.mark(byName.values(), 'read')
   const marks = current.flatMap(({ offset, ...at }) => {
     const mark = stored.get(formatPartition(at))
     return mark === undefined ? [] : { ...mark, offset }

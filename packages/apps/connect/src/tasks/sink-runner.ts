@@ -16,7 +16,7 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
-import { checkPositions, checkStoredOffset, withMarks } from './sink-marks.ts'
+import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
 import { sessionOptions, sinkGroupOf, type TaskRun } from './task.ts'
 
@@ -152,16 +152,16 @@ class SinkRunner {
 
   async #open(task: SinkTask, partitions: readonly AssignedPartition[]): Promise<void> {
     for (const partition of partitions) this.#consumed.set(formatPartition(partition), partition)
-    for (const start of (await task.open?.(partitions.map(partitionOf))) ?? []) {
+    const supplied = (await task.open?.(partitions.map(partitionOf))) ?? []
+    for (const start of supplied) {
       await this.#consumer.seek(start, start.offset)
       this.#consumed.set(formatPartition(start), start)
     }
     const { client, plan, spec } = this.#run
-    const positions = partitions.flatMap((it) => this.#consumed.get(formatPartition(it)) ?? [])
     const groupId = sinkGroupOf(plan.resolved)
     const committed = await client.admin.groups.offsets(groupId, { requireStable: false })
-    const unrecorded = await checkPositions(this.#guard, spec.connector, { positions, committed })
-    await this.#commitOffsets(unrecorded)
+    const positions = { assigned: partitions, supplied, committed }
+    await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
   }
 
   /** Unlike other calls, this one also reaches a task that has failed. */
@@ -253,10 +253,12 @@ class SinkRunner {
   }
 
   async #commitOffsets(offsets: readonly PartitionOffset[]): Promise<void> {
-    await this.#consumer.commit(await withMarks(this.#guard, offsets)).catch((err) => {
+    const { logger } = this.#run
+    const marked = await withMarks(this.#guard, offsets)
+    await commitMarked(this.#consumer, marked, logger).catch((err) => {
       // The next commit, or the next owner, makes up for it.
       if (!isTransient(err)) throw err
-      this.#run.logger.warn('commit-failed', { err })
+      logger.warn('commit-failed', { err })
     })
   }
 

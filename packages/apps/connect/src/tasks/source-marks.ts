@@ -2,7 +2,7 @@
  * Ties the offsets of a source to its output. The partitions of both are restored independently, so
  * each commit ends with marks for all the partitions that it has written, those of offsets too.
  */
-import { formatPartition, type ProducerRecord } from '@naru/client'
+import { formatPartition, type ProducerRecord, type TopicPartition } from '@naru/client'
 import type { HistoryGuard, LogOffset, Mark } from '@naru/client/internal'
 import { ConnectError } from '@naru/connect-api'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
@@ -11,6 +11,7 @@ type Store = Pick<ConnectorOffsets, 'connector' | 'topic' | 'isOwnKey' | 'marks'
 
 interface TaskOptions {
   readonly taskId: number
+  readonly taskCount: number
   readonly exactlyOnce: boolean
 }
 
@@ -23,6 +24,8 @@ export class SourceMarks {
   readonly #marks = new Map<string, Map<string, Mark>>()
   /** The topics whose marks differ from the stored ones. */
   readonly #changed = new Set<string>()
+  /** These delete the void marks of former tasks, which would pass for a loss after a restore. */
+  readonly #tombstones: ProducerRecord[] = []
 
   private constructor(guard: HistoryGuard, store: Store, options: TaskOptions) {
     this.#guard = guard
@@ -55,22 +58,26 @@ export class SourceMarks {
     const own = stored.get(options.taskId) ?? []
     for (const topic of new Set([store.topic, ...own.map((mark) => mark.topic)]))
       await marks.#renew(topic, own)
+    if (options.taskId === 0) await marks.#dropVoid(stored)
     return marks
   }
 
   /** Call it before the first record is sent to a topic. */
   async addTopic(topic: string): Promise<void> {
-    if (!this.#marks.has(topic)) await this.#renew(topic, [])
+    if (this.#marks.has(topic)) return
+    const outputs = await this.#baselinesOf(topic)
+    if (outputs.length > 0)
+      this.#replace(topic, await this.#guard.renew([], outputs, this.#isolationLevel))
   }
 
   /** The records that end a commit. `written` has the end of its records in each partition. */
   async records(written: Iterable<LogOffset>): Promise<ProducerRecord[]> {
     for (const mark of await this.#guard.mark(written, 'written')) this.#set(mark)
-    const records: ProducerRecord[] = []
+    const records = this.#tombstones.splice(0)
     for (const topic of this.#changed) {
-      const marks = this.#marks.get(topic) as Map<string, Mark>
+      const marks = this.#marks.get(topic) ?? new Map<string, Mark>()
       // These partitions did not exist when the topic was added.
-      const added = (await this.#guard.partitionsOf(topic))
+      const added = (marks.size === 0 ? [] : await this.#baselinesOf(topic))
         .filter((partition) => !marks.has(formatPartition(partition)))
         .map((partition) => ({ ...partition, offset: 0n }))
       for (const mark of await this.#guard.mark(added, 'baseline')) this.#set(mark)
@@ -81,11 +88,37 @@ export class SourceMarks {
   }
 
   async #renew(topic: string, stored: readonly Mark[]): Promise<void> {
-    const marks = await this.#guard.renew(
-      stored.filter((mark) => mark.topic === topic),
-      await this.#guard.partitionsOf(topic),
-      this.#options.exactlyOnce ? 'read_committed' : 'read_uncommitted',
+    const marks = await this.#guard.existing(stored.filter((mark) => mark.topic === topic))
+    this.#changed.add(topic)
+    // The task may no longer use the topic, or be allowed to describe it.
+    if (marks.length === 0 && topic !== this.#store.topic) return
+    this.#replace(
+      topic,
+      await this.#guard.renew(marks, await this.#baselinesOf(topic), this.#isolationLevel),
     )
+  }
+
+  async #dropVoid(stored: ReadonlyMap<number, readonly Mark[]>): Promise<void> {
+    for (const [taskId, marks] of stored) {
+      if (taskId < this.#options.taskCount) continue
+      for (const [topic, group] of Map.groupBy(marks, (mark) => mark.topic)) {
+        if ((await this.#guard.existing(group)).length === 0)
+          this.#tombstones.push(this.#store.marksRecord(taskId, topic, []))
+      }
+    }
+  }
+
+  /** The partitions that need a baseline. An at-least-once source may repeat its output. */
+  async #baselinesOf(topic: string): Promise<TopicPartition[]> {
+    const needsBaselines = this.#options.exactlyOnce || topic === this.#store.topic
+    return needsBaselines ? await this.#guard.partitionsOf(topic) : []
+  }
+
+  get #isolationLevel() {
+    return this.#options.exactlyOnce ? 'read_committed' : 'read_uncommitted'
+  }
+
+  #replace(topic: string, marks: readonly Mark[]): void {
     this.#marks.set(topic, new Map(marks.map((mark) => [formatPartition(mark), mark])))
     this.#changed.add(topic)
   }

@@ -30,7 +30,7 @@ export async function runSource(run: SourceRun): Promise<void> {
   const offsets = await host.offsets.of(spec.connector, plan.settings['offsets.storage.topic'])
   await offsets.catchUp(signal)
   const guard = run.client[batchApi].historyGuard()
-  const task = { taskId: spec.id, exactlyOnce: plan.exactlyOnce }
+  const task = { taskId: spec.id, taskCount: spec.taskCount, exactlyOnce: plan.exactlyOnce }
   const marks = await abortable(SourceMarks.open(guard, offsets, task), signal)
   await new SourceRunner(run, producer, offsets, marks).run()
 }
@@ -67,10 +67,11 @@ class SourceRunner {
   readonly #partitions: PartitionCheck
   readonly #knownTopics = new Set<string>()
   /** Reset by each commit, so that the connector reads what it has committed. */
-  #caughtUp: Promise<void> | undefined
+  #caughtUp: Promise<void> | undefined = Promise.resolve()
   #isCommitRequested = false
   #commitDueMs: number
 
+  /** `offsets` must have caught up. */
   constructor(run: SourceRun, producer: Producer, offsets: ConnectorOffsets, marks: SourceMarks) {
     this.#run = run
     this.#offsets = offsets
@@ -170,12 +171,13 @@ class SourceRunner {
     const counts = new Map<string, number>()
     for (const { topic } of records) counts.set(topic, (counts.get(topic) ?? 0) + 1)
     const { settingsOf } = plan.topicCreation
-    for (const topic of counts.keys()) {
-      if (this.#knownTopics.has(topic)) continue
+    const newTopics = [...counts.keys()].filter((topic) => !this.#knownTopics.has(topic))
+    for (const topic of newTopics) {
       if (settingsOf !== undefined) await createTopicIfAbsent(client, topic, settingsOf(topic))
       await abortable(this.#marks.addTopic(topic), signal)
       this.#knownTopics.add(topic)
     }
+    if (newTopics.length > 0) await this.#writer.commitMarks()
     await abortable(this.#partitions.check(records), signal)
     await this.#writer.write(records, batch)
     for (const [topic, count] of counts) host.onRecords(spec, topic, count)

@@ -60,6 +60,15 @@ describe('source writer', () => {
     )
   })
 
+  it.each([true, false])('commits marks alone only before a write %#', async (exactlyOnce) => {
+    const { events, writer, write } = setUp(exactlyOnce)
+    await writer.commitMarks()
+    expect([events, writer.canCommit]).toEqual([['marks '], false])
+    await write(1)
+    await writer.commitMarks()
+    expect(events).toEqual(['marks '])
+  })
+
   it('commits nothing after a failed send', async () => {
     const { events, acknowledgement, writer, write } = setUp(false)
     await write(1)

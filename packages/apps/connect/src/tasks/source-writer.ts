@@ -103,6 +103,21 @@ export class SourceWriter {
     })
   }
 
+  /**
+   * Commits the marks alone, so that a restore that loses the commit of a first write can keep its
+   * baseline. Does nothing after an uncommitted write, whose transaction must not end early.
+   */
+  async commitMarks(): Promise<void> {
+    if (this.#isDirty) return
+    await this.#guard('committing', async () => {
+      const records = await this.#store.marks([])
+      if (records.length === 0) return
+      const transaction = this.#transactions && (await this.#producer.beginTransaction())
+      await Promise.all([(transaction ?? this.#producer).sendAll(records), this.#producer.flush()])
+      await transaction?.commit()
+    })
+  }
+
   #send(records: readonly ProducerRecord[]): void {
     if (records.length === 0) return
     const sending = (this.#transaction ?? this.#producer).sendAll(records).then(

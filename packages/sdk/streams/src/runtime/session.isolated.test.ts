@@ -46,7 +46,7 @@ it.each([
     )
     const stop = new AbortController()
     const events: string[] = []
-      Object.assign(session.tasks, {
+    Object.assign(session.tasks, {
       assign: () => events.splice(0, Infinity, 'assign'),
       commit: () => stop.signal.aborted || events.push('commit'),
       process: () => events.push('process') && stop.abort(),
