@@ -301,13 +301,22 @@ describe('the topic', () => {
     state.observeEpoch(999_999)
     expect(state.nextId(null)).toBe(2)
     for (const leaderEpoch of [2_000_000, 2_000_001]) state.observeEpoch(leaderEpoch)
-    expect(await register('b', long)).toMatchObject({ id: 2002 })
+    expect(await register('b', long)).toMatchObject({ id: 2_000_003 })
     expect(await register('c', int)).toMatchObject({ id: 1 })
-    expect(await register(':.lost:b', long)).toMatchObject({ id: 2001 })
+    expect(await register(':.lost:b', long)).toMatchObject({ id: 2_000_002 })
     await call('PUT /mode/d', { mode: 'IMPORT' })
     expect(await register('d', { id: 2, schema: '"string"' })).toMatchObject({ id: 2 })
     state.observeEpoch(4_000_000)
-    expect(state.nextId(null)).toBe(4003)
+    expect(state.nextId(null)).toBe(4_000_004)
+  })
+
+  it('skips one more id for each second between two restores from the same backup', async () => {
+    const nextIdAt = async (leaderEpoch: number) => {
+      const { state } = await memoryRegistry([stored('a', 1, int.schema)])
+      state.observeEpoch(leaderEpoch)
+      return state.nextId(null)
+    }
+    expect((await nextIdAt(2_000_600)) - (await nextIdAt(2_000_000))).toBe(600)
   })
 
   it('skips ids once per restore, whenever an instance learns of it', async () => {
@@ -320,9 +329,9 @@ describe('the topic', () => {
     const first = await restart([storedVersion('a', 1, { id: 100_050, ...int })])
     await first.call('DELETE /subjects/a')
     const second = await restart(first.log)
-    expect(await second.register('b', long)).toMatchObject({ id: 102_051 })
+    expect(await second.register('b', long)).toMatchObject({ id: 2_100_051 })
     const third = await restart(second.log)
-    expect(await third.register('c', { schema: '"string"' })).toMatchObject({ id: 102_052 })
+    expect(await third.register('c', { schema: '"string"' })).toMatchObject({ id: 2_100_052 })
   })
 
   it('reserves the id of a schema that cannot be read', () => {

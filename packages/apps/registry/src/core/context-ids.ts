@@ -9,8 +9,8 @@ export class ContextIds {
   /** Other registries have assigned ids twice. Such an id keeps the schema that it had first. */
   readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
-  /** The generation of the cluster in which an id was last assigned. */
-  generation = 0
+  /** The history of the cluster in which an id was last assigned. */
+  history = 0
 
   /** The highest id that was ever assigned. */
   get maxId(): number {

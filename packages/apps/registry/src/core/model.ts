@@ -62,8 +62,8 @@ export type Change =
   | { readonly type: 'MODE'; readonly subject: Scope; readonly value: Mode | null }
   | { readonly type: 'CONTEXT'; readonly context: string; readonly value: true | null }
   | ({ readonly type: 'RETIRED_ID'; readonly context: string } & RetiredId)
-  /** The generation of the cluster in which a context has last assigned an id. */
-  | { readonly type: 'GENERATION'; readonly context: string; readonly value: number }
+  /** The history of the cluster in which a context has last assigned an id. */
+  | { readonly type: 'HISTORY'; readonly context: string; readonly value: number }
 
 /**
  * Record types that Naru reads but never writes, because their effect depends on records that

@@ -7,7 +7,8 @@ import type { RegistryState } from './state.ts'
 
 /** Other registries ignore NOOP records, which makes them a safe place for Naru's own state. */
 const retiredIdPrefix = '__naru_retired_id_'
-const generationName = '__naru_generation'
+/** The stored names call a history a generation. */
+const historyName = '__naru_generation'
 const leaderPrefix = '__naru_leader_'
 const tenant = 'default'
 
@@ -20,7 +21,7 @@ const parseVersion = compileParser(
   Type.Object({ ...versionShape.properties, md5: Type.Optional(Type.String()) }),
 )
 const parseContext = compileParser(Type.Object({ context: Type.String() }))
-const parseGeneration = compileParser(Type.Object({ generation: int32 }))
+const parseHistory = compileParser(Type.Object({ generation: int32 }))
 const parseConfig = compileParser(configShape)
 const parseMode = compileParser(modeShape)
 const parseRetiredId = compileParser(
@@ -112,15 +113,14 @@ function decodeChange(key: unknown, value: unknown): Change | ConfluentOnlyChang
 function decodeNoop(subject: Scope, value: unknown): Change | undefined {
   const { name } = splitSubject(subject ?? '')
   const context = contextOf(subject)
-  if (name === generationName)
-    return { type: 'GENERATION', context, value: parseGeneration(value).generation }
+  if (name === historyName)
+    return { type: 'HISTORY', context, value: parseHistory(value).generation }
   if (!name.startsWith(retiredIdPrefix)) return undefined
   return { ...parseRetiredId(value), type: 'RETIRED_ID', context }
 }
 
 function keyOf(change: Change): string {
-  if (change.type === 'GENERATION')
-    return scopedKey('NOOP', joinSubject(change.context, generationName))
+  if (change.type === 'HISTORY') return scopedKey('NOOP', joinSubject(change.context, historyName))
   if (change.type === 'RETIRED_ID') {
     return scopedKey('NOOP', joinSubject(change.context, retiredIdPrefix + change.id))
   }
@@ -141,7 +141,7 @@ function payloadOf(change: Change): object | null {
     const { id, fingerprint, coversContract } = change
     return { id, fingerprint, coversContract }
   }
-  if (change.type === 'GENERATION') return { generation: change.value }
+  if (change.type === 'HISTORY') return { generation: change.value }
   if (change.value === null) return null
   if (change.type === 'CONTEXT') return { tenant, context: change.context }
   const subject = change.subject ?? undefined

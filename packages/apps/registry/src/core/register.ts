@@ -44,9 +44,9 @@ export function register(
   if (context !== defaultContext && !state.declaredContexts.has(context)) {
     changes.unshift({ type: 'CONTEXT', context, value: true })
   }
-  // The generation goes last, so that a backup cannot have it without the id that skips.
-  if (id === state.nextId(subject) && state.idsOf(subject).generation !== state.generation) {
-    changes.push({ type: 'GENERATION', context, value: state.generation })
+  // The history goes last, so that a backup cannot have it without the id that skips.
+  if (id === state.nextId(subject) && state.idsOf(subject).history !== state.history) {
+    changes.push({ type: 'HISTORY', context, value: state.history })
   }
   return { changes, result: value }
 }

@@ -1,4 +1,4 @@
-import { historyOf } from '@naru/model'
+import { firstLeaderEpochOf, historyOf } from '@naru/model'
 import type { CompatibilityLevel } from '@naru/schemas'
 import { ContextIds } from './context-ids.ts'
 import { contextOf, defaultContext, encloses, isContext, resolveSubject } from './contexts.ts'
@@ -25,7 +25,6 @@ export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'repl
 
 /** A rough cost of the objects and index entries of one record or reference. */
 const entryBytes = 1024
-const skippedIdsPerGeneration = 1000
 const noIds: ReadonlyIds = new ContextIds()
 
 /** The contents of the topic, indexed. Lookups include soft-deleted versions. */
@@ -40,7 +39,7 @@ export class RegistryState {
   readonly #modes = new Map<Scope, Mode>()
   readonly #declaredContexts = new Set<string>()
   #bytes = 0
-  #generation = 0
+  #leaderEpoch = 0
 
   constructor(options: StateOptions) {
     this.options = options
@@ -109,24 +108,26 @@ export class RegistryState {
   }
 
   /** Increases with each restore or quorum recovery of the cluster. */
-  get generation(): number {
-    return this.#generation
+  get history(): number {
+    return historyOf(this.#leaderEpoch)
   }
 
   /**
    * The id for a new schema in the context that has this scope. A restore may have lost the last
-   * schemas, while records and clients still have their ids. The first id of a generation skips
-   * those, or the records would be read with another schema.
+   * schemas, while records and clients still have their ids. The first id of a history skips
+   * those, or the records would be read with another schema. It skips one id per leader epoch,
+   * which rises with the time, so a second restore from one backup skips the ids of the first.
    */
   nextId(scope: Scope): number {
-    const { maxId, generation } = this.idsOf(scope)
-    // A topic that was copied from another cluster may have a higher generation.
-    return maxId + Math.abs(this.#generation - generation) * skippedIdsPerGeneration + 1
+    const { maxId, history } = this.idsOf(scope)
+    if (history === this.history) return maxId + 1
+    // A topic that was copied from another cluster may have a later history.
+    return maxId + Math.abs(this.#leaderEpoch - firstLeaderEpochOf(history)) + 1
   }
 
   /** Takes a leader epoch that the topic has reached. */
   observeEpoch(leaderEpoch: number): void {
-    this.#generation = Math.max(this.#generation, historyOf(leaderEpoch))
+    this.#leaderEpoch = Math.max(this.#leaderEpoch, leaderEpoch)
   }
 
   reserveId(scope: Scope, id: number): void {
@@ -153,8 +154,8 @@ export class RegistryState {
           this.#bytes += entryBytes
         }
         break
-      case 'GENERATION':
-        this.#mutableIds(change.context).generation = change.value
+      case 'HISTORY':
+        this.#mutableIds(change.context).history = change.value
         break
       case 'DELETE_SUBJECT':
         for (const entry of [...this.versions(change.subject)]) {
