@@ -1,5 +1,5 @@
 /** How the log of a replica relates to a manifest. Leaders, backups and restores all ask here. */
-import { crc32c, min } from '@naru/base'
+import { crc32c } from '@naru/base'
 import { batchHeaderBytes, hasDeleteHorizon, readBatchHeader } from '@naru/records'
 import { type Manifest, noFingerprint } from './manifest.ts'
 
@@ -45,7 +45,8 @@ export function compareLog(
 
 /**
  * For a log that has diverged: the offset below which the remote log is known to have its records.
- * That is its end if it is merely shorter, and otherwise its start, or 0 if they differ even there.
+ * That is its end if it is merely shorter, and otherwise its start, or 0 if they differ even there,
+ * or do not meet.
  */
 export function sharedEndOffset(manifest: Manifest, local: LocalLog): bigint {
   const isSharedBefore = (offset: bigint) => {
@@ -53,9 +54,10 @@ export function sharedEndOffset(manifest: Manifest, local: LocalLog): bigint {
     const epoch = local.epochOf(offset - 1n)
     return offset <= manifest.startOffset || epoch < 0 || epoch === remote?.epoch
   }
+  if (local.startOffset > manifest.endOffset) return 0n
   const isShorter = local.endOffset < manifest.endOffset && !manifest.hasDiverged
   if (isShorter && isSharedBefore(local.endOffset)) return local.endOffset
-  return isSharedBefore(local.startOffset) ? min(local.startOffset, manifest.endOffset) : 0n
+  return isSharedBefore(local.startOffset) ? local.startOffset : 0n
 }
 
 /**

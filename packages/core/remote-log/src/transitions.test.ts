@@ -152,6 +152,7 @@ it.each([
   { startOffset: 2n, endOffset: 7n, epochs: [3, 4], expected: 2n },
   { startOffset: 2n, endOffset: 30n, epochs: [3, 4], expected: 2n },
   { startOffset: 2n, endOffset: 7n, epochs: [2, 4], expected: 0n },
+  { startOffset: 20n, endOffset: 30n, epochs: [-1, 4], expected: 0n },
 ])('a log from $startOffset to $endOffset in epochs $epochs shares $expected', (local) => {
   const epochOf = (offset: bigint) => local.epochs[offset < local.startOffset ? 0 : 1] as number
   expect(sharedEndOffset(upload(first, 10, 3), { ...local, epochOf })).toBe(local.expected)

@@ -140,7 +140,11 @@ export class ClusterRestorer {
     )
     const { report, stored } = survey
     if (restore !== undefined && marker.ownerEpoch > restore.ownerEpoch) {
-      const rival = `what cluster ${marker.clusterId} has not uploaded. It took the store over later, and stops serving records if it still runs`
+      const owner =
+        marker.clusterId === image.clusterId
+          ? 'another copy of this cluster'
+          : `cluster ${marker.clusterId}`
+      const rival = `what ${owner} has not uploaded. It took the store over later, and stops serving records if it still runs`
       report.conflicts.push(conflictOver('disks', '', rival), conflictOver('store', '', rival))
     }
     if (restore === undefined || !isStoreAhead(report)) report.conflicts = []

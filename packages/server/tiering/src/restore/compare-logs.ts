@@ -32,7 +32,8 @@ export function serveLogComparisons(operations: Operations, replicas: Pick<Parti
     const local = localLogOf(replica)
     const { startOffset, endOffset } = local
     const lineage = compareLog(manifest, local, await readFingerprint(replica, manifest))
-    const isBehind = lineage === 'diverged'
+    // Neither can continue the other across a gap, which a later history may have cut and refilled.
+    const isBehind = lineage === 'diverged' || (lineage === 'gap' && manifest.extents.length > 0)
     const shared = isBehind ? sharedEndOffset(manifest, local) : min(manifest.endOffset, endOffset)
     const stable = max(
       replica.state.producers.unstable.firstOpenOffset(startOffset) ?? endOffset,

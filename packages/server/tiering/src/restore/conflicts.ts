@@ -24,11 +24,13 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
     const keptTopics = new Map(kept.topics.map((topic) => [topic.topicId, topic]))
     const topics = lost.topics.flatMap((topic) => {
       const other = keptTopics.get(topic.topicId)
+      // The deletion of a tiered topic has removed its objects, whatever the operator chooses.
+      const records = lostBy === 'store' && topic.remoteLogId !== null ? 'local records' : 'records'
       if (other === undefined)
         return conflictOver(
           lostBy,
           topic.name,
-          `the topic and its records, which are only ${place}`,
+          `the topic and its ${records}, which are only ${place}`,
         )
       const changed = topicDifferences(topic, other).join(', ')
       return changed === '' ? [] : conflictOver(lostBy, topic.name, `its ${changed} as ${place}`)
