@@ -81,6 +81,10 @@ it('Streams and Connect continue after a recovery that has lost nothing of their
     }
     await poll(copied).toBe('a\na\n')
     await worker.terminate('SIGTERM')
+    await client.admin.groups.commit(
+      'plain',
+      names.map((topic) => ({ topic, partition: 0, offset: 2n, leaderEpoch: -1, metadata: '' })),
+    )
   }
 
   // The topic `lost` comes back empty, and new records take its offsets.
@@ -92,6 +96,12 @@ it('Streams and Connect continue after a recovery that has lost nothing of their
   await using client = await open()
   await client.producer().sendAll([...'bbbbb'].map((value) => ({ topic: 'lost', value })))
   write(3)
+  // A group without leader epochs would otherwise skip the first two of them.
+  const positions = await client.admin.groups.offsets('plain')
+  expect(Object.fromEntries(positions.map((it) => [it.topic, it.offset]))).toEqual({
+    kept: 2n,
+    lost: 0n,
+  })
 
   await using worker = await startWorker()
   const traceOf = async (name: string) =>

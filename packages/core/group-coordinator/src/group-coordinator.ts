@@ -66,6 +66,7 @@ interface Ports {
   readonly evictions?: EvictionListener
   readonly quota?: StateQuota
   readonly isTopicDeleted?: (topicId: TopicId) => boolean
+  readonly historyStartMs?: () => number
 }
 
 export class GroupCoordinator {
@@ -83,14 +84,19 @@ export class GroupCoordinator {
   constructor(
     settings: GroupSettings,
     topics: consumer.GroupTopics,
-    { quota, evictions, isTopicDeleted = () => false }: Ports = {},
+    { quota, evictions, isTopicDeleted = () => false, historyStartMs = () => 0 }: Ports = {},
   ) {
     this.#owners = new GroupOwners(quota, (groupId) => {
       const group = this.#groups.get(groupId)
       return group && groupBytes(group, this.#offsets, topics)
     })
     const state = { groups: this.#groups, offsets: this.#offsets, owners: this.#owners }
-    this.#offsetOperations = new OffsetOperations({ ...state, topics, isTopicDeleted })
+    this.#offsetOperations = new OffsetOperations({
+      ...state,
+      topics,
+      isTopicDeleted,
+      historyStartMs,
+    })
     this.#evictions = evictions
     this.#settings = settings
     this.#topics = topics

@@ -34,6 +34,8 @@ interface OffsetOperationsOptions {
   readonly owners: GroupOwners
   readonly topics: GroupTopics
   readonly isTopicDeleted: (topicId: TopicId) => boolean
+  /** When the cluster's current history began, in milliseconds since the epoch. */
+  readonly historyStartMs: () => number
 }
 
 export class OffsetOperations {
@@ -53,8 +55,11 @@ export class OffsetOperations {
     if (error !== undefined) return error
     const growth = commitGrowth(offsets.get(groupId), request)
     if (!owners.admit(request, growth, context.nowMs)) return kafkaErrors.COORDINATOR_NOT_AVAILABLE
+    // With a clock that lags, this commit would pass for one that a restore has outdated.
+    const timestampMs = Math.max(context.timestampMs, this.#options.historyStartMs())
+    const stamp = { timestampMs, settings: context.settings }
     const outcomes = request.offsets.map((offset) => {
-      const value = toCommittedOffset(offset, retentionMs, context)
+      const value = toCommittedOffset(offset, retentionMs, stamp)
       if (isError(value)) return value
       const { topic, partition } = offset
       offsets.commit({ groupId, topic, partition }, value, producerId)

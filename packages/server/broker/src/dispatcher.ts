@@ -4,7 +4,13 @@ import { fetchHighWatermarks } from '@naru/metrics'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import { systemCryptography } from '@naru/platform'
-import { FetchSessions, FetchSlicers, leaderSelector, rackAwareSelector } from '@naru/replicas'
+import {
+  FetchSessions,
+  FetchSlicers,
+  fetchRestoredEnds,
+  leaderSelector,
+  rackAwareSelector,
+} from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import type { Services } from './services.ts'
 
@@ -35,6 +41,7 @@ export function createDispatcher(
       : leaderSelector,
     highWatermarks: (partitions) =>
       fetchHighWatermarks(options.operations, metadata.image, partitions),
+    restoredEnds: (partitions) => fetchRestoredEnds(options.operations, metadata.image, partitions),
     moves: services.logDirs.moves,
     scramUsers: new ScramUserAdmin(metadata, systemCryptography),
     executor: new BatchExecutor(clock),

@@ -14,6 +14,7 @@ import {
   type SchemaValidator,
   saveSupersededRecords,
   serveProducerSnapshots,
+  serveRestoredEnds,
   TopicConfigs,
 } from '@naru/replicas'
 import type { BrokerComponents } from './components.ts'
@@ -112,6 +113,7 @@ export async function startPartitions(
   serveProducerSnapshots(operations, replication.deps.slicer, (id, partition) =>
     partitions.leaderReplica(id, partition),
   )
+  serveRestoredEnds(operations, partitions)
   await metadata.follow(partitions)
   highWatermarks.start(() => partitions.all())
   for (const { reserve } of directories.values()) {

@@ -11,7 +11,7 @@ import type {
 import type { Clock, Logger, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators, ProducerIds, TransactionCoordinators } from '@naru/coordinators'
-import type { NodeId } from '@naru/model'
+import type { NodeId, TopicPartition } from '@naru/model'
 import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type {
   FetchSessions,
@@ -60,6 +60,8 @@ export interface Ports {
   readonly highWatermarks: (
     partitions: readonly SharePartitionId[],
   ) => Promise<(bigint | undefined)[]>
+  /** Likewise, the first offsets of the current history. */
+  readonly restoredEnds: (partitions: readonly TopicPartition[]) => Promise<(bigint | undefined)[]>
   readonly transactionVerifier: TransactionVerifier
   readonly producerIds: ProducerIds
   readonly transactions: Pick<

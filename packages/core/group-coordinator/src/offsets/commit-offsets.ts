@@ -33,7 +33,7 @@ const maxInt64 = 2n ** 63n - 1n
 export function toCommittedOffset(
   { metadata, offset, leaderEpoch, topicId }: OffsetToCommit,
   retentionMs: bigint,
-  { timestampMs, settings }: GroupContext,
+  { timestampMs, settings }: Pick<GroupContext, 'timestampMs' | 'settings'>,
 ): Result<CommittedOffset> {
   if (Buffer.byteLength(metadata) > settings.maxOffsetMetadataBytes) {
     return kafkaErrors.OFFSET_METADATA_TOO_LARGE

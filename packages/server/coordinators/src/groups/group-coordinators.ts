@@ -70,6 +70,7 @@ export class GroupCoordinators {
     const { settings, metadata } = options
     const isTopicDeleted = (topicId: TopicId) =>
       topicId !== zeroTopicId && !metadata.image.topicsById.has(topicId)
+    const historyStartMs = () => Number(metadata.image.history?.id ?? 0n)
     this.#host = new CoordinatorHost(options, {
       codec: {
         ...groupRecordCodec,
@@ -82,7 +83,8 @@ export class GroupCoordinators {
           onEvicted: (group: GroupProgress) => this.#evicted.add(partition, group),
           onLoaded: (groupId: string) => this.#evicted.delete(groupId),
         }
-        return new GroupCoordinator(settings, this.#topics, { quota, evictions, isTopicDeleted })
+        const ports = { quota, evictions, isTopicDeleted, historyStartMs }
+        return new GroupCoordinator(settings, this.#topics, ports)
       },
       onCreated: (runtime) => this.#startBackgroundWork(runtime),
     })

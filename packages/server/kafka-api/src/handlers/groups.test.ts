@@ -20,14 +20,17 @@ import { syncGroup } from './sync-group.ts'
 type Apis = typeof apis
 
 const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
-let ports: Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata'>
+let ports: Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata' | 'restoredEnds'>
+let cluster: TestCluster
+let restoredEnd: bigint | undefined
 beforeEach(() => {
-  const cluster = new TestCluster(1)
+  cluster = new TestCluster(1)
   cluster.topic([1])
   ports = {
     executor,
     groups: new LocalGroups(cluster),
     transactions: {} as never,
+    restoredEnds: async (partitions) => partitions.map(() => restoredEnd),
     metadata: { image: cluster.image } as never,
   }
 })
@@ -166,6 +169,39 @@ describe('consumer-protocol members (KIP-848)', () => {
       return (await send(offsetFetch(ports), 9, request)).groups[0]?.errorCode
     }
     expect([await fetched(memberEpoch), await fetched(memberEpoch - 1)]).toEqual([0, stale])
+  })
+})
+
+describe('OffsetFetch after a restore', () => {
+  const orders = { name: 'orders', topicId: zeroTopicId, partitionIndexes: [0] }
+  async function fetch(topics: (typeof orders)[] | null = [orders]) {
+    const request = { groupId: 'g', topics, requireStable: false, groups: [] }
+    const response = await send(offsetFetch(ports), 5, request)
+    return response.errorCode || response.topics[0]?.partitions[0]?.committedOffset
+  }
+  beforeEach(async () => {
+    await commit(8, '', -1)
+    cluster.runOrThrow({ type: 'startHistory', cause: 'restored-disks', parentId: 0n })
+  })
+
+  it.each([
+    { end: 3n, expected: 3n },
+    { end: 9n, expected: 7n },
+  ])('returns offset 7 as $expected if the partition was restored up to $end', async (test) => {
+    restoredEnd = test.end
+    expect([await fetch(), await fetch(null)]).toEqual([test.expected, test.expected])
+  })
+
+  it('makes a consumer wait for the leader, but not a listing', async () => {
+    restoredEnd = undefined
+    const { code } = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
+    expect([await fetch(), await fetch(null)]).toEqual([code, 7n])
+  })
+
+  it('keeps a later commit, although the clock of its coordinator is before the restore', async () => {
+    restoredEnd = 3n
+    await commit(8, '', -1)
+    expect(await fetch()).toBe(7n)
   })
 })
 

@@ -1,3 +1,4 @@
+import { min } from '@naru/base'
 import type { CommittedOffset, GroupOffsets } from '@naru/group-coordinator'
 import type { MetadataImage } from '@naru/metadata'
 import {
@@ -17,7 +18,7 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
-type FetchPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'access'>
+type FetchPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'access' | 'restoredEnds'>
 
 export function offsetFetch(ports: FetchPorts) {
   return defineHandler(apis.offsetFetch, async (request, context) => {
@@ -52,22 +53,62 @@ async function fetchGroup(
       if (requireStable) unstable = coordinator.unstablePartitions(groupId)
       coordinator.fetchOffsets(groupId, respond, member)
     }))
-  if (isError(offsets)) {
+  const groupError = (error: KafkaError) => {
     // Version 1 has no top-level error code.
     const errorTopics =
-      context.apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, offsets)) : []
-    return { groupId, errorCode: offsets.code, topics: errorTopics }
+      context.apiVersion < 2 ? (topics ?? []).map((topic) => errorTopic(topic, error)) : []
+    return { groupId, errorCode: error.code, topics: errorTopics }
   }
+  if (isError(offsets)) return groupError(offsets)
   const fetched =
     topics?.map((topic) => fetchedTopic(topic, offsets, context, ports)) ??
     allTopics(offsets, metadata.image).filter(
       ({ name }) => access?.mayDescribe(context, name) ?? true,
     )
+  // A listing must not fail because one partition is offline.
+  if (!(await clampToRestoredEnds(fetched, offsets, ports)) && topics !== null)
+    return groupError(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   return {
     groupId,
     errorCode: kafkaErrors.NONE.code,
     topics: withoutUnstable(fetched, unstable),
   }
+}
+
+/**
+ * Moves the offsets of earlier histories back to where the restore has ended their partitions, or
+ * the group would skip new records. Resolves with false if one of those ends is unknown.
+ */
+async function clampToRestoredEnds(
+  topics: FetchedTopic[],
+  offsets: GroupOffsets,
+  { metadata: { image }, restoredEnds }: FetchPorts,
+): Promise<boolean> {
+  const { history } = image
+  if (history === undefined) return true
+  const outdated = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap((fetched, index) => {
+      const { partitionIndex: partition, committedOffset } = fetched
+      const committed = committedOffset > 0n ? offsets.get(topic)?.get(partition) : undefined
+      const isOutdated = committed && committed.commitTimestamp < history.id && isBare(committed)
+      const exists = image.topics.get(topic)?.partitions[partition] !== undefined
+      return isOutdated && exists ? { topic, partition, fetched, partitions, index } : []
+    }),
+  )
+  const ends = await restoredEnds(outdated)
+  for (const [position, { fetched, partitions, index }] of outdated.entries()) {
+    const end = ends[position] ?? fetched.committedOffset
+    partitions[index] = { ...fetched, committedOffset: min(fetched.committedOffset, end) }
+  }
+  return !ends.includes(undefined)
+}
+
+/**
+ * With a leader epoch, the client finds a truncation itself (KIP-320). Metadata describes its very
+ * offset, and is where Streams and Connect store their own check.
+ */
+function isBare({ leaderEpoch, metadata }: CommittedOffset): boolean {
+  return leaderEpoch < 0 && metadata === ''
 }
 
 /** Makes the consumer retry the partitions whose offsets a transaction may yet change (KIP-447). */

@@ -18,7 +18,11 @@ export class LocalGroups implements Groups {
 
   constructor(cluster: TestCluster) {
     const settings = { ...defaultGroupSettings, initialRebalanceDelayMs: 0 }
-    this.#coordinator = new GroupCoordinator(settings, new GroupTopics(() => cluster.image.topics))
+    this.#coordinator = new GroupCoordinator(
+      settings,
+      new GroupTopics(() => cluster.image.topics),
+      { historyStartMs: () => Number(cluster.image.history?.id ?? 0n) },
+    )
   }
 
   readonly partitionOf = () => 0

@@ -1,0 +1,71 @@
+/** Queries where the last restore or quorum recovery has ended partitions. */
+import type { MetadataImage } from '@naru/metadata'
+import { isError, type TopicPartition } from '@naru/model'
+import { array, int32, int64, string, struct } from '@naru/protocol'
+import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
+import { storageError } from '../storage-error.ts'
+import type { Partitions } from './partitions.ts'
+import { endOfLeaderEpoch } from './tiered-offsets.ts'
+
+const restoredEnds = defineOperation({
+  name: 'restoredEnds',
+  request: struct({
+    firstLeaderEpoch: int32,
+    partitions: array(struct({ topic: string, partition: int32 })),
+  }),
+  /** In request order. */
+  response: struct({ endOffsets: array(int64) }),
+  timeoutMs: 5_000,
+})
+
+const unknown = -1n
+
+export function serveRestoredEnds(
+  operations: Pick<BrokerOperations, 'register'>,
+  replicas: Pick<Partitions, 'getLeader'>,
+): void {
+  async function endOf({ topic, partition }: TopicPartition, firstLeaderEpoch: number) {
+    const replica = replicas.getLeader(topic, partition)
+    if (isError(replica)) return unknown
+    try {
+      const leader = await replica.openAsLeader()
+      if (leader === undefined || leader.leaderEpoch < firstLeaderEpoch) return unknown
+      const end = endOfLeaderEpoch(replica, firstLeaderEpoch - 1)
+      return isError(end) ? unknown : end.endOffset
+    } catch (error) {
+      storageError(error)
+      return unknown
+    }
+  }
+  operations.register(restoredEnds, async ({ firstLeaderEpoch, partitions }) => ({
+    endOffsets: await Promise.all(partitions.map((it) => endOf(it, firstLeaderEpoch))),
+  }))
+}
+
+/**
+ * The first offsets of the current history, however far the logs have grown since. The result is in
+ * order, and undefined where no leader has responded.
+ */
+export async function fetchRestoredEnds(
+  operations: Pick<BrokerOperations, 'call'>,
+  { topics, history }: MetadataImage,
+  requested: readonly TopicPartition[],
+): Promise<(bigint | undefined)[]> {
+  const results = Array<bigint | undefined>(requested.length).fill(undefined)
+  const byLeader = Map.groupBy(
+    requested.map(({ topic, partition }, index) => ({ topic, partition, index })),
+    ({ topic, partition }) => topics.get(topic)?.partitions[partition]?.leader ?? -1,
+  )
+  byLeader.delete(-1)
+  const firstLeaderEpoch = history?.firstLeaderEpoch ?? 0
+  await Promise.all(
+    [...byLeader].map(async ([leader, partitions]) => {
+      const response = await operations.call(leader, restoredEnds, { firstLeaderEpoch, partitions })
+      for (const [position, { index }] of partitions.entries()) {
+        const endOffset = response?.endOffsets[position]
+        if (endOffset !== unknown) results[index] = endOffset
+      }
+    }),
+  )
+  return results
+}
