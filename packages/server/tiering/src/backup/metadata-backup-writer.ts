@@ -108,7 +108,7 @@ export class MetadataBackupWriter {
   }
 
   /**
-   * Resolves with a new stamp, which is negated if no controller has recorded it. It is based on the
+   * Resolves with a new stamp, negated if no controller has recorded it. It is based on the
    * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
    */
   async #announce(): Promise<bigint> {
