@@ -45,7 +45,7 @@ class TestPartition {
   /** Each round of a remote log looks up its registration. */
   lookups = 0
   bucket: Bucket | undefined
-  aheadReports = 0
+  readonly aheadReports: number[] = []
 
   get manifest(): Manifest {
     return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
@@ -56,7 +56,7 @@ class TestPartition {
     const remoteLogs = new LeaderRemoteLogs({
       bucket: this.bucket ?? {
         ...ownBucket(this.store.connect()),
-        reportAhead: async () => void this.aheadReports++,
+        reportAhead: async () => void this.aheadReports.push(leaderEpoch),
       },
       settings,
       clock,
@@ -245,7 +245,7 @@ it.each(['operator', 'clean'])(
     await test.write(await test.lead(9), 3)
     await test.run(await test.lead(4, {}, { electionCause }), 1_000)
     // A report that has no effect is repeated.
-    expect(test.aheadReports).toBeGreaterThan(1)
+    expect(test.aheadReports.slice(0, 2)).toEqual([4, 4])
     expect(test.manifest.leaderEpoch).toBe(9)
   },
 )
@@ -387,7 +387,7 @@ it('a clean leader with other records neither uploads nor deletes', async () => 
   expect(failureOf(replica)?.code).toBe('DIVERGED')
   expect(test.manifest.endOffset).toBe(5n)
   expect(replica.log.logStartOffset).toBe(0n)
-  expect(test.aheadReports).toBeGreaterThan(0)
+  expect(test.aheadReports).toContain(2)
 })
 
 it('an unclean leader keeps its log if the store was rolled back to before its start', async () => {
@@ -400,7 +400,7 @@ it('an unclean leader keeps its log if the store was rolled back to before its s
   replica.applyAssignment({ ...soleLeader, leaderEpoch: 3, electionCause: 'operator' })
   await test.run(replica, 1_000)
   expect(failureOf(replica)?.code).toBe('DIVERGED')
-  expect([replica.log.logEndOffset, test.aheadReports]).toEqual([10n, 0])
+  expect([replica.log.logEndOffset, test.aheadReports]).toEqual([10n, []])
 })
 
 it('an unclean leader with a longer log of other records continues after the remote log', async () => {
