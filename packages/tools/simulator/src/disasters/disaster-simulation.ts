@@ -3,7 +3,7 @@
  * row, and an operator who recovers it. See docs/guides/RECOVERY.md.
  */
 import { SeededRandom } from '@naru/fakes'
-import { decodeMetadataRecords } from '@naru/metadata'
+import { decodeMetadataRecords, historyIdOf } from '@naru/metadata'
 import { metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
@@ -81,6 +81,12 @@ class Recovery {
       if (this.#visit !== undefined) problems.push('a command has not returned')
       return [...problems, ...this.#status.map((reason) => `status: ${reason}`)]
     })
+    const { image, createdMs } = world.current
+    checkInvariant(
+      historyIdOf(image) >= createdMs || ['move', 'undeclared snapshots'].includes(this.#kind),
+      'going back in time starts a history',
+      () => `the metadata is in history ${historyIdOf(image)}, expected >= ${createdMs}`,
+    )
     await world.complete('consumers reach the end of every partition', checkReads(world))
     world.coverage.push('recovery: completed')
     if (previous === undefined || previous.isDestroyed) return

@@ -22,6 +22,8 @@ export class History extends ReplicationCluster {
   override readonly archive = undefined
   /** Counts the disasters before this history. */
   readonly index: number
+  /** Epoch milliseconds. */
+  readonly createdMs = this.clock.now()
   /** Every process that a broker has had. */
   readonly processes = new Set<unknown>()
   /** The nodes that start with `naru.storage.restored`, until one startup has completed. */
