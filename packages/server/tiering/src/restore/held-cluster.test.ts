@@ -172,16 +172,19 @@ it('offers the deleter no backup of an earlier history', async () => {
 it.each([
   { offset: 0n, isAhead: false },
   { offset: 1n, isAhead: true },
-])('knows a backup by an announcement that was never confirmed: %o', async ({ offset, isAhead }) => {
-  const { store, image, restore } = await hold()
-  const stored = storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
-  const topics = stored.backup.topics.filter(({ name }) => name !== 'plain')
-  const stamp = -(image.backupStamp + offset)
-  const backup = { ...stored.backup, topics }
-  store.write(metadataKey, storedMetadataCodec.encode({ ...stored, stamp, backup }))
-  await restore()
-  expect(isHeld(image)).toBe(isAhead)
-})
+])(
+  'knows a backup by an announcement that was never confirmed: %o',
+  async ({ offset, isAhead }) => {
+    const { store, image, restore } = await hold()
+    const stored = storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
+    const topics = stored.backup.topics.filter(({ name }) => name !== 'plain')
+    const stamp = -(image.backupStamp + offset)
+    const backup = { ...stored.backup, topics }
+    store.write(metadataKey, storedMetadataCodec.encode({ ...stored, stamp, backup }))
+    await restore()
+    expect(isHeld(image)).toBe(isAhead)
+  },
+)
 
 it('waits for a choice about the records of a topic that no metadata has', async () => {
   const { upload, restore } = await hold()
