@@ -41,7 +41,7 @@ export function metadataConflicts(disks: MetadataBackup, store: MetadataBackup):
   })
   // Whatever only the disks have was deleted since, which is a change too.
   if (conflicts.length > 0 && conflicts.every(({ lostBy }) => lostBy === 'store'))
-    conflicts.unshift(conflictOver('disks', '', 'the deletion of what is only on the disks'))
+    conflicts.unshift(conflictOver('disks', '', 'the deletions since the backup'))
   return conflicts
 }
 
