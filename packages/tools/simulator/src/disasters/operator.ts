@@ -76,7 +76,7 @@ function acceptUnknownLog({ audit, current }: World, id: string): void {
 
 function acceptLoss({ audit, current }: World, conflict: RestoreReport['conflicts'][number]): void {
   const { topic, partition, startOffset, description } = conflict
-  const isWholeTopic = description.includes('its records')
+  const isWholeTopic = description.startsWith('the topic and')
   const fromOffset = isWholeTopic ? 0n : startOffset
   if (conflict.lostBy === 'store') {
     const isPrefix = description.includes('deleted since')
