@@ -108,8 +108,8 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a journal file is reused only after a durable checkpoint releases it',
     file: log('journal/checkpointer'),
-    from: '        await replaceFile(fileSystem, join(path, checkpointName), content)\n        journal.release(lsn)\n',
-    to: '        journal.release(lsn)\n        await replaceFile(fileSystem, join(path, checkpointName), content)\n',
+    from: '        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n        journal.release(encoded.lsn)\n',
+    to: '        journal.release(encoded.lsn)\n        await replaceFile(fileSystem, join(path, checkpointName), encoded.content)\n',
   },
   {
     rule: 'a checkpoint starts at the first unflushed round',
@@ -126,7 +126,7 @@ export const logMutations: readonly Mutation[] = [
   {
     rule: 'a sliced checkpoint is discarded if the directory has gone offline',
     file: log('journal/checkpointer'),
-    from: '        if (isOffline()) return\n',
+    from: '      if (isOffline()) return undefined\n',
     to: '',
     detectedBy: 'packages/server/log/src/journal/checkpointer.test.ts',
   },
