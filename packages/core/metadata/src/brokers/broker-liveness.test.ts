@@ -445,3 +445,11 @@ describe('a broker that lacks committed metadata', () => {
     expect(harness.commands).toEqual([])
   })
 })
+
+it('reports a broker as fenced while its fencing is in flight', () => {
+  const harness = new Harness()
+  harness.nowMs = 60_000
+  harness.liveness.tick(harness.nowMs)
+  harness.liveness.takeOutputs()
+  expect([harness.heartbeat(2)?.isFenced, harness.isFenced(2)]).toEqual([true, false])
+})

@@ -132,7 +132,7 @@ export class BrokerLiveness {
   onCommandSettled(nodeId: NodeId, brokerEpoch: bigint): void {
     const session = this.#sessions.get(nodeId)
     if (session?.broker.brokerEpoch !== brokerEpoch) return
-    session.isPending = false
+    session.pending = undefined
     if (session.hasStopped) this.#fence(session, 'stopped')
   }
 
@@ -164,7 +164,8 @@ export class BrokerLiveness {
     if (this.#isMetadataStalled(session, heartbeat, nowMs)) this.#fence(session, 'metadata stalled')
     else this.#applyRequestedState(session, heartbeat)
     for (const peer of heartbeat.peersDown) this.#onPeerReport(peer, nowMs)
-    const { isFenced } = session.broker
+    // A fencing moves the leaderships first, so the lease must not be renewed in the meantime.
+    const isFenced = session.broker.isFenced || session.pending === 'fenceBroker'
     const shouldShutDown = heartbeat.wantShutdown && this.#shouldShutDown(session)
     const response = { brokerEpoch, isFenced, shouldShutDown, isStale: false, sequence }
     this.#outputs.push({ type: 'response', nodeId, response })
@@ -269,8 +270,8 @@ export class BrokerLiveness {
   }
 
   /** Only unfenced remote brokers with no command in flight are monitored. */
-  #isMonitored({ broker, isPending }: BrokerSession): boolean {
-    return broker.nodeId !== this.#self && !broker.isFenced && !isPending
+  #isMonitored({ broker, pending }: BrokerSession): boolean {
+    return broker.nodeId !== this.#self && !broker.isFenced && pending === undefined
   }
 
   #markAlive(session: BrokerSession, nowMs: number): void {
@@ -379,8 +380,8 @@ export class BrokerLiveness {
 
   /** Allows one command in flight per broker. The next heartbeat or deadline retries the rest. */
   #submit(session: BrokerSession, command: Command): void {
-    if (session.isPending) return
-    session.isPending = true
+    if (session.pending !== undefined) return
+    session.pending = command.type
     this.#outputs.push({ type: 'submit', nodeId: session.broker.nodeId, command })
   }
 }

@@ -1,5 +1,6 @@
 import { AdaptiveTimeout } from '@naru/base'
 import type { NodeId } from '@naru/model'
+import type { Command } from '../commands/commands.ts'
 import type { BrokerImage } from '../image.ts'
 import type { HealthReport } from './health-report.ts'
 
@@ -62,8 +63,8 @@ export interface BrokerSession {
   suspicion: Suspicion | undefined
   /** The broker disconnected gracefully and is fenced as soon as possible. */
   hasStopped: boolean
-  /** A command for this broker is in flight. */
-  isPending: boolean
+  /** The command for this broker that is in flight. */
+  pending: Command['type'] | undefined
   /**
    * The broker was fenced before its session timeout. If the same process returns, that was a false
    * positive.
@@ -89,7 +90,7 @@ export function newSession(
     fencedIndex: undefined,
     suspicion: undefined,
     hasStopped: false,
-    isPending: false,
+    pending: undefined,
     wasFencedEarly: false,
     shutdown: undefined,
   }
