@@ -17,7 +17,12 @@ type Authored<T> = T & { readonly author: number; readonly writtenMs: number }
 
 /** The author of a log is that of its end offset. */
 type StoredLog = Authored<
-  LogLocation & Omit<Listing, 'entries'> & { readonly entries: readonly Authored<Entry>[] }
+  LogLocation &
+    Omit<Listing, 'entries'> & {
+      readonly entries: readonly Authored<Entry>[]
+      /** The last deletion of records from the start. */
+      readonly trimmed: Authored<unknown> | undefined
+    }
 >
 
 type StoredTopic = Authored<BackupTopic & { readonly version: number }>
@@ -188,7 +193,8 @@ export class StoreAudit {
       return existing?.content === entry.content ? existing : { ...entry, ...origin }
     })
     const { author, writtenMs } = old?.endOffset === listing.endOffset ? old : origin
-    const log = { ...location, ...listing, entries, author, writtenMs }
+    const trimmed = old && listing.startOffset > old.startOffset ? origin : old?.trimmed
+    const log = { ...location, ...listing, entries, author, writtenMs, trimmed }
     this.#logs.set(prefix, log)
     if (writer === undefined) return
     if (old !== undefined) this.#checkKept(old, log, writer)
@@ -233,6 +239,11 @@ export class StoreAudit {
       if (loss.kind === 'remote-log' && loss.remoteLogId === log.logId) {
         if (log.author <= loss.author) endOffset = 0n
         entries = entries.filter(({ author }) => author > loss.author)
+      }
+      // The disks undo a deletion by uploading the whole log again.
+      if (loss.kind === 'later-writes' && log.trimmed && isWrittenSince(log.trimmed, loss)) {
+        if (log.author < loss.author) endOffset = 0n
+        entries = entries.filter(({ author }) => author >= loss.author)
       }
       if (loss.kind === 'later-writes' || (loss.kind === 'later-logs' && !this.#isListed(log))) {
         entries = entries.filter((entry) => !isWrittenSince(entry, loss))
