@@ -39,7 +39,9 @@ export const tieringLevel = 10
 export const brokerDemotionLevel = 11
 /** The level that introduced histories. Starting one raises the level to this. */
 export const historyLevel = 12
-const latestLevel = historyLevel
+/** The level that introduced the objects that the tiered partitions of a broker share. */
+export const sharedObjectsLevel = 13
+const latestLevel = sharedObjectsLevel
 
 /**
  * Tells Kafka's clients and tools whether share groups (level 1) and dead-letter topics (level 2)

@@ -27,6 +27,7 @@ import {
   naruVersion,
   recoveryLevel,
   securityLevel,
+  sharedObjectsLevel,
   shareGroupsLevel,
   shareVersion,
   shareVersionAt,
@@ -155,6 +156,9 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   if (name === naruVersion && level < securityLevel && hasSecurityRecords) {
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
   }
+  const endsSharing = current >= sharedObjectsLevel && level < sharedObjectsLevel
+  if (name === naruVersion && endsSharing && image.remoteLogIds.size > 0)
+    return 'older brokers would restore tiered topics without their newest records'
   if (name === naruVersion && level < historyLevel && image.history !== undefined)
     return 'older brokers would ignore that the cluster has been restored or recovered'
   if (name === naruVersion && level < hostsLevel) {
