@@ -122,6 +122,7 @@ export {
   advertisedFeatures,
   encodingLevel,
   finalizedLevels,
+  hasSharedObjects,
   initialFeatureRecords,
   isRecoveryEnabled,
   naruVersion,

@@ -31,7 +31,9 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
   let manifest = isLeftover(found, claimant) ? discard(found, local) : found
   if (truncation !== undefined && leaderEpoch >= truncation.leaderEpoch)
     manifest = applyTruncation(manifest, truncation)
-  if (claimant.forgetsDivergence) manifest = { ...manifest, hasDiverged: false }
+  // Rule S3: a deposed leader may yet upload a run at offsets that this one assigns again.
+  if (claimant.forgetsDivergence)
+    manifest = { ...manifest, hasDiverged: false, minRunEpoch: leaderEpoch }
   return claim(manifest, claimant)
 }
 
@@ -65,5 +67,6 @@ export function applyTruncation(manifest: Manifest, truncation: Truncation | und
   const { sequence, leaderEpoch } = manifest
   if (truncation === undefined || sequence === 0n || leaderEpoch >= truncation.leaderEpoch)
     return manifest
-  return { ...truncateEnd(manifest, truncation.offset), sequence }
+  const minRunEpoch = truncation.leaderEpoch
+  return { ...truncateEnd(manifest, truncation.offset), sequence, minRunEpoch }
 }

@@ -25,6 +25,28 @@ export {
   SegmentBuilder,
   segmentIndexCodec,
 } from './segment-format.ts'
+export type { LoadedRun, RemotePartition, Run, SharedObject, StoredRun } from './shared-format.ts'
+export {
+  buildSharedObject,
+  findIndexFault,
+  isRunIntact,
+  parseSharedKey,
+  sharedIndexCodec,
+  sharedRoot,
+} from './shared-format.ts'
+export type { LogEnd, Span } from './shared-runs.ts'
+export {
+  addSpan,
+  continuing,
+  endOf,
+  foldRuns,
+  isNeeded,
+  isPreview,
+  markUnreached,
+  periodAt,
+  previewFold,
+  segmentPeriodMs,
+} from './shared-runs.ts'
 export { SweepSchedule } from './sweep-schedule.ts'
 export {
   addPage,

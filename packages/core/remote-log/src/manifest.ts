@@ -68,6 +68,8 @@ export interface Manifest extends WriterEpoch {
   readonly lostEndOffset: bigint
   /** An operator has given up this backup for the disks. It stays until its leader rewrites it. */
   readonly isReplaceable: boolean
+  /** Rule S3: the runs that leaders of lower epochs have put into shared objects are void. */
+  readonly minRunEpoch: number
 }
 
 export const noFingerprint = -1n
@@ -100,6 +102,7 @@ export const manifestCodec = sealedCodec<Manifest>(
     hasDiverged: tagged(2, 0, boolean, false),
     lostEndOffset: tagged(3, 0, int64, 0n),
     isReplaceable: tagged(4, 0, boolean, false),
+    minRunEpoch: tagged(5, 0, int32, 0),
   }),
 )
 

@@ -17,6 +17,7 @@ import {
 import { fingerprintOf } from './lineage.ts'
 import type { EpochStart } from './manifest.ts'
 import { sealedCodec } from './sealed-codec.ts'
+import type { Run } from './shared-format.ts'
 import type { UploadedSegment } from './transitions.ts'
 
 /** Whole batches, which follow those of the previous chunk. */
@@ -102,6 +103,21 @@ export class SegmentBuilder {
 
   get sizeBytes(): number {
     return this.#sizeBytes
+  }
+
+  /** What a run needs to know of its batches, and the batches. */
+  toRun(): Pick<Run, 'endOffset' | 'sizeBytes' | 'maxTimestamp' | 'epochs' | 'lastFingerprint'> & {
+    batches: Buffer
+  } {
+    assert(this.#lastBatch !== undefined, `The run at offset ${this.#baseOffset} has no batches`)
+    return {
+      endOffset: this.#endOffset,
+      sizeBytes: this.#sizeBytes,
+      maxTimestamp: this.#maxTimestamp,
+      epochs: this.#epochs,
+      lastFingerprint: fingerprintOf(this.#lastBatch),
+      batches: Buffer.concat(this.#parts),
+    }
   }
 
   /** Adds verified batches that continue the segment. */

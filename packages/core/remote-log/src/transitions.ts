@@ -29,6 +29,7 @@ export function emptyManifest(log: { startOffset: bigint; endOffset: bigint }): 
     losses: [],
     lostEndOffset: 0n,
     isReplaceable: false,
+    minRunEpoch: 0,
     ...noLastBatch,
   }
 }

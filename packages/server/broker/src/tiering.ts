@@ -14,6 +14,7 @@ import {
   logComparer,
   missingBucket,
   replaceStore,
+  SharedUploads,
   type StoragePeers,
   type StoreReplacement,
   serveLogComparisons,
@@ -55,20 +56,6 @@ export function startTiering(
     disposables.use(checked).run().catch(onFatal)
     bucket = checked
   }
-  const remoteLogs = new LeaderRemoteLogs({
-    bucket,
-    settings,
-    clock,
-    random,
-    logger,
-    onFatal,
-    idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
-    manifests: {
-      has: ({ remoteLogId, partition }) =>
-        metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
-      add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
-    },
-  })
   const stopping = disposables.adopt(new AbortController(), (controller) => controller.abort())
   const topicConfigs = new TopicConfigs(metadata.image, options.config)
   const ports: ClusterPorts = {
@@ -84,6 +71,23 @@ export function startTiering(
     logger,
     signal: stopping.signal,
   }
+  const shared = new SharedUploads(ports)
+  if (store !== undefined) shared.run().catch(onFatal)
+  const remoteLogs = new LeaderRemoteLogs({
+    bucket,
+    shared,
+    settings,
+    clock,
+    random,
+    logger,
+    onFatal,
+    idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
+    manifests: {
+      has: ({ remoteLogId, partition }) =>
+        metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
+      add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
+    },
+  })
   const backupLoader = new BackupLoader(ports)
   const restorer = new ClusterRestorer(ports)
   const backups = store && new Backups(ports, { loader: backupLoader, restorer })

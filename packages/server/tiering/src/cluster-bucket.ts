@@ -1,6 +1,7 @@
 /** Rule T1: establishes that the store is this history's, and keeps checking that it still is. */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import {
+  hasSharedObjects,
   historyIdOf,
   isHeld,
   isRestoring,
@@ -21,6 +22,7 @@ import {
   writeMarker,
 } from './marker.ts'
 import type { Bucket, ClusterPorts } from './ports.ts'
+import { listSharedObjects } from './shared/shared-objects.ts'
 
 const retryBackoff = { initialMs: 200, maxMs: 5_000 }
 
@@ -121,6 +123,7 @@ export class ClusterBucket implements Bucket, Disposable {
     if (this.#marker !== undefined) return marker
     if (knownId !== undefined) await probeConditionalWrites(store, marker)
     if (!isRestoring(image)) await this.#compareMetadata()
+    if (!isRestoring(image)) await this.#compareSharedObjects(marker)
     return marker
   }
 
@@ -136,6 +139,18 @@ export class ClusterBucket implements Bucket, Disposable {
     if (!isAhead(stored, metadata)) return
     const message = `The backup of the metadata in ${store.location} has changes that this cluster lacks. Run naru cluster restore, which needs naru.version 12`
     throw new ObjectStoreError('MISCONFIGURED', message)
+  }
+
+  /** Rule S5. The manifests cannot show that the disks lack the records of the last hours. */
+  async #compareSharedObjects({ ownerEpoch }: StoredMarker): Promise<void> {
+    const { store, metadata } = this.#options
+    const objects = hasSharedObjects(metadata.image) ? await listSharedObjects(store) : []
+    const last = objects.findLast((object) => object.ownerEpoch === ownerEpoch)
+    const isUnknown = () => last !== undefined && last.stamp > metadata.image.backupStamp
+    if (isUnknown()) await this.reportAhead(isUnknown)
+    if (!isUnknown()) return
+    const message = `The metadata does not know object ${store.location}/${last?.key} yet`
+    throw new ObjectStoreError('UNAVAILABLE', message)
   }
 
   /** Ignores a corrupt backup, which its writer reports. */

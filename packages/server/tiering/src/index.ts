@@ -25,6 +25,8 @@ export {
 } from './restore/cluster-restorer.ts'
 export { logComparer, serveLogComparisons } from './restore/compare-logs.ts'
 export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
+export { foldSharedObjects } from './shared/fold.ts'
+export { SharedUploads } from './shared/shared-uploads.ts'
 export type { OffsetRange } from './status/damage.ts'
 export {
   type Condition,

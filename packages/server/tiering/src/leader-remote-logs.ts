@@ -6,6 +6,7 @@ import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
 import { PartitionObjects } from './partition-objects.ts'
 import type { Bucket, ManifestRegistry, TieringSettings } from './ports.ts'
 import { ReadCache } from './reads/read-cache.ts'
+import type { SharedUploads } from './shared/shared-uploads.ts'
 
 const maxConcurrentUploads = 4
 const maxConcurrentRequests = 16
@@ -17,6 +18,8 @@ const maxJitterMs = 30_000
 export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
+  /** Without it, every upload is a segment. */
+  readonly shared?: SharedUploads
   readonly settings: TieringSettings
   readonly clock: Clock
   readonly random: Random

@@ -38,6 +38,8 @@ export interface TieringSettings {
   readonly taskIntervalMs: number
   /** How often a leader lists all its objects, to remove those of failed uploads. */
   readonly sweepIntervalMs: number
+  /** The upload intervals after which a quiet partition gets a segment. Default: 720. */
+  readonly uploadsPerSegment?: number
 }
 
 /** What backups, restores and deletions need from their broker. */

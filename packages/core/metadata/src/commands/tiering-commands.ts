@@ -10,7 +10,7 @@ import { defineCommand, rejectCommand } from './command-definition.ts'
 export const tieringCommands = {
   /**
    * Binds the cluster to an object store, unless it has one. Responds with the one that it has.
-   * `backupStamp` announces a backup of the metadata (rule B2), unless it is 0.
+   * `backupStamp` announces a backup of the metadata (B2) or a shared object (S5), unless it is 0.
    */
   bindRemoteStore: defineCommand({
     request: struct({ storeId: string, backupStamp: tagged(0, 0, int64, 0n) }),

@@ -142,6 +142,10 @@ export function validateTieringEnabled(image: MetadataImage): KafkaError | undef
   return validateLevel(image, tieringLevel, 'Tiered topics')
 }
 
+export function hasSharedObjects(image: MetadataImage): boolean {
+  return (image.features.get(naruVersion) ?? 0) >= sharedObjectsLevel
+}
+
 export function validateBrokerDemotionEnabled(image: MetadataImage): KafkaError | undefined {
   return validateLevel(image, brokerDemotionLevel, 'Broker demotions')
 }

@@ -10,6 +10,7 @@ import type { ClusterPorts } from '../ports.ts'
 import type { BackupLoader } from '../restore/backup-loader.ts'
 import type { ClusterRestorer } from '../restore/cluster-restorer.ts'
 import { RestoreTask } from '../restore/restore-task.ts'
+import { SharedObjectDeleter } from '../shared/shared-object-deleter.ts'
 import { type Condition, conditionOf, uploadGraceMs } from '../status/remote-log-status.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
 import { PartitionBackup } from './partition-backup.ts'
@@ -29,6 +30,7 @@ export class Backups {
   readonly #restoreTask: RestoreTask | undefined
   readonly #metadataBackup: MetadataBackupWriter
   readonly #deleter: RemoteLogDeleter
+  readonly #sharedDeleter: SharedObjectDeleter
   readonly #backups = new Map<LocalReplica, PartitionBackup>()
   readonly #slots = new Semaphore(maxConcurrentRequests)
   readonly #slicer: TimeSlicer
@@ -41,6 +43,7 @@ export class Backups {
     this.#restoreTask = restore && new RestoreTask(ports, restore.restorer)
     this.#metadataBackup = new MetadataBackupWriter(ports)
     this.#deleter = new RemoteLogDeleter(ports)
+    this.#sharedDeleter = new SharedObjectDeleter(ports)
   }
 
   /** Works until the signal aborts. Rejects only with a bug. */
@@ -58,6 +61,7 @@ export class Backups {
       this.#repeat(async () => {
         const { backup } = this.#metadataBackup
         if (backup !== undefined && this.#isResponsible) await this.#deleter.runOnce(backup)
+        if (this.#isReady && this.#isResponsible) await this.#sharedDeleter.runOnce()
       }),
       this.#repeat(async () => {
         for (const replica of this.#backups.keys()) {
@@ -98,7 +102,8 @@ export class Backups {
     if (!this.#isResponsible) return conditionOf(undefined)
     const [deleted] = this.#ports.metadata.image.deletedRemoteLogs.values()
     const { failure } = this.#metadataBackup.status
-    if (failure === undefined || deleted === undefined) return conditionOf(this.#deleter.failure)
+    if (failure === undefined || deleted === undefined)
+      return conditionOf(this.#deleter.failure ?? this.#sharedDeleter.status.failure)
     const reason = `The remote log of ${deleted.topic} is kept until the backup of the metadata is updated`
     return { state: 'blocked', reason }
   }

@@ -1,9 +1,10 @@
-import { max, TimeSlicer } from '@naru/base'
+import { TimeSlicer } from '@naru/base'
 import { backUpInSteps, historyIdOf, type MetadataBackup } from '@naru/metadata'
 import { RemoteLogError, retryOnRace, withRemedy } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { TaskStatus } from '../task-status.ts'
 import {
+  announceStamp,
   contentCodec,
   isAhead,
   metadataKey,
@@ -11,7 +12,6 @@ import {
   storedMetadataCodec,
 } from './stored-metadata.ts'
 
-const announceTimeoutMs = 2_000
 /** A change is backed up within this many task intervals. Each backup visits every partition. */
 const tasksPerUpdate = 3
 
@@ -82,7 +82,7 @@ export class MetadataBackupWriter {
     if (isOurs && stored.index > index)
       throw fenced(`it has index ${stored.index}, expected <= ${index}`)
     // Writing without an announcement saves the last changes before the loss of a quorum.
-    const stamp = await this.#announce()
+    const stamp = await announceStamp(this.#ports)
     if (isCurrent && stamp < 0n) return
     const timestampMs = BigInt(Math.floor(clock.now()))
     const epochs = { ownerEpoch, authorEpoch: ownerEpoch, isFromDisks: false }
@@ -105,20 +105,6 @@ export class MetadataBackupWriter {
       if (isAhead(stored, metadata)) throw fenced('it has changes that this broker lacks')
     }
     return { ownerEpoch, stored }
-  }
-
-  /**
-   * Resolves with a new stamp, negated if no controller has recorded it. It is based on the
-   * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
-   */
-  async #announce(): Promise<bigint> {
-    const { metadata, clock } = this.#ports
-    const { remoteStoreId: storeId, backupStamp: previous } = metadata.image
-    if (storeId === undefined) return -1n
-    const stamp = max(previous + 1n, BigInt(Math.floor(clock.now())))
-    const command = { type: 'bindRemoteStore', storeId, backupStamp: stamp } as const
-    await metadata.submit(command, announceTimeoutMs)
-    return metadata.image.backupStamp >= stamp ? stamp : -stamp
   }
 }
 

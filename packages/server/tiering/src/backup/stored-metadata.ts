@@ -1,5 +1,5 @@
 /** The object that holds the backup of the metadata. */
-import { DecodeError, type ObjectStore } from '@naru/base'
+import { DecodeError, max, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'
 import { boolean, int32, int64, struct, tagged } from '@naru/protocol'
 import { type SealedCodec, sealedCodec } from '@naru/remote-log'
@@ -7,6 +7,7 @@ import { RemoteLogError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 
 export const metadataKey = 'backups/metadata'
+const announceTimeoutMs = 2_000
 
 export interface StoredMetadata {
   readonly ownerEpoch: number
@@ -56,6 +57,21 @@ export function isAhead(
   // The store was rolled back to a history that this one has already been compared with.
   if (ownerEpoch < (image.restore?.ownerEpoch ?? 0)) return false
   return stamp >= 0n && image.backupStamp >= 0n ? stamp > image.backupStamp : index > lastIndex
+}
+
+/**
+ * Resolves with a new stamp, negated if no controller has recorded it. It is based on the
+ * time, so that it also exceeds those in the disk copies of a history that a restore abandoned.
+ */
+export async function announceStamp({
+  metadata,
+  clock,
+}: Pick<ClusterPorts, 'metadata' | 'clock'>): Promise<bigint> {
+  const { remoteStoreId: storeId, backupStamp: previous } = metadata.image
+  if (storeId === undefined) return -1n
+  const stamp = max(previous + 1n, BigInt(Math.floor(clock.now())))
+  await metadata.submit({ type: 'bindRemoteStore', storeId, backupStamp: stamp }, announceTimeoutMs)
+  return metadata.image.backupStamp >= stamp ? stamp : -stamp
 }
 
 /** Resolves with undefined if there is no such object. */

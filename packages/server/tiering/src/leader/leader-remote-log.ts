@@ -29,7 +29,9 @@ import { Uploader, type UploaderOptions } from './uploader.ts'
 
 const maxBackoffMs = 5_000
 
-export interface LeaderRemoteLogOptions extends Omit<UploaderOptions, 'signal'>, RemoteLogStart {
+export interface LeaderRemoteLogOptions
+  extends Omit<UploaderOptions, 'signal' | 'source'>,
+    RemoteLogStart {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
   readonly logger: Logger
@@ -85,7 +87,7 @@ export class LeaderRemoteLog implements RemoteLog {
     const { leaderEpoch, truncation, electionCause } = options.assignment
     const term = { leaderEpoch, truncation, isUnclean: electionCause !== 'clean' }
     this.#writer = new ManifestWriter({ ...options, ...term, request: (it) => this.#request(it) })
-    this.#uploader = new Uploader({ ...options, signal: this.#closing.signal })
+    this.#uploader = new Uploader({ ...options, source: this, signal: this.#closing.signal })
   }
 
   get manifest(): Manifest | undefined {
@@ -104,6 +106,11 @@ export class LeaderRemoteLog implements RemoteLog {
   /** See {@link Uploader.lagMs}. */
   get uploadLagMs(): number {
     return this.#uploader.lagMs
+  }
+
+  /** The end of the records that a restore would bring back, if that is known. */
+  get uploadedEndOffset(): bigint | undefined {
+    return this.#manifest && this.#uploader.endOf(this.#manifest).endOffset
   }
 
   get traffic(): Traffic {
@@ -164,6 +171,7 @@ export class LeaderRemoteLog implements RemoteLog {
   close(): void {
     this.#closing.abort()
     this.reader.close()
+    this.#uploader.close()
     this.#manifest = undefined
   }
 
@@ -174,7 +182,7 @@ export class LeaderRemoteLog implements RemoteLog {
     let failures = 0
     while (!this.#isClosed) {
       let hasMore = false
-      this.#uploader.observe(this.#writer.manifest?.endOffset ?? 0n)
+      this.#uploader.observe(this.#writer.manifest)
       const failure = await this.#attempt(async () => {
         hasMore = await this.#upload()
         await this.#maintain()
@@ -217,8 +225,10 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #claim(): Promise<void> {
     if (this.#writer.isClaimed) return
-    const { manifests, onClaimed } = this.#options
+    const { manifests, assignment, shared, onClaimed } = this.#options
+    const isUnclean = assignment.electionCause !== 'clean' && this.#writer.manifest === undefined
     try {
+      if (isUnclean) await shared?.fold(this.#key)
       const { losses } = await this.#writer.claim(manifests.has(this.#key))
       this.losses.add(losses)
     } catch (error) {

@@ -6,6 +6,11 @@ import { RemoteLogError } from '../errors.ts'
 import { listDirectories, listPartitions } from '../listing.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { RestorePorts } from '../ports.ts'
+import {
+  foldSharedRecords,
+  previewSharedRecords,
+  type SharedRecords,
+} from '../shared/shared-records.ts'
 import { holdsPositions, indexEnds } from './clamp-positions.ts'
 import { conflictOver } from './conflicts.ts'
 import { type Conflict, compareSettings, type RestoreReport } from './restore-report.ts'
@@ -20,7 +25,9 @@ export async function takeOver(
   plan: TakeoverPlan,
 ): Promise<{ report: RestoreReport; leaderEpoch: number }> {
   const { backup, timestampMs, isFromDisks } = plan.stored
-  const common = { ...plan, segmentSlots: new Semaphore(maxConcurrentSegments), ends: undefined }
+  const shared = await (plan.writer ? foldSharedRecords(ports) : previewSharedRecords(ports))
+  const segmentSlots = new Semaphore(maxConcurrentSegments)
+  const common = { ...plan, shared, segmentSlots, ends: undefined }
   const takeovers = backup.topics
     .filter(({ name }) => !holdsPositions(name))
     .map((topic) => new TopicTakeover(ports, common, topic))
@@ -33,8 +40,8 @@ export async function takeOver(
   }
   const logIds = [...backup.topics, ...backup.deletedRemoteLogs].map((it) => it.remoteLogId)
   const topicIds = [...topics.map(({ topicId }) => topicId), ...backup.deletedTopicIds]
-  const unknownLogs = await findUnknown(ports.store, plan, { root: logsRoot, known: logIds })
-  const unknownBackups = await findUnknown(ports.store, plan, {
+  const unknownLogs = await findUnknown(ports.store, common, { root: logsRoot, known: logIds })
+  const unknownBackups = await findUnknown(ports.store, common, {
     root: backupsRoot,
     known: topicIds,
   })
@@ -48,7 +55,7 @@ export async function takeOver(
     keepsMetadata: isFromDisks,
     ...compareSettings(backup, ports),
   }
-  const leaderEpoch = takeovers.reduce((a, b) => Math.max(a, b.leaderEpoch), backup.leaderEpoch)
+  const leaderEpoch = [...takeovers, shared, backup].reduce((a, b) => Math.max(a, b.leaderEpoch), 0)
   return { report, leaderEpoch }
 }
 
@@ -58,7 +65,7 @@ export async function takeOver(
  */
 async function findUnknown(
   store: ObjectStore,
-  { stored, choice }: TakeoverPlan,
+  { stored, choice, shared }: TakeoverPlan & { shared: SharedRecords },
   { root, known }: { root: Root; known: readonly (string | null)[] },
 ): Promise<{ ids: string[]; conflicts: Conflict[] }> {
   const ids = [...new Set(await listDirectories(store, root)).difference(new Set(known))]
@@ -67,7 +74,8 @@ async function findUnknown(
   for (const id of choice === 'disks' ? [] : ids) {
     for (const partition of await listPartitions(store, id, root)) {
       const objects = new PartitionObjects(store, id, partition, root)
-      const { manifest } = (await objects.readManifest().catch(ignoreCorrupt)) ?? {}
+      const found = await objects.readManifest().catch(ignoreCorrupt)
+      const manifest = found && shared.complete({ remoteLogId: id, partition }, found.manifest)
       if (!manifest?.extents.length || manifest.isDeleted || isLeftover(manifest, owner)) continue
       const description = `the records in ${root}${id}, whose topic no metadata has`
       conflicts.push(conflictOver('disks', '', description), conflictOver('store', '', description))

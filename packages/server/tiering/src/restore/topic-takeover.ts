@@ -37,6 +37,7 @@ import { assertManifestNotLost } from '../leader/manifest-writer.ts'
 import { listPartitions } from '../listing.ts'
 import { PartitionObjects, type StoredManifest } from '../partition-objects.ts'
 import type { RestorePorts } from '../ports.ts'
+import type { SharedRecords } from '../shared/shared-records.ts'
 import { readBackupSegment } from './backup-reader.ts'
 import { clampBackup, holdsPositions, type RestoredEnds } from './clamp-positions.ts'
 import {
@@ -70,6 +71,7 @@ export interface TakeoverPlan {
 interface TopicPlan extends TakeoverPlan {
   /** Set for a topic that holds positions: the ends of all other topics. */
   readonly ends: ReadonlyMap<string, RestoredEnds> | undefined
+  readonly shared: SharedRecords
   /** Bounds the segments that all topics hold in memory. */
   readonly segmentSlots: Semaphore
 }
@@ -170,7 +172,8 @@ export class TopicTakeover {
     this.leaderEpoch = Math.max(this.leaderEpoch, stored?.manifest.leaderEpoch ?? 0)
     const hadManifest = metadata.image.remoteManifests.get(this.#id)?.has(partition) ?? false
     const isVoid = await this.#isVoid(objects, stored?.manifest, { isAbsent, hadManifest })
-    const current = stored?.manifest ?? emptyManifest(noLog)
+    const key = { remoteLogId: this.#id, partition }
+    const current = stored ? this.#plan.shared.complete(key, stored.manifest) : emptyManifest(noLog)
     const truncation = parseMirrorTruncations(this.#config(mirrorTruncationConfig) ?? '')[partition]
     let manifest = isVoid ? discard(current, noLog) : applyTruncation(current, truncation)
     let local = await compare(manifest)
@@ -312,6 +315,7 @@ export class TopicTakeover {
     return {
       ...described,
       endOffset: isKept && typeof local === 'object' ? local.endOffset : manifest.endOffset,
+      lostEndOffset: isKept ? 0n : described.lostEndOffset,
       isMissing: described.isMissing && isExpected && !isKept,
       isKept,
     }

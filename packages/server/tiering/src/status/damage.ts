@@ -4,6 +4,7 @@ import { max, min } from '@naru/base'
 import {
   type Extent,
   isChunkIntact,
+  isPreview,
   type Loss,
   type Manifest,
   type SegmentIndex,
@@ -110,7 +111,7 @@ export function ignoreLoss(error: unknown): undefined {
 async function readPages(objects: PartitionObjects, { extents, startOffset }: Manifest) {
   const segments: Extent[] = []
   const found: Damage[] = []
-  for (const extent of extents) {
+  for (const extent of extents.filter((it) => !isPreview(it))) {
     try {
       const listed = await objects.segmentsOf(extent)
       segments.push(...listed.filter(({ endOffset }) => endOffset > startOffset))

@@ -1,5 +1,5 @@
 /** What the leader of a tiered partition knows about its remote log. */
-import { ObjectStoreError } from '@naru/base'
+import { max, ObjectStoreError } from '@naru/base'
 import { bytesFrom, LogDirectoryError } from '@naru/log'
 import { manifestName, sizeOf } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf } from '@naru/replicas'
@@ -57,16 +57,22 @@ export async function remoteLogStatus(
   const { log } = replica
   const remoteLog = replica.remoteLog instanceof LeaderRemoteLog ? replica.remoteLog : undefined
   const manifest = remoteLog?.manifest
+  const uploadedEndOffset = remoteLog?.uploadedEndOffset ?? -1n
+  const ownEndOffset = manifest?.endOffset ?? -1n
+  const lagBytes = await bytesAfter(replica, uploadedEndOffset)
+  const tailBytes =
+    uploadedEndOffset > ownEndOffset ? await bytesAfter(replica, ownEndOffset) : lagBytes
+  const sharedBytes = lagBytes < 0n ? 0n : max(tailBytes - lagBytes, 0n)
   return {
     ...remoteLogCondition(replica, remoteLog, bucket),
     localBytes: BigInt(log.sizeBytes),
-    remoteBytes: manifest === undefined ? -1n : sizeOf(manifest.extents),
+    remoteBytes: manifest === undefined ? -1n : sizeOf(manifest.extents) + sharedBytes,
     logStartOffset: logStartOffsetOf(replica),
     localStartOffset: log.logStartOffset,
-    uploadedEndOffset: manifest?.endOffset ?? -1n,
+    uploadedEndOffset,
     logEndOffset: log.logEndOffset,
     lagMs: BigInt(Math.ceil(remoteLog?.uploadLagMs ?? -1)),
-    lagBytes: manifest === undefined ? -1n : await bytesAfter(replica, manifest.endOffset),
+    lagBytes,
   }
 }
 
@@ -131,6 +137,7 @@ function isUnusable({ code, loss }: RemoteLogError): boolean {
 }
 
 async function bytesAfter({ log }: LocalReplica, offset: bigint): Promise<bigint> {
+  if (offset < 0n) return -1n
   if (offset >= log.logEndOffset) return 0n
   const bytes = await bytesFrom(log, offset).catch(toTieringError)
   return typeof bytes === 'number' ? BigInt(bytes) : -1n

@@ -1,0 +1,140 @@
+/**
+ * A shared object has the newest batches of many partitions, as one run for each. Its index comes
+ * first, and its name has the size of that, so one ranged request shows what the object holds.
+ */
+import { crc32c, type Random } from '@naru/base'
+import { array, int32, int64, string, struct } from '@naru/protocol'
+import type { TransactionRange } from '@naru/records'
+import type { EpochStart } from './manifest.ts'
+import { sealedCodec } from './sealed-codec.ts'
+
+export const sharedRoot = 'shared/'
+
+const sharedKey = /^shared\/(\d{15})-(\d{1,10})-(\d{1,18})-[0-9a-f]{16}-([1-9]\d{0,7})\.runs$/
+/** An id becomes part of a key, which must not leave the store's prefix. */
+const remoteLogId = /^[\w-][\w.-]*$/
+
+/** What the key of a shared object says. */
+export interface SharedObject {
+  readonly key: string
+  /** When each of its partitions should have a segment with the same records. */
+  readonly expiresMs: number
+  readonly ownerEpoch: number
+  /** Announced in the metadata before the upload. Orders the objects of one broker. */
+  readonly stamp: bigint
+  readonly indexBytes: number
+}
+
+export interface RemotePartition {
+  readonly remoteLogId: string
+  readonly partition: number
+}
+
+/** Committed batches of one partition, and all that a segment's index needs to know of them. */
+export interface Run extends RemotePartition {
+  /** That of the leader which uploaded it. */
+  readonly leaderEpoch: number
+  /** The leader epoch of the record before `baseOffset`, or -1. */
+  readonly previousEpoch: number
+  readonly baseOffset: bigint
+  readonly endOffset: bigint
+  readonly sizeBytes: number
+  /** The largest record timestamp, or -1. */
+  readonly maxTimestamp: bigint
+  readonly epochs: readonly EpochStart[]
+  readonly lastFingerprint: bigint
+  /** Every aborted transaction that overlaps the run, in marker order. */
+  readonly aborted: readonly TransactionRange[]
+}
+
+export interface StoredRun extends Run {
+  /** Relative to the end of the index. */
+  readonly position: number
+  readonly checksum: number
+}
+
+export interface SharedIndex {
+  /** With `stamp`, exposes an object that was stored under another key. */
+  readonly ownerEpoch: number
+  readonly stamp: bigint
+  readonly runs: readonly StoredRun[]
+}
+
+export const sharedIndexCodec = sealedCodec<SharedIndex>(
+  struct({
+    ownerEpoch: int32,
+    stamp: int64,
+    runs: array(
+      struct({
+        remoteLogId: string,
+        partition: int32,
+        leaderEpoch: int32,
+        previousEpoch: int32,
+        baseOffset: int64,
+        endOffset: int64,
+        sizeBytes: int32,
+        maxTimestamp: int64,
+        epochs: array(struct({ epoch: int32, startOffset: int64 })),
+        lastFingerprint: int64,
+        aborted: array(struct({ producerId: int64, firstOffset: int64, lastOffset: int64 })),
+        position: int32,
+        checksum: int32,
+      }),
+    ),
+  }),
+)
+
+export interface LoadedRun {
+  readonly run: Run
+  readonly batches: Buffer
+}
+
+/** Returns the object and its content. */
+export function buildSharedObject(
+  { expiresMs, ownerEpoch, stamp }: Omit<SharedObject, 'key' | 'indexBytes'>,
+  loaded: readonly LoadedRun[],
+  random: Pick<Random, 'bytes'>,
+): { object: SharedObject; bytes: Buffer } {
+  let end = 0
+  const runs = loaded.map(({ run, batches }) => {
+    const position = end
+    end += batches.length
+    return { ...run, position, checksum: crc32c(batches) | 0 }
+  })
+  const index = sharedIndexCodec.encode({ ownerEpoch, stamp, runs })
+  const unique = random.bytes(8).toString('hex')
+  const expiry = String(expiresMs).padStart(15, '0')
+  const key = `${sharedRoot}${expiry}-${ownerEpoch}-${stamp}-${unique}-${index.length}.runs`
+  const bytes = Buffer.concat([index, ...loaded.map(({ batches }) => batches)])
+  return { object: { key, expiresMs, ownerEpoch, stamp, indexBytes: index.length }, bytes }
+}
+
+/** Undefined unless `key` is that of a shared object. */
+export function parseSharedKey(key: string): SharedObject | undefined {
+  const [, expiresMs, ownerEpoch, stamp, indexBytes] = sharedKey.exec(key) ?? []
+  if (stamp === undefined) return undefined
+  const numbers = { expiresMs: Number(expiresMs), ownerEpoch: Number(ownerEpoch) }
+  return { key, ...numbers, stamp: BigInt(stamp), indexBytes: Number(indexBytes) }
+}
+
+export function isRunIntact({ sizeBytes, checksum }: StoredRun, batches: Buffer): boolean {
+  return batches.length === sizeBytes && (crc32c(batches) | 0) === checksum
+}
+
+/** Why no broker can have written `index` into `object`, if none can. */
+export function findIndexFault(object: SharedObject, index: SharedIndex): string | undefined {
+  if (index.stamp !== object.stamp || index.ownerEpoch !== object.ownerEpoch)
+    return `It holds the object with stamp ${index.stamp} of owner epoch ${index.ownerEpoch}`
+  const invalid = index.runs.findIndex((run) => !isValid(run))
+  return invalid < 0 ? undefined : `Its run ${invalid} is inconsistent`
+}
+
+function isValid(run: StoredRun): boolean {
+  const offsets = [...run.epochs.map(({ startOffset }) => startOffset), run.endOffset]
+  return (
+    remoteLogId.test(run.remoteLogId) &&
+    Math.min(run.partition, run.position, run.sizeBytes - 1, run.epochs.length - 1) >= 0 &&
+    offsets[0] === run.baseOffset &&
+    offsets.every((offset, index) => offset > (offsets[index - 1] ?? -1n))
+  )
+}

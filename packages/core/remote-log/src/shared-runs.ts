@@ -1,0 +1,179 @@
+/** Rules S1 to S4: how the runs in shared objects continue a manifest. */
+import { crc32c, DecodeError, max } from '@naru/base'
+import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
+import type { Extent, Manifest, WriterEpoch } from './manifest.ts'
+import { SegmentBuilder } from './segment-format.ts'
+import type { LoadedRun, RemotePartition, Run } from './shared-format.ts'
+import { append } from './transitions.ts'
+
+/** The name of an extent that stands for runs. A stored manifest never has one. */
+const previewName = 'shared'
+const maxSegmentPeriodMs = 12 * 3_600_000
+
+/** One run, or several consecutive ones of the same leader. */
+export type Span = WriterEpoch & Omit<Run, keyof RemotePartition | 'aborted'>
+
+/** Where a remote log ends. */
+export interface LogEnd {
+  readonly endOffset: bigint
+  /** The leader epoch of the last record, or -1. */
+  readonly lastEpoch: number
+}
+
+export function endOf({ endOffset, epochs }: Pick<Manifest, 'endOffset' | 'epochs'>): LogEnd {
+  return { endOffset, lastEpoch: epochs.at(-1)?.epoch ?? -1 }
+}
+
+/** Rule S3: false once `manifest` has the offsets of `span`, or has fenced its writer. Final. */
+export function isNeeded(manifest: Manifest, span: WriterEpoch & Pick<Span, 'endOffset'>): boolean {
+  return (
+    !manifest.isDeleted &&
+    span.ownerEpoch === manifest.ownerEpoch &&
+    span.leaderEpoch >= manifest.minRunEpoch &&
+    span.endOffset > manifest.endOffset
+  )
+}
+
+/**
+ * Rule S2: those of `spans` that continue `manifest`, one after the other. The spans of each leader
+ * must be in the order of their upload.
+ */
+export function continuing<T extends Span>(manifest: Manifest, spans: readonly T[]): T[] {
+  let end = endOf(manifest)
+  return spans.filter((span) => {
+    if (!isNeeded(manifest, span) || !continues(end, span)) return false
+    end = endOf(span)
+    return true
+  })
+}
+
+/** Compares the leader epochs (KIP-101), so that two histories of a partition are never mixed. */
+function continues({ endOffset, lastEpoch }: LogEnd, span: Span): boolean {
+  if (span.baseOffset > endOffset || span.endOffset <= endOffset) return false
+  const before = span.epochs.findLast(({ startOffset }) => startOffset < endOffset)
+  const epoch = before?.epoch ?? span.previousEpoch
+  return epoch === lastEpoch || epoch < 0 || lastEpoch < 0
+}
+
+/** Adds `span` to the spans of its partition, which thus stay few. */
+export function addSpan(spans: Span[], span: Span): void {
+  const index = spans.findLastIndex(
+    (it) => it.ownerEpoch === span.ownerEpoch && it.leaderEpoch === span.leaderEpoch,
+  )
+  const last = spans[index]
+  if (last === undefined || !continues(endOf(last), span)) return void spans.push(span)
+  const { lastEpoch } = endOf(last)
+  spans[index] = {
+    ...last,
+    endOffset: span.endOffset,
+    sizeBytes: last.sizeBytes + span.sizeBytes,
+    maxTimestamp: max(last.maxTimestamp, span.maxTimestamp),
+    epochs: [...last.epochs, ...span.epochs.filter(({ epoch }) => epoch > lastEpoch)],
+    lastFingerprint: span.lastFingerprint,
+  }
+}
+
+/** What a fold would make of `manifest`, with the same sequence. The result must not be stored. */
+export function previewFold(manifest: Manifest, spans: readonly Span[], nowMs: number): Manifest {
+  let preview = manifest
+  for (const span of continuing(manifest, spans)) {
+    const { endOffset, maxTimestamp, epochs, lastFingerprint } = span
+    const extent = {
+      name: previewName,
+      baseOffset: preview.endOffset,
+      endOffset,
+      sizeBytes: BigInt(span.sizeBytes),
+      indexBytes: 1,
+      maxTimestamp,
+      retainedFromMs: maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp,
+    }
+    preview = append(preview, [{ extent, epochs, lastFingerprint }])
+  }
+  return markUnreached({ ...preview, sequence: manifest.sequence }, spans)
+}
+
+/** Whether `extent` stems from {@link previewFold}, and so has no object. */
+export function isPreview({ name }: Extent): boolean {
+  return name === previewName
+}
+
+/** Rule B6: notes the end of the spans that the loss of an earlier object has cut off. */
+export function markUnreached(manifest: Manifest, spans: readonly Span[]): Manifest {
+  const lostEndOffset = spans
+    .filter((span) => isNeeded(manifest, span))
+    .reduce((end, span) => max(end, span.endOffset), manifest.lostEndOffset)
+  return lostEndOffset === manifest.lostEndOffset ? manifest : { ...manifest, lostEndOffset }
+}
+
+export interface FoldedSegment {
+  readonly builder: SegmentBuilder
+  readonly aborted: readonly TransactionRange[]
+}
+
+/**
+ * Arranges the batches of `runs`, a result of {@link continuing}, as segments that begin at
+ * `baseOffset`. Throws DecodeError if a run has other offsets than its index says.
+ */
+export function foldRuns(
+  baseOffset: bigint,
+  runs: readonly LoadedRun[],
+  { segmentBytes, chunkBytes }: { readonly segmentBytes: number; readonly chunkBytes: number },
+): FoldedSegment[] {
+  const builders: SegmentBuilder[] = []
+  for (const chunk of chunksOf(newBatches(baseOffset, runs), chunkBytes)) {
+    const last = builders.at(-1)
+    if (last === undefined || last.sizeBytes >= segmentBytes)
+      builders.push(new SegmentBuilder(last?.endOffset ?? baseOffset))
+    builders.at(-1)?.addChunk(chunk)
+  }
+  // A marker has an offset of its own, which thus identifies its transaction.
+  const byMarker = new Map(runs.flatMap(({ run }) => run.aborted).map((it) => [it.lastOffset, it]))
+  const all = [...byMarker.values()].sort((a, b) => Number(a.lastOffset - b.lastOffset))
+  return builders.map((builder, index) => {
+    const from = builders[index - 1]?.endOffset ?? baseOffset
+    const aborted = all.filter((it) => it.lastOffset >= from && it.firstOffset < builder.endOffset)
+    return { builder, aborted }
+  })
+}
+
+/** Skips the batches that an earlier run has too. */
+function* newBatches(baseOffset: bigint, runs: readonly LoadedRun[]): Generator<Buffer> {
+  let endOffset = baseOffset
+  for (const { run, batches } of runs) {
+    for (const batch of batchesOf(batches)) {
+      if (lastOffsetAt(batch, 0) < endOffset) continue
+      endOffset = lastOffsetAt(batch, 0) + 1n
+      yield batch
+    }
+    if (endOffset !== run.endOffset)
+      throw new DecodeError(`A run must end at offset ${run.endOffset}, got ${endOffset}`)
+  }
+}
+
+function* chunksOf(batches: Iterable<Buffer>, maxBytes: number): Generator<Buffer> {
+  let [chunk, sizeBytes] = [[] as Buffer[], 0]
+  for (const batch of batches) {
+    if (sizeBytes > 0 && sizeBytes + batch.length > maxBytes) {
+      yield Buffer.concat(chunk)
+      ;[chunk, sizeBytes] = [[], 0]
+    }
+    chunk.push(batch)
+    sizeBytes += batch.length
+  }
+  if (sizeBytes > 0) yield Buffer.concat(chunk)
+}
+
+/** For how long a partition's records may be in shared objects only. Bounds their number too. */
+export function segmentPeriodMs(uploadIntervalMs: number, uploadsPerSegment: number): number {
+  const periodMs = Math.min(uploadIntervalMs * uploadsPerSegment, maxSegmentPeriodMs)
+  return Math.max(periodMs, uploadIntervalMs, 1)
+}
+
+/**
+ * Numbers the periods, at whose ends a partition gets a segment. Every leader counts alike, so an
+ * election neither adds a segment nor postpones one, and partitions take turns.
+ */
+export function periodAt(nowMs: number, periodMs: number, key: RemotePartition): number {
+  const phase = crc32c(Buffer.from(`${key.remoteLogId}/${key.partition}`)) / 2 ** 32
+  return Math.floor(nowMs / periodMs + phase)
+}

@@ -1,0 +1,64 @@
+import { maxKeysPerRequest } from '@naru/base'
+import { RemoteLogError } from '../errors.ts'
+import { PartitionObjects } from '../partition-objects.ts'
+import type { ClusterPorts } from '../ports.ts'
+import { TaskStatus } from '../task-status.ts'
+import { foldSharedObjects } from './fold.ts'
+import { listSharedObjects } from './shared-objects.ts'
+
+/** After a failure, in task intervals. A pass reads the manifest of each partition that has runs. */
+const tasksPerRetry = 10
+
+/** Rule S4: deletes the shared objects of all brokers once they have expired, and are not needed. */
+export class SharedObjectDeleter {
+  readonly status: TaskStatus
+  readonly #ports: ClusterPorts
+  /** Monotonic. */
+  #nextPassMs = 0
+
+  constructor(ports: ClusterPorts) {
+    this.#ports = ports
+    this.status = new TaskStatus(ports.logger, 'shared-object-deletion')
+  }
+
+  async runOnce(): Promise<void> {
+    const { clock, settings, signal } = this.#ports
+    if (clock.monotonic() < this.#nextPassMs) return
+    await this.status.attempt(() => this.#deleteExpired(), signal)
+    const { failure } = this.status
+    const isTransient = failure !== undefined && !(failure instanceof RemoteLogError)
+    const retryMs = isTransient ? tasksPerRetry * settings.taskIntervalMs : Number.POSITIVE_INFINITY
+    this.#nextPassMs = clock.monotonic() + Math.min(retryMs, settings.sweepIntervalMs)
+  }
+
+  /** Leaders, or a takeover, have normally put the records into segments. A fold does the rest. */
+  async #deleteExpired(): Promise<void> {
+    const { bucket, metadata, clock } = this.#ports
+    const { store } = bucket
+    const ownerEpoch = await bucket.ownerEpoch()
+    const objects = (await listSharedObjects(store)).filter((object) =>
+      object.ownerEpoch === ownerEpoch
+        ? object.expiresMs <= clock.now()
+        : object.ownerEpoch < ownerEpoch,
+    )
+    if (objects.length === 0) return
+    const remainders = await foldSharedObjects(this.#ports, {
+      source: store,
+      objects,
+      targetOf: ({ remoteLogId, partition }) => new PartitionObjects(store, remoteLogId, partition),
+    })
+    // This broker must know the topics that it judges to be deleted.
+    if (remainders.size > 0 && !(await metadata.isCurrent())) return
+    const liveIds = new Set(metadata.image.remoteLogIds.values())
+    const kept = [...remainders.values()].filter(({ remoteLogId }) => liveIds.has(remoteLogId))
+    const needed = new Set(kept.flatMap(({ keys }) => [...keys]))
+    const keys = objects.map(({ key }) => key).filter((key) => !needed.has(key))
+    // Rule T1: a later owner may have a topic that this cluster has deleted.
+    await bucket.verify()
+    for (let first = 0; first < keys.length; first += maxKeysPerRequest)
+      await store.delete(keys.slice(first, first + maxKeysPerRequest))
+    // The leader reports a lost manifest.
+    const failure = kept.find((it) => it.failure?.code === 'CORRUPT')?.failure
+    if (failure !== undefined) throw failure
+  }
+}
