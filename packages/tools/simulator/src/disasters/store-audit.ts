@@ -5,6 +5,7 @@ import type { BackupTopic } from '@naru/metadata'
 import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import { runsIn } from '../tiering/stored-runs.ts'
 import type { History } from './history.ts'
 import { type Listing, type LogLocation, listLog, locate } from './stored-log.ts'
 import { configsOf, hasRetentionLimit, userTopics, versionOf } from './topic-changes.ts'
@@ -129,10 +130,22 @@ export class StoreAudit {
     // Undefined for an operator.
     const writer = this.#histories.find(({ processes }) => processes.has(process))
     const location = locate(key)
+    for (const { prefix } of runsIn(key, after ?? before)) this.#onRun(prefix, after, writer)
     if (key === markerKey && writer !== undefined) this.#onMarker(writer)
     else if (key === metadataKey) this.#onMetadata(after, writer)
     else if (location !== undefined && (location.name === 'manifest' || before !== undefined))
       this.#onLog(location, writer)
+  }
+
+  #onRun(prefix: string, added: Buffer | undefined, writer: History | undefined): void {
+    const location = locate(`${prefix}manifest`) as LogLocation
+    // Nothing fences the object that an old cluster has in flight when it loses the marker.
+    if (added !== undefined && writer !== undefined && writer.index < this.owner) {
+      const fromOffset = this.#logs.get(prefix)?.endOffset ?? 0n
+      const loss = { kind: 'records', ...location, fromOffset, author: this.owner } as const
+      this.#agreed = [...this.#agreed, loss]
+    }
+    this.#onLog(location, writer)
   }
 
   #onMarker(writer: History): void {

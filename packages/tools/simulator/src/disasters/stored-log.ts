@@ -2,6 +2,7 @@
 import type { SimulatedObjectStore } from '@naru/fakes'
 import { batchesOf, isControl, readBatchHeader, recordsOf } from '@naru/records'
 import { type Extent, isPage, manifestCodec, pageCodec } from '@naru/remote-log'
+import { runsAfter } from '../tiering/stored-runs.ts'
 import { type Entry, entryOf } from './writes.ts'
 
 const topicIdLength = 22
@@ -37,7 +38,7 @@ export function locate(key: string): (LogLocation & { readonly name: string }) |
   return { prefix, logId, topicId, partition: Number(partition), isBackup: root !== 'logs', name }
 }
 
-/** A log without a manifest is empty. */
+/** Includes the records in shared objects. A log without a manifest is empty. */
 export function listLog(store: SimulatedObjectStore, prefix: string): Listing {
   const bytes = store.read(`${prefix}manifest`)
   const manifest = bytes && manifestCodec.decode(bytes)
@@ -48,14 +49,19 @@ export function listLog(store: SimulatedObjectStore, prefix: string): Listing {
     if (object === undefined) return []
     const entries = isPage(extent)
       ? pageCodec.decode(object).extents.flatMap(entriesOf)
-      : decodeSegment(object, extent)
+      : decodeOnce(object, extent.indexBytes)
     return entries.filter(({ offset }) => offset >= extent.baseOffset && offset < extent.endOffset)
   }
   const { startOffset, endOffset, extents } = manifest
   const entries = extents
     .flatMap(entriesOf)
     .filter(({ offset }) => offset >= startOffset && offset < endOffset)
-  return { startOffset, endOffset, entries }
+  let reached = endOffset
+  for (const run of runsAfter(store, prefix, manifest)) {
+    entries.push(...decodeOnce(run.batches, 0).filter(({ offset }) => offset >= reached))
+    reached = run.endOffset
+  }
+  return { startOffset, endOffset: reached, entries }
 }
 
 /** The records of `bytes`, without transaction markers. */
@@ -66,8 +72,9 @@ export function entriesIn(bytes: Buffer): Entry[] {
   })
 }
 
-function decodeSegment(object: Buffer, { indexBytes }: Extent): readonly Entry[] {
-  const entries = decodedSegments.get(object) ?? entriesIn(object.subarray(0, -indexBytes))
+function decodeOnce(object: Buffer, indexBytes: number): readonly Entry[] {
+  const entries =
+    decodedSegments.get(object) ?? entriesIn(object.subarray(0, object.length - indexBytes))
   decodedSegments.set(object, entries)
   return entries
 }

@@ -22,6 +22,8 @@ export class CommittedLog {
   readonly revoked = new Map<number, ShadowBatch>()
   /** The highest end offset of a manifest in the bucket. */
   uploadedBefore = 0n
+  /** The end of the records in shared objects, which permit no local deletion. */
+  sharedBefore = 0n
 
   constructor(name: string) {
     this.name = name

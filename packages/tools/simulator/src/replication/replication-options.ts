@@ -1,6 +1,7 @@
 /** Simulation options, derived from the seed. Different combinations find different bugs. */
 
 import type { SeededRandom } from '@naru/fakes'
+import type { TieringSettings } from '@naru/tiering'
 import { type ClusterOptions, randomClusterOptions } from '../cluster/cluster-options.ts'
 
 export interface ReplicationOptions {
@@ -37,7 +38,7 @@ export interface ReplicationOptions {
   /** The number of hosts that share the brokers. By default, each broker is a host of its own. */
   readonly hosts?: number
   /** Gives the brokers an object store, with sizes below their configurable minimums. */
-  readonly tiering?: { segmentBytes: number; chunkBytes: number; pageSize: number }
+  readonly tiering?: Partial<TieringSettings>
   /** Whether committed records may be lost. Replicas are then not checked against them. */
   readonly revokesCommits?: boolean
   /** Replaces the memory for the idle state of coordinators, and enables faults of its store. */

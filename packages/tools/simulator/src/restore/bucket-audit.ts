@@ -10,9 +10,11 @@ import {
   manifestCodec,
   pageCodec,
   partitionPrefix,
+  sharedRoot,
 } from '@naru/remote-log'
-import { metadataKey, storedMetadataCodec } from '@naru/tiering'
+import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
+import { runsIn, storedEndOffset } from '../tiering/stored-runs.ts'
 import type { RestoreCluster } from './restore-cluster.ts'
 
 const keyPattern = /^((?:logs|backups\/topics)\/([^/]+)\/\d+\/)(.+)$/
@@ -21,7 +23,7 @@ const foreignName = 'notes.txt'
 export class BucketAudit {
   /** The last backup of the metadata that the first cluster wrote. */
   backup: MetadataBackup | undefined
-  /** By prefix, the highest end offset of a manifest that the first cluster wrote. */
+  /** By prefix, the end of the records that the first cluster has uploaded. */
   readonly confirmedEnds = new Map<string, bigint>()
   readonly #store: SimulatedObjectStore
   readonly #clusters: readonly RestoreCluster[]
@@ -56,13 +58,20 @@ export class BucketAudit {
     return bytes && manifestCodec.decode(bytes)
   }
 
+  /** Includes the records in shared objects. */
+  endOffsetAt(prefix: string): bigint {
+    const manifest = this.manifestAt(prefix)
+    return manifest ? storedEndOffset(this.#store, prefix, manifest) : 0n
+  }
+
   /** The objects of deleted topics, and of topics that a backup had but `liveTopicIds` lacks. */
   leftovers(liveTopicIds: { has(topicId: string): boolean }): string[] {
     const gone = this.backup?.topics.filter(({ topicId }) => !liveTopicIds.has(topicId)) ?? []
     const ids = new Set([...this.#deletedIds, ...gone.map((it) => it.remoteLogId ?? it.topicId)])
     return this.#store.keys().filter((key) => {
       const [, , id = '', name] = keyPattern.exec(key) ?? []
-      return ids.has(id) && name !== foreignName
+      const runs = runsIn(key, this.#store.read(key))
+      return (ids.has(id) && name !== foreignName) || runs.some((run) => ids.has(run.remoteLogId))
     })
   }
 
@@ -71,6 +80,10 @@ export class BucketAudit {
     if (after !== undefined && before?.equals(after)) return
     const writer = this.#clusters.findIndex(({ processes }) => processes.has(process))
     const detail = () => `${key} by cluster ${writer}`
+    // The takeover of the marker precedes its search for runs.
+    if (writer === 0 && !this.#writers.get(markerKey))
+      for (const { prefix } of runsIn(key, after)) this.#confirm(prefix)
+    if (key.startsWith(sharedRoot)) return
     const [, prefix = '', id = '', name] = keyPattern.exec(key) ?? []
     checkInvariant(name !== foreignName, 'foreign objects are left alone', detail)
     // An operator's file appears in every partition's directory.
@@ -88,7 +101,8 @@ export class BucketAudit {
       'a previous cluster changes nothing that a later one has written',
       detail,
     )
-    this.#writers.set(key, writer)
+    // A fold completes the uploads of the manifest's owner, whichever cluster runs it.
+    if (!isFold(name, change)) this.#writers.set(key, writer)
     if (key === metadataKey && after !== undefined) this.#onMetadata(after, writer)
     else if (name === 'manifest') this.#onManifest(prefix, change, writer)
   }
@@ -112,11 +126,8 @@ export class BucketAudit {
   }
 
   #onConfirmed(prefix: string, id: string, bytes: Buffer): void {
-    const endOffset = max(
-      this.confirmedEnds.get(prefix) ?? 0n,
-      manifestCodec.decode(bytes).endOffset,
-    )
-    this.confirmedEnds.set(prefix, endOffset)
+    this.#confirm(prefix)
+    const { endOffset } = manifestCodec.decode(bytes)
     // The replica invariants permit local deletions up to here (T4).
     const { committedMetadata, invariants } = this.#clusters[0] as RestoreCluster
     for (const [topicId, logId] of committedMetadata.image.remoteLogIds)
@@ -126,12 +137,24 @@ export class BucketAudit {
       invariants.committedOf(topicId, Number(prefix.split('/').at(-2))).uploadedBefore = endOffset
   }
 
+  #confirm(prefix: string): void {
+    const endOffset = max(this.confirmedEnds.get(prefix) ?? 0n, this.endOffsetAt(prefix))
+    this.confirmedEnds.set(prefix, endOffset)
+  }
+
   #listedAt(prefix: string): string[] {
     return (this.manifestAt(prefix)?.extents ?? []).flatMap((extent) => {
       const page = isPage(extent) ? this.#store.read(prefix + extent.name) : undefined
       return [extent, ...(page ? pageCodec.decode(page).extents : [])].map(({ name }) => name)
     })
   }
+}
+
+/** Whether the change extends a manifest, and leaves its owner epoch as it is. */
+function isFold(name: string | undefined, { before, after }: ObjectChange): boolean {
+  if (name !== 'manifest' || before === undefined || after === undefined) return false
+  const [old, next] = [manifestCodec.decode(before), manifestCodec.decode(after)]
+  return next.ownerEpoch === old.ownerEpoch && next.endOffset > old.endOffset
 }
 
 export function prefixOf(topicId: string, remoteLogId: string | null, partition: number): string {

@@ -135,7 +135,7 @@ class RestoreSimulation {
       permanentTopics.flatMap((name) =>
         (image.topics.get(name)?.partitions ?? []).flatMap(({ topicId, partition }) => {
           const prefix = prefixOf(topicId, remoteLogIdOf(image, topicId) ?? null, partition)
-          const endOffset = this.#audit.manifestAt(prefix)?.endOffset ?? 0n
+          const endOffset = this.#audit.endOffsetAt(prefix)
           return endOffset > reportedEnd(restore, name, partition) ? [] : `${name}-${partition}`
         }),
       ),

@@ -7,6 +7,7 @@ import { type Extent, isPage, type Manifest, manifestCodec, pageCodec } from '@n
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { runsIn, type SharedRun, storedEndOffset } from './stored-runs.ts'
 
 const keyPattern = /^(logs\/([^/]+)\/(\d+)\/)(.+)$/
 
@@ -29,6 +30,8 @@ export class BucketHistory {
   readonly #topics = new Map<string, TopicImage>()
   /** By prefix. */
   readonly #manifests = new Map<string, Manifest>()
+  /** By prefix. */
+  readonly #sharedEnds = new Map<string, bigint>()
   readonly #checkedSegments = new Set<string>()
   #violation: unknown
 
@@ -72,6 +75,8 @@ export class BucketHistory {
 
   #onChange({ key, before, after }: ObjectChange): void {
     this.check()
+    for (const run of runsIn(key, after)) this.#onRun(key, run)
+    if (after === undefined) for (const run of runsIn(key, before)) this.#checkKept(run)
     const [, prefix = '', id = '', partition, name] = keyPattern.exec(key) ?? []
     const topic = this.#topics.get(id)
     if (topic === undefined) return
@@ -87,7 +92,42 @@ export class BucketHistory {
         { prefix, topic: topic.name, committed, isLive },
         manifestCodec.decode(after),
       )
+      this.#checkKept({ remoteLogId: id, prefix })
     } else checkInvariant(before?.equals(after) ?? true, 'objects are immutable', () => key)
+  }
+
+  #onRun(key: string, run: SharedRun): void {
+    const { committedMetadata, invariants, dataOptions } = this.#cluster
+    const { topicId = '' } = this.#topics.get(run.remoteLogId) ?? {}
+    const manifest = this.#manifests.get(run.prefix)
+    if (remoteLogIdOf(committedMetadata.image, topicId) !== run.remoteLogId || !manifest) return
+    const committed = invariants.committedOf(topicId, run.partition)
+    checkStable(committed, run)
+    for (const batch of dataOptions.revokesCommits ? [] : batchesOf(run.batches))
+      committed.checkConsumed(key, batch, readBatchHeader(batch).baseOffset)
+    // The successor of a deposed leader may have looked for runs already.
+    const state = committedMetadata.image.topicsById.get(topicId)?.partitions[run.partition]
+    if (state?.leaderEpoch !== run.leaderEpoch) return
+    committed.sharedBefore = max(committed.sharedBefore, run.endOffset)
+    this.#sharedEnds.set(run.prefix, run.endOffset)
+    this.#checkKept(run)
+  }
+
+  /** Rules S1, S3 and S4: a restore would reach the end of the last run of a current leader. */
+  #checkKept({ remoteLogId, prefix }: Pick<SharedRun, 'remoteLogId' | 'prefix'>): void {
+    const { topicId = '' } = this.#topics.get(remoteLogId) ?? {}
+    const manifest = this.#manifests.get(prefix)
+    const isLive = remoteLogIdOf(this.#cluster.committedMetadata.image, topicId) === remoteLogId
+    if (!isLive || manifest === undefined) return
+    const [endOffset, expected = 0n] = [
+      storedEndOffset(this.#store, prefix, manifest),
+      this.#sharedEnds.get(prefix),
+    ]
+    checkInvariant(
+      endOffset >= expected,
+      'the store keeps the records of a run',
+      () => `${prefix} reaches ${endOffset}, expected >= ${expected}`,
+    )
   }
 
   #onManifest(location: Location, manifest: Manifest): void {
@@ -152,7 +192,7 @@ export class BucketHistory {
 }
 
 /** Rule T3: the transaction of every uploaded batch has a committed marker. */
-function checkStable(committed: CommittedLog, { endOffset }: Manifest): void {
+function checkStable(committed: CommittedLog, { endOffset }: Pick<Manifest, 'endOffset'>): void {
   const open = new Set<bigint>()
   for (const { bytes, baseOffset } of committed.batches) {
     const { attributes, producerId } = readBatchHeader(bytes)

@@ -8,7 +8,7 @@ import {
 import { configKey, remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { isInternalTopic, resourceTypes } from '@naru/model'
 import { isControl, readBatchHeader } from '@naru/records'
-import { partitionPrefix } from '@naru/remote-log'
+import { partitionPrefix, sharedRoot } from '@naru/remote-log'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { SimulatedConsumer } from '../replication/simulated-consumer.ts'
@@ -86,7 +86,7 @@ export class TieringWorkload implements Workload {
     yield* this.#inner.problems()
     const cluster = this.#cluster
     if (this.#store.pendingWrites > 0) yield 'the store has writes in flight'
-    const unneeded = new Set(this.#store.keys('logs/'))
+    const unneeded = new Set(['logs/', sharedRoot].flatMap((root) => this.#store.keys(root)))
     for (const topic of this.#topics()) {
       const id = this.#idOf(topic)
       for (const state of id === undefined ? [] : topic.partitions) {

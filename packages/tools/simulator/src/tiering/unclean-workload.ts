@@ -2,6 +2,7 @@
  * Writes to one partition while unclean elections, and the loss of all its replicas, revoke
  * committed records. Whatever was uploaded must survive, and the partition must have one history.
  */
+import { max } from '@naru/base'
 import type { SeededRandom } from '@naru/fakes'
 import type { PartitionImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
@@ -120,7 +121,7 @@ export class UncleanWorkload implements Workload {
     if (connection === undefined) return
     this.#isBusy = true
     const { leaderEpoch } = this.#leader
-    const { uploadedBefore } = this.#committed
+    const uploadedBefore = max(this.#committed.uploadedBefore, this.#committed.sharedBefore)
     const value = String(++this.#lastValue).padEnd(this.#random.below(400))
     const records = encodeBatch([
       { key: null, value: Buffer.from(value), headers: [], timestamp: noTimestamp },
