@@ -40,6 +40,8 @@ export interface TieringSettings {
   readonly sweepIntervalMs: number
   /** The upload intervals after which a quiet partition gets a segment. Default: 720. */
   readonly uploadsPerSegment?: number
+  /** With fewer partitions to upload, each gets a segment. Default: 2. */
+  readonly minRunsPerObject?: number
 }
 
 /** What backups, restores and deletions need from their broker. */

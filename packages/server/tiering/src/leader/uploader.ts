@@ -115,8 +115,9 @@ export class Uploader implements RunSource {
     // Rule T3: an open transaction may still be aborted, and a segment never changes.
     const upTo = replica.lastStableOffset
     this.#countPeriods(upTo)
-    if (upTo <= manifest.endOffset) return false
     const { endOffset } = this.endOf(manifest)
+    if (upTo <= endOffset) this.#options.shared?.remove(this)
+    if (upTo <= manifest.endOffset) return false
     const size = ((await bytesFrom(replica.log, manifest.endOffset)) ?? 0) / settings.segmentBytes
     let count = this.#isSegmentDue(manifest) ? Math.ceil(size) : Math.floor(size)
     if (count === 0 && upTo > endOffset) {
@@ -133,6 +134,7 @@ export class Uploader implements RunSource {
     for (const { extent } of segments) this.uploadedBytes += Number(extent.sizeBytes)
     if (committed.endOffset >= upTo) this.#pendingSinceMs = startedMs
     this.observe(committed)
+    this.#options.shared?.remove(this)
     return true
   }
 
@@ -142,7 +144,7 @@ export class Uploader implements RunSource {
     if (manifest?.ownerEpoch !== ownerEpoch || replica.config.tiering.isCopyDisabled)
       return undefined
     const { endOffset: baseOffset, lastEpoch: previousEpoch } = this.endOf(manifest)
-    const upTo = replica.lastStableOffset
+    const { lastStableOffset: upTo } = replica
     if (upTo <= baseOffset) return undefined
     const base = { endOffset: manifest.endOffset, lossCount: shared?.lossCount ?? 0 }
     this.#read = { base, upTo, startedMs: clock.monotonic() }

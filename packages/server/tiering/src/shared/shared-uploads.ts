@@ -18,6 +18,8 @@ import { listSharedObjects, partitionKey } from './shared-objects.ts'
 
 /** With the default upload interval, a quiet partition gets two segments a day. */
 const defaultUploadsPerSegment = 720
+/** A single run would save one request, and its records would be uploaded twice. */
+const defaultMinRuns = 2
 
 /** The leader of a partition that has records to upload. */
 export interface RunSource {
@@ -69,8 +71,8 @@ export class SharedUploads {
 
   /**
    * Uploads an object for `source`, which is due, or waits for the one in progress. That may have
-   * no room for it. Resolves with false if no controller has recorded the object's stamp, so that
-   * the caller needs a segment. Rejects with ObjectStoreError.
+   * no room for it. Resolves with false if the caller needs a segment instead: no other partition
+   * has records, or no controller has recorded the object's stamp. Rejects with ObjectStoreError.
    */
   upload(source: RunSource): Promise<boolean> {
     this.add(source)
@@ -124,10 +126,13 @@ export class SharedUploads {
     // After an election, partitions become due one after the other.
     await sleep(clock, Math.max(0, this.#nextUploadMs - clock.monotonic()), signal)
     this.#nextUploadMs = clock.monotonic() + settings.taskIntervalMs
+    // Leaves out the sources that can wait for the next object of a topic with that interval.
+    const sources = [...this.#sources].filter(({ remainingMs }) => remainingMs <= intervalMs)
+    if (sources.length < (settings.minRunsPerObject ?? defaultMinRuns)) return false
     // No manifest fences a shared object, so only the marker stops a cluster that was replaced.
     const ownerEpoch = await bucket.ownerEpoch()
     await bucket.verify()
-    const { runs, isFull } = await this.#readRuns(ownerEpoch, intervalMs)
+    const { runs, isFull } = await this.#readRuns(sources, ownerEpoch)
     if (runs.size === 0 || signal.aborted) return true
     // Rule S5: every copy of the disks that has the stamp then has these records too.
     const stamp = (await metadata.isCurrent()) ? await announceStamp(this.#ports) : -1n
@@ -143,13 +148,11 @@ export class SharedUploads {
     return true
   }
 
-  /** Leaves out the sources that can wait for the next object of a topic with `intervalMs`. */
-  async #readRuns(ownerEpoch: number, intervalMs: number) {
+  async #readRuns(sources: readonly RunSource[], ownerEpoch: number) {
     const runs = new Map<RunSource, LoadedRun>()
     let freeBytes = this.#ports.settings.segmentBytes
-    for (const source of [...this.#sources]) {
+    for (const source of sources) {
       if (freeBytes <= 0) break
-      if (source.remainingMs > intervalMs) continue
       this.#sources.delete(source)
       const loaded = await source.readRun(ownerEpoch, freeBytes)
       if (loaded === undefined) continue

@@ -61,6 +61,7 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
     tiering: {
       segmentBytes: random.pick([300, 1_500, 8_000]),
       chunkBytes: random.pick([200, 1_000]),
+      minRunsPerObject: random.pick([1, 1, 2]),
       uploadsPerSegment: random.pick([2, 10]),
       pageSize: random.pick([2, 4]),
     },

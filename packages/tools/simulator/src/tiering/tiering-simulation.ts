@@ -52,6 +52,7 @@ function withTiering(options: ReplicationOptions, random: SeededRandom): Replica
       segmentBytes: random.pick([300, 1_500, 8_000]),
       chunkBytes: random.pick([200, 1_000]),
       pageSize: random.pick([2, 4]),
+      minRunsPerObject: random.pick([1, 1, 2]),
       uploadsPerSegment: random.pick([2, 5]),
     },
     brokerSettings: {
