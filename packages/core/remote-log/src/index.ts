@@ -31,12 +31,14 @@ export {
   findIndexFault,
   isRunIntact,
   parseSharedKey,
+  prefixOf,
   sharedIndexCodec,
   sharedRoot,
 } from './shared-format.ts'
 export type { LogEnd, Span } from './shared-runs.ts'
 export {
   addSpan,
+  appendFolded,
   continuing,
   endOf,
   foldRuns,

@@ -3,16 +3,17 @@
  * first, and its name has the size of that, so one ranged request shows what the object holds.
  */
 import { crc32c, type Random } from '@naru/base'
-import { array, int32, int64, string, struct } from '@naru/protocol'
+import { array, boolean, int32, int64, string, struct } from '@naru/protocol'
 import type { TransactionRange } from '@naru/records'
 import type { EpochStart } from './manifest.ts'
+import { backupsRoot, logsRoot, partitionPrefix } from './object-names.ts'
 import { sealedCodec } from './sealed-codec.ts'
 
 export const sharedRoot = 'shared/'
 
 const sharedKey = /^shared\/(\d{15})-(\d{1,10})-(\d{1,18})-[0-9a-f]{16}-([1-9]\d{0,7})\.runs$/
 /** An id becomes part of a key, which must not leave the store's prefix. */
-const remoteLogId = /^[\w-][\w.-]*$/
+const validId = /^[\w-][\w.-]*$/
 
 /** What the key of a shared object says. */
 export interface SharedObject {
@@ -25,9 +26,17 @@ export interface SharedObject {
   readonly indexBytes: number
 }
 
+/** Identifies a manifest. */
 export interface RemotePartition {
-  readonly remoteLogId: string
+  /** The id of a remote log, or of the topic of a backup. */
+  readonly id: string
   readonly partition: number
+  readonly isBackup: boolean
+}
+
+/** The prefix of the manifest and the segments. */
+export function prefixOf({ id, partition, isBackup }: RemotePartition): string {
+  return partitionPrefix(id, partition, isBackup ? backupsRoot : logsRoot)
 }
 
 /** Committed batches of one partition, and all that a segment's index needs to know of them. */
@@ -66,8 +75,9 @@ export const sharedIndexCodec = sealedCodec<SharedIndex>(
     stamp: int64,
     runs: array(
       struct({
-        remoteLogId: string,
+        id: string,
         partition: int32,
+        isBackup: boolean,
         leaderEpoch: int32,
         previousEpoch: int32,
         baseOffset: int64,
@@ -132,7 +142,7 @@ export function findIndexFault(object: SharedObject, index: SharedIndex): string
 function isValid(run: StoredRun): boolean {
   const offsets = [...run.epochs.map(({ startOffset }) => startOffset), run.endOffset]
   return (
-    remoteLogId.test(run.remoteLogId) &&
+    validId.test(run.id) &&
     Math.min(run.partition, run.position, run.sizeBytes - 1, run.epochs.length - 1) >= 0 &&
     offsets[0] === run.baseOffset &&
     offsets.every((offset, index) => offset > (offsets[index - 1] ?? -1n))

@@ -58,7 +58,8 @@ class Log {
     const { batches, ...contents } = builder.toRun()
     const run = {
       ...contents,
-      remoteLogId: 'id',
+      id: 'id',
+      isBackup: false,
       partition: 0,
       leaderEpoch,
       previousEpoch: this.epochs[from - 1] ?? -1,
@@ -84,7 +85,9 @@ const scenario = fc.record({
   markers: fc.uniqueArray(fc.tuple(offset, fc.nat(15)), { selector: ([marker]) => marker }),
   stored: offset,
   /** Each leader starts somewhere. A step of its own is a run, and how much of it is repeated. */
-  leaders: fc.array(fc.tuple(offset, fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.nat(3))))),
+  leaders: fc.array(
+    fc.tuple(offset, fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.nat(3)))),
+  ),
   order: fc.infiniteStream(fc.nat()),
 })
 
@@ -171,15 +174,19 @@ it('a fold rejects a run whose batches contradict its index', () => {
 
 it.each([
   [{}, undefined],
-  [{ remoteLogId: '../backups' }, 'Its run 0 is inconsistent'],
-  [{ remoteLogId: '..' }, 'Its run 0 is inconsistent'],
+  [{ id: '../backups' }, 'Its run 0 is inconsistent'],
+  [{ id: '..' }, 'Its run 0 is inconsistent'],
   [{ endOffset: 0n }, 'Its run 0 is inconsistent'],
   [{ epochs: [] }, 'Its run 0 is inconsistent'],
   [{ partition: -1 }, 'Its run 0 is inconsistent'],
 ])('checks an index whose run has %o', (change, fault) => {
   const { run, batches } = log.run(0, 2, 1)
   const header = { expiresMs: 5, ownerEpoch: 0, stamp: 3n }
-  const { object, bytes } = buildSharedObject(header, [{ run: { ...run, ...change }, batches }], random)
+  const { object, bytes } = buildSharedObject(
+    header,
+    [{ run: { ...run, ...change }, batches }],
+    random,
+  )
   expect(parseSharedKey(object.key)).toEqual(object)
   const index = sharedIndexCodec.decode(bytes.subarray(0, object.indexBytes))
   expect(findIndexFault(object, index)).toBe(fault)
@@ -190,7 +197,11 @@ it('the periods of 1,000 partitions end throughout 12 hours', () => {
   const hourMs = 3_600_000
   const periods = [1_000, 60_000, hourMs, 24 * hourMs].map((ms) => segmentPeriodMs(ms, 720))
   expect(periods).toEqual([720_000, 12 * hourMs, 12 * hourMs, 24 * hourMs])
-  const keys = Array.from({ length: 1_000 }, (_, partition) => ({ remoteLogId: 'id', partition }))
+  const keys = Array.from({ length: 1_000 }, (_, partition) => ({
+    id: 'id',
+    partition,
+    isBackup: false,
+  }))
   const at = (hour: number) => keys.map((key) => periodAt(hour * hourMs, 12 * hourMs, key))
   for (let hour = 0; hour < 12; hour++) {
     const before = at(hour)

@@ -3,8 +3,8 @@ import { crc32c, DecodeError, max } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
 import type { Extent, Manifest, WriterEpoch } from './manifest.ts'
 import { SegmentBuilder } from './segment-format.ts'
-import type { LoadedRun, RemotePartition, Run } from './shared-format.ts'
-import { append } from './transitions.ts'
+import { type LoadedRun, prefixOf, type RemotePartition, type Run } from './shared-format.ts'
+import { append, type UploadedSegment } from './transitions.ts'
 
 /** The name of an extent that stands for runs. A stored manifest never has one. */
 const previewName = 'shared'
@@ -73,6 +73,23 @@ export function addSpan(spans: Span[], span: Span): void {
   }
 }
 
+/** The successor of `manifest` after a fold, whose `segments` end with the run `last`. */
+export function appendFolded(
+  manifest: Manifest,
+  segments: readonly UploadedSegment[],
+  last: Span,
+): Manifest {
+  return {
+    ...append(manifest, segments),
+    // A later history must know every leader epoch that the records have.
+    leaderEpoch: Math.max(manifest.leaderEpoch, last.leaderEpoch),
+    // The batches of a backup lack their producers, and so have other fingerprints.
+    lastFingerprint: last.lastFingerprint,
+    // A log that lacks records of the manifest still does.
+    hasDiverged: manifest.hasDiverged,
+  }
+}
+
 /** What a fold would make of `manifest`, with the same sequence. The result must not be stored. */
 export function previewFold(manifest: Manifest, spans: readonly Span[], nowMs: number): Manifest {
   let preview = manifest
@@ -87,7 +104,7 @@ export function previewFold(manifest: Manifest, spans: readonly Span[], nowMs: n
       maxTimestamp,
       retainedFromMs: maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp,
     }
-    preview = append(preview, [{ extent, epochs, lastFingerprint }])
+    preview = appendFolded(preview, [{ extent, epochs, lastFingerprint }], span)
   }
   return markUnreached({ ...preview, sequence: manifest.sequence }, spans)
 }
@@ -174,6 +191,6 @@ export function segmentPeriodMs(uploadIntervalMs: number, uploadsPerSegment: num
  * election neither adds a segment nor postpones one, and partitions take turns.
  */
 export function periodAt(nowMs: number, periodMs: number, key: RemotePartition): number {
-  const phase = crc32c(Buffer.from(`${key.remoteLogId}/${key.partition}`)) / 2 ** 32
+  const phase = crc32c(Buffer.from(prefixOf(key))) / 2 ** 32
   return Math.floor(nowMs / periodMs + phase)
 }

@@ -1,17 +1,20 @@
 import { DecodeError, type ListedObject, max, min, type ObjectStore } from '@naru/base'
 import {
+  backupsRoot,
   clipExtents,
   type Extent,
   extentOf,
   findGap,
   findInconsistency,
   isPage,
+  logsRoot,
   type Manifest,
   manifestCodec,
   manifestName,
   pageCodec,
   parseObjectName,
   partitionPrefix,
+  type RemotePartition,
   type Root,
   type SealedCodec,
 } from '@naru/remote-log'
@@ -31,6 +34,10 @@ export class PartitionObjects {
   constructor(store: ObjectStore, remoteLogId: string, partition: number, root?: Root) {
     this.store = store
     this.#prefix = partitionPrefix(remoteLogId, partition, root)
+  }
+
+  static of(store: ObjectStore, { id, partition, isBackup }: RemotePartition): PartitionObjects {
+    return new PartitionObjects(store, id, partition, isBackup ? backupsRoot : logsRoot)
   }
 
   keyOf(name: string): string {

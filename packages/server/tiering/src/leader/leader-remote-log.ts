@@ -103,14 +103,14 @@ export class LeaderRemoteLog implements RemoteLog {
     return this.#failure
   }
 
-  /** See {@link Uploader.lagMs}. */
+  /** See `PartitionRuns.lagMs`. */
   get uploadLagMs(): number {
-    return this.#uploader.lagMs
+    return this.#uploader.runs.lagMs
   }
 
   /** The end of the records that a restore would bring back, if that is known. */
   get uploadedEndOffset(): bigint | undefined {
-    return this.#manifest && this.#uploader.endOf(this.#manifest).endOffset
+    return this.#manifest && this.#uploader.runs.endOffset(this.#manifest)
   }
 
   get traffic(): Traffic {
@@ -171,7 +171,7 @@ export class LeaderRemoteLog implements RemoteLog {
   close(): void {
     this.#closing.abort()
     this.reader.close()
-    this.#uploader.close()
+    this.#uploader.runs.withdraw()
     this.#manifest = undefined
   }
 
@@ -182,7 +182,7 @@ export class LeaderRemoteLog implements RemoteLog {
     let failures = 0
     while (!this.#isClosed) {
       let hasMore = false
-      this.#uploader.observe(this.#writer.manifest)
+      this.#uploader.runs.observe(this.#writer.manifest)
       const failure = await this.#attempt(async () => {
         hasMore = await this.#upload()
         await this.#maintain()
@@ -228,7 +228,7 @@ export class LeaderRemoteLog implements RemoteLog {
     const { manifests, assignment, shared, onClaimed } = this.#options
     const isUnclean = assignment.electionCause !== 'clean' && this.#writer.manifest === undefined
     try {
-      if (isUnclean) await shared?.fold(this.#key)
+      if (isUnclean) await shared?.fold(this.#options.objects)
       const { losses } = await this.#writer.claim(manifests.has(this.#key))
       this.losses.add(losses)
     } catch (error) {

@@ -1,30 +1,21 @@
 import type { Semaphore } from '@naru/async'
-import { type Clock, max, type Random } from '@naru/base'
+import type { Clock, Random } from '@naru/base'
 import { bytesFrom, readConsistently } from '@naru/log'
 import {
   type BuiltSegment,
-  endOf,
-  type LoadedRun,
-  type LogEnd,
   type Manifest,
   newObjectName,
-  periodAt,
-  type Run,
   SegmentBuilder,
   type UploadedSegment,
 } from '@naru/remote-log'
 import type { RemoteLogStart, TieredReplica } from '@naru/replicas'
-import { type TieringError, toTieringError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import type { TieringSettings } from '../ports.ts'
-import type { RunSource, SharedUploads } from '../shared/shared-uploads.ts'
+import { PartitionRuns } from '../shared/partition-runs.ts'
+import type { SharedUploads } from '../shared/shared-uploads.ts'
 
 /** The segments of one partition that are uploaded at once, and added by one manifest write. */
 const maxSegmentsPerWrite = 4
-/** A run of this share of a full segment is worth the two requests of a segment. */
-const maxRunShare = 1 / 4
-/** Shared objects are uploaded one at a time. A partition waits this long for room in one. */
-const maxSharingDelayMs = 30_000
 
 export interface UploaderOptions extends Pick<RemoteLogStart, 'id' | 'assignment'> {
   readonly clock: Clock
@@ -41,65 +32,27 @@ export interface UploaderOptions extends Pick<RemoteLogStart, 'id' | 'assignment
   readonly signal: AbortSignal
 }
 
-/** What this leader's runs continue. They are of no use once any of it has changed for the worse. */
-interface RunBase {
-  readonly endOffset: bigint
-  readonly lossCount: number
-}
-
 /** Copies the records after the manifest's end offset to the store, as segments or as runs. */
-export class Uploader implements RunSource {
-  /** The size of the batches that this leader has uploaded. Those of runs are uploaded twice. */
-  uploadedBytes = 0
+export class Uploader {
+  readonly runs: PartitionRuns
   readonly #options: UploaderOptions
-  /** Monotonic time since which the records that are only local have been waiting. */
-  #pendingSinceMs: number | undefined
-  /** The end of this leader's runs. */
-  #runs: (LogEnd & { base: RunBase }) | undefined
-  /** The last call of `readRun`, or why that failed. */
-  #read: { base: RunBase; upTo: bigint; startedMs: number } | undefined
-  #readFailure: TieringError | undefined
-  #period: number | undefined
-  /** The records below this offset are older than the current period. */
-  #periodStartOffset = 0n
+  #segmentBytes = 0
 
   constructor(options: UploaderOptions) {
+    const { id, replica, assignment, source } = options
     this.#options = options
+    this.runs = new PartitionRuns({
+      ...options,
+      key: { id, partition: replica.partition, isBackup: false },
+      leaderEpoch: assignment.leaderEpoch,
+      manifest: () => source.manifest,
+      read: (from, upTo, maxBytes) => this.#readBatches(from, upTo, maxBytes),
+    })
   }
 
-  /** For how long the oldest record has been waiting for its upload under this leader. */
-  get lagMs(): number {
-    const nowMs = this.#options.clock.monotonic()
-    return nowMs - (this.#pendingSinceMs ?? nowMs)
-  }
-
-  get uploadIntervalMs(): number {
-    return this.#options.replica.config.tiering.uploadIntervalMs
-  }
-
-  /** Zero for the records of an earlier leader, whose waiting time is unknown. */
-  get remainingMs(): number {
-    const { source, replica } = this.#options
-    const endOffset = source.manifest ? this.endOf(source.manifest).endOffset : 0n
-    const isInherited = endOffset < (replica.leader?.epochStartOffset ?? 0n)
-    return isInherited ? 0 : this.uploadIntervalMs - this.lagMs
-  }
-
-  /** The end of what `manifest` and this leader's runs have. */
-  endOf(manifest: Manifest): LogEnd {
-    const runs = this.#runs
-    const isUsable =
-      runs !== undefined &&
-      runs.base.endOffset <= manifest.endOffset &&
-      runs.base.lossCount === this.#options.shared?.lossCount
-    return isUsable && runs.endOffset > manifest.endOffset ? runs : endOf(manifest)
-  }
-
-  /** Starts or stops the clock of `lagMs`. */
-  observe(manifest: Manifest | undefined): void {
-    const { replica, clock } = this.#options
-    const isPending = replica.log.confirmedOffset > (manifest ? this.endOf(manifest).endOffset : 0n)
-    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? clock.monotonic()) : undefined
+  /** The size of the batches that this leader has uploaded. Those of runs are uploaded twice. */
+  get uploadedBytes(): number {
+    return this.#segmentBytes + this.runs.uploadedBytes
   }
 
   /**
@@ -110,98 +63,30 @@ export class Uploader implements RunSource {
     manifest: Manifest,
     commit: (segments: readonly UploadedSegment[]) => Promise<Manifest>,
   ): Promise<boolean> {
-    const { replica, settings, clock } = this.#options
+    const { replica, clock } = this.#options
     const startedMs = clock.monotonic()
     // Rule T3: an open transaction may still be aborted, and a segment never changes.
     const upTo = replica.lastStableOffset
-    this.#countPeriods(upTo)
-    const { endOffset } = this.endOf(manifest)
-    if (upTo <= endOffset) this.#options.shared?.remove(this)
-    if (upTo <= manifest.endOffset) return false
-    const size = ((await bytesFrom(replica.log, manifest.endOffset)) ?? 0) / settings.segmentBytes
-    let count = this.#isSegmentDue(manifest) ? Math.ceil(size) : Math.floor(size)
-    if (count === 0 && upTo > endOffset) {
-      if (await this.#share(endOffset)) return this.endOf(manifest).endOffset > endOffset
-      count = 1
-    }
-    const segments = await this.#uploadSegments(
-      manifest,
-      upTo,
-      Math.min(count, maxSegmentsPerWrite),
-    )
+    const previousEnd = this.runs.endOffset(manifest)
+    const count = await this.#dueCount(manifest, upTo)
+    if (count === 0 && (await this.runs.share(manifest)))
+      return this.runs.endOffset(manifest) > previousEnd
+    const segments = await this.#uploadSegments(manifest, upTo, Math.max(count, 1))
     if (segments.length === 0) return false
-    const committed = await commit(segments)
-    for (const { extent } of segments) this.uploadedBytes += Number(extent.sizeBytes)
-    if (committed.endOffset >= upTo) this.#pendingSinceMs = startedMs
-    this.observe(committed)
-    this.#options.shared?.remove(this)
+    this.runs.recordUpload(await commit(segments), { upTo, startedMs })
+    for (const { extent } of segments) this.#segmentBytes += Number(extent.sizeBytes)
     return true
   }
 
-  async readRun(ownerEpoch: number, maxBytes: number): Promise<LoadedRun | undefined> {
-    const { source, replica, shared, clock, id, assignment } = this.#options
-    const { manifest } = source
-    if (manifest?.ownerEpoch !== ownerEpoch || replica.config.tiering.isCopyDisabled)
-      return undefined
-    const { endOffset: baseOffset, lastEpoch: previousEpoch } = this.endOf(manifest)
-    const { lastStableOffset: upTo } = replica
-    if (upTo <= baseOffset) return undefined
-    const base = { endOffset: manifest.endOffset, lossCount: shared?.lossCount ?? 0 }
-    this.#read = { base, upTo, startedMs: clock.monotonic() }
-    // A failed disk must not keep the partitions of other disks out of the object.
-    const read = await this.#readBatches(baseOffset, upTo, maxBytes).catch((error: unknown) => {
-      this.#readFailure = toTieringError(error)
-    })
-    if (read === undefined) return undefined
-    const { batches, ...contents } = read.builder.toRun()
-    const { leaderEpoch } = assignment
-    const origin = { remoteLogId: id, partition: replica.partition, leaderEpoch, previousEpoch }
-    return { run: { ...origin, ...contents, baseOffset, aborted: read.aborted }, batches }
-  }
-
-  onUploaded(run: Run): void {
-    if (this.#read === undefined) return
-    const { base, upTo, startedMs } = this.#read
-    const { manifest } = this.#options.source
-    this.#runs = { ...endOf(run), base }
-    this.uploadedBytes += run.sizeBytes
-    if (run.endOffset >= upTo) this.#pendingSinceMs = startedMs
-    if (manifest !== undefined) this.observe(manifest)
-  }
-
-  close(): void {
-    this.#options.shared?.remove(this)
-  }
-
-  /** A segment that is not full is due when its period ends, or to let a local one be deleted. */
-  #isSegmentDue({ endOffset }: Manifest): boolean {
-    const { activeSegment } = this.#options.replica.log
-    return endOffset < max(this.#periodStartOffset, activeSegment.baseOffset)
-  }
-
-  #countPeriods(lastStableOffset: bigint): void {
-    const { shared, clock, id: remoteLogId, replica } = this.#options
-    if (shared === undefined) return
-    const key = { remoteLogId, partition: replica.partition }
-    const period = periodAt(clock.now(), shared.periodOf(this.uploadIntervalMs), key)
-    if (period !== (this.#period ?? period)) this.#periodStartOffset = lastStableOffset
-    this.#period = period
-  }
-
-  /** Leaves the records from `offset` on to a shared object. False if they need a segment now. */
-  async #share(offset: bigint): Promise<boolean> {
-    const { shared, replica, settings, signal } = this.#options
-    if (!shared?.isEnabled || signal.aborted) return this.remainingMs > 0
-    const isLarge =
-      ((await bytesFrom(replica.log, offset)) ?? 0) >= maxRunShare * settings.segmentBytes
-    if (isLarge || signal.aborted) shared.remove(this)
-    else shared.add(this)
-    if (this.remainingMs > 0) return true
-    if (isLarge || this.lagMs > this.uploadIntervalMs + maxSharingDelayMs) return false
-    this.#readFailure = undefined
-    const isAnnounced = await shared.upload(this)
-    if (this.#readFailure !== undefined) throw this.#readFailure
-    return isAnnounced
+  /** Full segments are due at once. A smaller one is due after its period, or when the log rolls. */
+  async #dueCount(manifest: Manifest, upTo: bigint): Promise<number> {
+    const { replica, settings } = this.#options
+    const { log } = replica
+    const { endOffset } = manifest
+    const isOverdue = this.runs.isSegmentDue(manifest) || endOffset < log.activeSegment.baseOffset
+    if (upTo <= endOffset) return 0
+    const segments = ((await bytesFrom(log, endOffset)) ?? 0) / settings.segmentBytes
+    return Math.min(maxSegmentsPerWrite, isOverdue ? Math.ceil(segments) : Math.floor(segments))
   }
 
   async #uploadSegments(manifest: Manifest, upTo: bigint, count: number) {

@@ -75,7 +75,7 @@ async function findUnknown(
     for (const partition of await listPartitions(store, id, root)) {
       const objects = new PartitionObjects(store, id, partition, root)
       const found = await objects.readManifest().catch(ignoreCorrupt)
-      const manifest = found && shared.complete({ remoteLogId: id, partition }, found.manifest)
+      const manifest = found && shared.complete(objects, found.manifest)
       if (!manifest?.extents.length || manifest.isDeleted || isLeftover(manifest, owner)) continue
       const description = `the records in ${root}${id}, whose topic no metadata has`
       conflicts.push(conflictOver('disks', '', description), conflictOver('store', '', description))

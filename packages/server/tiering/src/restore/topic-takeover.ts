@@ -172,8 +172,9 @@ export class TopicTakeover {
     this.leaderEpoch = Math.max(this.leaderEpoch, stored?.manifest.leaderEpoch ?? 0)
     const hadManifest = metadata.image.remoteManifests.get(this.#id)?.has(partition) ?? false
     const isVoid = await this.#isVoid(objects, stored?.manifest, { isAbsent, hadManifest })
-    const key = { remoteLogId: this.#id, partition }
-    const current = stored ? this.#plan.shared.complete(key, stored.manifest) : emptyManifest(noLog)
+    const current = stored
+      ? this.#plan.shared.complete(objects, stored.manifest)
+      : emptyManifest(noLog)
     const truncation = parseMirrorTruncations(this.#config(mirrorTruncationConfig) ?? '')[partition]
     let manifest = isVoid ? discard(current, noLog) : applyTruncation(current, truncation)
     let local = await compare(manifest)

@@ -3,7 +3,7 @@ import { mapConcurrently } from '@naru/async'
 import { DecodeError, type ObjectStore } from '@naru/base'
 import {
   addSpan,
-  append,
+  appendFolded,
   continuing,
   foldRuns,
   isNeeded,
@@ -11,6 +11,7 @@ import {
   type Manifest,
   manifestName,
   newObjectName,
+  prefixOf,
   type RemotePartition,
   type SharedObject,
   type Span,
@@ -19,13 +20,7 @@ import {
 import { RemoteLogError, retryOnRace } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
-import {
-  corruptObject,
-  listSharedObjects,
-  loadRuns,
-  partitionKey,
-  readRuns,
-} from './shared-objects.ts'
+import { corruptObject, listSharedObjects, loadRuns, readRuns } from './shared-objects.ts'
 
 const maxConcurrentRequests = 16
 const maxConcurrentDownloads = 4
@@ -68,7 +63,7 @@ interface PendingRun extends Span, LoadedRun {
 
 /**
  * Needs no claim: a run has committed records of the manifest's own history, so the fold only
- * completes an upload. Resolves with the remainders, by `partitionKey`. Rejects with
+ * completes an upload. Resolves with the remainders, by their prefixes. Rejects with
  * ObjectStoreError, with CORRUPT for the index of an object, and with FENCED once `signal` aborts.
  */
 export async function foldSharedObjects(
@@ -110,10 +105,10 @@ class Fold {
   }
 
   async add(object: SharedObject, all: readonly StoredRun[]): Promise<void> {
-    const unknown = all.filter((run) => !this.#targets.has(partitionKey(run)))
+    const unknown = all.filter((run) => !this.#targets.has(prefixOf(run)))
     await mapConcurrently(unknown, maxConcurrentRequests, (run) => this.#addTarget(run))
     const runs = all.filter((run) => {
-      const target = this.#targets.get(partitionKey(run))
+      const target = this.#targets.get(prefixOf(run))
       const { manifest, failure } = target ?? {}
       if (manifest && !isNeeded(manifest, { ...run, ownerEpoch: object.ownerEpoch })) return false
       if (failure !== undefined) target?.keys.add(object.key)
@@ -130,12 +125,13 @@ class Fold {
     return new Map(this.#targets.entries().filter(([, { keys }]) => keys.size > 0))
   }
 
-  async #addTarget({ remoteLogId, partition }: RemotePartition): Promise<void> {
-    const objects = this.#request.targetOf({ remoteLogId, partition })
+  async #addTarget({ id, partition, isBackup }: RemotePartition): Promise<void> {
+    const key = { id, partition, isBackup }
+    const objects = this.#request.targetOf(key)
     if (objects === undefined) return
-    const remainder = { remoteLogId, partition, keys: new Set<string>(), failure: undefined }
+    const remainder = { ...key, keys: new Set<string>(), failure: undefined }
     const target: Target = { ...remainder, spans: [], objects, manifest: undefined, pending: [] }
-    this.#targets.set(partitionKey(target), target)
+    this.#targets.set(prefixOf(target), target)
     await readManifest(target).catch((error: unknown) => fail(target, error))
   }
 
@@ -149,7 +145,7 @@ class Fold {
     const targets = new Set<Target>()
     for (const [index, { object, runs }] of batch.entries()) {
       for (const [position, run] of runs.entries()) {
-        const target = this.#targets.get(partitionKey(run)) as Target
+        const target = this.#targets.get(prefixOf(run)) as Target
         const result = loaded[index]?.[position]
         if (result instanceof RemoteLogError) {
           target.failure ??= result
@@ -195,9 +191,7 @@ class Fold {
       if (!(error instanceof DecodeError)) throw error
       throw corruptObject(this.#request.source, last.object, error.message)
     }
-    // A later history must know every leader epoch that the records have.
-    const leaderEpoch = Math.max(manifest.leaderEpoch, last.leaderEpoch)
-    const folded = { ...append(manifest, segments), leaderEpoch }
+    const folded = appendFolded(manifest, segments, last)
     target.manifest = (await objects.writeManifest(folded, version)).manifest
   }
 }

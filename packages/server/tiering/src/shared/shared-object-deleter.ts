@@ -45,12 +45,13 @@ export class SharedObjectDeleter {
     const remainders = await foldSharedObjects(this.#ports, {
       source: store,
       objects,
-      targetOf: ({ remoteLogId, partition }) => new PartitionObjects(store, remoteLogId, partition),
+      targetOf: (partition) => PartitionObjects.of(store, partition),
     })
     // This broker must know the topics that it judges to be deleted.
     if (remainders.size > 0 && !(await metadata.isCurrent())) return
-    const liveIds = new Set(metadata.image.remoteLogIds.values())
-    const kept = [...remainders.values()].filter(({ remoteLogId }) => liveIds.has(remoteLogId))
+    const { remoteLogIds, topicsById } = metadata.image
+    const logIds = new Set(remoteLogIds.values())
+    const kept = [...remainders.values()].filter(({ id }) => logIds.has(id) || topicsById.has(id))
     const needed = new Set(kept.flatMap(({ keys }) => [...keys]))
     const keys = objects.map(({ key }) => key).filter((key) => !needed.has(key))
     // Rule T1: a later owner may have a topic that this cluster has deleted.

@@ -5,7 +5,6 @@ import {
   isRunIntact,
   type LoadedRun,
   parseSharedKey,
-  type RemotePartition,
   type SharedObject,
   type StoredRun,
   sharedIndexCodec,
@@ -66,9 +65,4 @@ export function corruptObject(
 ): RemoteLogError {
   const remedy = 'Put back an intact copy, or delete it to give up the records that only it has'
   return new RemoteLogError('CORRUPT', `Object ${location}/${key} is corrupt. ${reason}. ${remedy}`)
-}
-
-/** Identifies a partition in a map. */
-export function partitionKey({ remoteLogId, partition }: RemotePartition): string {
-  return `${remoteLogId}/${partition}`
 }

@@ -3,20 +3,20 @@ import {
   addSpan,
   type Manifest,
   markUnreached,
+  prefixOf,
   previewFold,
-  type RemotePartition,
   type Span,
 } from '@naru/remote-log'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { RestorePorts } from '../ports.ts'
 import { foldSharedObjects, readIndexes } from './fold.ts'
-import { listSharedObjects, partitionKey } from './shared-objects.ts'
+import { listSharedObjects } from './shared-objects.ts'
 
 export interface SharedRecords {
   /** The highest leader epoch of a run that no manifest has received. */
   readonly leaderEpoch: number
   /** Amends a manifest that was read later. Throws CORRUPT if a run that it needs is. */
-  complete(partition: RemotePartition, manifest: Manifest): Manifest
+  complete(partition: PartitionObjects, manifest: Manifest): Manifest
 }
 
 /** For a survey: reads the indexes only, and writes nothing. */
@@ -26,16 +26,16 @@ export async function previewSharedRecords(ports: RestorePorts): Promise<SharedR
   let leaderEpoch = 0
   for await (const { object, runs } of readIndexes(store, await listSharedObjects(store), signal)) {
     for (const run of runs) {
-      const known = spans.get(partitionKey(run)) ?? []
+      const known = spans.get(prefixOf(run)) ?? []
       addSpan(known, { ...run, ownerEpoch: object.ownerEpoch })
-      spans.set(partitionKey(run), known)
+      spans.set(prefixOf(run), known)
       leaderEpoch = Math.max(leaderEpoch, run.leaderEpoch)
     }
   }
   return {
     leaderEpoch,
     complete: (partition, manifest) =>
-      previewFold(manifest, spans.get(partitionKey(partition)) ?? [], clock.now()),
+      previewFold(manifest, spans.get(partition.keyOf('')) ?? [], clock.now()),
   }
 }
 
@@ -44,12 +44,12 @@ export async function foldSharedRecords(ports: RestorePorts): Promise<SharedReco
   const { store } = ports
   const remainders = await foldSharedObjects(ports, {
     source: store,
-    targetOf: ({ remoteLogId, partition }) => new PartitionObjects(store, remoteLogId, partition),
+    targetOf: (partition) => PartitionObjects.of(store, partition),
   })
   return {
     leaderEpoch: 0,
     complete(partition, manifest) {
-      const { failure, spans = [] } = remainders.get(partitionKey(partition)) ?? {}
+      const { failure, spans = [] } = remainders.get(partition.keyOf('')) ?? {}
       if (failure?.code === 'CORRUPT') throw failure
       return markUnreached(manifest, spans)
     },

@@ -4,6 +4,7 @@ import { hasSharedObjects } from '@naru/metadata'
 import {
   buildSharedObject,
   type LoadedRun,
+  prefixOf,
   type RemotePartition,
   type Run,
   type SharedObject,
@@ -14,7 +15,7 @@ import { toTieringError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { foldSharedObjects, type Remainder } from './fold.ts'
-import { listSharedObjects, partitionKey } from './shared-objects.ts'
+import { listSharedObjects } from './shared-objects.ts'
 
 /** With the default upload interval, a quiet partition gets two segments a day. */
 const defaultUploadsPerSegment = 720
@@ -83,7 +84,7 @@ export class SharedUploads {
   }
 
   /** Rule S3: gives the manifest of `partition` the runs of its earlier leaders. */
-  async fold(partition: RemotePartition): Promise<void> {
+  async fold(partition: PartitionObjects): Promise<void> {
     if (!this.isEnabled) return
     // A fold reads every index, so the partitions of one failover share it.
     if (this.#nextFold === undefined) {
@@ -93,8 +94,9 @@ export class SharedUploads {
       this.#lastFold = done.catch(() => {})
     }
     const { keys, done } = this.#nextFold
-    keys.add(partitionKey(partition))
-    const { failure } = (await done).get(partitionKey(partition)) ?? {}
+    const prefix = partition.keyOf('')
+    keys.add(prefix)
+    const { failure } = (await done).get(prefix) ?? {}
     // The claim reports a lost manifest, with its remedy.
     if (failure !== undefined && failure.loss === undefined) throw failure
   }
@@ -170,9 +172,7 @@ export class SharedUploads {
     const ownerEpoch = await bucket.ownerEpoch()
     const objects = (await listSharedObjects(store)).filter((it) => it.ownerEpoch === ownerEpoch)
     const targetOf = (key: RemotePartition) =>
-      keys.has(partitionKey(key))
-        ? new PartitionObjects(store, key.remoteLogId, key.partition)
-        : undefined
+      keys.has(prefixOf(key)) ? PartitionObjects.of(store, key) : undefined
     return foldSharedObjects(this.#ports, { source: store, objects, targetOf })
   }
 }

@@ -71,7 +71,7 @@ export class BucketAudit {
     return this.#store.keys().filter((key) => {
       const [, , id = '', name] = keyPattern.exec(key) ?? []
       const runs = runsIn(key, this.#store.read(key))
-      return (ids.has(id) && name !== foreignName) || runs.some((run) => ids.has(run.remoteLogId))
+      return (ids.has(id) && name !== foreignName) || runs.some((run) => ids.has(run.id))
     })
   }
 

@@ -92,15 +92,15 @@ export class BucketHistory {
         { prefix, topic: topic.name, committed, isLive },
         manifestCodec.decode(after),
       )
-      this.#checkKept({ remoteLogId: id, prefix })
+      this.#checkKept({ id, prefix })
     } else checkInvariant(before?.equals(after) ?? true, 'objects are immutable', () => key)
   }
 
   #onRun(key: string, run: SharedRun): void {
     const { committedMetadata, invariants, dataOptions } = this.#cluster
-    const { topicId = '' } = this.#topics.get(run.remoteLogId) ?? {}
+    const { topicId = '' } = this.#topics.get(run.id) ?? {}
     const manifest = this.#manifests.get(run.prefix)
-    if (remoteLogIdOf(committedMetadata.image, topicId) !== run.remoteLogId || !manifest) return
+    if (remoteLogIdOf(committedMetadata.image, topicId) !== run.id || !manifest) return
     const committed = invariants.committedOf(topicId, run.partition)
     checkStable(committed, run)
     for (const batch of dataOptions.revokesCommits ? [] : batchesOf(run.batches))
@@ -114,10 +114,10 @@ export class BucketHistory {
   }
 
   /** Rules S1, S3 and S4: a restore would reach the end of the last run of a current leader. */
-  #checkKept({ remoteLogId, prefix }: Pick<SharedRun, 'remoteLogId' | 'prefix'>): void {
-    const { topicId = '' } = this.#topics.get(remoteLogId) ?? {}
+  #checkKept({ id, prefix }: Pick<SharedRun, 'id' | 'prefix'>): void {
+    const { topicId = '' } = this.#topics.get(id) ?? {}
     const manifest = this.#manifests.get(prefix)
-    const isLive = remoteLogIdOf(this.#cluster.committedMetadata.image, topicId) === remoteLogId
+    const isLive = remoteLogIdOf(this.#cluster.committedMetadata.image, topicId) === id
     if (!isLive || manifest === undefined) return
     const [endOffset, expected = 0n] = [
       storedEndOffset(this.#store, prefix, manifest),

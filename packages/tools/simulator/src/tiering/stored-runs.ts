@@ -3,7 +3,7 @@ import type { SimulatedObjectStore } from '@naru/fakes'
 import {
   type Manifest,
   parseSharedKey,
-  partitionPrefix,
+  prefixOf,
   type Run,
   sharedIndexCodec,
   sharedRoot,
@@ -28,7 +28,7 @@ export function runsIn(key: string, bytes: Buffer | undefined): readonly SharedR
     sharedIndexCodec.decode(bytes.subarray(0, indexBytes)).runs.map((run) => ({
       ...run,
       ownerEpoch,
-      prefix: partitionPrefix(run.remoteLogId, run.partition),
+      prefix: prefixOf(run),
       batches: bytes.subarray(indexBytes + run.position).subarray(0, run.sizeBytes),
     }))
   decoded.set(bytes, runs)

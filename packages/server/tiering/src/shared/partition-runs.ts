@@ -1,0 +1,183 @@
+import type { Clock } from '@naru/base'
+import { bytesFrom } from '@naru/log'
+import type { TransactionRange } from '@naru/records'
+import {
+  endOf,
+  type LoadedRun,
+  type LogEnd,
+  type Manifest,
+  periodAt,
+  type RemotePartition,
+  type Run,
+  type SegmentBuilder,
+} from '@naru/remote-log'
+import type { TieredReplica } from '@naru/replicas'
+import { type TieringError, toTieringError } from '../errors.ts'
+import type { TieringSettings } from '../ports.ts'
+import type { RunSource, SharedUploads } from './shared-uploads.ts'
+
+/** A run of this share of a full segment is worth the two requests of a segment. */
+const maxRunShare = 1 / 4
+/** Shared objects are uploaded one at a time. A partition waits this long for room in one. */
+const maxSharingDelayMs = 30_000
+
+/** Batches in the form that the store has. */
+export interface Batches {
+  readonly builder: SegmentBuilder
+  readonly aborted: readonly TransactionRange[]
+  /** That of the last batch in the log, if the builder has another form of it. */
+  readonly lastFingerprint?: bigint
+}
+
+export interface PartitionRunsOptions {
+  readonly clock: Clock
+  readonly settings: Pick<TieringSettings, 'segmentBytes'>
+  /** Without it, every upload needs a segment. */
+  readonly shared?: SharedUploads | undefined
+  readonly replica: TieredReplica
+  readonly key: RemotePartition
+  readonly leaderEpoch: number
+  /** The confirmed manifest, while this leader's log is known to continue it. */
+  manifest(): Manifest | undefined
+  /** Exceeds `maxBytes` by at most one chunk. Resolves with undefined if the records are gone. */
+  read(from: bigint, upTo: bigint, maxBytes: number): Promise<Batches | undefined>
+}
+
+/** What a leader's runs continue. They are of no use if the store loses part of it. */
+interface RunBase {
+  readonly endOffset: bigint
+  readonly lossCount: number
+}
+
+/** Tracks the records that one leader has in shared objects only, and those that still wait. */
+export class PartitionRuns implements RunSource {
+  /** The size of the batches in this leader's runs. */
+  uploadedBytes = 0
+  readonly #options: PartitionRunsOptions
+  /** Monotonic time since which the records that are only local have been waiting. */
+  #pendingSinceMs: number | undefined
+  #end: (LogEnd & { base: RunBase }) | undefined
+  /** The run that is being uploaded. */
+  #read: { base: RunBase; upTo: bigint; startedMs: number } | undefined
+  /** Why the last run could not be read. */
+  #obstacle: TieringError | 'gone' | undefined
+  #period: number | undefined
+  /** The records below this offset are older than the current period. */
+  #periodStartOffset = 0n
+
+  constructor(options: PartitionRunsOptions) {
+    this.#options = options
+  }
+
+  /** For how long the oldest record has been waiting for its upload under this leader. */
+  get lagMs(): number {
+    const nowMs = this.#options.clock.monotonic()
+    return nowMs - (this.#pendingSinceMs ?? nowMs)
+  }
+
+  get uploadIntervalMs(): number {
+    return this.#options.replica.config.tiering.uploadIntervalMs
+  }
+
+  /** Zero for the records of an earlier leader, whose waiting time is unknown. */
+  get remainingMs(): number {
+    const { replica, manifest } = this.#options
+    const isInherited = this.endOffset(manifest()) < (replica.leader?.epochStartOffset ?? 0n)
+    return isInherited ? 0 : this.uploadIntervalMs - this.lagMs
+  }
+
+  /** The end of what `manifest` and this leader's runs have. */
+  endOffset(manifest: Manifest | undefined): bigint {
+    return manifest === undefined ? 0n : this.#endOf(manifest).endOffset
+  }
+
+  /** Starts or stops the clock of `lagMs`. */
+  observe(manifest: Manifest | undefined): void {
+    const { replica, clock } = this.#options
+    const isPending = replica.log.confirmedOffset > this.endOffset(manifest)
+    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? clock.monotonic()) : undefined
+  }
+
+  /** For an upload that began at `startedMs`, and was to reach `upTo`. */
+  recordUpload(manifest: Manifest, { upTo, startedMs }: { upTo: bigint; startedMs: number }): void {
+    if (this.endOffset(manifest) >= upTo) this.#pendingSinceMs = startedMs
+    this.observe(manifest)
+    this.withdraw()
+  }
+
+  /** Whether `manifest` lacks records of an earlier period. Must be asked in every round. */
+  isSegmentDue({ endOffset }: Manifest): boolean {
+    const { shared, clock, key, replica } = this.#options
+    if (shared === undefined) return false
+    const period = periodAt(clock.now(), shared.periodOf(this.uploadIntervalMs), key)
+    if (period !== (this.#period ?? period)) this.#periodStartOffset = replica.lastStableOffset
+    this.#period = period
+    return endOffset < this.#periodStartOffset
+  }
+
+  /**
+   * Leaves the records after `manifest` to shared objects, and waits for one if they are due.
+   * Resolves with false if they need a segment now. Rejects with a TieringError.
+   */
+  async share(manifest: Manifest): Promise<boolean> {
+    const { shared, replica, settings } = this.#options
+    const offset = this.endOffset(manifest)
+    const isPending = replica.lastStableOffset > offset
+    const isSmall = async () =>
+      ((await bytesFrom(replica.log, offset)) ?? 0) < maxRunShare * settings.segmentBytes
+    if (!isPending || !shared?.isEnabled || !(await isSmall())) {
+      this.withdraw()
+      return !isPending || this.remainingMs > 0
+    }
+    shared.add(this)
+    if (this.remainingMs > 0) return true
+    if (this.lagMs > this.uploadIntervalMs + maxSharingDelayMs) return false
+    const isShared = await shared.upload(this)
+    const obstacle = this.#obstacle
+    this.#obstacle = undefined
+    if (obstacle instanceof Error) throw obstacle
+    return isShared && obstacle === undefined
+  }
+
+  /** Keeps the partition out of shared objects until the next call of `share`. */
+  withdraw(): void {
+    this.#options.shared?.remove(this)
+  }
+
+  async readRun(ownerEpoch: number, maxBytes: number): Promise<LoadedRun | undefined> {
+    const { replica, shared, clock, key, leaderEpoch, read } = this.#options
+    const manifest = this.#options.manifest()
+    if (manifest?.ownerEpoch !== ownerEpoch || replica.config.tiering.isCopyDisabled)
+      return undefined
+    const { endOffset: baseOffset, lastEpoch: previousEpoch } = this.#endOf(manifest)
+    const upTo = replica.lastStableOffset
+    if (upTo <= baseOffset) return undefined
+    const base = { endOffset: manifest.endOffset, lossCount: shared?.lossCount ?? 0 }
+    this.#read = { base, upTo, startedMs: clock.monotonic() }
+    // A failed disk must not keep the partitions of other disks out of the object.
+    const result = (await read(baseOffset, upTo, maxBytes).catch(toTieringError)) ?? 'gone'
+    this.#obstacle = result === 'gone' || result instanceof Error ? result : undefined
+    if (result === 'gone' || result instanceof Error) return undefined
+    const { builder, ...known } = result
+    const { batches, ...contents } = builder.toRun()
+    const origin = { ...key, leaderEpoch, previousEpoch, baseOffset }
+    return { run: { ...origin, ...contents, ...known }, batches }
+  }
+
+  onUploaded(run: Run): void {
+    const manifest = this.#options.manifest()
+    if (this.#read === undefined || manifest === undefined) return
+    this.#end = { ...endOf(run), base: this.#read.base }
+    this.uploadedBytes += run.sizeBytes
+    this.recordUpload(manifest, this.#read)
+  }
+
+  #endOf(manifest: Manifest): LogEnd {
+    const end = this.#end
+    const isUsable =
+      end !== undefined &&
+      end.base.endOffset <= manifest.endOffset &&
+      end.base.lossCount === this.#options.shared?.lossCount
+    return isUsable && end.endOffset > manifest.endOffset ? end : endOf(manifest)
+  }
+}
