@@ -38,6 +38,16 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
 }
 
 /**
+ * Rule T2: whether a cleanly elected `claimant` may leave its epoch to its first write. Its log has
+ * whatever a deposed leader can still append, unless a demotion has truncated it. The first leader
+ * of a history does not wait, because its epoch tells a slow takeover that the partition is in use.
+ */
+export function canDeferClaim(found: Manifest, { ownerEpoch, truncation }: Claimant): boolean {
+  const minLeaderEpoch = Math.max(ownerEpoch, truncation?.leaderEpoch ?? 0)
+  return found.ownerEpoch === ownerEpoch && found.leaderEpoch >= minLeaderEpoch
+}
+
+/**
  * Rules T6 and B2: the version that records a divergence, if one is needed. Later appends and
  * compaction could hide it from the next leader, unless the logs do not overlap at all.
  */

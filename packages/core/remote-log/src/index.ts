@@ -1,5 +1,12 @@
 export type { Claimant, Fence } from './claims.ts'
-export { applyTruncation, decideClaim, decideMark, discard, isLeftover } from './claims.ts'
+export {
+  applyTruncation,
+  canDeferClaim,
+  decideClaim,
+  decideMark,
+  discard,
+  isLeftover,
+} from './claims.ts'
 export { findGap, findInconsistency } from './consistency.ts'
 export type { Lineage, LocalLog } from './lineage.ts'
 export { compareLog, fingerprintOf, sharedEndOffset } from './lineage.ts'

@@ -87,6 +87,10 @@ export function startTiering(
         metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,
       add: (key) => metadata.submit({ type: 'recordManifest', ...key }),
     },
+    leadership: {
+      hasValidLease: () => metadata.membership.hasValidLease,
+      isCurrent: () => metadata.isCurrent(),
+    },
   })
   const backupLoader = new BackupLoader(ports)
   const restorer = new ClusterRestorer(ports)

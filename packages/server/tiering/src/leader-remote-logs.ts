@@ -1,10 +1,12 @@
 import { Semaphore, type Slicer } from '@naru/async'
 import type { Clock, Logger, Random } from '@naru/base'
 import type { TopicId } from '@naru/model'
+import { logsRoot } from '@naru/remote-log'
 import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
 import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
+import { Sweeper } from './leader/sweeper.ts'
 import { PartitionObjects } from './partition-objects.ts'
-import type { Bucket, ManifestRegistry, TieringSettings } from './ports.ts'
+import type { Bucket, Leadership, ManifestRegistry, TieringSettings } from './ports.ts'
 import { ReadCache } from './reads/read-cache.ts'
 import type { SharedUploads } from './shared/shared-uploads.ts'
 
@@ -18,6 +20,7 @@ const maxJitterMs = 30_000
 export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
+  readonly leadership: Leadership
   /** Without it, every upload is a segment. */
   readonly shared?: SharedUploads
   readonly settings: TieringSettings
@@ -40,7 +43,8 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly #running = new Map<LeaderRemoteLog, TopicId>()
   /** The traffic of the remote logs that have ended, while their topic is tiered. */
   readonly #pastTraffic = new Map<TopicId, Traffic>()
-  #isDisposed = false
+  readonly #disposal = new AbortController()
+  #sweeping: Promise<void> | undefined
 
   constructor(options: LeaderRemoteLogsOptions) {
     this.#options = options
@@ -68,7 +72,8 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       objects,
       jitterMs: () => this.#jitterMs(),
     })
-    if (this.#isDisposed) remoteLog.close()
+    if (this.#disposal.signal.aborted) remoteLog.close()
+    this.#sweeping ??= this.#sweep().catch(onFatal)
     this.#running.set(remoteLog, replica.topicId)
     remoteLog.run().then(() => this.#retire(remoteLog, replica.topicId), onFatal)
     return remoteLog
@@ -85,10 +90,16 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
     return totals
   }
 
-  /** Does not wait for requests in flight, which the next leader's claim fences. */
+  /** Does not wait for requests in flight, which the next leader's first write fences. */
   [Symbol.dispose](): void {
-    this.#isDisposed = true
+    this.#disposal.abort()
     for (const remoteLog of this.#running.keys()) remoteLog.close()
+  }
+
+  #sweep(): Promise<void> {
+    const targets = () => [...this.#running.keys()].flatMap(({ review }) => review.begin() ?? [])
+    const { signal } = this.#disposal
+    return new Sweeper({ ...this.#options, root: logsRoot, targets, signal }).run()
   }
 
   /**

@@ -36,7 +36,7 @@ export interface TieringSettings {
   readonly cacheBytes: number
   /** How often a leader looks for work. */
   readonly taskIntervalMs: number
-  /** How often a leader lists all its objects, to remove those of failed uploads. */
+  /** How often a broker lists the objects of its partitions, to find garbage and losses. */
   readonly sweepIntervalMs: number
   /** The upload intervals after which a quiet partition gets a segment. Default: 720. */
   readonly uploadsPerSegment?: number
@@ -92,6 +92,14 @@ export interface ManifestKey {
   readonly remoteLogId: string
   readonly topicId: TopicId
   readonly partition: number
+}
+
+/** Rule T2: a leader's successor may not have fenced it, so deletions ask the metadata. */
+export interface Leadership {
+  /** False if this broker may have been replaced without learning of it. */
+  hasValidLease(): boolean
+  /** Resolves with true once this broker has applied every election that precedes the call. */
+  isCurrent(): Promise<boolean>
 }
 
 /** What the metadata knows about manifests. The store may lose all objects of a partition. */

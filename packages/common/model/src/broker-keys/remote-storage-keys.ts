@@ -89,7 +89,7 @@ export const remoteStorageKeys = [
     default: '3600000',
     min: 1,
     documentation:
-      'How often the leader of a tiered partition lists its objects, to delete those of failed uploads. Also how long the prefix of a deleted topic is watched for late uploads.',
+      'How often a broker lists the objects of the partitions that it leads, to find lost ones and to delete those of failed uploads. Also how long the prefix of a deleted topic is watched for late uploads.',
   },
   ...tieredTopicKeys,
 ] as const satisfies readonly ConfigKey[]

@@ -3,9 +3,11 @@ import { Semaphore } from '@naru/async'
 import { pluralize, sleep, TimeSlicer } from '@naru/base'
 import { isActive, isHeld, isRestoring, loadingPartitions } from '@naru/metadata'
 import { type NodeId, transactionStateTopic } from '@naru/model'
+import { backupsRoot } from '@naru/remote-log'
 import type { LocalReplica, Partitions } from '@naru/replicas'
 import { RemoteLogDeleter } from '../deletion/remote-log-deleter.ts'
 import { toTieringError } from '../errors.ts'
+import { Sweeper } from '../leader/sweeper.ts'
 import type { ClusterPorts } from '../ports.ts'
 import type { BackupLoader } from '../restore/backup-loader.ts'
 import type { ClusterRestorer } from '../restore/cluster-restorer.ts'
@@ -50,7 +52,10 @@ export class Backups {
   async run(partitions: Pick<Partitions, 'all' | 'get'>, peers?: StoragePeers): Promise<void> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
     const slicer = this.#slicer
+    const targets = () =>
+      [...this.#backups.keys()].flatMap((it) => this.backupOf(it)?.review.begin() ?? [])
     const tasks = [
+      new Sweeper({ ...this.#ports, root: backupsRoot, targets }).run(),
       this.#repeat(async () => this.#restoreTask?.load(partitions, slicer)),
       this.#repeat(async () => {
         if (this.#isResponsible) await this.#restoreTask?.attempt()

@@ -3,11 +3,12 @@ import { ObjectStoreError, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
 import type { ClusterRestore, TopicImage } from '@naru/metadata'
 import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@naru/records'
-import { emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
+import { backupsRoot, emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { TestLog } from '@naru/replicas/testing'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { Sweeper } from '../leader/sweeper.ts'
 import { BackupLoader } from '../restore/backup-loader.ts'
 import { ClusterRestorer } from '../restore/cluster-restorer.ts'
 import { TestBroker } from '../testing/test-broker.ts'
@@ -20,13 +21,17 @@ const manifestKey = 'backups/topics/id/0/manifest'
 const loading: ClusterRestore = { phase: 'loading', choice: 'store', ownerEpoch: 1, leaderEpoch: 9 }
 
 /** A compacted log as the leader of `leaderEpoch`, and a bucket with the objects of `source`. */
-async function openPartition(source?: SimulatedObjectStore, leaderEpoch = 0) {
+async function openPartition(
+  source?: SimulatedObjectStore,
+  leaderEpoch = 0,
+  electionCause = 'store',
+) {
   const test = await TestLog.open()
   const { clock, log, state, directory } = test
   const store = new SimulatedObjectStore(clock, new SeededRandom(1))
   for (const key of source?.keys() ?? []) store.write(key, source?.read(key) as Buffer)
   const broker = new TestBroker(clock, store)
-  const topic = { partitions: [{ leaderEpoch, electionCause: 'store' }] } as unknown as TopicImage
+  const topic = { partitions: [{ leaderEpoch, electionCause }] } as unknown as TopicImage
   broker.cluster.image.topicsById.set('id', topic)
   const leader = { leaderEpoch, highWatermark: 0n, epochStartOffset: 0n } as NonNullable<
     LocalReplica['leader']
@@ -269,11 +274,12 @@ it('reports that the store is ahead if a backup has a later epoch than the curre
 })
 
 it('rewrites an idle backup that has lost a segment', async () => {
-  const { test, store, backup, backUp } = await openPartition()
+  const { test, store, broker, backup, backUp } = await openPartition()
   await test.append('a', 1n)
   await backUp()
   store.remove(store.keys()[0] as string)
-  await test.clock.drive(test.clock.sleep(10_000))
+  const targets = () => [backup.review.begin() ?? []].flat()
+  await test.clock.drive(new Sweeper({ ...broker.ports, root: backupsRoot, targets }).runOnce())
   await backUp()
   expect(backup.failure?.code).toBe('MISSING')
   await backUp()
@@ -375,7 +381,7 @@ it('writes the manifest of an empty log once, and its first record without waiti
   const first = await openPartition()
   await first.backUp()
   expect(first.store.keys()).toEqual([manifestKey])
-  const { test, store, replica, backup, backUp } = await openPartition(first.store, 1)
+  const { test, store, replica, backup, backUp } = await openPartition(first.store, 1, 'clean')
   Object.assign(replica.config.tiering, { uploadIntervalMs: 60_000 })
   await backUp()
   await test.clock.drive(test.clock.sleep(1_000))
@@ -385,6 +391,22 @@ it('writes the manifest of an empty log once, and its first record without waiti
   await test.append('a', 1n, { leaderEpoch: 1 })
   await backUp()
   expect([...(await restore(store)).latest.keys()]).toEqual(['a'])
+})
+
+it.each([
+  ['clean', ['get']],
+  ['operator', ['get', 'replace']],
+])('after a(n) %s election, a current backup costs the requests %j', async (cause, expected) => {
+  const first = await openPartition()
+  await first.test.append('a', 1n)
+  await first.backUp()
+  const { test, store, backup, backUp } = await openPartition(first.store, 1, cause)
+  await test.append('a', 1n)
+  const methods: string[] = []
+  store.fault = ({ method }) => void methods.push(method)
+  await backUp()
+  await backUp()
+  expect([methods, backup.failure]).toEqual([expected, undefined])
 })
 
 it('reports an empty log whose backup has records as diverged', async () => {

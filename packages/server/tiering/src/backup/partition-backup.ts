@@ -17,6 +17,7 @@ import {
 } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { RemoteLogError, type TieringError, withRemedy } from '../errors.ts'
+import { ListingReview } from '../leader/listing-review.ts'
 import { Losses } from '../leader/losses.ts'
 import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
@@ -44,6 +45,7 @@ export interface PartitionBackupOptions extends ClusterPorts {
  */
 export class PartitionBackup {
   readonly status: TaskStatus
+  readonly review: ListingReview
   readonly leader: Leader
   readonly storeId: string | undefined
   readonly #options: PartitionBackupOptions
@@ -54,7 +56,6 @@ export class PartitionBackup {
   /** Monotonic. When the last update began, if it succeeded and the backup has records. */
   #updatedMs: number | undefined
   #retryMs = 0
-  #nextEmptyCheckMs = 0
   #pendingSinceMs: number | undefined
 
   constructor(options: PartitionBackupOptions) {
@@ -71,6 +72,12 @@ export class PartitionBackup {
     )
     this.#losses = new Losses(this.#objects, options, replica.log.name)
     this.#writer = this.#newWriter()
+    this.review = new ListingReview(this.#objects, this.#losses, () => this.manifest)
+    const state = options.metadata.image.topicsById.get(replica.topicId)?.partitions[
+      replica.partition
+    ]
+    // Rule T2: the deposed leader must not add records that this one lacks.
+    if (state?.electionCause !== 'clean') this.#writer.release()
   }
 
   get failure(): TieringError | undefined {
@@ -102,7 +109,6 @@ export class PartitionBackup {
   async runOnce(): Promise<void> {
     const { replica, clock, signal } = this.#options
     const startedMs = clock.monotonic()
-    if (replica.log.logEndOffset === 0n && startedMs < this.#nextEmptyCheckMs) return
     const { manifest } = this.#writer
     if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
     // Until then, a new leader does not know what is committed (KIP-207).
@@ -114,7 +120,7 @@ export class PartitionBackup {
     if (known.length > 0) schedule.request()
     // A new claim notices a lost manifest.
     if (this.#losses.isSweepDue(0n)) this.#writer.release()
-    else if (!this.#isBehind(this.#writer.manifest as Manifest)) return
+    else if (manifest !== undefined && !this.#isBehind(manifest)) return
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
     this.#isRunning = false
@@ -146,11 +152,6 @@ export class PartitionBackup {
   }
 
   async #update(): Promise<void> {
-    if (await this.#isStoredAsEmpty()) {
-      const { clock, settings } = this.#options
-      this.#nextEmptyCheckMs = clock.monotonic() + settings.sweepIntervalMs
-      return
-    }
     const { claimed, isExtensible } = await this.#claim()
     const isIntact = this.#losses.known.length === 0 && !claimed.isReplaceable
     if (this.#isBehind(claimed) || !isIntact) {
@@ -161,15 +162,6 @@ export class PartitionBackup {
     if (!this.#losses.isSweepDue(0n)) return
     const written = this.#writer.manifest as Manifest
     await this.#withSlot(() => this.#losses.sweep(written, this.#options.signal))
-  }
-
-  /** Most of the coordinators' partitions are empty, so a failover does not claim such backups. */
-  async #isStoredAsEmpty(): Promise<boolean> {
-    const { bucket, replica } = this.#options
-    if (replica.log.logEndOffset > 0n) return false
-    const ownerEpoch = await bucket.ownerEpoch()
-    const { manifest } = (await this.#request(() => this.#objects.readManifest())) ?? {}
-    return manifest?.endOffset === 0n && manifest.ownerEpoch === ownerEpoch
   }
 
   /**

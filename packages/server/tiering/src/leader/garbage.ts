@@ -1,15 +1,33 @@
 /** Deletes the objects that rule T7 proves to be garbage. */
-import { type Extent, isGarbage, isPage, type Manifest, parseObjectName } from '@naru/remote-log'
+import { maxKeysPerRequest } from '@naru/base'
+import { type Extent, isGarbage, isPage, type Manifest } from '@naru/remote-log'
 import type { PartitionObjects } from '../partition-objects.ts'
+import { ignoreLoss } from '../status/damage.ts'
 
-/** Deletes the objects below the start offset, which are listed first. Reads no page. */
-export async function deleteExpired(objects: PartitionObjects, manifest: Manifest): Promise<void> {
-  const isRetained = (name: string) =>
-    (parseObjectName(name)?.endOffset ?? -1n) > manifest.startOffset
-  for await (const listing of objects.list()) {
-    await deleteGarbage(objects, listing, (name) => isGarbage(manifest, { has: isRetained }, name))
-    if (listing.some(({ name }) => isRetained(name))) return
+/**
+ * Deletes those of `candidates`, and of the segments in their pages, that `manifest` no longer
+ * needs. Lists nothing. What a lost page hides is left to a sweep.
+ */
+export async function deleteDropped(
+  objects: PartitionObjects,
+  manifest: Manifest,
+  candidates: readonly Extent[],
+): Promise<void> {
+  const extents = manifest.extents.filter(({ baseOffset, endOffset }) =>
+    candidates.some((it) => it.baseOffset < endOffset && baseOffset < it.endOffset),
+  )
+  const listed = await listedExtents(objects, { ...manifest, extents }).catch(ignoreLoss)
+  if (listed === undefined) return
+  const names = new Set<string>()
+  for (const extent of candidates) {
+    const segments = (await objects.segmentsOf(extent).catch(ignoreLoss)) ?? []
+    for (const { name } of [...segments, extent]) names.add(name)
   }
+  const keys = [...names]
+    .filter((name) => isGarbage(manifest, listed, name))
+    .map((name) => objects.keyOf(name))
+  for (let from = 0; from < keys.length; from += maxKeysPerRequest)
+    await objects.store.delete(keys.slice(from, from + maxKeysPerRequest))
 }
 
 /** The objects that a manifest needs, by name. */
@@ -24,7 +42,8 @@ export async function sweep(objects: PartitionObjects, manifest: Manifest): Prom
   const listed = await listedExtents(objects, manifest)
   const suspects = new Map(listed.entries().filter(([, extent]) => !isPage(extent)))
   for await (const listing of objects.list()) {
-    await deleteGarbage(objects, listing, (name) => isGarbage(manifest, listed, name))
+    const garbage = listing.filter(({ name }) => isGarbage(manifest, listed, name))
+    if (garbage.length > 0) await objects.store.delete(garbage.map(({ key }) => key))
     for (const { name, sizeBytes } of listing) {
       const segment = suspects.get(name)
       if (segment && sizeBytes === Number(segment.sizeBytes) + segment.indexBytes)
@@ -46,13 +65,4 @@ export async function listedExtents(
       if (segment.endOffset > startOffset) listed.set(segment.name, segment)
   }
   return listed
-}
-
-async function deleteGarbage(
-  { store }: PartitionObjects,
-  listing: readonly { key: string; name: string }[],
-  isDeletable: (name: string) => boolean,
-): Promise<void> {
-  const keys = listing.filter(({ name }) => isDeletable(name)).map(({ key }) => key)
-  if (keys.length > 0) await store.delete(keys)
 }

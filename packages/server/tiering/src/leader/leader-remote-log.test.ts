@@ -1,112 +1,24 @@
 import { ObjectStoreError, silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { SeededRandom } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { claim, isPage, type Manifest, manifestCodec } from '@naru/remote-log'
-import {
-  appendFromCoordinator,
-  type LocalReplica,
-  type Partitions,
-  RetentionTask,
-} from '@naru/replicas'
-import { assignment, startReplica } from '@naru/replicas/testing'
+import { appendFromCoordinator } from '@naru/replicas'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { ClusterBucket } from '../cluster-bucket.ts'
-import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import { markerKey } from '../marker.ts'
-import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
-import { ownBucket, TestBroker } from '../testing/test-broker.ts'
+import { TestBroker } from '../testing/test-broker.ts'
+import {
+  batchBytes,
+  failureOf,
+  manifestKey,
+  prefix,
+  soleLeader,
+  TestPartition,
+} from '../testing/test-partition.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
-
-const prefix = 'logs/id/0/'
-const manifestKey = `${prefix}manifest`
-const soleLeader = { ...assignment, leader: 1, replicas: [1], isr: [1] }
-const settings = {
-  segmentBytes: 1_000,
-  chunkBytes: 500,
-  pageSize: 2,
-  cacheBytes: 1 << 20,
-  taskIntervalMs: 100,
-  sweepIntervalMs: 3_000,
-}
-/** Each record is a batch of this size, which fills a remote segment. */
-const batchBytes = 1_070
-
-/** Replicas of one partition, each the sole leader in its own epoch, and their bucket. */
-class TestPartition {
-  readonly clock = new SimulatedClock()
-  readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
-  readonly #random = new SeededRandom(2)
-  readonly #registered = new Set<number>()
-  /** While set, no manifest is registered. */
-  isControllerDown = false
-  /** Each round of a remote log looks up its registration. */
-  lookups = 0
-  bucket: Bucket | undefined
-  readonly aheadReports: number[] = []
-
-  get manifest(): Manifest {
-    return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
-  }
-
-  async lead(leaderEpoch: number, configs: object = {}, change: object = {}) {
-    const { clock } = this
-    const remoteLogs = new LeaderRemoteLogs({
-      bucket: this.bucket ?? {
-        ...ownBucket(this.store.connect()),
-        reportAhead: async () => void this.aheadReports.push(leaderEpoch),
-      },
-      settings,
-      clock,
-      random: this.#random,
-      logger: silentLogger,
-      idOf: () => 'id',
-      manifests: {
-        has: ({ partition }) => {
-          this.lookups++
-          return this.#registered.has(partition)
-        },
-        add: async ({ partition }) => this.isControllerDown || this.#registered.add(partition),
-      },
-      onFatal: (error) => expect.unreachable(String(error)),
-    })
-    const all = {
-      'segment.bytes': 2_500,
-      'local.retention.bytes': 0,
-      'retention.ms': -1,
-      ...configs,
-    }
-    const topicDefaults = new Map(Object.entries(all).map(([name, value]) => [name, String(value)]))
-    const start = { ...soleLeader, leaderEpoch, ...change }
-    const started = startReplica(clock, start, undefined, { remoteLogs, topicDefaults })
-    return (await clock.drive(started)).replica
-  }
-
-  async write(replica: LocalReplica, count: number, timestamp = BigInt(this.clock.now())) {
-    const record = { key: null, value: Buffer.alloc(1_000), headers: [], timestamp }
-    for (let index = 0; index < count; index++)
-      appendFromCoordinator(replica, encodeBatch([record]))
-    await this.run(replica, 1_000)
-  }
-
-  /** Lets time pass, with a retention check every 100 ms. */
-  async run(replica: LocalReplica, durationMs: number): Promise<void> {
-    const { clock } = this
-    const task = new RetentionTask({
-      partitions: { all: () => [replica] } as unknown as Partitions,
-      clock,
-      logger: silentLogger,
-      intervalMs: 100,
-      producerExpirationMs: () => 1e9,
-    })
-    task.start()
-    await clock.drive(clock.sleep(durationMs).then(() => task.stop()))
-  }
-}
-
-const failureOf = (replica: LocalReplica) => (replica.remoteLog as LeaderRemoteLog).failure
 
 it('keeps every local record during an outage, and uploads them afterwards', async () => {
   const test = new TestPartition()

@@ -7,6 +7,7 @@ import {
   advanceStart,
   append,
   compareLog,
+  type Extent,
   inlineFirstPage,
   isPage,
   type Loss,
@@ -18,22 +19,27 @@ import {
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
-import type { Bucket, ManifestKey, ManifestRegistry } from '../ports.ts'
+import type { Bucket, Leadership, ManifestKey, ManifestRegistry } from '../ports.ts'
 import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
-import { deleteExpired } from './garbage.ts'
+import { deleteDropped } from './garbage.ts'
+import { ListingReview } from './listing-review.ts'
 import { Losses } from './losses.ts'
 import { localLogOf, ManifestWriter } from './manifest-writer.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
 
 const maxBackoffMs = 5_000
+const unconfirmedLeader = kafkaErrors.REQUEST_TIMED_OUT.withMessage(
+  'No controller has confirmed that this broker still leads the partition',
+)
 
 export interface LeaderRemoteLogOptions
   extends Omit<UploaderOptions, 'signal' | 'source'>,
     RemoteLogStart {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
+  readonly leadership: Leadership
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
   readonly requests: Semaphore
@@ -59,6 +65,7 @@ export type Traffic = Record<
 export class LeaderRemoteLog implements RemoteLog {
   readonly reader: RemoteLogReader
   readonly losses: Losses
+  readonly review: ListingReview
   readonly #options: LeaderRemoteLogOptions
   readonly #closing = new AbortController()
   /** Serializes everything that depends on the manifest's version. */
@@ -71,17 +78,19 @@ export class LeaderRemoteLog implements RemoteLog {
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
-  /** The next manifest to be published may be that of a repair. */
-  #mayBeRepaired = false
+  /** The next manifest to be published may have other segments for the same offsets. */
+  #mayBeRewritten = false
   /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
   #isRetentionDue = false
-  #hasExpiredObjects = false
+  /** The extents that this leader's writes have dropped, or may have. */
+  readonly #dropped = new Set<Extent>()
 
   constructor(options: LeaderRemoteLogOptions) {
     this.#options = options
     const { topicId, partition } = options.replica
     this.#key = { remoteLogId: options.id, topicId, partition }
     this.losses = new Losses(options.objects, options, options.replica.log.name)
+    this.review = new ListingReview(options.objects, this.losses, () => this.#manifest)
     const onLoss = (loss: Loss) => this.losses.add([loss])
     this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
     const { leaderEpoch, truncation, electionCause } = options.assignment
@@ -141,15 +150,18 @@ export class LeaderRemoteLog implements RemoteLog {
         : await this.#attempt(async () => {
             await this.#advanceStart(await this.#reconcile(), offset)
           })
+    // A successor that has read the manifest before this write would still serve the records.
+    const isCurrent = failure === undefined && (await this.#options.leadership.isCurrent())
     if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    return failure && kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(failure.message)
+    if (failure !== undefined) return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(failure.message)
+    return isCurrent ? undefined : unconfirmedLeader
   }
 
   /** Rule T11. Uploads and retention wait meanwhile. */
   async repair(request: RepairRequest): Promise<Result<Repair>> {
     const { replica } = this.#options
     const commit = async (repaired: Manifest, lost: readonly string[]) => {
-      this.#mayBeRepaired = true
+      this.#mayBeRewritten = true
       await this.#write(repaired)
       this.losses.forget(lost)
     }
@@ -229,15 +241,15 @@ export class LeaderRemoteLog implements RemoteLog {
     const isUnclean = assignment.electionCause !== 'clean' && this.#writer.manifest === undefined
     try {
       if (isUnclean) await shared?.fold(this.#options.objects)
-      const { losses } = await this.#writer.claim(manifests.has(this.#key))
+      const previous = this.#writer.manifest
+      const { losses, sequence } = await this.#writer.claim(manifests.has(this.#key))
+      this.#mayBeRewritten ||= previous !== undefined && sequence !== previous.sequence + 1n
       this.losses.add(losses)
     } catch (error) {
       // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
       if (error instanceof RemoteLogError) this.#manifest = undefined
       throw error
     }
-    // A write with an unknown outcome may have advanced the start offset.
-    this.#hasExpiredObjects ||= this.losses.schedule.hasSwept
     if (!this.#isClosed) onClaimed()
   }
 
@@ -283,12 +295,15 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   async #expire(current: Manifest): Promise<Manifest> {
-    const { replica, objects } = this.#options
+    const { replica, objects, leadership } = this.#options
     let manifest = current
-    while (this.#isRetentionDue) {
+    // A leader that is cut off from the controller may have an outdated retention.
+    while (this.#isRetentionDue && leadership.hasValidLease()) {
       const [first] = manifest.extents
-      if (first !== undefined && isPage(first))
+      if (first !== undefined && isPage(first)) {
         manifest = await this.#write(inlineFirstPage(manifest, await objects.segmentsOf(first)))
+        this.#dropped.add(first)
+      }
       const startOffset = await retainedStartOffset(replica, manifest)
       this.#isRetentionDue = startOffset > manifest.startOffset
       manifest = await this.#advanceStart(manifest, startOffset)
@@ -298,7 +313,7 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #advanceStart(manifest: Manifest, offset: bigint): Promise<Manifest> {
     if (offset <= manifest.startOffset) return manifest
-    this.#hasExpiredObjects = true
+    for (const extent of manifest.extents) if (extent.baseOffset < offset) this.#dropped.add(extent)
     return this.#write(advanceStart(manifest, offset))
   }
 
@@ -314,11 +329,12 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #collectGarbage(manifest: Manifest): Promise<void> {
     const { objects } = this.#options
-    if (this.#hasExpiredObjects) await this.#request(() => deleteExpired(objects, manifest))
-    this.#hasExpiredObjects = false
+    const dropped = [...this.#dropped]
+    if (dropped.length > 0) await this.#request(() => deleteDropped(objects, manifest, dropped))
+    this.#dropped.clear()
     if (!this.losses.isSweepDue(manifest.startOffset)) return
     // A new claim makes garbage of this leader's own failed uploads, and notices a lost manifest.
-    if (this.losses.schedule.hasSwept) this.#writer.release()
+    this.#writer.release()
     const claimed = await this.#reconcile()
     const { signal } = this.#closing
     await this.#request(() => this.losses.sweep(claimed, signal))
@@ -336,8 +352,8 @@ export class LeaderRemoteLog implements RemoteLog {
   #publish(manifest: Manifest | undefined): void {
     const hasNewStart = manifest?.startOffset !== this.#manifest?.startOffset
     this.#manifest = manifest
-    if (this.#mayBeRepaired) this.reader.reset()
-    this.#mayBeRepaired = false
+    if (this.#mayBeRewritten) this.reader.reset()
+    this.#mayBeRewritten = false
     if (hasNewStart) this.reader.wake()
   }
 
@@ -352,8 +368,13 @@ export class LeaderRemoteLog implements RemoteLog {
     }
   }
 
+  /** One conflict is no failure: another writer may have preceded this leader's first write. */
   #attempt(operation: () => Promise<void>): Promise<TieringError | undefined> {
-    return this.#operations.run(operation).then(() => undefined, toTieringError)
+    const attempt = () => operation().then(() => undefined, toTieringError)
+    return this.#operations.run(async () => {
+      const failure = await attempt()
+      return failure?.code === 'CONFLICT' ? attempt() : failure
+    })
   }
 
   #throwIfClosed(): void {

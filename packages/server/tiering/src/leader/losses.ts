@@ -17,17 +17,16 @@ import { type Inventory, sweep } from './garbage.ts'
 /** Bounds the size of a manifest, and the downloads of a sweep. */
 export const maxLosses = 100
 
-type Ports = Pick<ClusterPorts, 'clock' | 'logger' | 'settings'>
+type Ports = Pick<ClusterPorts, 'logger'>
 
 export class Losses {
-  readonly schedule: SweepSchedule
+  readonly schedule = new SweepSchedule()
   readonly #objects: PartitionObjects
   readonly #ports: Ports
   readonly #log: string
   #known: readonly Loss[] = []
 
   constructor(objects: PartitionObjects, ports: Ports, log: string) {
-    this.schedule = new SweepSchedule(ports.settings.sweepIntervalMs)
     this.#objects = objects
     this.#ports = ports
     this.#log = log
@@ -46,7 +45,7 @@ export class Losses {
   }
 
   isSweepDue(startOffset: bigint): boolean {
-    return this.schedule.isDue(this.#ports.clock.monotonic(), this.#known, startOffset)
+    return this.schedule.isDue(this.#known, startOffset)
   }
 
   /** Adds the findings of a read or of an earlier leader. Requests a sweep if one is new. */
@@ -73,7 +72,7 @@ export class Losses {
     const inventory = await sweep(this.#objects, manifest)
     this.#known = this.#known.filter(({ name }) => inventory.listed.has(name))
     await this.#examine(inventory, signal)
-    complete(this.#ports.clock.monotonic())
+    complete()
   }
 
   async #examine({ listed, suspects }: Inventory, signal: AbortSignal): Promise<void> {

@@ -2,6 +2,7 @@ import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
 import {
   type Claimant,
+  canDeferClaim,
   compareLog,
   decideClaim,
   decideMark,
@@ -17,7 +18,7 @@ import {
 } from '@naru/remote-log'
 import type { TieredReplica } from '@naru/replicas'
 import { RemoteLogError } from '../errors.ts'
-import type { PartitionObjects } from '../partition-objects.ts'
+import type { PartitionObjects, StoredManifest } from '../partition-objects.ts'
 import type { Bucket } from '../ports.ts'
 
 type Replica = Pick<TieredReplica, 'topicId' | 'partition' | 'log' | 'epochOf'>
@@ -46,11 +47,14 @@ export class ManifestWriter {
   readonly #options: ManifestWriterOptions
   #manifest: Manifest | undefined
   #version: string | undefined
+  /** Only the first claim of a cleanly elected leader may be a mere read. */
+  #mayDeferClaim: boolean
   /** The fingerprint of the last batch that the manifest and the log are known to share. */
   #sharedFingerprint = noFingerprint
 
   constructor(options: ManifestWriterOptions) {
     this.#options = options
+    this.#mayDeferClaim = options.isUnclean !== true
   }
 
   /** The last manifest that the store confirmed to this leader. */
@@ -70,7 +74,8 @@ export class ManifestWriter {
 
   /**
    * Rule T2: writes this leader's epoch into the manifest. That changes its version, so every write
-   * that is still in flight fails, including this leader's own.
+   * that is still in flight fails, including this leader's own. A deferred claim only reads the
+   * manifest, and takes effect with the first write.
    */
   async claim(hadManifest = false): Promise<Manifest> {
     const { objects, bucket, replica, leaderEpoch, truncation, isUnclean, request } = this.#options
@@ -79,9 +84,13 @@ export class ManifestWriter {
       const stored = await objects.readManifest()
       const found = stored?.manifest ?? (await this.#firstManifest(hadManifest))
       const forgetsDivergence = isUnclean === true && this.#manifest === undefined
-      const claimant = { ownerEpoch, leaderEpoch, truncation, hadManifest, forgetsDivergence }
-      const claimed = decideClaim(found, { ...claimant, local: localLogOf(replica) })
-      return typeof claimed === 'string' ? claimed : this.#write(claimed, stored?.version)
+      const term = { ownerEpoch, leaderEpoch, truncation }
+      const claimant = { ...term, hadManifest, forgetsDivergence, local: localLogOf(replica) }
+      const claimed = decideClaim(found, claimant)
+      if (typeof claimed === 'string') return claimed
+      if (stored !== undefined && this.#mayDeferClaim && canDeferClaim(found, claimant))
+        return this.#confirm({ ...stored, manifest: { ...found, leaderEpoch } })
+      return this.#write(claimed, stored?.version)
     })
     if (typeof outcome !== 'string') return outcome
     // If this leader has no successor, the later epoch is from a future that the disks have lost.
@@ -125,15 +134,19 @@ export class ManifestWriter {
     return manifest
   }
 
-  /** Makes the next operation begin with a claim. */
+  /** Makes the next operation begin with a claim that writes. */
   release(): void {
     this.#version = undefined
+    this.#mayDeferClaim = false
   }
 
   async #write(manifest: Manifest, version: string | undefined): Promise<Manifest> {
-    this.#version = undefined
-    const stored = await this.#options.objects.writeManifest(manifest, version)
-    this.#version = stored.version
+    this.release()
+    return this.#confirm(await this.#options.objects.writeManifest(manifest, version))
+  }
+
+  #confirm({ manifest, version }: StoredManifest): Manifest {
+    this.#version = version
     this.#manifest = manifest
     return manifest
   }

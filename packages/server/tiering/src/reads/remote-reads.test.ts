@@ -35,7 +35,7 @@ import { describe, expect, it } from 'vitest'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { TieringSettings } from '../ports.ts'
-import { ownBucket } from '../testing/test-broker.ts'
+import { currentLeadership, ownBucket } from '../testing/test-broker.ts'
 import { readTimeoutMs } from './remote-log-reader.ts'
 
 const { CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, NONE, OFFSET_OUT_OF_RANGE } = kafkaErrors
@@ -71,6 +71,7 @@ class TestBroker {
       random: new SeededRandom(2),
       logger: { ...silentLogger, error: (event) => this.errorsLogged.push(event) },
       idOf: () => undefined,
+      leadership: currentLeadership,
       manifests: { has: () => false, add: async () => {} },
       onFatal: (error) => expect.unreachable(String(error)),
     })

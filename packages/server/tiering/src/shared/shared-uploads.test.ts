@@ -14,7 +14,7 @@ import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import { writeMarker } from '../marker.ts'
 import { ClusterRestorer } from '../restore/cluster-restorer.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
-import { TestBroker } from '../testing/test-broker.ts'
+import { currentLeadership, TestBroker } from '../testing/test-broker.ts'
 import { SharedObjectDeleter } from './shared-object-deleter.ts'
 import { SharedUploads } from './shared-uploads.ts'
 
@@ -54,6 +54,7 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
     ...ports,
     shared,
     idOf: () => undefined,
+    leadership: currentLeadership,
     manifests: { has: () => false, add: async () => {} },
     onFatal: (error) => expect.unreachable(String(error)),
   })

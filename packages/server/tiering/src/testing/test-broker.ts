@@ -2,11 +2,17 @@ import { type ObjectStore, silentLogger } from '@naru/base'
 import { SeededRandom, type SimulatedClock, type SimulatedObjectStore } from '@naru/fakes'
 import { type Command, decide, decodeCommand, encodeCommand } from '@naru/metadata'
 import { idOf, settingsWith, TestCluster } from '@naru/metadata/testing'
-import type { Bucket, ClusterPorts } from '../ports.ts'
+import type { Bucket, ClusterPorts, Leadership } from '../ports.ts'
 
 /** A store that is always ours. */
 export function ownBucket(store: ObjectStore): Bucket {
   return { store, ownerEpoch: async () => 0, async verify() {}, async reportAhead() {} }
+}
+
+/** The leadership of a broker in contact with the controller. */
+export const currentLeadership: Leadership = {
+  hasValidLease: () => true,
+  isCurrent: async () => true,
 }
 
 /** The metadata of a cluster with a synchronous controller, and the ports of its broker 1. */
