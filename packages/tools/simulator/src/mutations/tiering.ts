@@ -5,8 +5,78 @@ const core = (name: string) => `packages/core/remote-log/src/${name}.ts`
 const leader = (name: string) => `packages/server/tiering/src/leader/${name}.ts`
 const replicas = (name: string) => `packages/server/replicas/src/${name}.ts`
 const leaderTests = 'packages/server/tiering/src/leader'
+const shared = (name: string) => `packages/server/tiering/src/shared/${name}.ts`
+const sharedTests = 'packages/server/tiering/src/shared'
+const runTests = 'packages/core/remote-log/src/shared-runs.test.ts'
+
+const sharedObjectMutations: readonly Mutation[] = [
+  {
+    rule: 'S1: a leader starts again after the loss of an object',
+    file: shared('partition-runs'),
+    from: 'end.base.lossCount === this.#options.shared?.lossCount',
+    to: 'true',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S2: a fold skips no offset',
+    file: core('shared-runs'),
+    from: 'span.baseOffset > endOffset || ',
+    to: '',
+    detectedBy: runTests,
+  },
+  {
+    rule: 'S2: a fold does not mix two histories',
+    file: core('shared-runs'),
+    from: 'epoch === lastEpoch ||',
+    to: 'true ||',
+    detectedBy: runTests,
+  },
+  {
+    rule: 'S3: an unclean leader folds before it leads',
+    file: leader('leader-remote-log'),
+    from: 'if (isUnclean) await shared',
+    to: 'if (false) await shared',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S3: the runs of a deposed leader are void',
+    file: core('shared-runs'),
+    from: 'span.leaderEpoch >= manifest.minRunEpoch',
+    to: 'true',
+    detectedBy: runTests,
+  },
+  {
+    rule: 'S3: a cluster that was replaced uploads no object',
+    file: shared('shared-uploads'),
+    from: 'await bucket.verify()',
+    to: '',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S4: an object stays while a partition needs it',
+    file: shared('shared-object-deleter'),
+    from: '!needed.has(key)',
+    to: 'true',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S5: an object is uploaded only with a recorded stamp',
+    file: shared('shared-uploads'),
+    from: 'if (stamp < 0n) return false',
+    to: '',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S5: disks that lack a stamp are held',
+    file: 'packages/server/tiering/src/cluster-bucket.ts',
+    from: 'last.stamp > metadata.image.backupStamp',
+    to: 'false',
+    detectedBy: sharedTests,
+  },
+]
 
 export const tieringMutations: readonly Mutation[] = [
+  ...sharedObjectMutations,
   {
     rule: 'T2: a deposed leader cannot claim the manifest',
     file: 'packages/core/remote-log/src/claims.ts',
