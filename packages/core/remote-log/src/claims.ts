@@ -31,9 +31,10 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
   let manifest = isLeftover(found, claimant) ? discard(found, local) : found
   if (truncation !== undefined && leaderEpoch >= truncation.leaderEpoch)
     manifest = applyTruncation(manifest, truncation)
-  // Rule S3: a deposed leader may yet upload a run at offsets that this one assigns again.
-  if (claimant.forgetsDivergence)
-    manifest = { ...manifest, hasDiverged: false, minRunEpoch: leaderEpoch }
+  if (claimant.forgetsDivergence) manifest = { ...manifest, hasDiverged: false }
+  // Rule S3: earlier leaders may have runs of other records, such as those of a deleted backup.
+  if (claimant.forgetsDivergence || found.sequence === 0n)
+    manifest = { ...manifest, minRunEpoch: leaderEpoch }
   return claim(manifest, claimant)
 }
 

@@ -2,7 +2,7 @@
  * A shared object has the newest batches of many partitions, as one run for each. Its index comes
  * first, and its name has the size of that, so one ranged request shows what the object holds.
  */
-import { crc32c, type Random } from '@naru/base'
+import { assert, crc32c, type Random } from '@naru/base'
 import { array, boolean, int32, int64, string, struct } from '@naru/protocol'
 import type { TransactionRange } from '@naru/records'
 import type { EpochStart } from './manifest.ts'
@@ -115,6 +115,8 @@ export function buildSharedObject(
   const unique = random.bytes(8).toString('hex')
   const expiry = String(expiresMs).padStart(15, '0')
   const key = `${sharedRoot}${expiry}-${ownerEpoch}-${stamp}-${unique}-${index.length}.runs`
+  // A restore would take the object for a foreign one, and ignore its records.
+  assert(sharedKey.test(key), `The key of a shared object is malformed: ${key}`)
   const bytes = Buffer.concat([index, ...loaded.map(({ batches }) => batches)])
   return { object: { key, expiresMs, ownerEpoch, stamp, indexBytes: index.length }, bytes }
 }

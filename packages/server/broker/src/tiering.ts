@@ -94,7 +94,7 @@ export function startTiering(
   })
   const backupLoader = new BackupLoader(ports)
   const restorer = new ClusterRestorer(ports)
-  const backups = store && new Backups(ports, { loader: backupLoader, restorer })
+  const backups = store && new Backups({ ...ports, shared }, { loader: backupLoader, restorer })
   return {
     bucket,
     remoteLogs: disposables.use(remoteLogs),

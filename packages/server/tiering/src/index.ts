@@ -27,6 +27,7 @@ export { logComparer, serveLogComparisons } from './restore/compare-logs.ts'
 export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
 export { foldSharedObjects } from './shared/fold.ts'
 export { SharedUploads } from './shared/shared-uploads.ts'
+export { verifySharedObjects } from './shared/verify-shared-objects.ts'
 export type { OffsetRange } from './status/damage.ts'
 export {
   type Condition,

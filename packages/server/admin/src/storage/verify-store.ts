@@ -16,8 +16,12 @@ import {
   type VerificationOptions,
   verifyMetadataBackup,
   verifyRemoteLog,
+  verifySharedObjects,
 } from '@naru/tiering'
 import { type StorageSources, tieredTopics } from './storage-status.ts'
+
+/** One lost object can affect every partition of a broker. */
+const maxSharedFindings = 10
 
 /** Rule T10: gives a partition's leader the findings of a verification. */
 export const reportLossesOperation = defineOperation({
@@ -43,7 +47,7 @@ export interface VerificationSources extends StorageSources {
   readonly topicConfigs: Pick<TopicConfigs, 'setting'>
 }
 
-/** The backup of the metadata has an empty topic, and partition -1. */
+/** The backup of the metadata and the shared objects have an empty topic, and partition -1. */
 export type PartitionVerification = TopicPartition & Verification
 
 /** An empty `topic` selects all. */
@@ -95,7 +99,10 @@ export async function* verifyStore(
   }
   if (topic !== '') return
   await bucket.ownerEpoch()
-  yield { topic, partition: -1, ...(await verifyMetadataBackup(bucket, metadata)) }
+  const result = await verifyMetadataBackup(bucket, metadata)
+  for await (const finding of verifySharedObjects(bucket.store, options))
+    if (++result[finding.kind] <= maxSharedFindings) result.findings.push(finding)
+  yield { topic, partition: -1, ...result }
 }
 
 /** Reports `result` to the leader, and adds a finding if the manifest is outdated or diverged. */

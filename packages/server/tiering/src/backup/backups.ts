@@ -15,7 +15,7 @@ import { RestoreTask } from '../restore/restore-task.ts'
 import { SharedObjectDeleter } from '../shared/shared-object-deleter.ts'
 import { type Condition, conditionOf, uploadGraceMs } from '../status/remote-log-status.ts'
 import { MetadataBackupWriter } from './metadata-backup-writer.ts'
-import { PartitionBackup } from './partition-backup.ts'
+import { PartitionBackup, type PartitionBackupOptions } from './partition-backup.ts'
 
 const maxConcurrentRequests = 2
 /** The brokers with lower ids are asked about the store once in this many task intervals. */
@@ -26,8 +26,10 @@ export interface StoragePeers {
   isStoreFailingOn(nodeId: NodeId): Promise<boolean>
 }
 
+type BackupPorts = ClusterPorts & Pick<PartitionBackupOptions, 'shared'>
+
 export class Backups {
-  readonly #ports: ClusterPorts
+  readonly #ports: BackupPorts
   readonly #loader: Pick<BackupLoader, 'firstFailure'> | undefined
   readonly #restoreTask: RestoreTask | undefined
   readonly #metadataBackup: MetadataBackupWriter
@@ -38,7 +40,7 @@ export class Backups {
   readonly #slicer: TimeSlicer
   #failingPeers: ReadonlySet<NodeId> = new Set()
 
-  constructor(ports: ClusterPorts, restore?: { loader: BackupLoader; restorer: ClusterRestorer }) {
+  constructor(ports: BackupPorts, restore?: { loader: BackupLoader; restorer: ClusterRestorer }) {
     this.#ports = ports
     this.#slicer = new TimeSlicer(ports.clock)
     this.#loader = restore?.loader

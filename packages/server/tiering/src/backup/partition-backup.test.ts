@@ -7,10 +7,12 @@ import { backupsRoot, emptyManifest, manifestCodec, SegmentBuilder } from '@naru
 import type { LocalReplica } from '@naru/replicas'
 import { TestLog } from '@naru/replicas/testing'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { Sweeper } from '../leader/sweeper.ts'
 import { BackupLoader } from '../restore/backup-loader.ts'
 import { ClusterRestorer } from '../restore/cluster-restorer.ts'
+import { foldSharedRecords } from '../shared/shared-records.ts'
+import { SharedUploads } from '../shared/shared-uploads.ts'
 import { TestBroker } from '../testing/test-broker.ts'
 import { Backups } from './backups.ts'
 import { readCommittedChunk } from './committed-batches.ts'
@@ -25,6 +27,7 @@ async function openPartition(
   source?: SimulatedObjectStore,
   leaderEpoch = 0,
   electionCause = 'store',
+  isSharing = false,
 ) {
   const test = await TestLog.open()
   const { clock, log, state, directory } = test
@@ -51,8 +54,17 @@ async function openPartition(
       return test.lastStableOffset()
     },
   } as unknown as LocalReplica
-  const backup = new PartitionBackup({ ...broker.ports, replica, leader, slots: new Semaphore(1) })
-  return { test, store, broker, replica, backup, backUp: () => clock.drive(backup.runOnce()) }
+  const settings = { ...broker.ports.settings, minRunsPerObject: 1 }
+  const shared = isSharing ? new SharedUploads({ ...broker.ports, settings }) : undefined
+  if (shared !== undefined) {
+    broker.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 0n })
+    vi.spyOn(shared, 'periodOf').mockReturnValue(1e15)
+  }
+  const slots = new Semaphore(1)
+  const backup = new PartitionBackup({ ...broker.ports, replica, leader, slots, shared })
+  const fold = () => clock.drive(foldSharedRecords({ ...broker.ports, store: store.connect() }))
+  const backUp = () => clock.drive(backup.runOnce())
+  return { test, store, broker, replica, backup, backUp, fold }
 }
 
 /** The latest offset of each key after a load of the backup, whose loader keeps restarting. */
@@ -99,8 +111,10 @@ const step = fc.record({
 it('restores the committed records at their offsets, after any history', async () => {
   const property = fc.asyncProperty(
     fc.array(step, { minLength: 20, maxLength: 60 }),
-    async (steps) => {
-      const { test, store, backup, backUp } = await openPartition()
+    fc.boolean(),
+    async (steps, isSharing) => {
+      const opened = await openPartition(undefined, 0, 'store', isSharing)
+      const { test, store, backup, backUp, fold } = opened
       const { log, directory } = test
       const committed: { key: string; offset: bigint }[] = []
       const open = new Map<bigint, typeof committed>()
@@ -134,12 +148,30 @@ it('restores the committed records at their offsets, after any history', async (
       const latest = new Map(
         retained.sort((a, b) => Number(a.offset - b.offset)).map((it) => [it.key, it.offset]),
       )
+      await fold()
       expect(await restore(store)).toEqual({ start, end, latest })
       const { extents } = manifestCodec.decode(store.read(manifestKey) as Buffer)
-      expect(store.keys()).toHaveLength(extents.length + 1)
+      expect(store.keys('backups/')).toHaveLength(extents.length + 1)
     },
   )
   await fc.assert(property, { numRuns: 40 })
+})
+
+it('keeps a backup whose runs have records that an unclean leader lacks', async () => {
+  const first = await openPartition(undefined, 0, 'clean', true)
+  for (const key of ['a', 'b', 'c']) {
+    await first.test.append(key, 1n)
+    await first.backUp()
+  }
+  expect([first.store.keys('shared/').length, first.store.keys('backups/')]).toEqual([
+    3,
+    [manifestKey],
+  ])
+  const second = await openPartition(first.store, 1, 'clean', true)
+  await second.test.append('d', 1n)
+  await second.backUp()
+  expect(second.backup.status.failure?.code).toBe('DIVERGED')
+  expect(await restore(second.store)).toMatchObject({ end: 3n })
 })
 
 it('writes nothing while the log is unchanged, and only the new records otherwise', async () => {

@@ -22,6 +22,8 @@ import { Losses } from '../leader/losses.ts'
 import { ManifestWriter } from '../leader/manifest-writer.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
+import { PartitionRuns } from '../shared/partition-runs.ts'
+import type { SharedUploads } from '../shared/shared-uploads.ts'
 import { TaskStatus } from '../task-status.ts'
 import { readCommittedChunk } from './committed-batches.ts'
 
@@ -31,11 +33,20 @@ const maxBackoffMs = 5_000
 
 type Leader = NonNullable<LocalReplica['leader']>
 
+interface ReadRequest {
+  readonly from: bigint
+  readonly upTo: bigint
+  readonly maxBytes: number
+  readonly allowsCompacted: boolean
+}
+
 export interface PartitionBackupOptions extends ClusterPorts {
   readonly replica: LocalReplica
   readonly leader: Leader
   /** Bounds the requests of all backups, and the segments that they hold in memory. */
   readonly slots: Semaphore
+  /** Without it, every update is a segment. */
+  readonly shared?: SharedUploads | undefined
 }
 
 /**
@@ -51,7 +62,9 @@ export class PartitionBackup {
   readonly #options: PartitionBackupOptions
   readonly #objects: PartitionObjects
   readonly #losses: Losses
+  readonly #runs: PartitionRuns
   #writer: ManifestWriter
+  #hasFolded = false
   #isRunning = false
   /** Monotonic. When the last update began, if it succeeded and the backup has records. */
   #updatedMs: number | undefined
@@ -72,6 +85,13 @@ export class PartitionBackup {
     )
     this.#losses = new Losses(this.#objects, options, replica.log.name)
     this.#writer = this.#newWriter()
+    this.#runs = new PartitionRuns({
+      ...options,
+      key: { id: replica.topicId, partition: replica.partition, isBackup: true },
+      leaderEpoch: this.leader.leaderEpoch,
+      manifest: () => (replica.leader === this.leader ? this.manifest : undefined),
+      read: (from, upTo, maxBytes) => this.#read({ from, upTo, maxBytes, allowsCompacted: false }),
+    })
     this.review = new ListingReview(this.#objects, this.#losses, () => this.manifest)
     const state = options.metadata.image.topicsById.get(replica.topicId)?.partitions[
       replica.partition
@@ -110,7 +130,9 @@ export class PartitionBackup {
     const { replica, clock, signal } = this.#options
     const startedMs = clock.monotonic()
     const { manifest } = this.#writer
-    if (manifest === undefined || this.#isBehind(manifest)) this.#pendingSinceMs ??= startedMs
+    const isBehind = manifest === undefined || this.#isBehind(manifest)
+    this.#pendingSinceMs = isBehind ? (this.#pendingSinceMs ?? startedMs) : undefined
+    this.#runs.observe(manifest)
     // Until then, a new leader does not know what is committed (KIP-207).
     const isReadable = this.leader.highWatermark >= this.leader.epochStartOffset
     const { known, schedule } = this.#losses
@@ -120,16 +142,13 @@ export class PartitionBackup {
     if (known.length > 0) schedule.request()
     // A new claim notices a lost manifest.
     if (this.#losses.isSweepDue(0n)) this.#writer.release()
-    else if (manifest !== undefined && !this.#isBehind(manifest)) return
+    else if (!isBehind && !this.#runs.isSegmentDue(manifest)) return
     this.#isRunning = true
     const isDone = await this.status.attempt(() => this.#update(), signal)
     this.#isRunning = false
     const written = this.#writer.manifest
     this.#updatedMs = isDone && written?.endOffset ? startedMs : undefined
-    if (isDone) {
-      this.#pendingSinceMs = written && this.#isBehind(written) ? startedMs : undefined
-      return
-    }
+    if (isDone) return
     const { uploadIntervalMs } = replica.config.tiering
     this.#retryMs = clock.monotonic() + Math.min(uploadIntervalMs, maxBackoffMs)
     // Also starts afresh after an operator has deleted the backup.
@@ -140,28 +159,52 @@ export class PartitionBackup {
   /** Follows the current upload interval, which may have changed since the last update. */
   get #nextUpdateMs(): number {
     const { replica, settings } = this.#options
-    if (this.#updatedMs === undefined) return this.#retryMs
+    if (this.#updatedMs === undefined || this.#isSharing) return this.#retryMs
     // A schema must not wait longer than the records of other topics that carry its id.
     const intervalMs = replica.topic === schemasTopic ? 0 : replica.config.tiering.uploadIntervalMs
     return this.#updatedMs + intervalMs - settings.taskIntervalMs
   }
 
-  #isBehind({ startOffset, endOffset }: Manifest): boolean {
+  /** The runs then decide when an update is due. */
+  get #isSharing(): boolean {
+    const { shared, replica } = this.#options
+    return shared?.isEnabled === true && replica.topic !== schemasTopic
+  }
+
+  #isBehind(manifest: Manifest): boolean {
     const { lastStableOffset, log } = this.#options.replica
-    return lastStableOffset > endOffset || log.logStartOffset > startOffset
+    const endOffset = this.#runs.endOffset(manifest)
+    return lastStableOffset > endOffset || log.logStartOffset > manifest.startOffset
   }
 
   async #update(): Promise<void> {
     const { claimed, isExtensible } = await this.#claim()
     const isIntact = this.#losses.known.length === 0 && !claimed.isReplaceable
-    if (this.#isBehind(claimed) || !isIntact) {
+    const { replica, clock } = this.#options
+    const upload = { upTo: replica.lastStableOffset, startedMs: clock.monotonic() }
+    const previousEnd = this.#runs.endOffset(claimed)
+    if (await this.#needsWrite(claimed, { isIntact, isExtensible })) {
+      this.#runs.withdraw()
       const extended = isIntact && isExtensible ? await this.#extend(claimed) : undefined
       const manifest = extended ?? (await this.#rewrite(claimed))
       await this.#withSlot(() => this.#writer.write(manifest))
+      this.#runs.recordUpload(manifest, upload)
     }
+    if (this.#runs.endOffset(this.manifest) !== previousEnd) this.#pendingSinceMs = undefined
     if (!this.#losses.isSweepDue(0n)) return
     const written = this.#writer.manifest as Manifest
     await this.#withSlot(() => this.#losses.sweep(written, this.#options.signal))
+  }
+
+  /** Resolves with false if the backup is current, or a shared object takes the new records. */
+  async #needsWrite(
+    manifest: Manifest,
+    { isIntact, isExtensible }: { isIntact: boolean; isExtensible: boolean },
+  ): Promise<boolean> {
+    if (!isIntact || this.#runs.isSegmentDue(manifest)) return true
+    if (!this.#isBehind(manifest)) return false
+    const hasSameStart = this.#options.replica.log.logStartOffset <= manifest.startOffset
+    return !(this.#isSharing && isExtensible && hasSameStart && (await this.#runs.share(manifest)))
   }
 
   /**
@@ -169,7 +212,10 @@ export class PartitionBackup {
    * not extensible if its last batch can no longer be compared with the log's.
    */
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
-    const { replica } = this.#options
+    const { replica, shared } = this.#options
+    // A backup does not delay its leader, so the metadata may have forgotten an unclean election.
+    if (!this.#hasFolded) await shared?.fold(this.#objects)
+    this.#hasFolded = true
     if (!this.#writer.isClaimed) await this.#writer.claim()
     const claimed = this.#writer.manifest as Manifest
     if (claimed.isReplaceable || (await this.#writer.compare()) !== 'diverged')
@@ -231,15 +277,10 @@ export class PartitionBackup {
     const segments: UploadedSegment[] = []
     for (let offset = from; offset < upTo; ) {
       const segment = await this.#withSlot(async () => {
-        const builder = new SegmentBuilder(offset)
-        let lastFingerprint = noFingerprint
-        while (builder.endOffset < upTo && builder.sizeBytes < settings.segmentBytes) {
-          const request = { offset: builder.endOffset, upTo, maxBytes: settings.chunkBytes }
-          const chunk = await readCommittedChunk(replica, request)
-          if (chunk === undefined || (chunk.isCompacted && !allowsCompacted)) return undefined
-          builder.addChunk(chunk.bytes)
-          lastFingerprint = chunk.lastFingerprint
-        }
+        const maxBytes = settings.segmentBytes
+        const read = await this.#read({ from: offset, upTo, maxBytes, allowsCompacted })
+        if (read === undefined) return undefined
+        const { builder, lastFingerprint } = read
         const name = newObjectName(
           manifest,
           { kind: 'segment', endOffset: builder.endOffset },
@@ -254,6 +295,21 @@ export class PartitionBackup {
       offset = segment.extent.endOffset
     }
     return segments
+  }
+
+  /** Resolves with undefined if some of the records are gone. */
+  async #read({ from, upTo, maxBytes, allowsCompacted }: ReadRequest) {
+    const { replica, settings } = this.#options
+    const builder = new SegmentBuilder(from)
+    let lastFingerprint = noFingerprint
+    while (builder.endOffset < upTo && builder.sizeBytes < maxBytes) {
+      const request = { offset: builder.endOffset, upTo, maxBytes: settings.chunkBytes }
+      const chunk = await readCommittedChunk(replica, request)
+      if (chunk === undefined || (chunk.isCompacted && !allowsCompacted)) return undefined
+      builder.addChunk(chunk.bytes)
+      lastFingerprint = chunk.lastFingerprint
+    }
+    return replica.leader === this.leader ? { builder, aborted: [], lastFingerprint } : undefined
   }
 
   async #withSlot<T>(task: () => Promise<T>): Promise<T> {

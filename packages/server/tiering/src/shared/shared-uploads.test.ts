@@ -17,6 +17,7 @@ import { remoteLogStatus } from '../status/remote-log-status.ts'
 import { currentLeadership, TestBroker } from '../testing/test-broker.ts'
 import { SharedObjectDeleter } from './shared-object-deleter.ts'
 import { SharedUploads } from './shared-uploads.ts'
+import { verifySharedObjects } from './verify-shared-objects.ts'
 
 const intervalMs = 1_000
 const settings = {
@@ -154,6 +155,21 @@ it.each([8, -1])('a restore refuses an object that is corrupt at byte %i', async
   store.write(key, bytes)
   const message = expect.stringMatching(`${key} is corrupt.*intact copy, or delete it`)
   expect(await restore(false)).toMatchObject({ message })
+})
+
+it('a verification finds a lost object, and a corrupt one', async () => {
+  const { clock, store, ports, write, objects } = await setUp(2)
+  const verify = async (isDeep: boolean) => {
+    const findings = verifySharedObjects(ports.bucket.store, { isDeep, signal: ports.signal })
+    return (await clock.drive(Array.fromAsync(findings))).map(({ kind }) => kind)
+  }
+  await write(4)
+  expect(await verify(true)).toEqual([])
+  const [, lost = '', , last = ''] = objects()
+  store.write(last, (store.read(last) as Buffer).subarray(0, -1))
+  expect([await verify(false), await verify(true)]).toEqual([[], ['corrupt']])
+  store.remove(lost)
+  expect(await verify(false)).toEqual(['missing', 'missing'])
 })
 
 it('leaders upload the records of a lost object again', async () => {

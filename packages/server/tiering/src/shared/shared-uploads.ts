@@ -21,6 +21,8 @@ import { listSharedObjects } from './shared-objects.ts'
 const defaultUploadsPerSegment = 720
 /** A single run would save one request, and its records would be uploaded twice. */
 const defaultMinRuns = 2
+/** Bounds the time for which deleted records stay in the store, whatever the upload interval. */
+const maxLifetimeMs = 13 * 3_600_000
 
 /** The leader of a partition that has records to upload. */
 export interface RunSource {
@@ -140,7 +142,8 @@ export class SharedUploads {
     const stamp = (await metadata.isCurrent()) ? await announceStamp(this.#ports) : -1n
     if (stamp < 0n) return false
     const longestMs = runs.keys().reduce((ms, source) => Math.max(ms, source.uploadIntervalMs), 0)
-    const expiresMs = Math.ceil(clock.now() + this.periodOf(longestMs) + longestMs)
+    const lifetimeMs = Math.min(this.periodOf(longestMs) + longestMs, maxLifetimeMs)
+    const expiresMs = Math.ceil(clock.now() + lifetimeMs)
     const header = { expiresMs, ownerEpoch, stamp }
     const { object, bytes } = buildSharedObject(header, [...runs.values()], random)
     await bucket.store.put(object.key, [bytes])
