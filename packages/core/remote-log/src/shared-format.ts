@@ -11,15 +11,18 @@ import { sealedCodec } from './sealed-codec.ts'
 
 export const sharedRoot = 'shared/'
 
-const sharedKey = /^shared\/(\d{15})-(\d{1,10})-(\d{1,18})-[0-9a-f]{16}-([1-9]\d{0,7})\.runs$/
+const sharedKey =
+  /^shared\/(\d{15})-(\d{1,10})-(\d{1,10})-(\d{1,18})-[0-9a-f]{16}-([1-9]\d{0,7})\.runs$/
 /** An id becomes part of a key, which must not leave the store's prefix. */
 const validId = /^[\w-][\w.-]*$/
 
 /** What the key of a shared object says. */
 export interface SharedObject {
   readonly key: string
-  /** When each of its partitions should have a segment with the same records. */
-  readonly expiresMs: number
+  /** By the clock of its broker. */
+  readonly uploadedMs: number
+  /** After this long, each of its partitions should have a segment with the same records. */
+  readonly lifetimeMs: number
   readonly ownerEpoch: number
   /** Announced in the metadata before the upload. Orders the objects of one broker. */
   readonly stamp: bigint
@@ -101,10 +104,11 @@ export interface LoadedRun {
 
 /** Returns the object and its content. */
 export function buildSharedObject(
-  { expiresMs, ownerEpoch, stamp }: Omit<SharedObject, 'key' | 'indexBytes'>,
+  header: Omit<SharedObject, 'key' | 'indexBytes'>,
   loaded: readonly LoadedRun[],
   random: Pick<Random, 'bytes'>,
 ): { object: SharedObject; bytes: Buffer } {
+  const { uploadedMs, lifetimeMs, ownerEpoch, stamp } = header
   let end = 0
   const runs = loaded.map(({ run, batches }) => {
     const position = end
@@ -113,20 +117,26 @@ export function buildSharedObject(
   })
   const index = sharedIndexCodec.encode({ ownerEpoch, stamp, runs })
   const unique = random.bytes(8).toString('hex')
-  const expiry = String(expiresMs).padStart(15, '0')
-  const key = `${sharedRoot}${expiry}-${ownerEpoch}-${stamp}-${unique}-${index.length}.runs`
+  const time = String(uploadedMs).padStart(15, '0')
+  const key = `${sharedRoot}${time}-${lifetimeMs}-${ownerEpoch}-${stamp}-${unique}-${index.length}.runs`
   // A restore would take the object for a foreign one, and ignore its records.
   assert(sharedKey.test(key), `The key of a shared object is malformed: ${key}`)
   const bytes = Buffer.concat([index, ...loaded.map(({ batches }) => batches)])
-  return { object: { key, expiresMs, ownerEpoch, stamp, indexBytes: index.length }, bytes }
+  return { object: { ...header, key, indexBytes: index.length }, bytes }
 }
 
 /** Undefined unless `key` is that of a shared object. */
 export function parseSharedKey(key: string): SharedObject | undefined {
-  const [, expiresMs, ownerEpoch, stamp, indexBytes] = sharedKey.exec(key) ?? []
+  const [, uploadedMs, lifetimeMs, ownerEpoch, stamp, indexBytes] = sharedKey.exec(key) ?? []
   if (stamp === undefined) return undefined
-  const numbers = { expiresMs: Number(expiresMs), ownerEpoch: Number(ownerEpoch) }
-  return { key, ...numbers, stamp: BigInt(stamp), indexBytes: Number(indexBytes) }
+  return {
+    key,
+    uploadedMs: Number(uploadedMs),
+    lifetimeMs: Number(lifetimeMs),
+    ownerEpoch: Number(ownerEpoch),
+    stamp: BigInt(stamp),
+    indexBytes: Number(indexBytes),
+  }
 }
 
 export function isRunIntact({ sizeBytes, checksum }: StoredRun, batches: Buffer): boolean {

@@ -181,7 +181,7 @@ it.each([
   [{ partition: -1 }, 'Its run 0 is inconsistent'],
 ])('checks an index whose run has %o', (change, fault) => {
   const { run, batches } = log.run(0, 2, 1)
-  const header = { expiresMs: 5, ownerEpoch: 0, stamp: 3n }
+  const header = { uploadedMs: 5, lifetimeMs: 9, ownerEpoch: 0, stamp: 3n }
   const { object, bytes } = buildSharedObject(
     header,
     [{ run: { ...run, ...change }, batches }],

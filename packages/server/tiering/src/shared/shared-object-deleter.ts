@@ -1,4 +1,5 @@
 import { maxKeysPerRequest } from '@naru/base'
+import type { SharedObject } from '@naru/remote-log'
 import { RemoteLogError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
@@ -15,6 +16,8 @@ export class SharedObjectDeleter {
   readonly #ports: ClusterPorts
   /** Monotonic. */
   #nextPassMs = 0
+  /** By key, the latest time at which each object of the last listing can have been uploaded. */
+  #uploadedMs = new Map<string, number>()
 
   constructor(ports: ClusterPorts) {
     this.#ports = ports
@@ -33,14 +36,10 @@ export class SharedObjectDeleter {
 
   /** Leaders, or a takeover, have normally put the records into segments. A fold does the rest. */
   async #deleteExpired(): Promise<void> {
-    const { bucket, metadata, clock } = this.#ports
+    const { bucket, metadata } = this.#ports
     const { store } = bucket
     const ownerEpoch = await bucket.ownerEpoch()
-    const objects = (await listSharedObjects(store)).filter((object) =>
-      object.ownerEpoch === ownerEpoch
-        ? object.expiresMs <= clock.now()
-        : object.ownerEpoch < ownerEpoch,
-    )
+    const objects = this.#selectExpired(await listSharedObjects(store), ownerEpoch)
     if (objects.length === 0) return
     const remainders = await foldSharedObjects(this.#ports, {
       source: store,
@@ -61,5 +60,18 @@ export class SharedObjectDeleter {
     // The leader reports a lost manifest.
     const failure = kept.find((it) => it.failure?.code === 'CORRUPT')?.failure
     if (failure !== undefined) throw failure
+  }
+
+  /** A broker whose clock is ahead must not keep deleted records in the store for longer. */
+  #selectExpired(listed: readonly SharedObject[], ownerEpoch: number): SharedObject[] {
+    const nowMs = this.#ports.clock.now()
+    const previous = this.#uploadedMs
+    this.#uploadedMs = new Map()
+    return listed.filter((object) => {
+      const uploadedMs = previous.get(object.key) ?? Math.min(object.uploadedMs, nowMs)
+      this.#uploadedMs.set(object.key, uploadedMs)
+      if (object.ownerEpoch !== ownerEpoch) return object.ownerEpoch < ownerEpoch
+      return uploadedMs + object.lifetimeMs <= nowMs
+    })
   }
 }

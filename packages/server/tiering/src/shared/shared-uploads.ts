@@ -117,7 +117,7 @@ export class SharedUploads {
     const { bucket, clock, logger } = this.#ports
     const uploaded = [...this.#uploaded]
     const listed = new Set((await listSharedObjects(bucket.store)).map(({ key }) => key))
-    const isCurrent = ({ expiresMs }: SharedObject) => expiresMs > clock.now()
+    const isCurrent = (object: SharedObject) => object.uploadedMs + object.lifetimeMs > clock.now()
     const lost = uploaded.find((object) => isCurrent(object) && !listed.has(object.key))
     this.#uploaded = lost === undefined ? this.#uploaded.filter(isCurrent) : []
     if (lost === undefined) return
@@ -143,8 +143,7 @@ export class SharedUploads {
     if (stamp < 0n) return false
     const longestMs = runs.keys().reduce((ms, source) => Math.max(ms, source.uploadIntervalMs), 0)
     const lifetimeMs = Math.min(this.periodOf(longestMs) + longestMs, maxLifetimeMs)
-    const expiresMs = Math.ceil(clock.now() + lifetimeMs)
-    const header = { expiresMs, ownerEpoch, stamp }
+    const header = { uploadedMs: Math.floor(clock.now()), lifetimeMs, ownerEpoch, stamp }
     const { object, bytes } = buildSharedObject(header, [...runs.values()], random)
     await bucket.store.put(object.key, [bytes])
     this.#uploaded.push(object)
