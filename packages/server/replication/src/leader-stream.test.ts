@@ -21,6 +21,7 @@ class Harness {
   readonly sent: OutgoingFollowerFrame[] = []
   readonly received: string[] = []
   readonly logged: string[] = []
+  readonly streams: LeaderStreams
   isReset = false
   isConnecting = false
   nowMs = 0
@@ -50,7 +51,7 @@ class Harness {
     Object.defineProperty(stream, 'isConnecting', { get: () => this.isConnecting })
     const write = (event: string, { peer, cause = '' }: LogFields = {}) =>
       this.logged.push(`${event} ${peer} ${cause}`.trim())
-    const streams = new LeaderStreams({
+    this.streams = new LeaderStreams({
       clock,
       logger: { ...silentLogger, info: write, warn: write },
       throttles: { follower: new Throttle(clock), reassignment: new Throttle(clock) },
@@ -61,8 +62,8 @@ class Harness {
       self: () => ({ clusterId: 'c', nodeId: 1, brokerEpoch: 1n, incarnationId: 'i' }),
       addressOf: () => ({ host: 'h', port: 1 }),
     })
-    for (const replica of replicas) streams.follow(replica)
-    streams.restart()
+    for (const replica of replicas) this.streams.follow(replica)
+    this.streams.restart()
     if (isLeaderUp) this.acceptHandshake()
   }
 
@@ -236,4 +237,12 @@ it.each([
   expect(harness.isReset).toBe(false)
   harness.ping(1)
   expect(harness.isReset).toBe(true)
+})
+
+it('follows no leader that is elected after the shutdown has begun', () => {
+  const { streams, sent } = new Harness([], { isLeaderUp: false })
+  streams.stop()
+  streams.follow(follower(0, [], false))
+  streams.restart()
+  expect(sent).toEqual([])
 })

@@ -11,6 +11,7 @@ export class LeaderStreams {
   readonly #streams = new Map<number, LeaderStream>()
   #lastId = 0
   #isStarted = false
+  #isStopped = false
 
   constructor(options: LeaderStreamsOptions) {
     this.#options = { ...options, linkLog: new LinkLog('replication', options) }
@@ -22,6 +23,7 @@ export class LeaderStreams {
   }
 
   follow(replica: FollowerReplica): void {
+    if (this.#isStopped) return
     const { leader } = replica.core
     let stream = this.#streams.get(leader)
     if (stream === undefined) {
@@ -47,7 +49,12 @@ export class LeaderStreams {
     for (const stream of this.#streams.values()) stream.connect()
   }
 
+  /**
+   * Stops for good. Elections still arrive while the logs close, and an append from a new leader
+   * would make the shutdown count as a crash.
+   */
   stop(): void {
+    this.#isStopped = true
     for (const stream of this.#streams.values()) stream.stop()
     this.#streams.clear()
   }
