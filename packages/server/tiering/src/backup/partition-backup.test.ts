@@ -331,6 +331,22 @@ it('replaces a backup that an earlier history has left, and that no takeover has
   expect([...(await restore(store)).latest.keys()]).toEqual(['z'])
 })
 
+it('keeps the backup of an earlier history, under its owner, until a rewrite succeeds', async () => {
+  const earlier = await openPartition()
+  await earlier.test.append('a', 1n)
+  await earlier.backUp()
+  const { test, store, broker, backUp } = await openPartition(earlier.store)
+  broker.ownerEpoch = 1
+  for (const key of ['a', 'b']) await test.append(key, 1n)
+  const versions: unknown[] = []
+  store.onChange = ({ key, after }) => {
+    if (key === manifestKey) versions.push(manifestCodec.decode(after as Buffer))
+  }
+  await backUp()
+  expect(versions).toMatchObject([{ ownerEpoch: 1, endOffset: 2n, isReplaceable: false }])
+  expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b'])
+})
+
 /** Runs a loader for at most ten steps. Returns the errors that it has logged. */
 async function load({ test, broker, replica }: Awaited<ReturnType<typeof openPartition>>) {
   broker.cluster.image.restore = loading

@@ -347,6 +347,8 @@ export class PartitionBackup {
       bucket,
       replica,
       leaderEpoch: this.leader.leaderEpoch,
+      // After a rollback of the store, a leftover is the only backup of this very log.
+      keepsLeftover: true,
       truncation: mirrorTruncationOf(metadata.image, replica.topic, replica.partition),
       request: (send) => this.#request(send),
     })

@@ -9,6 +9,7 @@ import {
   emptyManifest,
   type Fence,
   fingerprintOf,
+  isLeftover,
   type Lineage,
   type LocalLog,
   type Manifest,
@@ -29,6 +30,8 @@ export interface ManifestWriterOptions extends Pick<Claimant, 'leaderEpoch' | 't
   readonly replica: Replica
   /** Whether the leader was elected uncleanly. Default: false. */
   readonly isUnclean?: boolean
+  /** Rule B5: whether a leftover stays in the store until the first write. Default: false. */
+  readonly keepsLeftover?: boolean
   /** Bounds the requests of this broker. Rejects once the leadership has ended. */
   request<T>(send: () => Promise<T>): Promise<T>
 }
@@ -88,6 +91,10 @@ export class ManifestWriter {
       const claimant = { ...term, hadManifest, forgetsDivergence, local: localLogOf(replica) }
       const claimed = decideClaim(found, claimant)
       if (typeof claimed === 'string') return claimed
+      if (stored !== undefined && this.#options.keepsLeftover && isLeftover(found, claimant)) {
+        const manifest = { ...claimed, sequence: found.sequence, isReplaceable: true }
+        return this.#confirm({ ...stored, manifest })
+      }
       if (stored !== undefined && this.#mayDeferClaim && canDeferClaim(found, claimant))
         return this.#confirm({ ...stored, manifest: { ...found, leaderEpoch } })
       return this.#write(claimed, stored?.version)

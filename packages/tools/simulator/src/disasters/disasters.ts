@@ -89,9 +89,7 @@ export class Disasters {
     for (const history of world.histories)
       if (history !== old || !isOldRunning) world.destroy(history)
     if (!isOldRunning) await world.waitFor('late writes arrive', () => this.#pendingWrites())
-    // Without a takeover, rule B5 empties the backups of an earlier owner before it rewrites them.
-    const storeCopies = this.#storeCopies.slice(kind === 'undeclared snapshots' ? -2 : 0)
-    if (storeState === 'rolled back') random.pick(storeCopies)()
+    if (storeState === 'rolled back') random.pick(this.#storeCopies)()
     world.clock.skippedMs += random.pick([60_000, 3_600_000])
     const history = world.addHistory()
     if (kind === 'quorum recovery') await this.#recover(final, survivor, { isOldRunning })
