@@ -14,7 +14,7 @@ export interface Claimant extends WriterEpoch {
   readonly local: Pick<LocalLog, 'startOffset' | 'endOffset'>
   /** Whether the metadata knows that the partition has had a manifest. */
   readonly hadManifest: boolean
-  /** An unclean election may have brought back the records that an earlier leader lacked. */
+  /** An unclean election or a restore may have brought back the records that a log lacked. */
   readonly forgetsDivergence: boolean
   readonly truncation: Truncation | undefined
 }

@@ -1,7 +1,7 @@
 import { Semaphore } from '@naru/async'
 import { ObjectStoreError, silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
-import type { ClusterRestore, TopicImage } from '@naru/metadata'
+import type { ClusterRestore, MetadataImage, TopicImage } from '@naru/metadata'
 import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@naru/records'
 import { backupsRoot, emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
@@ -294,6 +294,24 @@ it('never extends the backup of another history that ends with the same batch', 
     expect(backup.failure?.code).toBe('DIVERGED')
   }
   expect([...(await restore(store)).latest.keys()]).toEqual(['a', 'b'])
+})
+
+it.each([
+  { markedEpoch: 8, failure: undefined },
+  { markedEpoch: 9, failure: 'DIVERGED' },
+])('heeds only a divergence that a leader of its history has found: %o', async (expected) => {
+  const lost = await openPartition(undefined, expected.markedEpoch)
+  await lost.test.append('a', 1n)
+  await lost.backUp()
+  const manifest = manifestCodec.decode(lost.store.read(manifestKey) as Buffer)
+  lost.store.write(manifestKey, manifestCodec.encode({ ...manifest, hasDiverged: true }))
+  const { test, broker, replica } = await openPartition(lost.store, 9)
+  broker.cluster.image.history = { firstLeaderEpoch: 9 } as MetadataImage['history']
+  const leader = replica.leader as NonNullable<LocalReplica['leader']>
+  const backup = new PartitionBackup({ ...broker.ports, replica, leader, slots: new Semaphore(1) })
+  await test.append('a', 1n)
+  await test.clock.drive(backup.runOnce())
+  expect(backup.failure?.code).toBe(expected.failure)
 })
 
 it('reports that the store is ahead if a backup has a later epoch than the current leader', async () => {

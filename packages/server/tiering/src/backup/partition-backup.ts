@@ -349,6 +349,7 @@ export class PartitionBackup {
       leaderEpoch: this.leader.leaderEpoch,
       // After a rollback of the store, a leftover is the only backup of this very log.
       keepsLeftover: true,
+      firstLeaderEpoch: metadata.image.history?.firstLeaderEpoch ?? 0,
       truncation: mirrorTruncationOf(metadata.image, replica.topic, replica.partition),
       request: (send) => this.#request(send),
     })

@@ -32,6 +32,8 @@ export interface ManifestWriterOptions extends Pick<Claimant, 'leaderEpoch' | 't
   readonly isUnclean?: boolean
   /** Rule B5: whether a leftover stays in the store until the first write. Default: false. */
   readonly keepsLeftover?: boolean
+  /** The takeover has settled a divergence that was marked before this epoch. Default: 0. */
+  readonly firstLeaderEpoch?: number
   /** Bounds the requests of this broker. Rejects once the leadership has ended. */
   request<T>(send: () => Promise<T>): Promise<T>
 }
@@ -86,7 +88,8 @@ export class ManifestWriter {
     const outcome = await request(async () => {
       const stored = await objects.readManifest()
       const found = stored?.manifest ?? (await this.#firstManifest(hadManifest))
-      const forgetsDivergence = isUnclean === true && this.#manifest === undefined
+      const isSettled = found.leaderEpoch < (this.#options.firstLeaderEpoch ?? 0)
+      const forgetsDivergence = isSettled || (isUnclean === true && this.#manifest === undefined)
       const term = { ownerEpoch, leaderEpoch, truncation }
       const claimant = { ...term, hadManifest, forgetsDivergence, local: localLogOf(replica) }
       const claimed = decideClaim(found, claimant)

@@ -160,6 +160,24 @@ it('replaces a tiered topic whose disks have other records at the end of its rem
   expect([...image.deletedRemoteLogs.values()].map(({ topic }) => topic)).not.toContain('orders')
 })
 
+it('still replaces a compacted topic that has diverged after an interruption', async () => {
+  const { old, store, image, restore, manifestAt, pricesPrefix, causes } = await hold()
+  const topicId = image.topics.get('prices')?.topicId
+  const { compareLog } = old
+  old.compareLog = async (target, manifest) => {
+    const local = await compareLog(target, manifest)
+    if (local === undefined || target.topicId !== topicId || target.partition > 0) return local
+    const isBehind = manifest.ownerEpoch === 0 || manifest.hasDiverged
+    return { ...local, isBehind, sharedEndOffset: isBehind ? 0n : local.endOffset }
+  }
+  const outage = new ObjectStoreError('MISCONFIGURED', 'down')
+  store.fault = () => (manifestAt(pricesPrefix).ownerEpoch > 0 ? outage : undefined)
+  expect(isError(await restore('store'))).toBe(true)
+  store.fault = undefined
+  await restore('store')
+  expect(causes('prices')).toEqual(['store', 'store'])
+})
+
 it('offers the deleter no backup of an earlier history', async () => {
   const { clock, old } = await setUp(true)
   const writer = new MetadataBackupWriter(old.ports)

@@ -82,7 +82,7 @@ interface Partition {
   /** The highest end offset of its objects, if the disks have no log of it. */
   readonly storedEndOffset: bigint
   /**
-   * The disks have other records where the remote log ends. A follower finds those by their leader
+   * The disks have other records where the manifest ends. A follower finds those by their leader
    * epochs, which undeclared snapshots use again, so only the deletion of its log is certain.
    */
   readonly isOverwritten: boolean
@@ -183,10 +183,7 @@ export class TopicTakeover {
     const amended = await this.#amend(objects, manifest, local)
     if (this.#plan.choice === 'disks' && amended !== manifest) local = await compare(amended)
     const isOverwritten =
-      this.#source === 'remote-log' &&
-      typeof local === 'object' &&
-      local.isBehind &&
-      local.endOffset >= manifest.endOffset
+      typeof local === 'object' && local.isBehind && local.endOffset >= manifest.endOffset
     // A leader writes the first manifest of its log, and reports one that is lost.
     const isLeftToLeader = stored === undefined && !isAbsent && !(isVoid && hadManifest)
     const found = { manifest: amended, local, storedEndOffset, isOverwritten }
