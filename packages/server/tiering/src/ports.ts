@@ -80,7 +80,7 @@ export interface RestorePorts extends Omit<ClusterPorts, 'bucket'> {
 export interface LogComparison {
   readonly startOffset: bigint
   readonly endOffset: bigint
-  /** Whether the manifest has records that the log lacks. */
+  /** Whether the manifest has records, or the outcome of a transaction, that the log lacks. */
   readonly isBehind: boolean
   /** Below this offset, the two are known to have the same records. */
   readonly sharedEndOffset: bigint

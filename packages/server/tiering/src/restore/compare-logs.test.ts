@@ -1,7 +1,11 @@
-import { emptyManifest } from '@naru/remote-log'
+import { append, emptyManifest, noFingerprint, SegmentBuilder } from '@naru/remote-log'
+import type { LocalReplica } from '@naru/replicas'
+import { TestLog } from '@naru/replicas/testing'
 import { expect, it } from 'vitest'
 import { setUp } from '../testing/lost-cluster.ts'
-import { logComparer } from './compare-logs.ts'
+import { compareReplica, logComparer } from './compare-logs.ts'
+
+const noLog = { startOffset: 0n, endOffset: 0n }
 
 it.each([
   { cause: 'restored-disks', isBehind: true, expected: 7n },
@@ -16,4 +20,29 @@ it.each([
   const name = { topicId: cluster.image.topics.get('orders')?.topicId ?? '', partition: 0 }
   const local = await logComparer(operations, cluster)(name, emptyManifest(log))
   expect(local?.sharedEndOffset).toBe(expected)
+})
+
+/** Compares the log with a manifest that has `batches`. */
+function compare({ clock, log, state }: TestLog, batches: readonly Buffer[]) {
+  const replica = {
+    log,
+    state,
+    open: async () => {},
+    epochOf: () => 0,
+  } as unknown as LocalReplica
+  const builder = new SegmentBuilder(0n)
+  builder.addChunk(Buffer.concat(batches))
+  const segment = { ...builder.build('segment', [], 0), lastFingerprint: noFingerprint }
+  return clock.drive(compareReplica(replica, append(emptyManifest(noLog), [segment])))
+}
+
+it('counts the store as ahead if it ends inside a transaction that is open on the disks', async () => {
+  const test = await TestLog.open()
+  const producer = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+  const batches = [await test.append('a', 1n), await test.append('b', 1n, producer)]
+  const offsets = { sharedEndOffset: 2n, stableEndOffset: 1n }
+  expect(await compare(test, batches)).toMatchObject({ isBehind: true, ...offsets })
+  expect(await compare(test, batches.slice(0, 1))).toMatchObject({ isBehind: false })
+  await test.appendMarker(1n, false)
+  expect(await compare(test, batches)).toMatchObject({ isBehind: false })
 })

@@ -2,7 +2,7 @@
 import { max, min } from '@naru/base'
 import { array, boolean, bytes, int32, int64, string, struct, uuid } from '@naru/protocol'
 import { compareLog, type Manifest, manifestCodec, sharedEndOffset } from '@naru/remote-log'
-import type { Partitions } from '@naru/replicas'
+import type { LocalReplica, Partitions } from '@naru/replicas'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { toTieringError } from '../errors.ts'
 import { localLogOf, readFingerprint } from '../leader/manifest-writer.ts'
@@ -26,26 +26,40 @@ const compareLogOperation = defineOperation({
 
 type Operations = Pick<BrokerOperations, 'call' | 'register'>
 
-export function serveLogComparisons(operations: Operations, replicas: Pick<Partitions, 'get'>) {
-  async function compare(replica: NonNullable<ReturnType<Partitions['get']>>, manifest: Manifest) {
-    await replica.open()
-    const local = localLogOf(replica)
-    const { startOffset, endOffset } = local
-    const lineage = compareLog(manifest, local, await readFingerprint(replica, manifest))
-    // Neither can continue the other across a gap, which a later history may have cut and refilled.
-    const isBehind = lineage === 'diverged' || (lineage === 'gap' && manifest.extents.length > 0)
-    const shared = isBehind ? sharedEndOffset(manifest, local) : min(manifest.endOffset, endOffset)
-    const stable = max(
-      replica.state.producers.unstable.firstOpenOffset(startOffset) ?? endOffset,
-      startOffset,
-    )
-    return { startOffset, endOffset, isBehind, sharedEndOffset: shared, stableEndOffset: stable }
+export async function compareReplica(
+  replica: LocalReplica,
+  manifest: Manifest,
+): Promise<LogComparison> {
+  await replica.open()
+  const local = localLogOf(replica)
+  const { startOffset, endOffset } = local
+  const lineage = compareLog(manifest, local, await readFingerprint(replica, manifest))
+  const hasRecords = manifest.extents.length > 0
+  // Neither can continue the other across a gap, which a later history may have cut and refilled.
+  const hasDiverged = lineage === 'diverged' || (lineage === 'gap' && hasRecords)
+  const openOffset = replica.state.producers.unstable.firstOpenOffset(startOffset)
+  const stableEndOffset = max(openOffset ?? endOffset, startOffset)
+  // Only decided records are uploaded, so the store has an outcome that the log lacks.
+  const lacksOutcome = hasRecords && stableEndOffset < manifest.endOffset
+  return {
+    startOffset,
+    endOffset,
+    isBehind: hasDiverged || lacksOutcome,
+    sharedEndOffset: hasDiverged
+      ? sharedEndOffset(manifest, local)
+      : min(manifest.endOffset, endOffset),
+    stableEndOffset,
   }
+}
+
+export function serveLogComparisons(operations: Operations, replicas: Pick<Partitions, 'get'>) {
   operations.register(compareLogOperation, async ({ topic, topicId, partition, manifest }) => {
     const replica = replicas.get(topic, partition)
     // Until its broker has registered, a replica does not lead, and may yet prove to be restored.
     if (replica?.topicId !== topicId || !replica.isLeading) return { logs: [] }
-    const result = await compare(replica, manifestCodec.decode(manifest)).catch(toTieringError)
+    const result = await compareReplica(replica, manifestCodec.decode(manifest)).catch(
+      toTieringError,
+    )
     return { logs: result instanceof Error ? [] : [result] }
   })
 }
