@@ -86,6 +86,8 @@ export interface LogComparison {
   readonly sharedEndOffset: bigint
   /** The first offset of an open transaction, or else the end offset. */
   readonly stableEndOffset: bigint
+  /** Whether the retention on the disks has expired the records that the manifest has deleted. */
+  readonly isPrefixExpired: boolean
 }
 
 export interface ManifestKey {

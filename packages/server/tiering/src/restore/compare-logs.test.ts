@@ -1,4 +1,10 @@
-import { append, emptyManifest, noFingerprint, SegmentBuilder } from '@naru/remote-log'
+import {
+  advanceStart,
+  append,
+  emptyManifest,
+  noFingerprint,
+  SegmentBuilder,
+} from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { TestLog } from '@naru/replicas/testing'
 import { expect, it } from 'vitest'
@@ -22,18 +28,25 @@ it.each([
   expect(local?.sharedEndOffset).toBe(expected)
 })
 
-/** Compares the log with a manifest that has `batches`. */
-function compare({ clock, log, state }: TestLog, batches: readonly Buffer[]) {
+/** Compares the log with a manifest that has `batches`, from `startOffset` on. */
+function compare(
+  { clock, log, state }: TestLog,
+  batches: readonly Buffer[],
+  { startOffset = 0n, retentionBytes = -1, retentionMs = -1 } = {},
+) {
   const replica = {
     log,
     state,
+    config: { retentionBytes, retentionMs },
+    deps: { clock: { now: () => 1_000 } },
     open: async () => {},
     epochOf: () => 0,
   } as unknown as LocalReplica
   const builder = new SegmentBuilder(0n)
   builder.addChunk(Buffer.concat(batches))
   const segment = { ...builder.build('segment', [], 0), lastFingerprint: noFingerprint }
-  return clock.drive(compareReplica(replica, append(emptyManifest(noLog), [segment])))
+  const manifest = advanceStart(append(emptyManifest(noLog), [segment]), startOffset)
+  return clock.drive(compareReplica(replica, manifest))
 }
 
 it('counts the store as ahead if it ends inside a transaction that is open on the disks', async () => {
@@ -45,4 +58,17 @@ it('counts the store as ahead if it ends inside a transaction that is open on th
   expect(await compare(test, batches.slice(0, 1))).toMatchObject({ isBehind: false })
   await test.appendMarker(1n, false)
   expect(await compare(test, batches)).toMatchObject({ isBehind: false })
+})
+
+it('tells whether the retention on the disks explains a deletion in the store', async () => {
+  const test = await TestLog.open()
+  const batches = [await test.append('a', 100n), await test.append('b', 900n)]
+  const { length } = batches[1] as Buffer
+  const isExpired = async (policy: Parameters<typeof compare>[2]) =>
+    (await compare(test, batches, { startOffset: 1n, ...policy })).isPrefixExpired
+  expect(await isExpired({})).toBe(false)
+  expect(await isExpired({ retentionBytes: length })).toBe(true)
+  expect(await isExpired({ retentionBytes: length + 1 })).toBe(false)
+  expect(await isExpired({ retentionMs: 899 })).toBe(true)
+  expect(await isExpired({ retentionMs: 900 })).toBe(false)
 })

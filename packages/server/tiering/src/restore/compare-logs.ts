@@ -1,6 +1,7 @@
 /** Asks the leader of a partition how its log relates to a manifest, while it may not lead. */
 import { max, min } from '@naru/base'
-import { array, boolean, bytes, int32, int64, string, struct, uuid } from '@naru/protocol'
+import { batchForTimestamp, bytesFrom } from '@naru/log'
+import { array, boolean, bytes, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import { compareLog, type Manifest, manifestCodec, sharedEndOffset } from '@naru/remote-log'
 import type { LocalReplica, Partitions } from '@naru/replicas'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
@@ -14,6 +15,7 @@ const comparison = struct({
   isBehind: boolean,
   sharedEndOffset: int64,
   stableEndOffset: int64,
+  isPrefixExpired: tagged(0, 0, boolean, false),
 })
 
 const compareLogOperation = defineOperation({
@@ -49,7 +51,19 @@ export async function compareReplica(
       ? sharedEndOffset(manifest, local)
       : min(manifest.endOffset, endOffset),
     stableEndOffset,
+    isPrefixExpired: await isExpiredBelow(replica, min(manifest.startOffset, endOffset)),
   }
+}
+
+/** Whether the log has records below `offset`, and its own retention allows their deletion. */
+async function isExpiredBelow({ log, config, deps }: LocalReplica, offset: bigint) {
+  if (offset <= log.logStartOffset) return false
+  const { retentionBytes, retentionMs } = config
+  if (retentionBytes >= 0 && ((await bytesFrom(log, offset)) ?? -1) >= retentionBytes) return true
+  if (retentionMs < 0) return false
+  const timestamp = BigInt(Math.floor(deps.clock.now() - retentionMs))
+  const range = { from: log.logStartOffset, upTo: offset }
+  return (await batchForTimestamp(log, { timestamp, ...range })) === undefined
 }
 
 export function serveLogComparisons(operations: Operations, replicas: Pick<Partitions, 'get'>) {

@@ -58,7 +58,10 @@ export function hasDeletedRecords(manifest: Manifest, local: LocalState): local 
   return typeof local === 'object' && local.startOffset < min(manifest.startOffset, local.endOffset)
 }
 
-/** The deletion may be the mistake that the restore is to undo, so it needs a choice too. */
+/**
+ * The deletion may be the mistake that the restore is to undo, so it needs a choice too, unless the
+ * disks would repeat it. Retention trims the remote log first, so even a clean stop can intervene.
+ */
 export function deletionConflicts(
   subject: TopicPartition,
   manifest: Manifest,
@@ -69,21 +72,11 @@ export function deletionConflicts(
   const offsets = `offsets ${startOffset} to ${endOffset - 1n}`
   const common = { ...subject, isUncertain: false }
   const uploaded = { startOffset: manifest.startOffset, endOffset: manifest.endOffset }
-  return [
-    {
-      lostBy: 'disks',
-      ...common,
-      ...uploaded,
-      description: `the deletion of ${offsets}. Its log is uploaded again`,
-    },
-    {
-      lostBy: 'store',
-      ...common,
-      startOffset,
-      endOffset,
-      description: `${offsets} on the disks, which were deleted since`,
-    },
-  ]
+  const undone = `the deletion of ${offsets}. Its log is uploaded again`
+  const description = `${offsets} on the disks, which were deleted since`
+  const lost = { lostBy: 'store', ...common, startOffset, endOffset, description }
+  if (local.isPrefixExpired) return [lost]
+  return [{ lostBy: 'disks', ...common, ...uploaded, description: undone }, lost]
 }
 
 /** The records that are lost if `manifest` is cut back to `local`, or else replaces it. */

@@ -35,7 +35,8 @@ async function hold(changeAfterCopy?: (test: Awaited<ReturnType<typeof setUp>>) 
     if (endOffset === undefined) return undefined
     const isBehind = endOffset < manifest.endOffset
     const sharedEndOffset = isBehind ? endOffset : manifest.endOffset
-    return { startOffset: 0n, endOffset, isBehind, sharedEndOffset, stableEndOffset: endOffset }
+    const offsets = { startOffset: 0n, endOffset, sharedEndOffset, stableEndOffset: endOffset }
+    return { ...offsets, isBehind, isPrefixExpired: false }
   }
   /** Plays the brokers, which delete the logs of a topic that is replaced. */
   async function restore(source?: Source, isDryRun = false) {
@@ -133,6 +134,19 @@ it.each([
     expect(manifestAt(`${logPrefix}0/`)).toMatchObject(expected)
   },
 )
+
+it('needs no choice about a deletion that the retention on the disks would repeat', async () => {
+  const { old, store, image, restore, manifestAt, logPrefix } = await hold()
+  const deleted = advanceStart(manifestAt(`${logPrefix}0/`), 2n)
+  store.write(`${logPrefix}0/manifest`, manifestCodec.encode(deleted))
+  const { compareLog } = old
+  old.compareLog = async (name, manifest) => {
+    const local = await compareLog(name, manifest)
+    return local && { ...local, isPrefixExpired: true }
+  }
+  await restore()
+  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
+})
 
 it('replaces a tiered topic whose disks have other records at the end of its remote log', async () => {
   const { old, store, image, restore, losses, manifestAt, logPrefix } = await hold()
