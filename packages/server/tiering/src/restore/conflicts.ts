@@ -108,3 +108,21 @@ export function recordConflicts(
   }
   return conflicts
 }
+
+/**
+ * A partition without a leader may turn out to have diverged from its remote log. The store then
+ * replaces the whole topic, including the partitions that it is not ahead of.
+ */
+export function replacementRisks(
+  topic: string,
+  partitions: readonly { manifest: Manifest; local: LocalState }[],
+): Conflict[] {
+  const unknown = partitions.findIndex((it) => !it.local && isStoreAhead(it.manifest, it.local))
+  if (unknown < 0) return []
+  const description = `any records that are only on the disks, if partition ${unknown} has diverged (it has no leader to compare)`
+  return partitions.flatMap(({ manifest, local }, partition) => {
+    if (local === 'absent' || isStoreAhead(manifest, local)) return []
+    const range = { startOffset: local?.sharedEndOffset ?? 0n, endOffset: -1n }
+    return { lostBy: 'store', topic, partition, ...range, description, isUncertain: true }
+  })
+}

@@ -93,6 +93,14 @@ it('writes nothing to a store that is ahead, and shows what each choice loses', 
   expect(image.restore?.phase).toBe('comparing')
 })
 
+it('warns that a partition without a leader can cause its whole topic to be replaced', async () => {
+  const { ends, losses } = await hold()
+  ends.set('orders-0', undefined).set('orders-1', 5n)
+  expect(await losses()).toContain(
+    'store orders: any records that are only on the disks, if partition 0 has diverged (it has no leader to compare)',
+  )
+})
+
 it('waits for a leader of each partition, and then takes over by itself', async () => {
   const { image, ends, restore } = await hold()
   ends.set('orders-0', undefined)

@@ -46,6 +46,7 @@ import {
   isStoreAhead,
   type LocalState,
   recordConflicts,
+  replacementRisks,
 } from './conflicts.ts'
 import { damagedRanges, intactPrefix } from './intact-prefix.ts'
 import {
@@ -121,6 +122,8 @@ export class TopicTakeover {
     const partitions = await this.#forEach(count, (partition) =>
       this.#report(partition, found[partition] as Partition, isReplaced),
     )
+    if (this.#source === 'remote-log' && !isReplaced)
+      this.conflicts.push(...replacementRisks(name, found))
     const hosts = countHosts(this.#ports.metadata.image.brokers.values())
     return {
       topicId,
