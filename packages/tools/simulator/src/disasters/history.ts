@@ -1,6 +1,6 @@
 /** The machines of a cluster from one disaster to the next, on a network of their own. */
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
-import { emptyImage, type MetadataImage } from '@naru/metadata'
+import { emptyImage, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import type { RestoreReport } from '@naru/tiering'
 import type { ClusterNode, Incarnation } from '../cluster/cluster-node.ts'
 import { type ClusterOptions, healthyDisk } from '../cluster/cluster-options.ts'
@@ -34,6 +34,10 @@ export class History extends ReplicationCluster {
   copiedIndex = -1
   /** The last restore that the operator has seen to its end, and when it began. Monotonic. */
   restored: { readonly report: RestoreReport; readonly sinceMs: number } | undefined
+  /** When the first dry run began after which the operator chose the store. Monotonic. */
+  storeChosenMs = Number.POSITIVE_INFINITY
+  /** The partitions whose remote log the operator has deleted before a leader had loaded it. */
+  readonly unloadedPartitions: PartitionImage[] = []
   isDestroyed = false
   readonly #previous: History | undefined
   readonly #settings: Settings

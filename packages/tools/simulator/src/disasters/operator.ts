@@ -1,7 +1,9 @@
 /** An operator, who sees only what the commands print, and follows docs/guides/RECOVERY.md. */
+import { isLoading } from '@naru/metadata'
 import { isError, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { RestoreReport } from '@naru/tiering'
+import { checkInvariant } from '../raft/raft-history.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
 import { requestLeader } from './leader-requests.ts'
@@ -43,6 +45,7 @@ export async function operate(
   let action = isHasty || isStuck ? await restoreCluster(world, broker, text) : undefined
   if (isStuck) {
     action ??= deleteBackup(world, text)
+    action ??= removeLeftover(world, text)
     action ??= await restartTiering(world, broker, text)
     action ??= await electUnclean(world, broker, text)
     action ??= await abortHangingTransactions(world)
@@ -64,9 +67,20 @@ async function restoreCluster(world: World, { restorer }: SimulatedBroker, statu
   for (const conflict of conflicts) if (conflict.lostBy === source) acceptLoss(world, conflict)
   for (const id of [...unknownRemoteLogIds, ...unknownBackupIds]) acceptUnknownLog(world, id)
   audit.agree(current, [{ kind: source === 'disks' ? 'later-writes' : 'later-logs', sinceMs }])
+  if (source === 'store') acceptStore(world, sinceMs)
   const result = await restorer?.restore({ isDryRun: false, source })
   if (!isError(result) && result?.report) current.restored = { report: result.report, sinceMs }
   return source === undefined ? 'cluster restore' : `cluster restore --from ${source}`
+}
+
+function acceptStore({ current, topicChanges }: World, sinceMs: number): void {
+  const { image } = current
+  current.storeChosenMs = Math.min(current.storeChosenMs, sinceMs)
+  // The store may bring back a topic that a client has deleted, but not the records of the disks.
+  current.forgetWrites(
+    ({ name: { topicId } }) =>
+      topicChanges.deletedIds.has(topicId) && !image.topicsById.has(topicId),
+  )
 }
 
 /** The report names the logs that no metadata lists, and that either choice leaves behind. */
@@ -130,13 +144,30 @@ function deleteBackup({ store, audit, current }: World, status: string) {
   return 'delete a backup'
 }
 
+/** Rule B5: a restore stops at a backup that an abandoned history has left. */
+function removeLeftover({ store, audit }: World, status: string) {
+  const pattern = `A fenced cluster has written it.*?move all objects out of ${store.location}/(\\S+)`
+  const [, prefix = ''] = new RegExp(pattern).exec(status) ?? []
+  const location = locate(`${prefix}manifest`)
+  if (location === undefined) return undefined
+  const [entry] = audit.logsOf(location).find((log) => log.prefix === prefix)?.entries ?? []
+  checkInvariant(
+    entry === undefined,
+    'a leftover has only records that were given up',
+    () => `${prefix} has offset ${entry?.offset} of history ${entry?.author}`,
+  )
+  for (const key of store.keys(prefix)) store.remove(key)
+  return 'remove a leftover backup'
+}
+
 async function restartTiering({ audit, current }: World, broker: SimulatedBroker, status: string) {
   const [, name = ''] = /\(([\w-]+):\d+.*disable and enable tiering/.exec(status) ?? []
-  const topicId = current.image.topics.get(name)?.topicId ?? ''
+  const { topicId = '', partitions = [] } = current.image.topics.get(name) ?? {}
   const remoteLogId = current.image.remoteLogIds.get(topicId)
   if (remoteLogId === undefined) return undefined
   audit.agree(current, [{ kind: 'remote-log', remoteLogId }])
   current.forgetWrites((write) => write.name.topicId === topicId)
+  current.unloadedPartitions.push(...partitions.filter(isLoading))
   const disabled = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
   for (const configs of [disabled, tiered])
     await broker.incarnation.runtime?.submit(alterTopic(name, configs))

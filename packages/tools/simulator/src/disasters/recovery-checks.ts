@@ -76,9 +76,13 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
   const history = world.current
   const options = { isCompacted: isCompacted(history.image, name.topic) }
   const stored = logOf(world, name)?.entries ?? []
+  const isReplaced = hasDivergedSinceDryRun(world, name.topicId)
   const acknowledged = history.writes.filter(
-    // A backup drops aborted records, and so does compaction.
-    (it) => isSamePartition(it.name, name) && !(it.isTransactional && options.isCompacted),
+    (it) =>
+      isSamePartition(it.name, name) &&
+      // A backup drops aborted records, and so does compaction.
+      !(it.isTransactional && options.isCompacted) &&
+      !(isReplaced && it.history < history.index),
   )
   const read = await readPartition(history, name)
   if (read === undefined) return
@@ -103,6 +107,20 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
   }
 }
 
+/**
+ * Whether a cluster that still ran has uploaded other records than the disks have, too late for the
+ * dry run. The choice of the store applies to those too, and replaces their topic.
+ */
+function hasDivergedSinceDryRun({ current, audit }: World, topicId: string): boolean {
+  const copied = current.writes.filter(
+    ({ name, history }) => name.topicId === topicId && history < current.index,
+  )
+  const since = { author: current.index, sinceMs: current.storeChosenMs }
+  return copied.some(({ name, offset, content }) =>
+    audit.uploadsSince(name, since).some((it) => it.offset === offset && it.content !== content),
+  )
+}
+
 /** New records must begin neither below the end that a restore reported, nor below a position. */
 function checkContinuation(world: World, name: TopicIdPartition, entries: readonly Entry[]): void {
   const { current: history } = world
@@ -113,6 +131,7 @@ function checkContinuation(world: World, name: TopicIdPartition, entries: readon
   })
   // Undeclared snapshots serve clients before they are held.
   if (first === undefined || history === world.undeclared) return
+  if (history.unloadedPartitions.some((it) => isSamePartition(it, name))) return
   const subject = `history ${history.index} wrote offset ${first.offset} of ${name.topic}-${name.partition}`
   const topic = report?.topics.find(({ topicId }) => topicId === name.topicId)
   const { isKept = true, endOffset = 0n } = topic?.partitions[name.partition] ?? {}

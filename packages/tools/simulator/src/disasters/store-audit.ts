@@ -115,6 +115,12 @@ export class StoreAudit {
     return logs.map((log) => this.#protectedPart(log))
   }
 
+  /** What the histories before `author` have uploaded from `sinceMs` on, even if it is given up. */
+  uploadsSince(name: PartitionId, since: { author: number; sinceMs: number }): Entry[] {
+    const logs = [...this.#logs.values()].filter((log) => isSamePartition(log, name))
+    return logs.flatMap(({ entries }) => entries.filter((entry) => isWrittenSince(entry, since)))
+  }
+
   #observe(history: History): void {
     if (!this.#initialTopics.has(history)) this.#initialTopics.set(history, this.#topics)
     const { image } = history
