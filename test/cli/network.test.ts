@@ -52,7 +52,7 @@ it('reports a refused connection', async () => {
     exit: 3,
     code: 'NARU-NET-002',
     message: `${address} refused the connection (ECONNREFUSED)`,
-    hint: '`naru dev` starts a cluster',
+    hint: 'Start the brokers, or correct the address',
   })
 })
 

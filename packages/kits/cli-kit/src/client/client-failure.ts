@@ -48,7 +48,7 @@ export function clientFailure(
     return new Failure(error.kafka, error.message, options)
   if (error.code === 'NARU_BROKER') return error
   const reason = error.reason ?? reasons[error.code]
-  const hint = reason === 'CONNECTION_REFUSED' ? connectionRefusedHint : error.hint
+  const hint = reason === 'CONNECTION_REFUSED' ? connectionRefusedHint(bootstrap) : error.hint
   return new Failure(reason, `Cannot ${operation}: ${error.message}`, { ...options, hint })
 }
 
@@ -58,8 +58,14 @@ export interface Bootstrap {
   readonly source: string
 }
 
-const connectionRefusedHint =
-  '`naru dev` starts a cluster at localhost:9092; use -b HOST:PORT for another cluster'
+/** The {@link Bootstrap.source} of an address that the user has not chosen. */
+export const defaultSource = 'the default'
+
+function connectionRefusedHint({ source }: Bootstrap): string {
+  return source === defaultSource
+    ? '`naru dev` starts a cluster at localhost:9092; use -b HOST:PORT for another cluster'
+    : 'Start the brokers, or correct the address. A broker listens only once it has found a controller; its log says what it waits for'
+}
 
 function formatLocation({ address }: NaruError, { text, source }: Bootstrap): string {
   const cluster = `${text} (${source})`

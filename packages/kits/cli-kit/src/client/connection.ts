@@ -8,7 +8,7 @@ import type { clientCommand } from '../program/result-command.ts'
 import { suggestion } from '../suggestion.ts'
 import type { ConfirmationOptions } from '../terminal/confirmation.ts'
 import { type ClientConfigOptions, clientConfig } from './client-config.ts'
-import { type Bootstrap, clientFailure } from './client-failure.ts'
+import { type Bootstrap, clientFailure, defaultSource } from './client-failure.ts'
 
 export interface ConnectionOptions extends OptionsOf<typeof clientCommand> {
   /** A shorter timeout for each request. The first connection may still take `timeout`. */
@@ -118,5 +118,5 @@ export function bootstrapOf(
     const text = process.env[name] ?? ''
     if (text !== '') return { text, addresses: text, source: `from ${name}` }
   }
-  return { text: 'localhost:9092', addresses: defaultAddresses, source: 'the default' }
+  return { text: 'localhost:9092', addresses: defaultAddresses, source: defaultSource }
 }
