@@ -187,3 +187,12 @@ it('names a host instead of its brokers if all of them are down', () => {
     brokers: '3 of 6 brokers alive (down: host a, 5)',
   })
 })
+
+it('names a hold before its consequences, also if the state of the store is unknown', () => {
+  const cluster = { ...healthy.cluster, isHeld: true } as const
+  const storage = { reason: 'no gRPC listener', isFailure: true }
+  expect(healthChecks({ ...healthy, cluster, storage })[1]).toMatchObject({
+    check: 'tiered-storage',
+    detail: expect.stringMatching(/serves no records.*no gRPC listener/),
+  })
+})

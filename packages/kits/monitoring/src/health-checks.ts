@@ -37,21 +37,25 @@ export interface ClusterState {
 /** Maximum number of partitions listed by name in a detail. */
 const maxListed = 3
 
+const heldText =
+  'the cluster serves no records until it has taken its store over; see docs/guides/RECOVERY.md'
+
 export function healthChecks(state: ClusterState): HealthCheck[] {
   const quorum = quorumCheck(state)
   const others = [brokersCheck(state), offlineCheck(state), underReplicatedCheck(state)]
-  return [
-    quorum,
-    ...(hasController(state) ? others : others.map(asLastKnown)),
-    ...storageChecks(state),
-  ]
+  const known = hasController(state) ? others : others.map(asLastKnown)
+  const storage = storageChecks(state)
+  // A hold stops replication, so it comes before its consequences.
+  return state.cluster.isHeld ? [quorum, ...storage, ...known] : [quorum, ...known, ...storage]
 }
 
-function storageChecks({ storage }: ClusterState): HealthCheck[] {
+function storageChecks({ cluster, storage }: ClusterState): HealthCheck[] {
   const check = 'tiered-storage'
   if (storage === undefined) return []
-  if ('reason' in storage)
-    return [{ check, status: storage.isFailure ? 'failing' : 'unknown', detail: storage.reason }]
+  if ('reason' in storage) {
+    const detail = cluster.isHeld ? `${heldText}; ${storage.reason}` : storage.reason
+    return [{ check, status: storage.isFailure ? 'failing' : 'unknown', detail }]
+  }
   const { partitions, problems } = storage
   if (problems.length > 0) return [{ check, status: 'failing', detail: problems.join('; ') }]
   return [

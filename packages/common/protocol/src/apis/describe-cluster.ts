@@ -10,6 +10,7 @@ const includeSymptomsTag = 10_000
 const dedicatedControllerIdTag = 10_000
 const usesTieredStorageTag = 10_001
 const symptomsTag = 10_002
+const isHeldTag = 10_003
 
 const demotion = s.struct({ reason: s.string, directory: s.string })
 
@@ -50,5 +51,7 @@ export const describeClusterApi = defineApi({
     usesTieredStorage: s.tagged(usesTieredStorageTag, 2, s.boolean, false),
     /** The faults that brokers have measured, and for which they are not demoted. */
     symptoms: s.tagged(symptomsTag, 2, s.array(s.string), []),
+    /** No partition serves records until the cluster has taken its object store over. */
+    isHeld: s.tagged(isHeldTag, 2, s.boolean, false),
   }),
 })

@@ -86,6 +86,7 @@ export class ClusterAdmin {
       controller,
       brokers,
       ...(usesTieredStorage && { usesTieredStorage }),
+      ...(response.isHeld && { isHeld: true }),
       ...(symptoms.length > 0 && { symptoms }),
     }
   }

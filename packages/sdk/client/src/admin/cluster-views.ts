@@ -36,6 +36,8 @@ export interface ClusterView {
   readonly brokers: readonly BrokerView[]
   /** Set if a Naru cluster has an object store or a tiered topic. */
   readonly usesTieredStorage?: true
+  /** Set while a Naru cluster serves no records, until it has taken its object store over. */
+  readonly isHeld?: true
   /**
    * Describes the full or hung disks and the broken links for which no broker is demoted, as when
    * all disks are full, and the coordinators and checkpoints that have failed. Absent if there are

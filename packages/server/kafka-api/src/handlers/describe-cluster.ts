@@ -1,4 +1,4 @@
-import { demotionsOf } from '@naru/metadata'
+import { demotionsOf, isHeld } from '@naru/metadata'
 import { kafkaErrors, publicClusterId } from '@naru/model'
 import { defineHandler, type ResponseBody } from '@naru/network'
 import { onCluster } from '@naru/pipeline'
@@ -50,6 +50,7 @@ export function describeCluster({
       dedicatedControllerId: isDedicated ? controllerId : -1,
       usesTieredStorage: storageAdmin?.isInUse ?? false,
       symptoms: symptoms ?? [],
+      isHeld: isHeld(image),
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(access, context)
@@ -74,6 +75,7 @@ function errorResponse(
     dedicatedControllerId: -1,
     usesTieredStorage: false,
     symptoms: [],
+    isHeld: false,
     brokers: [],
     clusterAuthorizedOperations: authorizedOperationsOmitted,
   }
