@@ -203,6 +203,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
   await after.admin.alterTopicConfigs('orders', { 'naru.remote.upload.interval.ms': '200' })
   await after.producer().send({ topic: 'orders', value: 'new' })
   expect(await read(after, 'orders')).toEqual(['0:a', '1:b', '2:new'])
+  expect((await restore(newCluster, '--dry-run')).stdout).toContain('already restored cluster')
   const rerun = await after.admin.cluster.restore()
   expect(rerun.partitions).toContainEqual(
     expect.objectContaining({ topic: 'orders', endOffset: 2n }),

@@ -74,6 +74,11 @@ command.action((options) => {
   const { format, from, dryRun: isDryRun = false, yes = false } = options
   return withClient(options, 'restore the cluster', async ({ admin: { cluster } }) => {
     const preview = await cluster.restore({ validateOnly: true, from, onProgress })
+    if (preview.isComplete) {
+      const outcome = `already restored cluster ${preview.previousClusterId}; nothing to do`
+      const text = () => `${formatReport(preview)}${successLine(outcome)}`
+      return printRows(view, [preview], { format, text, document: { applied: !isDryRun } })
+    }
     const hasConflicts = preview.conflicts.length > 0
     const plan = 'take the object store over, so that its previous owner can no longer write to it'
     if (isDryRun) {

@@ -516,6 +516,7 @@ export interface RestoreReport {
   readonly changedTopicDefaults: readonly ChangedTopicDefault[]
   readonly unenforcedAclCount: number
   readonly conflicts: readonly RestoreConflict[]
+  readonly complete: boolean
 }
 
 export type RestoreSource =

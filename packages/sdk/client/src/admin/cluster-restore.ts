@@ -103,6 +103,8 @@ export interface RestoreReport {
   readonly unenforcedAclCount: number
   /** What each choice would lose. Empty unless the cluster is behind its store, and undecided. */
   readonly conflicts: readonly RestoreConflict[]
+  /** The restore has ended. With `validateOnly`, this is the report of an earlier one. */
+  readonly isComplete: boolean
 }
 
 const sources: Partial<Record<RecordSource, RestoredPartition['source']>> = {
@@ -166,6 +168,7 @@ function reportOf(message: ReportMessage): RestoreReport {
     unknownBackupIds: message.unknownBackupIds,
     changedTopicDefaults: message.changedTopicDefaults,
     unenforcedAclCount: message.unenforcedAclCount,
+    isComplete: message.complete,
     conflicts: message.conflicts.map(({ lostBy, topic, partition, offsets, description }) => ({
       lostBy: lostBy === choices.disks ? 'disks' : 'store',
       topic: topic || undefined,

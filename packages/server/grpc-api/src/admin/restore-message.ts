@@ -29,6 +29,7 @@ export function restoreRequestOf({ validateOnly, source }: RestoreClusterRequest
 export function restoreMessage({
   report,
   loadingPartitions,
+  isComplete,
 }: RestoreStatus): RestoreClusterResponse {
   return {
     loadingPartitionCount: loadingPartitions.length,
@@ -40,6 +41,7 @@ export function restoreMessage({
       unknownBackupIds: report.unknownBackupIds,
       changedTopicDefaults: report.changedTopicDefaults,
       unenforcedAclCount: report.unenforcedAclCount,
+      complete: isComplete,
       conflicts: report.conflicts.map(
         ({ lostBy, startOffset, endOffset, isUncertain: _, ...conflict }) => ({
           ...conflict,

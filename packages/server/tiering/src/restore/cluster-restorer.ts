@@ -41,6 +41,8 @@ export interface RestoreStatus {
   readonly report: RestoreReport | undefined
   /** The partitions whose leaders have yet to obtain their records from the bucket. */
   readonly loadingPartitions: readonly string[]
+  /** Whether the restore has ended. The report of a dry run is then a record, and no plan. */
+  readonly isComplete: boolean
 }
 
 /** Every step is idempotent, so a restore may be repeated, on any broker and at any time. */
@@ -60,7 +62,9 @@ export class ClusterRestorer {
     const timeout = sleep(clock, maxWaitMs, waiting.signal).then(() => undefined)
     const report = await Promise.race([this.run(request), timeout]).finally(() => waiting.abort())
     if (isError(report)) return report
-    return { report, loadingPartitions: report ? [] : loadingPartitions(metadata.image) }
+    const { image } = metadata
+    const isComplete = image.restore?.phase === 'complete'
+    return { report, loadingPartitions: report ? [] : loadingPartitions(image), isComplete }
   }
 
   /** Resolves when the restore is complete, or needs an operator. */

@@ -347,6 +347,13 @@ it('takes revoked and granted access from the store', async () => {
   expect([...image.acls.values()]).toEqual([aclOf('User:granted')])
 })
 
+it('marks the report of a dry run as complete once the restore has ended', async () => {
+  const { restore } = await hold()
+  expect(await restore(undefined, true)).toMatchObject({ isComplete: false })
+  await restore()
+  expect(await restore(undefined, true)).toMatchObject({ isComplete: true })
+})
+
 it('rejects the other choice once one is recorded', async () => {
   const { ends, restore } = await hold()
   ends.set('orders-0', 1n)
