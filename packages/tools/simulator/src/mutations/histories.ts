@@ -147,4 +147,25 @@ export const historyMutations: readonly Mutation[] = [
     to: 'if (false) await',
     detectedBy: leaderTests,
   },
+  {
+    rule: 'H2: a store that has the outcome of an open transaction is ahead',
+    file: `${tiering}/restore/compare-logs.ts`,
+    from: 'hasDiverged || lacksOutcome',
+    to: 'hasDiverged',
+    detectedBy: `${tiering}/restore/compare-logs.test.ts`,
+  },
+  {
+    rule: 'H2: a deletion needs a choice unless the disks would repeat it',
+    file: `${tiering}/restore/conflicts.ts`,
+    from: 'if (local.isPrefixExpired)',
+    to: 'if (true)',
+    detectedBy: takeoverTests,
+  },
+  {
+    rule: 'B5: a leftover backup stays until its rewrite replaces it',
+    file: `${tiering}/backup/partition-backup.ts`,
+    from: 'keepsLeftover: true',
+    to: 'keepsLeftover: false',
+    detectedBy: `${tiering}/backup/partition-backup.test.ts`,
+  },
 ]
