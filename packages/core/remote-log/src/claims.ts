@@ -16,6 +16,8 @@ export interface Claimant extends WriterEpoch {
   readonly hadManifest: boolean
   /** An unclean election or a restore may have brought back the records that a log lacked. */
   readonly forgetsDivergence: boolean
+  /** Rule S3: whether a deposed leader may yet upload a run of records that this one lacks. */
+  readonly voidsRuns?: boolean
   readonly truncation: Truncation | undefined
 }
 
@@ -32,9 +34,7 @@ export function decideClaim(found: Manifest, claimant: Claimant): Manifest | Fen
   if (truncation !== undefined && leaderEpoch >= truncation.leaderEpoch)
     manifest = applyTruncation(manifest, truncation)
   if (claimant.forgetsDivergence) manifest = { ...manifest, hasDiverged: false }
-  // Rule S3: earlier leaders may have runs of other records, such as those of a deleted backup.
-  if (claimant.forgetsDivergence || found.sequence === 0n)
-    manifest = { ...manifest, minRunEpoch: leaderEpoch }
+  if (claimant.voidsRuns) manifest = { ...manifest, minRunEpoch: leaderEpoch }
   return claim(manifest, claimant)
 }
 

@@ -125,7 +125,7 @@ export class SegmentBuilder {
     let maxTimestamp = noTimestamp
     for (const batch of batchesOf(bytes)) {
       const epoch = leaderEpochAt(batch, 0)
-      if (epoch !== this.#epochs.at(-1)?.epoch)
+      if (epoch > (this.#epochs.at(-1)?.epoch ?? Number.NEGATIVE_INFINITY))
         this.#epochs.push({ epoch, startOffset: this.#endOffset })
       if (recordCountAt(batch, 0) > 0) maxTimestamp = max(maxTimestamp, maxTimestampAt(batch, 0))
       this.#endOffset = lastOffsetAt(batch, 0) + 1n

@@ -156,6 +156,7 @@ function isValid(run: StoredRun): boolean {
   return (
     validId.test(run.id) &&
     Math.min(run.partition, run.position, run.sizeBytes - 1, run.epochs.length - 1) >= 0 &&
+    run.epochs.every(({ epoch }, index) => epoch > (run.epochs[index - 1]?.epoch ?? -Infinity)) &&
     offsets[0] === run.baseOffset &&
     offsets.every((offset, index) => offset > (offsets[index - 1] ?? -1n))
   )

@@ -102,9 +102,10 @@ it('a fold has each batch once, as far as the runs of any leader reach', () => {
     const base = stored === 0 ? empty : fold(empty, [log.run(0, stored, 1)]).manifest
     let expectedEnd = stored
     const queues = leaders.map(([start, steps], leader) => {
-      let end = Math.min(start, stored)
+      const first = Math.min(start, stored)
+      let end = first
       return steps.flatMap(([count, repeated]) => {
-        const from = Math.max(0, end - repeated)
+        const from = Math.max(first, end - repeated)
         if (end === length) return []
         end = Math.min(length, end + count)
         expectedEnd = Math.max(expectedEnd, end)
@@ -139,6 +140,12 @@ it('a fold ends before a lost run, and the preview reports what it leaves behind
   expect(previewFold(empty, runs, 0)).toMatchObject({ endOffset: 2n, lostEndOffset: 6n })
 })
 
+it('a preview takes the run that replaces a lost one', () => {
+  const spans: Span[] = []
+  for (const run of [log.run(2, 4, 1), log.run(0, 6, 1)]) addSpan(spans, run)
+  expect(previewFold(empty, spans, 0)).toMatchObject({ endOffset: 6n, lostEndOffset: 0n })
+})
+
 it('a fold does not mix two histories of a partition', () => {
   const other = new Log([1, 1, 2, 2, 2, 2])
   const { manifest } = fold(empty, [log.run(0, 3, 1)])
@@ -156,7 +163,7 @@ it('an unclean leader, a demotion, a takeover and a deletion each void the earli
   }
   const manifests = [
     decideClaim(empty, claimant) as Manifest,
-    decideClaim(empty, { ...claimant, forgetsDivergence: true }) as Manifest,
+    decideClaim(empty, { ...claimant, voidsRuns: true }) as Manifest,
     applyTruncation(empty, { offset: 0n, leaderEpoch: 2 }),
     claim(empty, { ownerEpoch: 1, leaderEpoch: 1 }),
     markDeleted(empty),
@@ -177,6 +184,10 @@ it.each([
   [{ id: '../backups' }, 'Its run 0 is inconsistent'],
   [{ id: '..' }, 'Its run 0 is inconsistent'],
   [{ endOffset: 0n }, 'Its run 0 is inconsistent'],
+  [
+    { epochs: [5, 1].map((epoch, at) => ({ epoch, startOffset: BigInt(at) })) },
+    'Its run 0 is inconsistent',
+  ],
   [{ epochs: [] }, 'Its run 0 is inconsistent'],
   [{ partition: -1 }, 'Its run 0 is inconsistent'],
 ])('checks an index whose run has %o', (change, fault) => {

@@ -61,7 +61,9 @@ export function addSpan(spans: Span[], span: Span): void {
     (it) => it.ownerEpoch === span.ownerEpoch && it.leaderEpoch === span.leaderEpoch,
   )
   const last = spans[index]
-  if (last === undefined || !continues(endOf(last), span)) return void spans.push(span)
+  // A leader starts at the manifest again after the loss of an object.
+  if (last === undefined || span.baseOffset < last.baseOffset || !continues(endOf(last), span))
+    return void spans.push(span)
   const { lastEpoch } = endOf(last)
   spans[index] = {
     ...last,

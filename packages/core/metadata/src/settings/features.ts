@@ -157,8 +157,8 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
     return 'older brokers cannot read ACLs, quotas or credentials; delete them first'
   }
   const endsSharing = current >= sharedObjectsLevel && level < sharedObjectsLevel
-  if (name === naruVersion && endsSharing && image.remoteLogIds.size > 0)
-    return 'older brokers would restore tiered topics without their newest records'
+  if (name === naruVersion && endsSharing && image.remoteStoreId !== undefined)
+    return 'older brokers would neither restore nor delete the shared objects in the store'
   if (name === naruVersion && level < historyLevel && image.history !== undefined)
     return 'older brokers would ignore that the cluster has been restored or recovered'
   if (name === naruVersion && level < hostsLevel) {

@@ -163,14 +163,12 @@ it('keeps a backup whose runs have records that an unclean leader lacks', async 
     await first.test.append(key, 1n)
     await first.backUp()
   }
-  expect([first.store.keys('shared/').length, first.store.keys('backups/')]).toEqual([
-    3,
-    [manifestKey],
-  ])
+  expect([first.store.keys('shared/').length, first.backup.manifest?.endOffset]).toEqual([2, 1n])
   const second = await openPartition(first.store, 1, 'clean', true)
   await second.test.append('d', 1n)
   await second.backUp()
   expect(second.backup.status.failure?.code).toBe('DIVERGED')
+  expect(manifestCodec.decode(second.store.read(manifestKey) as Buffer).minRunEpoch).toBe(1)
   expect(await restore(second.store)).toMatchObject({ end: 3n })
 })
 

@@ -65,6 +65,8 @@ export class PartitionBackup {
   readonly #runs: PartitionRuns
   #writer: ManifestWriter
   #hasFolded = false
+  /** Rule S3: runs must wait for a write that voids those of earlier leaders. */
+  #hasWritten = false
   #isRunning = false
   /** Monotonic. When the last update began, if it succeeded and the backup has records. */
   #updatedMs: number | undefined
@@ -168,7 +170,7 @@ export class PartitionBackup {
   /** The runs then decide when an update is due. */
   get #isSharing(): boolean {
     const { shared, replica } = this.#options
-    return shared?.isEnabled === true && replica.topic !== schemasTopic
+    return shared?.isEnabled === true && this.#hasWritten && replica.topic !== schemasTopic
   }
 
   #isBehind(manifest: Manifest): boolean {
@@ -189,6 +191,7 @@ export class PartitionBackup {
       const manifest = extended ?? (await this.#rewrite(claimed))
       await this.#withSlot(() => this.#writer.write(manifest))
       this.#runs.recordUpload(manifest, upload)
+      this.#hasWritten = true
     }
     if (this.#runs.endOffset(this.manifest) !== previousEnd) this.#pendingSinceMs = undefined
     if (!this.#losses.isSweepDue(0n)) return
@@ -212,11 +215,9 @@ export class PartitionBackup {
    * not extensible if its last batch can no longer be compared with the log's.
    */
   async #claim(): Promise<{ claimed: Manifest; isExtensible: boolean }> {
-    const { replica, shared } = this.#options
-    // A backup does not delay its leader, so the metadata may have forgotten an unclean election.
-    if (!this.#hasFolded) await shared?.fold(this.#objects)
-    this.#hasFolded = true
+    const { replica } = this.#options
     if (!this.#writer.isClaimed) await this.#writer.claim()
+    this.#hasFolded = true
     const claimed = this.#writer.manifest as Manifest
     if (claimed.isReplaceable || (await this.#writer.compare()) !== 'diverged')
       return { claimed, isExtensible: this.#writer.sharesLastBatch }
@@ -341,15 +342,18 @@ export class PartitionBackup {
   }
 
   #newWriter(): ManifestWriter {
-    const { bucket, replica, metadata } = this.#options
+    const { bucket, replica, metadata, shared } = this.#options
+    this.#hasWritten = false
     return new ManifestWriter({
+      shared,
       objects: this.#objects,
       bucket,
       replica,
       leaderEpoch: this.leader.leaderEpoch,
-      // After a rollback of the store, a leftover is the only backup of this very log.
-      keepsLeftover: true,
-      firstLeaderEpoch: metadata.image.history?.firstLeaderEpoch ?? 0,
+      backup: {
+        firstLeaderEpoch: metadata.image.history?.firstLeaderEpoch ?? 0,
+        mayHaveRuns: !this.#hasFolded && replica.topic !== schemasTopic,
+      },
       truncation: mirrorTruncationOf(metadata.image, replica.topic, replica.partition),
       request: (send) => this.#request(send),
     })

@@ -237,10 +237,8 @@ export class LeaderRemoteLog implements RemoteLog {
 
   async #claim(): Promise<void> {
     if (this.#writer.isClaimed) return
-    const { manifests, assignment, shared, onClaimed } = this.#options
-    const isUnclean = assignment.electionCause !== 'clean' && this.#writer.manifest === undefined
+    const { manifests, onClaimed } = this.#options
     try {
-      if (isUnclean) await shared?.fold(this.#options.objects)
       const previous = this.#writer.manifest
       const { losses, sequence } = await this.#writer.claim(manifests.has(this.#key))
       this.#mayBeRewritten ||= previous !== undefined && sequence !== previous.sequence + 1n

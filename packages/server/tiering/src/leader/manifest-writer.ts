@@ -21,6 +21,7 @@ import type { TieredReplica } from '@naru/replicas'
 import { RemoteLogError } from '../errors.ts'
 import type { PartitionObjects, StoredManifest } from '../partition-objects.ts'
 import type { Bucket } from '../ports.ts'
+import type { SharedUploads } from '../shared/shared-uploads.ts'
 
 type Replica = Pick<TieredReplica, 'topicId' | 'partition' | 'log' | 'epochOf'>
 
@@ -30,10 +31,14 @@ export interface ManifestWriterOptions extends Pick<Claimant, 'leaderEpoch' | 't
   readonly replica: Replica
   /** Whether the leader was elected uncleanly. Default: false. */
   readonly isUnclean?: boolean
-  /** Rule B5: whether a leftover stays in the store until the first write. Default: false. */
-  readonly keepsLeftover?: boolean
-  /** The takeover has settled a divergence that was marked before this epoch. Default: 0. */
-  readonly firstLeaderEpoch?: number
+  /** Set for the backup of a compacted partition. */
+  readonly backup?: {
+    /** The takeover has settled a divergence that was marked before this epoch. */
+    readonly firstLeaderEpoch: number
+    /** Whether earlier leaders may have runs that the manifest has yet to receive. */
+    readonly mayHaveRuns: boolean
+  }
+  readonly shared?: Pick<SharedUploads, 'fold'> | undefined
   /** Bounds the requests of this broker. Rejects once the leadership has ended. */
   request<T>(send: () => Promise<T>): Promise<T>
 }
@@ -82,26 +87,30 @@ export class ManifestWriter {
    * that is still in flight fails, including this leader's own. A deferred claim only reads the
    * manifest, and takes effect with the first write.
    */
-  async claim(hadManifest = false): Promise<Manifest> {
-    const { objects, bucket, replica, leaderEpoch, truncation, isUnclean, request } = this.#options
+  async claim(hadManifest = false, hasFolded = false): Promise<Manifest> {
+    const { objects, bucket, backup, shared, request } = this.#options
     const ownerEpoch = await bucket.ownerEpoch()
     const outcome = await request(async () => {
       const stored = await objects.readManifest()
       const found = stored?.manifest ?? (await this.#firstManifest(hadManifest))
-      const isSettled = found.leaderEpoch < (this.#options.firstLeaderEpoch ?? 0)
-      const forgetsDivergence = isSettled || (isUnclean === true && this.#manifest === undefined)
-      const term = { ownerEpoch, leaderEpoch, truncation }
-      const claimant = { ...term, hadManifest, forgetsDivergence, local: localLogOf(replica) }
+      if (stored !== undefined && !hasFolded && this.#needsFold(found, ownerEpoch))
+        return found.ownerEpoch
+      const claimant = this.#claimant(found, { ownerEpoch, hadManifest })
       const claimed = decideClaim(found, claimant)
       if (typeof claimed === 'string') return claimed
-      if (stored !== undefined && this.#options.keepsLeftover && isLeftover(found, claimant)) {
+      // Rule B5: after a rollback of the store, a leftover is the only backup of this very log.
+      if (stored !== undefined && backup !== undefined && isLeftover(found, claimant)) {
         const manifest = { ...claimed, sequence: found.sequence, isReplaceable: true }
         return this.#confirm({ ...stored, manifest })
       }
       if (stored !== undefined && this.#mayDeferClaim && canDeferClaim(found, claimant))
-        return this.#confirm({ ...stored, manifest: { ...found, leaderEpoch } })
+        return this.#confirm({ ...stored, manifest: { ...claimed, sequence: found.sequence } })
       return this.#write(claimed, stored?.version)
     })
+    if (typeof outcome === 'number') {
+      await shared?.fold(objects, outcome)
+      return this.claim(hadManifest, true)
+    }
     if (typeof outcome !== 'string') return outcome
     // If this leader has no successor, the later epoch is from a future that the disks have lost.
     if (outcome === 'later-leader') await this.reportAhead()
@@ -148,6 +157,28 @@ export class ManifestWriter {
   release(): void {
     this.#version = undefined
     this.#mayDeferClaim = false
+  }
+
+  /** Rule S3. A later owner epoch voids all runs, and a rollback may have undone their fold. */
+  #needsFold(found: Manifest, ownerEpoch: number): boolean {
+    const { shared, isUnclean, backup } = this.#options
+    const isFirst = this.#manifest === undefined && (isUnclean || backup?.mayHaveRuns)
+    return shared !== undefined && (isFirst || found.ownerEpoch < ownerEpoch)
+  }
+
+  #claimant(found: Manifest, known: Pick<Claimant, 'ownerEpoch' | 'hadManifest'>): Claimant {
+    const { replica, leaderEpoch, truncation, isUnclean, backup } = this.#options
+    const isFirstUnclean = isUnclean === true && this.#manifest === undefined
+    const isSettled = found.leaderEpoch < (backup?.firstLeaderEpoch ?? 0)
+    return {
+      ...known,
+      leaderEpoch,
+      truncation,
+      local: localLogOf(replica),
+      forgetsDivergence: isSettled || isFirstUnclean,
+      // A backup does not delay its leader, so the metadata may have forgotten an unclean election.
+      voidsRuns: isFirstUnclean || backup !== undefined,
+    }
   }
 
   async #write(manifest: Manifest, version: string | undefined): Promise<Manifest> {

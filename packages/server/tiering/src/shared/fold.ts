@@ -20,7 +20,7 @@ import {
 import { RemoteLogError, retryOnRace } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
-import { corruptObject, listSharedObjects, loadRuns, readRuns } from './shared-objects.ts'
+import { corruptObject, listSharedObjects, loadRuns, readIndex } from './shared-objects.ts'
 
 const maxConcurrentRequests = 16
 const maxConcurrentDownloads = 4
@@ -36,6 +36,8 @@ export interface FoldRequest {
   readonly source: ObjectStore
   /** In the order of their stamps. Default: all. */
   readonly objects?: readonly SharedObject[]
+  /** Without it, the fold rejects at an object whose index is corrupt. */
+  readonly onCorrupt?: (object: SharedObject, error: RemoteLogError) => void
   /** Where the runs of a partition belong, or undefined to ignore them. */
   readonly targetOf: (partition: RemotePartition) => PartitionObjects | undefined
 }
@@ -64,7 +66,7 @@ interface PendingRun extends Span, LoadedRun {
 /**
  * Needs no claim: a run has committed records of the manifest's own history, so the fold only
  * completes an upload. Resolves with the remainders, by their prefixes. Rejects with
- * ObjectStoreError, with CORRUPT for the index of an object, and with FENCED once `signal` aborts.
+ * ObjectStoreError, and with FENCED once `signal` aborts.
  */
 export async function foldSharedObjects(
   ports: FoldPorts,
@@ -72,7 +74,10 @@ export async function foldSharedObjects(
 ): Promise<ReadonlyMap<string, Remainder>> {
   const fold = new Fold(ports, request)
   const objects = request.objects ?? (await listSharedObjects(request.source))
-  for await (const { object, runs } of readIndexes(request.source, objects, ports.signal))
+  for await (const { object, runs } of readIndexes(request.source, objects, {
+    ...request,
+    ...ports,
+  }))
     await fold.add(object, runs)
   return fold.finish()
 }
@@ -81,13 +86,19 @@ export async function foldSharedObjects(
 export async function* readIndexes(
   store: ObjectStore,
   objects: readonly SharedObject[],
-  signal: AbortSignal,
+  { signal, onCorrupt }: Pick<FoldPorts, 'signal'> & Pick<FoldRequest, 'onCorrupt'>,
 ): AsyncGenerator<{ object: SharedObject; runs: readonly StoredRun[] }> {
   for (let first = 0; first < objects.length; first += maxConcurrentRequests) {
     if (signal.aborted) throw new RemoteLogError('FENCED', 'The broker is stopping')
     const next = objects.slice(first, first + maxConcurrentRequests)
     yield* await mapConcurrently(next, maxConcurrentRequests, async (object) => {
-      return { object, runs: await readRuns(store, object) }
+      try {
+        return { object, runs: await readIndex(store, object) }
+      } catch (error) {
+        if (!(error instanceof RemoteLogError) || onCorrupt === undefined) throw error
+        onCorrupt(object, error)
+        return { object, runs: [] }
+      }
     })
   }
 }

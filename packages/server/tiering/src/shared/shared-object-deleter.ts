@@ -41,9 +41,11 @@ export class SharedObjectDeleter {
     const ownerEpoch = await bucket.ownerEpoch()
     const objects = this.#selectExpired(await listSharedObjects(store), ownerEpoch)
     if (objects.length === 0) return
+    const corrupt = new Map<string, RemoteLogError>()
     const remainders = await foldSharedObjects(this.#ports, {
       source: store,
       objects,
+      onCorrupt: ({ key }, error) => corrupt.set(key, error),
       targetOf: (partition) => PartitionObjects.of(store, partition),
     })
     // This broker must know the topics that it judges to be deleted.
@@ -51,14 +53,15 @@ export class SharedObjectDeleter {
     const { remoteLogIds, topicsById } = metadata.image
     const logIds = new Set(remoteLogIds.values())
     const kept = [...remainders.values()].filter(({ id }) => logIds.has(id) || topicsById.has(id))
-    const needed = new Set(kept.flatMap(({ keys }) => [...keys]))
+    const needed = new Set([...corrupt.keys(), ...kept.flatMap(({ keys }) => [...keys])])
     const keys = objects.map(({ key }) => key).filter((key) => !needed.has(key))
     // Rule T1: a later owner may have a topic that this cluster has deleted.
     await bucket.verify()
     for (let first = 0; first < keys.length; first += maxKeysPerRequest)
       await store.delete(keys.slice(first, first + maxKeysPerRequest))
     // The leader reports a lost manifest.
-    const failure = kept.find((it) => it.failure?.code === 'CORRUPT')?.failure
+    const failures = [...corrupt.values(), ...kept.map(({ failure }) => failure)]
+    const failure = failures.find((error) => error?.code === 'CORRUPT')
     if (failure !== undefined) throw failure
   }
 

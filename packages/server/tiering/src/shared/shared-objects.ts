@@ -21,8 +21,8 @@ export async function listSharedObjects(store: ObjectStore): Promise<SharedObjec
   return found.sort((a, b) => Number(a.stamp - b.stamp))
 }
 
-/** An object that has vanished has no runs: it is deleted once no manifest needs them (S3). */
-export async function readRuns(
+/** An object that has vanished has no runs: it is deleted once no manifest needs them (S4). */
+export async function readIndex(
   store: ObjectStore,
   object: SharedObject,
 ): Promise<readonly StoredRun[]> {

@@ -21,10 +21,10 @@ export interface SharedRecords {
 
 /** For a survey: reads the indexes only, and writes nothing. */
 export async function previewSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
-  const { store, clock, signal } = ports
+  const { store, clock } = ports
   const spans = new Map<string, Span[]>()
   let leaderEpoch = 0
-  for await (const { object, runs } of readIndexes(store, await listSharedObjects(store), signal)) {
+  for await (const { object, runs } of readIndexes(store, await listSharedObjects(store), ports)) {
     for (const run of runs) {
       const known = spans.get(prefixOf(run)) ?? []
       addSpan(known, { ...run, ownerEpoch: object.ownerEpoch })

@@ -56,7 +56,10 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
     shared,
     idOf: () => undefined,
     leadership: currentLeadership,
-    manifests: { has: () => false, add: async () => {} },
+    manifests: {
+      has: ({ remoteLogId }) => cluster.image.remoteManifests.has(remoteLogId),
+      add: async () => {},
+    },
     onFatal: (error) => expect.unreachable(String(error)),
   })
   const advance = (ms: number) => clock.drive(clock.sleep(ms))
@@ -228,6 +231,26 @@ it('an unclean leader starts after the runs of its predecessor, and voids later 
   // The deposed leader has not noticed.
   await write(1)
   expect(await restore(true)).toMatchObject([{ endOffset: 3n }, { endOffset: 4n }])
+})
+
+it('a corrupt index keeps only its own object from being deleted', async () => {
+  const { store, deleter, write, advance, collect, objects } = await setUp(2, 10)
+  await write(3)
+  const corrupt = objects().slice(0, 1)
+  store.write(corrupt[0] as string, Buffer.from('damaged'))
+  await advance(settings.sweepIntervalMs)
+  await collect()
+  expect([objects(), deleter.status.failure?.code]).toEqual([corrupt, 'CORRUPT'])
+})
+
+it('a leader folds the runs of an earlier owner that a rollback has brought back', async () => {
+  const { broker, ids, lead, write, advance, manifestOf, valuesOf } = await setUp(2)
+  await write(3)
+  broker.ownerEpoch = 1
+  broker.cluster.image.remoteManifests.set(ids[0] as string, new Set([0]))
+  await lead(ids[0] as string, { leaderEpoch: assignment.leaderEpoch + 1 })
+  await advance(intervalMs)
+  expect([manifestOf(0).ownerEpoch, valuesOf(0)]).toEqual([1, upTo(3)])
 })
 
 it('partitions get segments while no controller responds, or below naru.version 13', async () => {

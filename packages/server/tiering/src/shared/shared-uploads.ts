@@ -5,13 +5,13 @@ import {
   buildSharedObject,
   type LoadedRun,
   prefixOf,
-  type RemotePartition,
+  logsRoot,
   type Run,
   type SharedObject,
   segmentPeriodMs,
 } from '@naru/remote-log'
 import { announceStamp } from '../backup/stored-metadata.ts'
-import { toTieringError } from '../errors.ts'
+import { type RemoteLogError, toTieringError } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { ClusterPorts } from '../ports.ts'
 import { foldSharedObjects, type Remainder } from './fold.ts'
@@ -34,6 +34,12 @@ export interface RunSource {
   onUploaded(run: Run): void
 }
 
+interface FoldResult {
+  readonly remainders: ReadonlyMap<string, Remainder>
+  /** Set if an index is corrupt. The object may have runs of any partition. */
+  readonly corrupt: RemoteLogError | undefined
+}
+
 export class SharedUploads {
   /** Changes when an object is found lost. Every leader then uploads its runs again. */
   lossCount = 0
@@ -45,8 +51,8 @@ export class SharedUploads {
   #upload: Promise<boolean> | undefined
   /** Monotonic. */
   #nextUploadMs = 0
-  /** The partitions that the next fold is for, and its result. */
-  #nextFold: { keys: Set<string>; done: Promise<ReadonlyMap<string, Remainder>> } | undefined
+  /** The next fold, and the owner epochs of its manifests by their prefixes. */
+  #nextFold: { ownerEpochs: Map<string, number>; done: Promise<FoldResult> } | undefined
   #lastFold: Promise<unknown> = Promise.resolve()
 
   constructor(ports: ClusterPorts) {
@@ -85,22 +91,25 @@ export class SharedUploads {
     return this.#upload
   }
 
-  /** Rule S3: gives the manifest of `partition` the runs of its earlier leaders. */
-  async fold(partition: PartitionObjects): Promise<void> {
+  /**
+   * Rule S3: gives the manifest of `partition` the runs of its `ownerEpoch`. A corrupt object stops
+   * only a remote log, whose leader would assign its offsets again. A backup's leads regardless.
+   */
+  async fold(partition: PartitionObjects, ownerEpoch: number): Promise<void> {
     if (!this.isEnabled) return
     // A fold reads every index, so the partitions of one failover share it.
     if (this.#nextFold === undefined) {
-      const keys = new Set<string>()
-      const done = this.#lastFold.then(() => this.#fold(keys))
-      this.#nextFold = { keys, done }
+      const ownerEpochs = new Map<string, number>()
+      const done = this.#lastFold.then(() => this.#fold(ownerEpochs))
+      this.#nextFold = { ownerEpochs, done }
       this.#lastFold = done.catch(() => {})
     }
-    const { keys, done } = this.#nextFold
     const prefix = partition.keyOf('')
-    keys.add(prefix)
-    const { failure } = (await done).get(prefix) ?? {}
+    this.#nextFold.ownerEpochs.set(prefix, ownerEpoch)
+    const { remainders, corrupt } = await this.#nextFold.done
+    const failure = remainders.get(prefix)?.failure ?? corrupt
     // The claim reports a lost manifest, with its remedy.
-    if (failure !== undefined && failure.loss === undefined) throw failure
+    if (failure?.loss === undefined && failure && prefix.startsWith(logsRoot)) throw failure
   }
 
   /** Rule T10: looks for lost objects, whose records the leaders still have, until the broker stops. */
@@ -115,7 +124,9 @@ export class SharedUploads {
 
   async #checkUploads(): Promise<void> {
     const { bucket, clock, logger } = this.#ports
-    const uploaded = [...this.#uploaded]
+    // A takeover has folded the earlier ones, which are then deleted.
+    const ownerEpoch = await bucket.ownerEpoch()
+    const uploaded = this.#uploaded.filter((object) => object.ownerEpoch === ownerEpoch)
     const listed = new Set((await listSharedObjects(bucket.store)).map(({ key }) => key))
     const isCurrent = (object: SharedObject) => object.uploadedMs + object.lifetimeMs > clock.now()
     const lost = uploaded.find((object) => isCurrent(object) && !listed.has(object.key))
@@ -166,15 +177,20 @@ export class SharedUploads {
     return { runs, isFull: freeBytes <= 0 }
   }
 
-  async #fold(keys: ReadonlySet<string>): Promise<ReadonlyMap<string, Remainder>> {
-    const { bucket } = this.#ports
-    const { store } = bucket
+  async #fold(ownerEpochs: ReadonlyMap<string, number>): Promise<FoldResult> {
+    const { store } = this.#ports.bucket
     this.#nextFold = undefined
-    // The takeover has folded the runs of earlier owners.
-    const ownerEpoch = await bucket.ownerEpoch()
-    const objects = (await listSharedObjects(store)).filter((it) => it.ownerEpoch === ownerEpoch)
-    const targetOf = (key: RemotePartition) =>
-      keys.has(prefixOf(key)) ? PartitionObjects.of(store, key) : undefined
-    return foldSharedObjects(this.#ports, { source: store, objects, targetOf })
+    const owners = new Set(ownerEpochs.values())
+    let corrupt: RemoteLogError | undefined
+    const remainders = await foldSharedObjects(this.#ports, {
+      source: store,
+      objects: (await listSharedObjects(store)).filter((it) => owners.has(it.ownerEpoch)),
+      targetOf: (key) =>
+        ownerEpochs.has(prefixOf(key)) ? PartitionObjects.of(store, key) : undefined,
+      onCorrupt: (_, error) => {
+        corrupt ??= error
+      },
+    })
+    return { remainders, corrupt }
   }
 }

@@ -13,7 +13,7 @@ import { PartitionObjects } from '../partition-objects.ts'
 import { ignoreLoss } from '../status/damage.ts'
 import type { Finding } from '../status/verification.ts'
 import type { VerificationOptions } from '../status/verify-segment.ts'
-import { listSharedObjects, loadRuns, readRuns } from './shared-objects.ts'
+import { listSharedObjects, loadRuns, readIndex } from './shared-objects.ts'
 
 /**
  * Yields the corrupt objects, and the partitions whose runs have a gap. The loss of a broker's
@@ -48,7 +48,7 @@ export async function* verifySharedObjects(
 }
 
 async function readIntactRuns(store: ObjectStore, object: SharedObject, isDeep: boolean) {
-  const runs = await readRuns(store, object)
+  const runs = await readIndex(store, object)
   const loaded = isDeep && runs.length > 0 ? await loadRuns(store, object, runs) : []
   const failure = loaded.find((result) => result instanceof RemoteLogError)
   if (failure !== undefined) throw failure

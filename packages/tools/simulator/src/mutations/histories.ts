@@ -163,9 +163,9 @@ export const historyMutations: readonly Mutation[] = [
   },
   {
     rule: 'B5: a leftover backup stays until its rewrite replaces it',
-    file: `${tiering}/backup/partition-backup.ts`,
-    from: 'keepsLeftover: true',
-    to: 'keepsLeftover: false',
+    file: 'packages/server/tiering/src/leader/manifest-writer.ts',
+    from: 'backup !== undefined && isLeftover',
+    to: 'false && isLeftover',
     detectedBy: `${tiering}/backup/partition-backup.test.ts`,
   },
 ]

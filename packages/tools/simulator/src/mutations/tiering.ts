@@ -33,9 +33,16 @@ const sharedObjectMutations: readonly Mutation[] = [
   },
   {
     rule: 'S3: an unclean leader folds before it leads',
-    file: leader('leader-remote-log'),
-    from: 'if (isUnclean) await shared',
-    to: 'if (false) await shared',
+    file: leader('manifest-writer'),
+    from: '(isFirst || found',
+    to: '(found',
+    detectedBy: sharedTests,
+  },
+  {
+    rule: 'S3: the runs of an earlier owner are folded before a claim',
+    file: leader('manifest-writer'),
+    from: 'found.ownerEpoch < ownerEpoch',
+    to: 'false',
     detectedBy: sharedTests,
   },
   {
