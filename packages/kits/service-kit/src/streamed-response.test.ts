@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import type { Clock } from '@naru/base'
 import { systemClock } from '@naru/platform'
 import { fastify } from 'fastify'
@@ -14,9 +14,11 @@ const hugeText = 'x'.repeat(64 << 20)
 
 /** `responses` are those of the requests so far. Their handlers never return. */
 async function serve(options?: StreamedResponseOptions) {
-  const app = fastify({ forceCloseConnections: true })
+  const app = fastify({ forceCloseConnections: true, connectionTimeout: 75_000 })
   const responses: StreamedResponse[] = []
-  app.get('/', { config: { isLongLived: true } }, (_, reply) => {
+  const sockets: Socket[] = []
+  app.get('/', { config: { isLongLived: true } }, ({ socket }, reply) => {
+    sockets.push(socket)
     responses.push(new StreamedResponse(reply.type('text/plain') as HttpReply, options))
   })
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
@@ -29,7 +31,7 @@ async function serve(options?: StreamedResponseOptions) {
     onTestFinished(() => void socket.destroy())
     return socket
   }
-  return { url, responseAt, connectIdle }
+  return { url, responseAt, connectIdle, sockets }
 }
 
 it('sends the headers at an empty write, then each part, and ends on disposal', async () => {
@@ -100,6 +102,17 @@ it('disconnects a client that stalls', async () => {
   for (const expire of timers) expire()
   await Promise.all([writing, once(response.signal, 'abort')])
   expect(response.transferredBytes).toBeLessThan(hugeText.length)
+})
+
+it('suspends the idle timeout while the server prepares the response', async () => {
+  const stall = { clock: systemClock, timeoutMs: 60_000 }
+  const { responseAt, connectIdle, sockets } = await serve({ stall })
+  connectIdle()
+  const response = await responseAt(0)
+  expect(sockets[0]?.timeout).toBe(0)
+  response.end(hugeText)
+  response[Symbol.dispose]()
+  expect(sockets[0]?.timeout).toBe(stall.timeoutMs)
 })
 
 it('shutdown aborts the signal, and leaves the response open for its last part', async () => {

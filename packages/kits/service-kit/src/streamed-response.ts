@@ -6,8 +6,8 @@ export interface StreamedResponseOptions {
   /** Also aborts the response's `signal`. */
   readonly shutdown?: AbortSignal
   /**
-   * Replaces the server's idle timeout. The response may then be silent for any time, and a client
-   * that reads nothing of a write for `timeoutMs` is disconnected.
+   * Replaces the server's idle timeout. The response may then be silent for any time, even before
+   * it begins, and a client that reads nothing of a write for `timeoutMs` is disconnected.
    */
   readonly stall?: { readonly clock: Clock; readonly timeoutMs: number }
 }
@@ -45,6 +45,8 @@ export class StreamedResponse implements Disposable {
     socket.setMaxListeners(0).once('close', onClose)
     if (socket.destroyed) onClose()
     this.#resources.defer(() => socket.off('close', onClose))
+    // Without the idle timeout, TCP detects a client that has vanished.
+    if (stall) socket.setTimeout(0).setKeepAlive(true, keepAliveDelayMs)
     if (shutdown) this.#resources.use(addAbortListener(shutdown, () => this.#ending.abort()))
   }
 
@@ -70,10 +72,7 @@ export class StreamedResponse implements Disposable {
   begin(contentType = String(this.#reply.getHeader('content-type'))): void {
     if (this.#hasBegun) return
     this.#hasBegun = true
-    const { raw, request } = this.#reply.hijack()
-    // Without the idle timeout, TCP detects a client that has vanished.
-    if (this.#stall) request.socket.setTimeout(0).setKeepAlive(true, keepAliveDelayMs)
-    raw.writeHead(200, {
+    this.#reply.hijack().raw.writeHead(200, {
       'content-type': contentType,
       'cache-control': 'no-store',
       'x-accel-buffering': 'no',
@@ -112,7 +111,10 @@ export class StreamedResponse implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    if (this.#hasBegun && !this.#reply.raw.writableEnded) this.end()
+    const { raw } = this.#reply
+    if (this.#hasBegun && !raw.writableEnded) this.end()
+    // A client may also stall in an ordinary response.
+    if (this.#stall && !this.#hasBegun) raw.setTimeout(this.#stall.timeoutMs)
     this.#resources.dispose()
   }
 
