@@ -1,7 +1,11 @@
 // Tiered storage on a real S3 server.
 import { spawn } from 'node:child_process'
-import { hash } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingHttpHeaders, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
+import { buffer } from 'node:stream/consumers'
 import type { ObjectStore } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { openObjectStore } from '@naru/broker/node'
@@ -41,8 +45,12 @@ function settingsOf(url: string): Record<string, string> {
   }
 }
 
-async function openStore(url: string): Promise<ObjectStore> {
-  const settings = { ...settingsOf(url), 'naru.remote.storage.request.timeout.ms': '120000' }
+async function openStore(url: string, changes: Record<string, string> = {}): Promise<ObjectStore> {
+  const settings = {
+    ...settingsOf(url),
+    'naru.remote.storage.request.timeout.ms': '120000',
+    ...changes,
+  }
   const store = await openObjectStore(
     resolveConfig(Object.entries(settings).map(([name, value]) => ({ name, value, where: name }))),
   )
@@ -50,11 +58,50 @@ async function openStore(url: string): Promise<ObjectStore> {
   return store
 }
 
+/** Returns the settings of a proxy, which lets `inspect` see and change each request. */
+async function proxy(inspect: (headers: IncomingHttpHeaders, body: Buffer) => void) {
+  const listener = createServer(async (incoming, response) => {
+    const { method, url, headers } = incoming
+    const body = await buffer(incoming)
+    inspect(headers, body)
+    request(server.url + url, { method, headers }, (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode as number, reply.headers)),
+    )
+      .on('error', () => response.destroy())
+      .end(body)
+  })
+  await once(listener.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => listener.close().closeAllConnections())
+  const { port } = listener.address() as AddressInfo
+  return { 'naru.remote.storage.s3.endpoint': `http://127.0.0.1:${port}` }
+}
+
 describe('S3Store', () => {
   let count = 0
   objectStoreContract(() => {
     const url = `s3://files/contract/${count++}`
     return { connect: () => openStore(url) }
+  })
+
+  it('uploads a segment with a CRC-32C, by which the server rejects a damaged one', async () => {
+    const content = randomBytes(3 << 20)
+    const trailers: unknown[] = []
+    let isDamaging = false
+    const inspect = (headers: IncomingHttpHeaders, body: Buffer) => {
+      if (body.length < content.length) return
+      trailers.push(headers['x-amz-trailer'])
+      if (isDamaging) body.writeUInt8(body.readUInt8(1_000) ^ 1, 1_000)
+    }
+    const store = await openStore('s3://files/checksums', await proxy(inspect))
+    await store.put('intact', [Buffer.from(content)])
+    expect((await store.get('intact'))?.bytes.equals(content)).toBe(true)
+    isDamaging = true
+    await expect(store.put('damaged', [Buffer.from(content)])).rejects.toMatchObject({
+      code: 'UNAVAILABLE',
+      message: expect.stringContaining('Digest'),
+    })
+    expect(new Set(trailers)).toEqual(new Set(['x-amz-checksum-crc32c']))
+    expect(await keysOf(store, '')).toEqual(['intact'])
   })
 })
 

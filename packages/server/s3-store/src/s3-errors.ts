@@ -30,7 +30,13 @@ const remedies = new Map([
 ])
 
 /** Errors with a 4xx status that a retry can overcome. */
-const transientNames = ['RequestTimeout', 'BadDigest', 'IncompleteBody', 'Throttling']
+const transientNames = [
+  'RequestTimeout',
+  'BadDigest',
+  'InvalidDigest',
+  'IncompleteBody',
+  'Throttling',
+]
 const transientStatuses = [408, 409, 429, 499]
 
 export function statusOf(error: unknown): number | undefined {

@@ -1,12 +1,24 @@
 /** The requests of an `S3Store`. Methods reject with the errors of the AWS SDK. */
-import { createHash, hash } from 'node:crypto'
-import { Readable } from 'node:stream'
+import { hash } from 'node:crypto'
+import type { Readable } from 'node:stream'
 import type { GetObjectCommandOutput, S3 } from '@aws-sdk/client-s3'
 import { type ByteRange, maxKeysPerRequest, maxObjectBytes, type ObjectListing } from '@naru/base'
 import { statusOf } from './s3-errors.ts'
+import {
+  type HttpRequest,
+  minTrailerBytes,
+  type Payload,
+  putCommand,
+  sizeOf,
+  type TrailerSupport,
+  withMd5,
+  withTrailer,
+} from './s3-upload.ts'
 
 const maxSockets = 32
 const maxAttempts = 3
+/** Exists only during a probe, or until the next one if that was interrupted. */
+const probeKey = 'checksum-probe'
 
 export interface S3Options {
   readonly bucket: string
@@ -35,7 +47,7 @@ export async function createClient(options: S3Options): Promise<S3> {
     // The credential chain gets these options, and would otherwise reuse files read earlier.
     ...(credentials ? { credentials } : { ignoreCache: true }),
     maxAttempts,
-    // Not every store knows the newer checksums, and SeaweedFS accepts a wrong one.
+    // Not every store knows the newer checksums. See s3-upload.ts.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     // With `Expect: 100-continue`, each upload would open a connection.
@@ -58,19 +70,21 @@ export async function createClient(options: S3Options): Promise<S3> {
   return client
 }
 
-interface HttpRequest {
-  readonly headers: Record<string, string>
-  readonly body?: string | Uint8Array
-}
-
 export class S3Requests {
   readonly #client: S3
   readonly #bucket: string
   readonly #prefix: string
   readonly #options: { readonly abortSignal: AbortSignal }
+  readonly #trailers: TrailerSupport
 
-  constructor(client: S3, { bucket, prefix }: S3Options, abortSignal: AbortSignal) {
+  constructor(
+    client: S3,
+    { bucket, prefix }: S3Options,
+    abortSignal: AbortSignal,
+    trailers: TrailerSupport,
+  ) {
     this.#client = client
+    this.#trailers = trailers
     this.#bucket = bucket
     this.#prefix = prefix
     this.#options = { abortSignal }
@@ -98,10 +112,9 @@ export class S3Requests {
   }
 
   async put(key: string, parts: readonly Uint8Array[]): Promise<void> {
-    const { $metadata } = await this.#client.send(
-      await putCommand(this.#object(key), parts),
-      this.#options,
-    )
+    const hasTrailer =
+      sizeOf(parts) >= minTrailerBytes && (await this.#trailers.check(() => this.#probeTrailers()))
+    const { $metadata } = await this.#upload(key, hasTrailer ? withTrailer(parts) : withMd5(parts))
     // Frees the parts before this thread's next garbage collection. The socket of a failed attempt
     // may still be reading them.
     if ($metadata.attempts === 1)
@@ -149,6 +162,24 @@ export class S3Requests {
     throw Object.assign(new Error(failure.Message), { name: failure.Code ?? 'Error' })
   }
 
+  async #upload(key: string, payload: Payload) {
+    return this.#client.send(await putCommand(this.#object(key), payload), this.#options)
+  }
+
+  /** Whether the store rejects a wrong trailer and accepts a right one. Rejects in an outage. */
+  async #probeTrailers(): Promise<boolean> {
+    const parts = [Buffer.from(probeKey)]
+    const isAccepted = (payload: Payload) =>
+      this.#upload(probeKey, payload).then(
+        () => this.delete([probeKey]).then(() => true),
+        (error: unknown) => {
+          if ([400, 501].includes(statusOf(error) ?? 0)) return false
+          throw error
+        },
+      )
+    return !(await isAccepted(withTrailer(parts, 0))) && isAccepted(withTrailer(parts))
+  }
+
   async #getObject(key: string, Range: string | undefined) {
     try {
       return await this.#client.getObject({ ...this.#object(key), Range }, this.#options)
@@ -162,32 +193,6 @@ export class S3Requests {
   #object(key: string) {
     return { Bucket: this.#bucket, Key: this.#prefix + key }
   }
-}
-
-/** Sends the parts as a stream, which saves a copy of each segment. */
-async function putCommand(object: { Bucket: string; Key: string }, parts: readonly Uint8Array[]) {
-  const { PutObjectCommand } = await import('@aws-sdk/client-s3')
-  const command = new PutObjectCommand({
-    ...object,
-    ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
-    ContentMD5: parts.reduce((md5, part) => md5.update(part), createHash('md5')).digest('base64'),
-  })
-  // The signature covers Content-MD5, so a second digest would add only CPU time.
-  command.middlewareStack.add(
-    (next) => (args) => {
-      const { headers } = args.request as HttpRequest
-      headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD'
-      return next(args)
-    },
-    { step: 'build' },
-  )
-  // The SDK does not retry a request with a stream. This step runs later, once for each attempt.
-  command.middlewareStack.add(
-    (next) => (args) =>
-      next({ ...args, request: { ...(args.request as HttpRequest), body: Readable.from(parts) } }),
-    { step: 'deserialize' },
-  )
-  return command
 }
 
 /** The result has memory of its own, which can be transferred. */

@@ -8,8 +8,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Worker } from 'node:worker_threads'
+import { crc32c } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
+import type { S3Options } from './s3-requests.ts'
 import { S3Store } from './s3-store.ts'
 
 type Handler = (response: ServerResponse, request: IncomingMessage, body: Buffer) => unknown
@@ -51,7 +53,7 @@ it('starts its thread on the first call', async () => {
 
 it('sends a signed Content-MD5 with each attempt, and transfers large parts', async () => {
   const shared = randomBytes(100_000)
-  const parts = [randomBytes(2 << 20).subarray(0, -9), shared.subarray(0, 10)]
+  const parts = [randomBytes(200_000).subarray(0, -9), shared.subarray(0, 10)]
   const digest = hash('md5', Buffer.concat(parts), 'base64')
   const attempts: unknown[] = []
   handle = (response, { url, headers }, body) => {
@@ -167,4 +169,64 @@ it('follows the AWS credentials file', async () => {
     await renewed.get('a')
   }
   expect(keyIds).toEqual(['first', 'the-second'])
+})
+
+function openStore(options: Partial<S3Options> = {}): S3Store {
+  const defaults = { ...location, isPathStyle: true, credentials, timeoutMs: 90_000 }
+  return new S3Store({ ...defaults, ...options }, clock)
+}
+
+/** Decodes `aws-chunked` as Amazon S3 does. Returns undefined if the checksum is wrong. */
+function decodeChunks(body: Buffer): Buffer | undefined {
+  const chunks: Buffer[] = []
+  let position = 0
+  for (;;) {
+    const start = body.indexOf('\r\n', position) + 2
+    const length = Number(`0x${body.subarray(position, start - 2)}`)
+    if (length === 0) break
+    expect(chunks.at(-1)?.length ?? 8_192).toBeGreaterThanOrEqual(8_192)
+    chunks.push(body.subarray(start, start + length))
+    position = start + length + 2
+  }
+  const trailer = /^0\r\nx-amz-checksum-crc32c:(\S+)\r\n\r\n$/.exec(`${body.subarray(position)}`)
+  const content = Buffer.concat(chunks)
+  const checksum = Buffer.from(`${trailer?.[1]}`, 'base64').readUInt32BE()
+  return checksum === crc32c(content) ? content : undefined
+}
+
+it.each([
+  { trailers: 'verifies', checksum: 'CRC32C', probes: 2 },
+  { trailers: 'ignores', checksum: 'MD5', probes: 1 },
+  { trailers: 'rejects', checksum: 'MD5', probes: 2 },
+  { trailers: 'forbids', checksum: 'MD5', probes: 1 },
+])('sends $checksum to a store that $trailers trailers', async ({ trailers, checksum, probes }) => {
+  const objects = new Map<string, string>()
+  const checksums: unknown[] = []
+  let probeCount = 0
+  handle = (response, { method, url = '', headers }, body) => {
+    if (method === 'POST') {
+      objects.delete(`${/<Key>prefix\/(.*)<\/Key>/.exec(`${body}`)?.[1]}`)
+      return response.end('<DeleteResult></DeleteResult>')
+    }
+    const key = `${/prefix\/([^?]*)/.exec(url)?.[1]}`
+    if (key === 'checksum-probe') probeCount++
+    else checksums.push(headers['content-md5'] ? 'MD5' : headers['x-amz-sdk-checksum-algorithm'])
+    const isDecoded = headers['x-amz-trailer'] !== undefined && trailers !== 'ignores'
+    if (isDecoded && trailers !== 'verifies')
+      return response.writeHead(trailers === 'rejects' ? 501 : 403).end()
+    const content = isDecoded ? decodeChunks(body) : body
+    if (content === undefined) return response.writeHead(400).end()
+    if (isDecoded) expect(headers['x-amz-decoded-content-length']).toBe(String(content.length))
+    objects.set(key, hash('sha1', content))
+    return response.end()
+  }
+  await using probing = openStore()
+  const expected = new Map<string, string>()
+  for (const sizes of [[1 << 20], [5, 0, 2 << 20, 7], [(1 << 20) - 1, 1, 1 << 20]]) {
+    const parts = sizes.map((size) => randomBytes(size))
+    expected.set(sizes.join('-'), hash('sha1', Buffer.concat(parts)))
+    await probing.put(sizes.join('-'), parts)
+  }
+  expect(objects).toEqual(expected)
+  expect([checksums, probeCount]).toEqual([Array(3).fill(checksum), probes])
 })

@@ -4,6 +4,7 @@ import { awsFilesVersion } from '@naru/platform/config-providers'
 import { startBufferCollector } from '@naru/runtime/garbage-collection'
 import { classify, type Failure } from './s3-errors.ts'
 import { createClient, type S3Options, S3Requests } from './s3-requests.ts'
+import { TrailerSupport } from './s3-upload.ts'
 
 /**
  * The main thread imports this module too, which puts it into Node's compile cache. A worker that
@@ -43,11 +44,12 @@ function serve(port: MessagePort, options: S3Options): void {
     filesVersion = latest
     return client
   }
+  const trailers = new TrailerSupport()
   const calls = new Map<number, AbortController>()
   const handle = async ({ id, method, args }: Call) => {
     const controller = new AbortController()
     calls.set(id, controller)
-    const requests = new S3Requests(await currentClient(), options, controller.signal)
+    const requests = new S3Requests(await currentClient(), options, controller.signal, trailers)
     try {
       const value = await Reflect.apply(requests[method], requests, args)
       const bytes = value?.bytes ?? value
