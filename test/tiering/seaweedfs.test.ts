@@ -6,6 +6,7 @@ import { createServer, type IncomingHttpHeaders, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
+import { S3 } from '@aws-sdk/client-s3'
 import type { ObjectStore } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { openObjectStore } from '@naru/broker/node'
@@ -102,6 +103,33 @@ describe('S3Store', () => {
     })
     expect(new Set(trailers)).toEqual(new Set(['x-amz-checksum-crc32c']))
     expect(await keysOf(store, '')).toEqual(['intact'])
+  })
+
+  it('encrypts all objects, and gives a storage class only to large segments', async () => {
+    const { url: endpoint, credentials } = server
+    const client = new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true })
+    onTestFinished(() => client.destroy())
+    const store = await openStore('s3://files/options', {
+      'naru.remote.storage.s3.encryption': 'sse-s3',
+      'naru.remote.storage.s3.storage.class': 'STANDARD_IA',
+      'naru.remote.storage.segment.bytes': String(2 << 20),
+    })
+    const content = randomBytes(1 << 20)
+    for (const key of ['logs/large', 'shared/large', 'backups/large'])
+      await store.put(key, [Buffer.from(content)])
+    await store.put('logs/small', [Buffer.from(content.subarray(1))])
+    const version = await store.replace('logs/manifest', Buffer.of(1), undefined)
+    await store.replace('logs/manifest', content, version)
+
+    for (const key of await keysOf(store, '')) {
+      const object = await client.headObject({ Bucket: 'files', Key: `options/${key}` })
+      expect([object.ServerSideEncryption, object.StorageClass ?? 'STANDARD'], key).toEqual([
+        'AES256',
+        key === 'logs/large' ? 'STANDARD_IA' : 'STANDARD',
+      ])
+    }
+    const range = await store.getRange('logs/large', { position: 100_001, length: 99 })
+    expect(range).toEqual(content.subarray(100_001, 100_100))
   })
 })
 

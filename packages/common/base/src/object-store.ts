@@ -40,7 +40,7 @@ export const maxObjectBytes = 512 << 20
 
 export interface StoredObject {
   readonly bytes: Buffer
-  /** Differs for different content, like an ETag. */
+  /** Differs for different content, like an ETag. With SSE-KMS, it differs after any write. */
   readonly version: string
 }
 

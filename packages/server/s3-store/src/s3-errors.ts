@@ -11,6 +11,7 @@ const keys = 'naru.remote.storage.s3.access.key.id and naru.remote.storage.s3.se
 const checkCredentials = `Check ${keys}, or the AWS credentials of the environment`
 const checkRegion = 'Set naru.remote.storage.s3.region to the region of the bucket'
 const checkEndpoint = 'Check naru.remote.storage.s3.endpoint and the state of the store'
+const checkKmsKey = 'Check the key of naru.remote.storage.s3.encryption, and its state in KMS'
 
 const remedies = new Map([
   ['CredentialsProviderError', `Set ${keys}, or provide AWS credentials in the environment`],
@@ -27,6 +28,11 @@ const remedies = new Map([
   ['PermanentRedirect', checkRegion],
   ['AuthorizationHeaderMalformed', checkRegion],
   ['NotImplemented', 'Use a store, or a version of it, with conditional writes'],
+  ['NotEncrypted', 'Use a store with that encryption, or unset naru.remote.storage.s3.encryption'],
+  ['KMS.NotFoundException', checkKmsKey],
+  ['KMS.DisabledException', checkKmsKey],
+  ['KMS.KMSInvalidStateException', checkKmsKey],
+  ['InvalidStorageClass', 'Set naru.remote.storage.s3.storage.class to a class of this store'],
 ])
 
 /** Errors with a 4xx status that a retry can overcome. */
@@ -36,6 +42,8 @@ const transientNames = [
   'InvalidDigest',
   'IncompleteBody',
   'Throttling',
+  'ThrottlingException',
+  'KMS.ThrottlingException',
 ]
 const transientStatuses = [408, 409, 429, 499]
 

@@ -1,7 +1,12 @@
 /** The requests of an `S3Store`. Methods reject with the errors of the AWS SDK. */
 import { hash } from 'node:crypto'
 import type { Readable } from 'node:stream'
-import type { GetObjectCommandOutput, S3 } from '@aws-sdk/client-s3'
+import type {
+  GetObjectCommandOutput,
+  PutObjectCommandOutput,
+  S3,
+  StorageClass,
+} from '@aws-sdk/client-s3'
 import { type ByteRange, maxKeysPerRequest, maxObjectBytes, type ObjectListing } from '@naru/base'
 import { statusOf } from './s3-errors.ts'
 import {
@@ -32,6 +37,12 @@ export interface S3Options {
   readonly isPathStyle: boolean
   /** Undefined selects the SDK's credential chain. */
   readonly credentials: { accessKeyId: string; secretAccessKey: string } | undefined
+  /** Undefined leaves the encryption to the bucket's default. */
+  readonly encryption?:
+    | { algorithm: 'AES256' | 'aws:kms'; kmsKeyId?: string | undefined }
+    | undefined
+  /** The class of the objects that `put` writes below `prefix` with at least `minBytes`. */
+  readonly storageClass?: { name: string; prefix: string; minBytes: number } | undefined
   /** The deadline of a call, including its retries and its body. */
   readonly timeoutMs: number
 }
@@ -76,15 +87,19 @@ export class S3Requests {
   readonly #prefix: string
   readonly #options: { readonly abortSignal: AbortSignal }
   readonly #trailers: TrailerSupport
+  readonly #encryption: S3Options['encryption']
+  readonly #storageClass: S3Options['storageClass']
 
   constructor(
     client: S3,
-    { bucket, prefix }: S3Options,
+    { bucket, prefix, encryption, storageClass }: S3Options,
     abortSignal: AbortSignal,
     trailers: TrailerSupport,
   ) {
     this.#client = client
     this.#trailers = trailers
+    this.#encryption = encryption
+    this.#storageClass = storageClass
     this.#bucket = bucket
     this.#prefix = prefix
     this.#options = { abortSignal }
@@ -112,9 +127,11 @@ export class S3Requests {
   }
 
   async put(key: string, parts: readonly Uint8Array[]): Promise<void> {
+    const sizeBytes = sizeOf(parts)
     const hasTrailer =
-      sizeOf(parts) >= minTrailerBytes && (await this.#trailers.check(() => this.#probeTrailers()))
-    const { $metadata } = await this.#upload(key, hasTrailer ? withTrailer(parts) : withMd5(parts))
+      sizeBytes >= minTrailerBytes && (await this.#trailers.check(() => this.#probeTrailers()))
+    const payload = hasTrailer ? withTrailer(parts) : withMd5(parts)
+    const { $metadata } = await this.#upload(key, payload, this.#classOf(key, sizeBytes))
     // Frees the parts before this thread's next garbage collection. The socket of a failed attempt
     // may still be reading them.
     if ($metadata.attempts === 1)
@@ -123,8 +140,8 @@ export class S3Requests {
 
   async replace(key: string, Body: Uint8Array, version: string | undefined): Promise<string> {
     const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
-    const request = { ...this.#object(key), ...condition, Body }
-    return versionOf(await this.#client.putObject(request, this.#options))
+    const request = { ...this.#newObject(key), ...condition, Body }
+    return versionOf(this.#checkEncrypted(await this.#client.putObject(request, this.#options)))
   }
 
   async list(prefix: string, startAfter: string | undefined): Promise<ObjectListing> {
@@ -162,8 +179,24 @@ export class S3Requests {
     throw Object.assign(new Error(failure.Message), { name: failure.Code ?? 'Error' })
   }
 
-  async #upload(key: string, payload: Payload) {
-    return this.#client.send(await putCommand(this.#object(key), payload), this.#options)
+  async #upload(key: string, payload: Payload, StorageClass?: StorageClass) {
+    const command = await putCommand({ ...this.#newObject(key), StorageClass }, payload)
+    return this.#checkEncrypted(await this.#client.send(command, this.#options))
+  }
+
+  #classOf(key: string, sizeBytes: number): StorageClass | undefined {
+    const rule = this.#storageClass
+    const applies = rule !== undefined && key.startsWith(rule.prefix) && sizeBytes >= rule.minBytes
+    return applies ? (rule.name as StorageClass) : undefined
+  }
+
+  /** A store that ignores the header would otherwise keep all records in plain text, unnoticed. */
+  #checkEncrypted(response: PutObjectCommandOutput): PutObjectCommandOutput {
+    const expected = this.#encryption?.algorithm
+    const { ServerSideEncryption: actual = 'none' } = response
+    if (expected === undefined || actual === expected) return response
+    const message = `The store must confirm the encryption ${expected}, got ${actual}`
+    throw Object.assign(new Error(message), { name: 'NotEncrypted' })
   }
 
   /** Whether the store rejects a wrong trailer and accepts a right one. Rejects in an outage. */
@@ -188,6 +221,11 @@ export class S3Requests {
       if ((error as Error).name === 'NoSuchKey') return undefined
       throw error
     }
+  }
+
+  #newObject(key: string) {
+    const { algorithm, kmsKeyId } = this.#encryption ?? {}
+    return { ...this.#object(key), ServerSideEncryption: algorithm, SSEKMSKeyId: kmsKeyId }
   }
 
   #object(key: string) {

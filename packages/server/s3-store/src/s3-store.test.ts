@@ -230,3 +230,24 @@ it.each([
   expect(objects).toEqual(expected)
   expect([checksums, probeCount]).toEqual([Array(3).fill(checksum), probes])
 })
+
+it('encrypts every write, and fails unless the store confirms that', async () => {
+  const name = 'x-amz-server-side-encryption'
+  await using encrypting = openStore({ encryption: { algorithm: 'aws:kms', kmsKeyId: 'alias/k' } })
+  const sent: unknown[] = []
+  handle = (response, { headers }) => {
+    sent.push([headers[name], headers[`${name}-aws-kms-key-id`]])
+    response.writeHead(200, { etag: '"1"', [name]: 'aws:kms' }).end()
+  }
+  const writes = () => [
+    encrypting.put('a', [Buffer.of(1)]),
+    encrypting.replace('b', Buffer.of(1), undefined),
+  ]
+  await Promise.all(writes())
+  await encrypting.get('a')
+  const encrypted = ['aws:kms', 'alias/k']
+  expect(sent).toEqual([encrypted, encrypted, [undefined, undefined]])
+  handle = ok
+  const reason = { code: 'MISCONFIGURED', message: expect.stringContaining('aws:kms, got none') }
+  expect(await Promise.allSettled(writes())).toMatchObject([{ reason }, { reason }])
+})

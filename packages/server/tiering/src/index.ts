@@ -1,4 +1,4 @@
-export { backupsRoot, manifestName } from '@naru/remote-log'
+export { backupsRoot, logsRoot, manifestName } from '@naru/remote-log'
 export { Backups, type StoragePeers } from './backup/backups.ts'
 export { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
 export { ClusterBucket, missingBucket } from './cluster-bucket.ts'

@@ -53,7 +53,10 @@ export async function takeMarker(
   const mayTake = restore?.phase !== 'comparing' && (history !== undefined || isRestoring(image))
   if (!mayTake || found.storeId !== own.storeId || found.ownerEpoch >= own.ownerEpoch) return found
   await probeConditionalWrites(store, found)
-  await writeMarker(store, own, found.version)
+  // With SSE-KMS, the probe has changed the version, although not the content.
+  const probed = await readMarker(store)
+  if (probed?.storeId === found.storeId && probed.ownerEpoch === found.ownerEpoch)
+    await writeMarker(store, own, probed.version)
   const marker = await readMarker(store)
   if (marker !== undefined && marker.ownerEpoch >= own.ownerEpoch) return marker
   throw new ObjectStoreError('CONFLICT', `Object ${store.location}/${markerKey} has changed`)

@@ -38,6 +38,8 @@ export class SimulatedObjectStore {
   isDown = false
   /** Imitates a store without conditional writes. */
   ignoredConditions: readonly ('If-Match' | 'If-None-Match')[] = []
+  /** Imitates SSE-KMS, with which a write of the same content changes the version. */
+  hasUniqueVersions = false
   /** Called as each request is sent. An error that it returns fails the request, without effect. */
   fault: ((request: ObjectRequest) => ObjectStoreError | undefined) | undefined
   /** Called after each change of an object. */
@@ -46,6 +48,7 @@ export class SimulatedObjectStore {
   readonly #random: SeededRandom
   readonly #objects = new Map<string, StoredObject>()
   #pendingWrites = 0
+  #lastVersion = 0
 
   constructor(clock: Clock, random: SeededRandom) {
     this.#clock = clock
@@ -165,7 +168,7 @@ export class SimulatedObjectStore {
     if (this.#objects.get(key)?.version !== version && !this.ignoredConditions.includes(condition))
       throw new ObjectStoreError('CONFLICT', `Object ${this.location}/${key} has changed`)
     this.#set(key, bytes, process)
-    return versionOf(bytes)
+    return this.#versionOf(bytes)
   }
 
   #list(prefix: string, startAfter: string): ObjectListing {
@@ -186,10 +189,16 @@ export class SimulatedObjectStore {
 
   #set(key: string, after: Buffer | undefined, process: Clock | undefined): void {
     const before = this.read(key)
+    this.#lastVersion++
     if (after === undefined) this.#objects.delete(key)
-    else this.#objects.set(key, { bytes: after, version: versionOf(after) })
+    else this.#objects.set(key, { bytes: after, version: this.#versionOf(after) })
     if (before !== undefined || after !== undefined)
       this.onChange?.({ key, before, after, process })
+  }
+
+  /** The version of the latest write. By default, equal content has equal versions. */
+  #versionOf(bytes: Buffer): string {
+    return this.hasUniqueVersions ? String(this.#lastVersion) : hash('md5', bytes)
   }
 
   #delayMs(): number {
@@ -199,11 +208,6 @@ export class SimulatedObjectStore {
   #unavailable(outcome: string): ObjectStoreError {
     return new ObjectStoreError('UNAVAILABLE', `A request to ${this.location} ${outcome}`)
   }
-}
-
-/** As with an ETag, equal content has equal versions. */
-function versionOf(bytes: Buffer): string {
-  return hash('md5', bytes)
 }
 
 function attempt<T>(apply: () => T): Outcome<T> {

@@ -60,6 +60,24 @@ export const remoteStorageKeys = [
     documentation: 'The secret of `naru.remote.storage.s3.access.key.id`.',
   },
   {
+    name: 'naru.remote.storage.s3.encryption',
+    ...string,
+    format: {
+      pattern: /^(sse-s3|sse-kms(:[!-~]+)?)?$/,
+      description: 'sse-s3, sse-kms, or sse-kms:KEY',
+    },
+    documentation:
+      "Server-side encryption of new objects: `sse-s3`, `sse-kms` with the key that AWS manages, or `sse-kms:KEY` with the id, alias or ARN of a key. If empty, the bucket's default applies.",
+  },
+  {
+    name: 'naru.remote.storage.s3.storage.class',
+    ...string,
+    default: 'STANDARD',
+    oneOf: ['STANDARD', 'STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'GLACIER_IR'],
+    documentation:
+      'Storage class of new segments of tiered topics that have at least 128 KiB and half of `naru.remote.storage.segment.bytes`. Archive classes are not allowed, because consumers could not read them.',
+  },
+  {
     name: 'naru.remote.storage.request.timeout.ms',
     ...int,
     default: '30000',

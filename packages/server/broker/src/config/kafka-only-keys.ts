@@ -48,7 +48,7 @@ export const unsupportedKeys: readonly UnsupportedKeyRule[] = [
   {
     names: ['rsm.config.encryption.enabled'],
     off: 'false',
-    reason: 'brokers do not encrypt remote records; enable encryption on the bucket',
+    reason: 'brokers do not encrypt remote records; set naru.remote.storage.s3.encryption',
   },
   { names: ['client.quota.callback.class'], reason: 'quotas cannot be customized' },
   {

@@ -16,6 +16,21 @@ it.each([
 })
 
 it.each([
+  ['', undefined],
+  ['sse-s3', { algorithm: 'AES256' }],
+  ['sse-kms', { algorithm: 'aws:kms' }],
+  ['sse-kms:arn:aws:kms:r:1:key/k', { algorithm: 'aws:kms', kmsKeyId: 'arn:aws:kms:r:1:key/k' }],
+])('parses the encryption %j', (text, encryption) => {
+  const { storeLocation } = parse('url=s3://bucket', `s3.encryption=${text}`)
+  expect(storeLocation?.type === 's3' && storeLocation.encryption).toEqual(encryption)
+})
+
+it.each([
+  [['url=s3://bucket', 's3.encryption=sse-kms:'], 'sse-kms:KEY'],
+  [['url=s3://bucket', 's3.storage.class=GLACIER'], 'GLACIER_IR'],
+  [['url=s3://bucket', 's3.storage.class=DEEP_ARCHIVE'], 'GLACIER_IR'],
+  [['url=file:///store', 's3.encryption=sse-s3'], 'needs an s3: URL'],
+  [['url=file:///store', 's3.storage.class=STANDARD_IA'], 'needs an s3: URL'],
   [['url=bucket'], 'must have the form'],
   [['url=file://relative'], 'must have the form'],
   [['url=s3://bucket/../other'], 'must have the form'],

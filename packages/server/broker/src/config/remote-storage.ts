@@ -18,6 +18,9 @@ export interface S3Location {
   readonly region: string | undefined
   readonly isPathStyle: boolean
   readonly credentials: { accessKeyId: string; secretAccessKey: string } | undefined
+  readonly encryption: { algorithm: 'AES256' | 'aws:kms'; kmsKeyId: string | undefined } | undefined
+  /** Undefined for the standard class. */
+  readonly storageClass: string | undefined
 }
 
 type GetSetting = (name: BrokerKeyName) => SourcedSetting
@@ -35,7 +38,14 @@ export function resolveStoreLocation(
     if (enable.text !== 'true' || isController) return undefined
     throw invalid(enable, `needs ${url.name}, as s3://bucket/prefix or file:///directory`)
   }
-  if (/^file:\/\/\/[^?#]+$/.test(url.text)) return { type: 'file', path: pathOf(url) }
+  const encryption = getSetting('naru.remote.storage.s3.encryption')
+  const storageClass = getSetting('naru.remote.storage.s3.storage.class')
+  if (/^file:\/\/\/[^?#]+$/.test(url.text)) {
+    if (encryption.text !== '') throw invalid(encryption, `needs an s3: URL in ${url.name}`)
+    if (storageClass.text !== 'STANDARD')
+      throw invalid(storageClass, `needs an s3: URL in ${url.name}`)
+    return { type: 'file', path: pathOf(url) }
+  }
   const [, bucket, path] = s3Url.exec(url.text) ?? []
   if (bucket === undefined)
     throw invalid(url, 'must have the form s3://bucket/prefix or file:///directory')
@@ -47,7 +57,15 @@ export function resolveStoreLocation(
     region: getSetting('naru.remote.storage.s3.region').text || undefined,
     isPathStyle: getSetting('naru.remote.storage.s3.path.style.access.enabled').text === 'true',
     credentials: credentialsOf(getSetting),
+    encryption: encryptionOf(encryption),
+    storageClass: storageClass.text === 'STANDARD' ? undefined : storageClass.text,
   }
+}
+
+function encryptionOf({ text }: SourcedSetting): S3Location['encryption'] {
+  if (text === '') return undefined
+  const kmsKeyId = text.slice('sse-kms:'.length) || undefined
+  return { algorithm: text === 'sse-s3' ? 'AES256' : 'aws:kms', kmsKeyId }
 }
 
 function pathOf(url: SourcedSetting): string {

@@ -1,11 +1,13 @@
 import type { ObjectStore } from '@naru/base'
 import { ConfigError } from '@naru/model'
 import { foregroundClock, nodeFileSystem, systemRandom } from '@naru/platform'
-import { DirectoryStore } from '@naru/tiering'
+import { DirectoryStore, logsRoot } from '@naru/tiering'
 import type { BrokerConfig } from '../config/config.ts'
 import type { SecretWatch } from '../security/secret-watch.ts'
 
 const where = 'naru.remote.storage.url'
+/** Amazon S3 bills a smaller object of an infrequent-access class at this size. */
+const minBilledBytes = 128 << 10
 
 /**
  * Opens the store at `naru.remote.storage.url`, even if tiered storage is disabled. Sends no
@@ -30,7 +32,11 @@ export async function openObjectStore(
     const message = 'An s3: URL requires the package @naru/s3-store'
     throw new ConfigError('NARU-CFG-002', { message, where, hint: 'See docs/guides/INSTALL.md' })
   })
-  const store = new S3Store({ ...location, timeoutMs }, foregroundClock)
+  // Small segments and backups may be replaced before the minimum duration that a class bills.
+  const minBytes = Math.max(minBilledBytes, config.get('naru.remote.storage.segment.bytes') / 2)
+  const { storageClass: name } = location
+  const storageClass = name === undefined ? undefined : { name, prefix: logsRoot, minBytes }
+  const store = new S3Store({ ...location, storageClass, timeoutMs }, foregroundClock)
   secrets?.add({
     async update({ storeLocation }) {
       if (storeLocation?.type === 's3' && storeLocation.credentials)

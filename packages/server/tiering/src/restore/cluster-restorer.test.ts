@@ -45,6 +45,13 @@ it('reaches the same state after an outage from any request on, and a rerun', as
   }
 })
 
+it('takes over a store in which every write changes the version, as with SSE-KMS', async () => {
+  const { store, newCluster } = await setUp()
+  store.hasUniqueVersions = true
+  expect(await newCluster('new').restore()).toMatchObject({ report: undefined })
+  expect(JSON.parse(`${store.read(markerKey)}`)).toMatchObject({ clusterId: 'new' })
+})
+
 it('does not take over again once it is complete and its report is gone', async () => {
   const { store, newCluster } = await setUp()
   const { image, restore } = newCluster('new')
