@@ -14,6 +14,7 @@ import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { webConsole } from '@naru/console'
+import { fetchQuotaKey } from '@naru/model'
 import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
@@ -137,6 +138,21 @@ it('a deleted and a corrupted object are reported until they are restored', asyn
   await expect.poll(() => readAll(new AbortController().signal), polling).toBe(recordCount)
   expect(await cliJson('storage', 'verify', '--deep')).toMatchObject({ code: 0, healthy: true })
   await expect.poll(states, polling).toEqual(['ok', 'ok', 'ok'])
+})
+
+it('a fetch quota delays a healthy reader until it is deleted', async () => {
+  const setQuota = (value: string | undefined) =>
+    client.admin.configs.alter({ kind: 'broker', name: '' }, { [fetchQuotaKey]: value })
+  const throttled = () => metric('naru_remote_throttled_seconds_total{quota="fetch"}')
+  const read = () => readAll(AbortSignal.timeout(polling.timeout))
+  await setQuota('1')
+  const reading = (async () => {
+    while ((await throttled()) === 0) expect(await read()).toBe(recordCount)
+  })()
+  await expect.poll(throttled, polling).toBeGreaterThan(0)
+  expect(await states()).toEqual(['ok', 'ok', 'ok'])
+  await setQuota(undefined)
+  await reading
 })
 
 it('a verification reports the records that an outdated manifest lacks', async () => {

@@ -1,6 +1,7 @@
 /** Dynamic broker configs (KIP-226): stored in the metadata, per broker or cluster-wide. */
 import { acceptedKeys } from './broker-keys/accepted-keys.ts'
 import { brokerConfigKeys } from './broker-keys/config-keys.ts'
+import { copyQuotaKey, fetchQuotaKey } from './broker-keys/remote-storage-keys.ts'
 import type { ConfigKey } from './config-key.ts'
 import { topicConfigKeys } from './topic-config.ts'
 
@@ -71,6 +72,8 @@ const dynamicNames = new Set([
   'log.cleaner.threads',
   'max.connections.per.ip.overrides',
   'producer.id.expiration.ms',
+  copyQuotaKey,
+  fetchQuotaKey,
   'transaction.partition.verification.enable',
   // No effect, but dynamic in Kafka and commonly set by provisioning tools.
   'background.threads',

@@ -25,6 +25,7 @@ import { openLogDirectories } from './log-directories.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 import type { StorageStamps } from './storage/storage-stamps.ts'
+import { startStoreTraffic } from './store-traffic.ts'
 import { startTiering, type Tiering } from './tiering.ts'
 
 export interface PartitionComponents extends CoordinatorComponents {
@@ -70,7 +71,8 @@ export async function startPartitions(
     unlessStalled(options, config.metadataDir, highWatermarks[Symbol.asyncDispose]()),
   )
   const replication = disposables.use(createReplication(replicationOptions(options), metadata))
-  const tiering = startTiering(options, metadata, disposables)
+  const storeTraffic = startStoreTraffic(options, dynamicConfig, disposables)
+  const tiering = startTiering(options, metadata, disposables, storeTraffic)
   const isRejoining = isRejoiningBroker(metadata.image, config.nodeId)
   const producerLimit = new ProducerLimit(options, config.get('naru.producer.state.max.entries'))
   const partitions = new Partitions({

@@ -22,6 +22,7 @@ import {
 } from '@naru/tiering'
 import type { BrokerContext } from './context.ts'
 import { remoteCacheBytes } from './memory.ts'
+import type { StoreTraffic } from './store-traffic.ts'
 
 const chunkBytes = 1 << 20
 const pageSize = 256
@@ -30,6 +31,7 @@ const tasksPerMarkerCheck = 10
 
 export interface Tiering {
   readonly bucket: Bucket
+  readonly traffic: StoreTraffic
   readonly remoteLogs: LeaderRemoteLogs
   readonly backupLoader: BackupLoader
   readonly restorer: ClusterRestorer
@@ -45,8 +47,10 @@ export function startTiering(
   options: BrokerContext,
   metadata: MetadataRuntime,
   disposables: AsyncDisposableStack,
+  traffic: StoreTraffic,
 ): Tiering {
-  const { objectStore: store, clock, random, onFatal } = options
+  const { clock, random, onFatal } = options
+  const { store } = traffic
   const logger = options.logger.child('tiering')
   const settings = tieringSettings(options)
   let bucket = missingBucket()
@@ -81,6 +85,7 @@ export function startTiering(
     random,
     logger,
     onFatal,
+    fetchQuota: traffic.quotas.fetch,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
     manifests: {
       has: ({ remoteLogId, partition }) =>
@@ -97,6 +102,7 @@ export function startTiering(
   const backups = store && new Backups({ ...ports, shared }, { loader: backupLoader, restorer })
   return {
     bucket,
+    traffic,
     remoteLogs: disposables.use(remoteLogs),
     backupLoader,
     restorer,

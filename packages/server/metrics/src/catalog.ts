@@ -135,6 +135,10 @@ const tiering = {
   kafka_server_brokertopicmetrics_remotefetcherrors_total: counter('Failed downloads.', 'topic'),
   naru_remote_downloaded_bytes_total: counter('Downloaded batch and index bytes.', 'topic'),
   naru_remote_lost_reads_total: counter('Downloads of a missing or corrupt object.', 'topic'),
+  naru_remote_throttled_seconds_total: counter(
+    'Time during which the `copy` or the `fetch` quota has delayed a transfer.',
+    'quota',
+  ),
   naru_backups_stale: gauge('1 if a backup that this broker writes has failed or is overdue.'),
   naru_remote_deletions_failing: gauge('1 if this broker cannot delete a deleted remote log.'),
   naru_remote_cache_used_bytes: gauge('Memory of the read cache and of running downloads.'),

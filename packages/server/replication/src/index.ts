@@ -1,3 +1,4 @@
+export { ByteQuota } from './byte-quota.ts'
 export { FollowerReplica, type StartState } from './follower-replica.ts'
 export { LeaderReplica } from './leader-replica.ts'
 export { LeaderStreams } from './leader-streams.ts'

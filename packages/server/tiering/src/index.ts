@@ -16,6 +16,8 @@ export {
 } from './marker.ts'
 export { PartitionObjects } from './partition-objects.ts'
 export type { Bucket, ClusterPorts, TieringSettings } from './ports.ts'
+export { RemoteQuota } from './quotas/remote-quota.ts'
+export { throttleUploads } from './quotas/throttled-store.ts'
 export type { Repair, RepairRequest } from './repair/repair.ts'
 export { BackupLoader } from './restore/backup-loader.ts'
 export {

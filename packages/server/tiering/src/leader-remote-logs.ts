@@ -7,6 +7,7 @@ import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
 import { Sweeper } from './leader/sweeper.ts'
 import { PartitionObjects } from './partition-objects.ts'
 import type { Bucket, Leadership, ManifestRegistry, TieringSettings } from './ports.ts'
+import type { RemoteQuota } from './quotas/remote-quota.ts'
 import { ReadCache } from './reads/read-cache.ts'
 import type { SharedUploads } from './shared/shared-uploads.ts'
 
@@ -27,6 +28,7 @@ export interface LeaderRemoteLogsOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  readonly fetchQuota?: RemoteQuota | undefined
   /** See {@link RemoteLogs.idOf}. */
   readonly idOf: (topicId: TopicId) => string | undefined
   /** Called with a bug in a background task. */

@@ -7,6 +7,10 @@ const long = { type: 'long', effect: 'supported' } as const
 const boolean = { type: 'boolean', effect: 'supported' } as const
 const string = { type: 'string', effect: 'supported', default: '' } as const
 const password = { type: 'password', effect: 'supported', default: '' } as const
+const quota = { ...long, default: '9223372036854775807', min: 1 } as const
+
+export const copyQuotaKey = 'remote.log.manager.copy.max.bytes.per.second'
+export const fetchQuotaKey = 'remote.log.manager.fetch.max.bytes.per.second'
 
 export const remoteStorageKeys = [
   {
@@ -23,6 +27,18 @@ export const remoteStorageKeys = [
     min: 1,
     documentation:
       'How often the leader of a tiered partition checks for records to upload. A broker that leads more than 1,000 adds a random delay of up to 30 s.',
+  },
+  {
+    name: copyQuotaKey,
+    ...quota,
+    documentation:
+      'Maximum bytes per second of records that this broker uploads, including backups (KIP-956).',
+  },
+  {
+    name: fetchQuotaKey,
+    ...quota,
+    documentation:
+      'Maximum bytes per second of remote records that this broker returns to fetches (KIP-956).',
   },
   {
     name: 'naru.remote.storage.url',

@@ -8,6 +8,7 @@ import {
   type Condition,
   conditionOf,
   LeaderRemoteLog,
+  type RemoteQuota,
   type Repair,
   remoteLogStatus,
   type VerificationOptions,
@@ -38,6 +39,9 @@ export interface StorageAdminOptions extends VerificationSources {
   readonly hasStore: boolean
   /** Undefined without a store. */
   readonly backups: Pick<Backups, 'condition' | 'deletionCondition' | 'backupOf'> | undefined
+  readonly traffic: {
+    readonly quotas: Readonly<Record<'copy' | 'fetch', RemoteQuota>>
+  }
   readonly clock: Clock
   /** `naru.principal.share.percent` */
   readonly sharePercent?: number | undefined
@@ -109,14 +113,15 @@ export class StorageAdmin {
 
   /** The tiered partitions that this broker leads. An empty `selected` topic selects all. */
   async ledPartitions(selected = '') {
-    const { partitions, bucket, clock } = this.#options
+    const { partitions, bucket, traffic, clock } = this.#options
     const slicer = new TimeSlicer(clock)
     const statuses = []
     for (const replica of this.isInUse ? [...partitions.all()] : []) {
       if (slicer.shouldYield()) await slicer.yield()
       const { topic, topicId, partition, isTiered, isLeading } = replica
       if (!isTiered || !isLeading || (selected !== '' && topic !== selected)) continue
-      statuses.push({ topic, topicId, partition, ...(await remoteLogStatus(replica, bucket)) })
+      const status = await remoteLogStatus(replica, bucket, traffic.quotas.copy)
+      statuses.push({ topic, topicId, partition, ...status })
     }
     return statuses
   }

@@ -15,7 +15,10 @@ it.each([50, 500])('a scrape may pause after each of %i tiered partitions', asyn
       backups: async () => ok,
       ledPartitions: async () => Array(count).fill(status),
     },
-    tiering: { remoteLogs: { cache: { usedBytes: 0 }, traffic: async () => new Map() } },
+    tiering: {
+      remoteLogs: { cache: { usedBytes: 0 }, traffic: async () => new Map() },
+      traffic: { quotas: {} },
+    },
   } as unknown as TieringSources
   const samples = new Samples(10)
   const add = vi.spyOn(samples, 'add')

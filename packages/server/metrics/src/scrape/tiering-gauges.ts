@@ -1,12 +1,17 @@
 import type { StorageAdmin } from '@naru/admin'
 import type { TimeSlicer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
-import { type LeaderRemoteLogs, remoteLogStates } from '@naru/tiering'
+import { type LeaderRemoteLogs, type RemoteQuota, remoteLogStates } from '@naru/tiering'
 import type { Samples } from '../samples.ts'
 
 export interface TieringSources {
   readonly storageAdmin: Pick<StorageAdmin, 'store' | 'backups' | 'deletions' | 'ledPartitions'>
-  readonly tiering: { readonly remoteLogs: Pick<LeaderRemoteLogs, 'cache' | 'traffic'> }
+  readonly tiering: {
+    readonly remoteLogs: Pick<LeaderRemoteLogs, 'cache' | 'traffic'>
+    readonly traffic: {
+      readonly quotas: Readonly<Record<string, RemoteQuota>>
+    }
+  }
 }
 
 const prefix = 'kafka_server_brokertopicmetrics_remote'
@@ -14,9 +19,10 @@ const prefix = 'kafka_server_brokertopicmetrics_remote'
 /** Omits an unknown number. The counts by state have no topic, so no cap hides a failure. */
 export async function collectTiering(
   samples: Samples,
-  { storageAdmin, tiering: { remoteLogs } }: TieringSources,
+  { storageAdmin, tiering }: TieringSources,
   { image, slicer }: { image: MetadataImage; slicer: TimeSlicer },
 ): Promise<void> {
+  const { remoteLogs } = tiering
   const statuses = await storageAdmin.ledPartitions()
   const counts = new Map<string, number>()
   for (const { topic, partition, state, remoteBytes, lagBytes, lagMs } of statuses) {
@@ -34,6 +40,8 @@ export async function collectTiering(
   samples.set('naru_backups_stale', (await storageAdmin.backups()).state !== 'ok')
   samples.set('naru_remote_deletions_failing', storageAdmin.deletions.state !== 'ok')
   samples.set('naru_remote_cache_used_bytes', remoteLogs.cache.usedBytes)
+  for (const [quota, { throttledMs }] of Object.entries(tiering.traffic.quotas))
+    samples.add('naru_remote_throttled_seconds_total', { quota }, throttledMs / 1000)
   for (const [topicId, traffic] of await remoteLogs.traffic(slicer)) {
     if (slicer.shouldYield()) await slicer.yield()
     const topic = image.topicsById.get(topicId)?.name

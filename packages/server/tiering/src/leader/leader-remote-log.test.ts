@@ -62,6 +62,8 @@ it('reports a partition as lagging while an open transaction holds back its uplo
   expect(await status()).toMatchObject({ state: 'ok', uploadedEndOffset: 2n, ...sizes })
   await test.run(replica, 61_000)
   expect(await status()).toMatchObject({ state: 'lagging', ...sizes })
+  const throttled = await test.clock.drive(remoteLogStatus(replica, {}, { isThrottling: true }))
+  expect(throttled.reason).toContain('throttled by remote.log.manager.copy.max.bytes.per.second')
   vi.restoreAllMocks()
   await test.run(replica, 1_000)
   expect(await status()).toMatchObject({ state: 'ok', lagBytes: 0n, lagMs: 0n })

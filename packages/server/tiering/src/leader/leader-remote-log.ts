@@ -20,7 +20,9 @@ import {
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { Bucket, Leadership, ManifestKey, ManifestRegistry } from '../ports.ts'
-import { RemoteLogReader, type RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
+import type { RemoteQuota } from '../quotas/remote-quota.ts'
+import { ThrottledReader } from '../quotas/throttled-reader.ts'
+import type { RemoteLogReader, RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
 import { type Repair, type RepairRequest, repairRemoteLog } from '../repair/repair.ts'
 import { deleteDropped } from './garbage.ts'
 import { ListingReview } from './listing-review.ts'
@@ -46,6 +48,7 @@ export interface LeaderRemoteLogOptions
   /** Bounds this broker's metadata commands, which may wait for a controller. */
   readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
+  readonly fetchQuota?: RemoteQuota | undefined
   /** Added to each pause between two rounds. */
   readonly jitterMs: () => number
   readonly onFatal: (error: unknown) => void
@@ -92,7 +95,7 @@ export class LeaderRemoteLog implements RemoteLog {
     this.losses = new Losses(options.objects, options, options.replica.log.name)
     this.review = new ListingReview(options.objects, this.losses, () => this.#manifest)
     const onLoss = (loss: Loss) => this.losses.add([loss])
-    this.reader = new RemoteLogReader({ ...options, source: this, onLoss })
+    this.reader = new ThrottledReader({ ...options, source: this, onLoss })
     const { leaderEpoch, truncation, electionCause } = options.assignment
     const term = { leaderEpoch, truncation, isUnclean: electionCause !== 'clean' }
     this.#writer = new ManifestWriter({ ...options, ...term, request: (it) => this.#request(it) })

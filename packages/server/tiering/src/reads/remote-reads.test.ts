@@ -35,6 +35,7 @@ import { describe, expect, it } from 'vitest'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { TieringSettings } from '../ports.ts'
+import { RemoteQuota } from '../quotas/remote-quota.ts'
 import { currentLeadership, ownBucket } from '../testing/test-broker.ts'
 import { readTimeoutMs } from './remote-log-reader.ts'
 
@@ -58,6 +59,7 @@ type FetchOptions = Partial<FetchRequest> & { principal?: string; lastFetchedEpo
 class TestBroker {
   readonly clock = new SimulatedClock()
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
+  readonly fetchQuota = new RemoteQuota(this.clock)
   readonly remoteLogs: LeaderRemoteLogs
   readonly errorsLogged: string[] = []
   readonly #memory = new MemoryPool(256 << 20, this.clock)
@@ -70,6 +72,7 @@ class TestBroker {
       clock: this.clock,
       random: new SeededRandom(2),
       logger: { ...silentLogger, error: (event) => this.errorsLogged.push(event) },
+      fetchQuota: this.fetchQuota,
       idOf: () => undefined,
       leadership: currentLeadership,
       manifests: { has: () => false, add: async () => {} },
@@ -674,4 +677,25 @@ it('a follower sends a client back to the leader below its local log', async () 
   expect(atStart).toMatchObject({ error: NONE, logStartOffset: -1n })
   const withEpoch = await broker.fetch(replica, 10n, { followers, lastFetchedEpoch: 3 })
   expect(withEpoch.error).toBe(kafkaErrors.OFFSET_NOT_AVAILABLE)
+})
+
+it('shares the fetch quota among consumers without an error, and spares local reads', async () => {
+  const broker = new TestBroker()
+  const { clock, fetchQuota } = broker
+  const replicas = [await broker.fill(11), await broker.fill(11)]
+  const rate = 150
+  fetchQuota.setRate(rate)
+  const startMs = clock.monotonic()
+  const consume = async (replica: LocalReplica) => {
+    for (let offset = 0n; offset < 10n; ) {
+      const [result] = await broker.fetchAll([[replica, offset]], { maxBytes: 1_100 })
+      expect(result?.error).toBe(NONE)
+      offset = endOffsetOf(result?.records as Buffer) ?? offset
+    }
+    return (clock.monotonic() - startMs) / 1_000
+  }
+  for (const seconds of await clock.drive(Promise.all(replicas.map(consume))))
+    expect(Math.abs(seconds / (20_000 / rate) - 1)).toBeLessThan(0.15)
+  const local = await broker.fetch(replicas[0] as LocalReplica, 10n)
+  expect(endOffsetOf(local.records)).toBe(11n)
 })

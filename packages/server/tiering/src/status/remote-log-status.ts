@@ -1,11 +1,13 @@
 /** What the leader of a tiered partition knows about its remote log. */
 import { max, ObjectStoreError } from '@naru/base'
 import { bytesFrom, LogDirectoryError } from '@naru/log'
+import { copyQuotaKey } from '@naru/model'
 import { manifestName, sizeOf } from '@naru/remote-log'
 import { type LocalReplica, logStartOffsetOf } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import type { Bucket } from '../ports.ts'
+import type { RemoteQuota } from '../quotas/remote-quota.ts'
 
 /** How long an upload may take after it is due. */
 export const uploadGraceMs = 60_000
@@ -53,6 +55,7 @@ export interface RemoteLogStatus extends Condition {
 export async function remoteLogStatus(
   replica: LocalReplica,
   bucket: Pick<Bucket, 'failure'>,
+  copyQuota?: Pick<RemoteQuota, 'isThrottling'>,
 ): Promise<RemoteLogStatus> {
   const { log } = replica
   const remoteLog = replica.remoteLog instanceof LeaderRemoteLog ? replica.remoteLog : undefined
@@ -63,8 +66,11 @@ export async function remoteLogStatus(
   const tailBytes =
     uploadedEndOffset > ownEndOffset ? await bytesAfter(replica, ownEndOffset) : lagBytes
   const sharedBytes = lagBytes < 0n ? 0n : max(tailBytes - lagBytes, 0n)
+  const { state, reason } = remoteLogCondition(replica, remoteLog, bucket)
+  const isThrottled = state === 'lagging' && copyQuota?.isThrottling
   return {
-    ...remoteLogCondition(replica, remoteLog, bucket),
+    state,
+    reason: isThrottled ? `${reason}. Uploads are throttled by ${copyQuotaKey}` : reason,
     localBytes: BigInt(log.sizeBytes),
     remoteBytes: manifest === undefined ? -1n : sizeOf(manifest.extents) + sharedBytes,
     logStartOffset: logStartOffsetOf(replica),
