@@ -91,7 +91,7 @@ beforeAll(async () => {
 afterAll(() => resources.disposeAsync())
 
 it('the status, the metrics and the verification agree on an uploaded partition', async () => {
-  const { code, healthy, items } = await cliJson('storage', 'status', topic)
+  const { code, healthy, items, requests } = await cliJson('storage', 'status', topic)
   expect({ code, healthy, count: items.length }).toEqual({ code: 0, healthy: true, count: 3 })
   const offsets = { logStart: '0', localStart: '40', uploadedEnd: '40', logEnd: '40' }
   expect(items[0]).toMatchObject({ ...offsets, localBytes: '0', lagBytes: '0', state: 'ok' })
@@ -106,6 +106,12 @@ it('the status, the metrics and the verification agree on an uploaded partition'
     await expect
       .poll(() => metric(`kafka_server_brokertopicmetrics_${name}`), polling)
       .toBe(remoteBytes)
+  const puts = requests.find(({ request }: { request: string }) => request === 'PUT')
+  expect(Number(puts.count)).toBeGreaterThan(segments().length)
+  expect(Number(puts.bytes)).toBeGreaterThan(remoteBytes)
+  expect(await metric('naru_remote_requests_total{kind="PUT"}')).toBeGreaterThanOrEqual(
+    Number(puts.count),
+  )
   const oldest = `kafka_topic_partition_oldest_offset{topic="${topic}",partition="0"}`
   expect(await valuesOf(cluster, oldest)).toEqual([0])
   await expect(client.admin.storage.status('absent')).rejects.toThrow('does not exist')

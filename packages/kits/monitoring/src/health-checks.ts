@@ -30,7 +30,9 @@ export interface ClusterState {
   /** The quorum state, or the reason it is unavailable. */
   readonly quorum: QuorumView | { readonly reason: string; readonly isFailure: boolean }
   /** Likewise for tiered storage. Absent unless the cluster uses it. */
-  readonly storage?: StorageStatus | { readonly reason: string; readonly isFailure: boolean }
+  readonly storage?:
+    | Pick<StorageStatus, 'partitions' | 'problems'>
+    | { readonly reason: string; readonly isFailure: boolean }
   readonly nowMs: number
 }
 

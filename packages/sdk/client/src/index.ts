@@ -80,6 +80,7 @@ export type {
   StorageRepair,
   StorageStatus,
   StorageVerification,
+  StoreRequests,
 } from './admin/storage-admin.ts'
 export type {
   ProducerView,

@@ -1,7 +1,7 @@
 /** What lies between tiered storage and the object store. */
 import type { ObjectStore } from '@naru/base'
 import { copyQuotaKey, fetchQuotaKey, parseThrottleRate } from '@naru/model'
-import { RemoteQuota, throttleUploads } from '@naru/tiering'
+import { CountingStore, RemoteQuota, type RequestCount, throttleUploads } from '@naru/tiering'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 
@@ -9,6 +9,8 @@ export interface StoreTraffic {
   /** Undefined unless the broker has a store. */
   readonly store: ObjectStore | undefined
   readonly quotas: Readonly<Record<'copy' | 'fetch', RemoteQuota>>
+  /** Empty without a store. */
+  requests(): readonly RequestCount[]
 }
 
 export function startStoreTraffic(
@@ -24,5 +26,10 @@ export function startStoreTraffic(
     return quota
   }
   const quotas = { copy: quotaOf(copyQuotaKey), fetch: quotaOf(fetchQuotaKey) }
-  return { store: objectStore && throttleUploads(objectStore, quotas.copy), quotas }
+  const counting = objectStore && new CountingStore(objectStore, clock)
+  return {
+    store: counting && throttleUploads(counting, quotas.copy),
+    quotas,
+    requests: () => counting?.requests ?? [],
+  }
 }

@@ -135,6 +135,12 @@ const tiering = {
   kafka_server_brokertopicmetrics_remotefetcherrors_total: counter('Failed downloads.', 'topic'),
   naru_remote_downloaded_bytes_total: counter('Downloaded batch and index bytes.', 'topic'),
   naru_remote_lost_reads_total: counter('Downloads of a missing or corrupt object.', 'topic'),
+  naru_remote_requests_total: counter(
+    'Requests to the object store: `GET`, `PUT`, `LIST` or `DELETE`.',
+    'kind',
+  ),
+  naru_remote_request_failures_total: counter('Those that failed or timed out.', 'kind'),
+  naru_remote_request_bytes_total: counter('Object bytes that they have transferred.', 'kind'),
   naru_remote_throttled_seconds_total: counter(
     'Time during which the `copy` or the `fetch` quota has delayed a transfer.',
     'quota',

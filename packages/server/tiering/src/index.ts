@@ -42,4 +42,5 @@ export { findOutdatedManifest, type Verification, verifyRemoteLog } from './stat
 export { hasObjects, verifyMetadataBackup } from './status/verify-backups.ts'
 export type { VerificationOptions } from './status/verify-segment.ts'
 export { replaceStore, type StoreReplacement } from './store-replacement.ts'
+export { CountingStore, type RequestCount } from './stores/counting-store.ts'
 export { DirectoryStore } from './stores/directory-store.ts'

@@ -1,7 +1,7 @@
-import { escapeLine, exitCodes, printRows, styled, table, type View } from '@naru/cli-kit'
+import { escapeLine, exitCodes, jsonItem, printRows, styled, table, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples } from '@naru/cli-kit/program'
-import { formatPartition, type PartitionStorage } from '@naru/client'
+import { formatPartition, type PartitionStorage, type StoreRequests } from '@naru/client'
 
 const numbers = [
   'localBytes',
@@ -32,6 +32,19 @@ const view: View<PartitionStorage> = {
   ],
 }
 
+const requestsView: View<StoreRequests> = {
+  kind: 'StoreRequests',
+  name: ({ kind }) => kind,
+  fields: [
+    { name: 'request', type: 'string', value: ({ kind }) => kind },
+    ...(['count', 'failures', 'bytes', 'perMonth', 'throttledMs'] as const).map((name) => ({
+      name,
+      type: 'int64',
+      value: ({ [name]: value }: StoreRequests) => BigInt(value),
+    })),
+  ],
+}
+
 export const command = clientCommand('status', view)
   .description('show the sizes and upload lag of tiered partitions; exits with 10 if unhealthy')
   .argument('[topic]')
@@ -39,15 +52,29 @@ export const command = clientCommand('status', view)
 
 command.action(async (topic, options) => {
   const { format } = options
-  const { partitions, problems } = await withClient(options, 'get the storage status', (client) =>
+  const status = await withClient(options, 'get the storage status', (client) =>
     client.admin.storage.status(topic),
   )
+  const { partitions, problems, requests, uncountedBrokerIds } = status
   const healthy = problems.length === 0
   const text = () =>
     [
       partitions.length === 0 ? 'No topic is tiered\n' : table(view, partitions, format),
+      ...(requests.length === 0 ? [] : [table(requestsView, requests, format)]),
+      ...note('Brokers whose requests are not counted', uncountedBrokerIds),
       ...problems.map((problem) => `${styled('yellow', `Unhealthy: ${escapeLine(problem)}`)}\n`),
     ].join('\n')
-  await printRows(view, partitions, { format, text, document: { healthy, problems } })
+  const document = {
+    healthy,
+    problems,
+    requests: requests.map((row) => jsonItem(requestsView, row)),
+    uncountedBrokerIds,
+  }
+  await printRows(view, partitions, { format, text, document })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 })
+
+/** No line if there are no subjects. */
+function note(label: string, subjects: readonly (string | number)[]): string[] {
+  return subjects.length === 0 ? [] : [`${label}: ${subjects.join(', ')}\n`]
+}

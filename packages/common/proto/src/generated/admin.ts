@@ -295,6 +295,8 @@ export interface GetStorageStatusRequest {
 export interface GetStorageStatusResponse {
   readonly partitions: readonly PartitionStorage[]
   readonly problems: readonly string[]
+  readonly requests: readonly StoreRequests[]
+  readonly uncountedBrokerIds: readonly number[]
 }
 
 export interface IsrChange {
@@ -549,6 +551,15 @@ export interface StorageFinding {
   readonly kind: string
   readonly key: string
   readonly reason: string
+}
+
+export interface StoreRequests {
+  readonly kind: string
+  readonly count: string
+  readonly failures: string
+  readonly bytes: string
+  readonly perMonth: string
+  readonly throttledMs: string
 }
 
 export interface TopicCreated {

@@ -1,6 +1,7 @@
 import type {
   PartitionStorage as PartitionMessage,
   OffsetRange as RangeMessage,
+  StoreRequests as RequestsMessage,
 } from '@naru/proto/admin'
 import type { Cluster } from '../cluster.ts'
 import { closedError } from '../errors.ts'
@@ -45,12 +46,30 @@ export interface PartitionStorage extends TopicPartition {
   readonly lagMs: number | undefined
 }
 
+/** The requests of one kind that the brokers have sent to the store since each of them started. */
+export interface StoreRequests {
+  /** `GET`, `PUT`, `LIST` or `DELETE`. */
+  readonly kind: string
+  readonly count: bigint
+  readonly failures: bigint
+  /** The object content that was read or written. */
+  readonly bytes: bigint
+  /** The count of 30 days, at the rate of the last one or two days. */
+  readonly perMonth: bigint
+  /** For how long the copy quota has delayed a PUT, or the fetch quota a read. */
+  readonly throttledMs: number
+}
+
 /** The state of tiered storage. */
 export interface StorageStatus {
   /** Sorted by topic and partition. */
   readonly partitions: readonly PartitionStorage[]
   /** A sentence for each kind of failure. Empty if tiered storage is healthy. */
   readonly problems: readonly string[]
+  /** Covers the whole cluster, whichever topic is selected. */
+  readonly requests: readonly StoreRequests[]
+  /** The brokers that `requests` omits, because they are down or of an older version. */
+  readonly uncountedBrokerIds: readonly number[]
 }
 
 /**
@@ -108,13 +127,18 @@ export class StorageAdmin {
   /** Returns the state of each partition, including those whose leader does not respond. */
   async status(topic = ''): Promise<StorageStatus> {
     checkValue('topic', topic, is.string)
-    const { partitions, problems } = await callAnyBroker(this.#cluster, {
+    const status = await callAnyBroker(this.#cluster, {
       service,
       method: 'GetStorageStatus',
       request: { topic },
       operation: 'get the storage status',
     })
-    return { partitions: partitions.map(toPartitionStorage), problems }
+    return {
+      partitions: status.partitions.map(toPartitionStorage),
+      problems: status.problems,
+      requests: status.requests.map(toStoreRequests),
+      uncountedBrokerIds: status.uncountedBrokerIds,
+    }
   }
 
   /**
@@ -213,5 +237,16 @@ function toPartitionStorage(message: PartitionMessage): PartitionStorage {
     logEnd: parse(message.logEndOffset),
     lagBytes: parse(message.lagBytes),
     lagMs: lagMs === undefined ? undefined : Number(lagMs),
+  }
+}
+
+function toStoreRequests(message: RequestsMessage): StoreRequests {
+  return {
+    kind: message.kind,
+    count: BigInt(message.count),
+    failures: BigInt(message.failures),
+    bytes: BigInt(message.bytes),
+    perMonth: BigInt(message.perMonth),
+    throttledMs: Number(message.throttledMs),
   }
 }

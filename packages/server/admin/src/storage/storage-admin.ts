@@ -10,6 +10,7 @@ import {
   LeaderRemoteLog,
   type RemoteQuota,
   type Repair,
+  type RequestCount,
   remoteLogStatus,
   type VerificationOptions,
 } from '@naru/tiering'
@@ -21,6 +22,12 @@ import {
   tieredTopics,
   usesRemoteStorage,
 } from './storage-status.ts'
+import {
+  type ClusterRequests,
+  fetchStoreRequests,
+  storeRequestsOperation,
+  toStoreRequests,
+} from './store-requests.ts'
 import {
   compactedTopics,
   type PartitionVerification,
@@ -41,6 +48,7 @@ export interface StorageAdminOptions extends VerificationSources {
   readonly backups: Pick<Backups, 'condition' | 'deletionCondition' | 'backupOf'> | undefined
   readonly traffic: {
     readonly quotas: Readonly<Record<'copy' | 'fetch', RemoteQuota>>
+    requests(): readonly RequestCount[]
   }
   readonly clock: Clock
   /** `naru.principal.share.percent` */
@@ -63,6 +71,9 @@ export class StorageAdmin {
       backups: await this.backups(),
       deletions: this.deletions,
       partitions: topic === null ? [] : await this.ledPartitions(topic),
+    }))
+    options.operations.register(storeRequestsOperation, async () => ({
+      requests: toStoreRequests(options.traffic.requests(), options.traffic.quotas),
     }))
     serveRepairs(options.operations, options.partitions)
     options.operations.register(reportLossesOperation, async ({ topic, partition, losses }) => {
@@ -127,9 +138,16 @@ export class StorageAdmin {
   }
 
   /** Covers the whole cluster. An empty `topic` selects all tiered topics. */
-  async status(topic: string): Promise<Result<StorageStatus>> {
-    if (!this.isInUse && topic === '') return { partitions: [], problems: [] }
-    return this.#validate(topic) ?? fetchStorageStatus(this.#options, topic)
+  async status(topic: string): Promise<Result<StorageStatus & ClusterRequests>> {
+    if (!this.isInUse && topic === '')
+      return { partitions: [], problems: [], requests: [], uncountedBrokerIds: [] }
+    const rejection = this.#validate(topic)
+    if (rejection !== undefined) return rejection
+    const [status, requests] = await Promise.all([
+      fetchStorageStatus(this.#options, topic),
+      fetchStoreRequests(this.#options),
+    ])
+    return { ...status, ...requests }
   }
 
   /** The failures in the whole cluster. Sends no request unless it uses tiered storage. */

@@ -18,7 +18,18 @@ export function storageService(
       GetStorageStatus: async ({ topic }) => {
         const status = await storage.status(topic)
         if (isError(status)) return status
-        return { problems: status.problems, partitions: status.partitions.map(partitionMessage) }
+        return {
+          ...status,
+          partitions: status.partitions.map(partitionMessage),
+          requests: status.requests.map((requests) => ({
+            kind: requests.kind,
+            count: String(requests.count),
+            failures: String(requests.failures),
+            bytes: String(requests.bytes),
+            perMonth: String(requests.perMonth),
+            throttledMs: String(requests.throttledMs),
+          })),
+        }
       },
       RepairStorage: async (request, call) => {
         const skip = request.skip.map(({ startOffset, endOffset }) => {

@@ -17,7 +17,7 @@ it.each([50, 500])('a scrape may pause after each of %i tiered partitions', asyn
     },
     tiering: {
       remoteLogs: { cache: { usedBytes: 0 }, traffic: async () => new Map() },
-      traffic: { quotas: {} },
+      traffic: { quotas: {}, requests: () => [] },
     },
   } as unknown as TieringSources
   const samples = new Samples(10)

@@ -1,7 +1,12 @@
 import type { StorageAdmin } from '@naru/admin'
 import type { TimeSlicer } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
-import { type LeaderRemoteLogs, type RemoteQuota, remoteLogStates } from '@naru/tiering'
+import {
+  type LeaderRemoteLogs,
+  type RemoteQuota,
+  type RequestCount,
+  remoteLogStates,
+} from '@naru/tiering'
 import type { Samples } from '../samples.ts'
 
 export interface TieringSources {
@@ -10,6 +15,7 @@ export interface TieringSources {
     readonly remoteLogs: Pick<LeaderRemoteLogs, 'cache' | 'traffic'>
     readonly traffic: {
       readonly quotas: Readonly<Record<string, RemoteQuota>>
+      requests(): readonly RequestCount[]
     }
   }
 }
@@ -40,6 +46,11 @@ export async function collectTiering(
   samples.set('naru_backups_stale', (await storageAdmin.backups()).state !== 'ok')
   samples.set('naru_remote_deletions_failing', storageAdmin.deletions.state !== 'ok')
   samples.set('naru_remote_cache_used_bytes', remoteLogs.cache.usedBytes)
+  for (const { kind, count, failures, bytes } of tiering.traffic.requests()) {
+    samples.add('naru_remote_requests_total', { kind }, count)
+    samples.add('naru_remote_request_failures_total', { kind }, failures)
+    samples.add('naru_remote_request_bytes_total', { kind }, bytes)
+  }
   for (const [quota, { throttledMs }] of Object.entries(tiering.traffic.quotas))
     samples.add('naru_remote_throttled_seconds_total', { quota }, throttledMs / 1000)
   for (const [topicId, traffic] of await remoteLogs.traffic(slicer)) {
