@@ -63,6 +63,7 @@ async function readAll(signal: AbortSignal): Promise<number> {
 beforeAll(async () => {
   const settings = {
     'remote.log.storage.system.enable': 'true',
+    'naru.remote.storage.default.enable': 'true',
     'remote.log.manager.task.interval.ms': '50',
     'naru.remote.storage.segment.bytes': '20000',
     'naru.remote.upload.interval.ms': '1000',
@@ -79,7 +80,7 @@ beforeAll(async () => {
   await cluster.enableGrpc()
   await cluster.startAll()
   client = resources.use(await connect(cluster.bootstrap))
-  const configs = { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }
+  const configs = { 'local.retention.ms': '1' }
   await client.admin.createTopic(topic, { partitions: 3, replicas: 1, configs })
   await write(recordCount)
   const isUploaded = async () => {
@@ -115,6 +116,15 @@ it('the status, the metrics and the verification agree on an uploaded partition'
   const oldest = `kafka_topic_partition_oldest_offset{topic="${topic}",partition="0"}`
   expect(await valuesOf(cluster, oldest)).toEqual([0])
   await expect(client.admin.storage.status('absent')).rejects.toThrow('does not exist')
+})
+
+it('the status names a topic that has declined tiering', async () => {
+  const configs = { 'remote.storage.enable': 'false' }
+  await client.admin.createTopic('scratch', { partitions: 1, replicas: 3, configs })
+  await expect
+    .poll(async () => (await cli('storage', 'status')).stdout, polling)
+    .toContain('Topics that a restore would bring back empty: scratch\n')
+  await client.admin.deleteTopic('scratch')
 })
 
 it('a deleted and a corrupted object are reported until they are restored', async () => {

@@ -24,6 +24,8 @@ export interface ControllerSettings {
   readonly hasSchemaRegistry?: boolean
   /** `remote.log.storage.system.enable`. Default: false. */
   readonly hasRemoteStorage?: boolean
+  /** `naru.remote.storage.default.enable`. Default: false. */
+  readonly isTieredByDefault?: boolean
   /** Maximum partition changes per batch. Larger changes are split so other requests interleave. */
   readonly changesPerBatch: number
   /** A topic config's default: the controller's static value, otherwise Kafka's. */

@@ -85,6 +85,7 @@ export async function openMetadata(
       isDeletionEnabled: config.get('delete.topic.enable'),
       hasSchemaRegistry: config.text('confluent.schema.registry.url') !== '',
       hasRemoteStorage: config.get('remote.log.storage.system.enable'),
+      isTieredByDefault: config.get('naru.remote.storage.default.enable'),
       changesPerBatch: defaultChangesPerBatch,
       configDefault,
     },

@@ -55,13 +55,14 @@ command.action(async (topic, options) => {
   const status = await withClient(options, 'get the storage status', (client) =>
     client.admin.storage.status(topic),
   )
-  const { partitions, problems, requests, uncountedBrokerIds } = status
+  const { partitions, problems, requests, uncountedBrokerIds, untieredTopics } = status
   const healthy = problems.length === 0
   const text = () =>
     [
       partitions.length === 0 ? 'No topic is tiered\n' : table(view, partitions, format),
       ...(requests.length === 0 ? [] : [table(requestsView, requests, format)]),
       ...note('Brokers whose requests are not counted', uncountedBrokerIds),
+      ...note('Topics that a restore would bring back empty', untieredTopics),
       ...problems.map((problem) => `${styled('yellow', `Unhealthy: ${escapeLine(problem)}`)}\n`),
     ].join('\n')
   const document = {
@@ -69,6 +70,7 @@ command.action(async (topic, options) => {
     problems,
     requests: requests.map((row) => jsonItem(requestsView, row)),
     uncountedBrokerIds,
+    untieredTopics,
   }
   await printRows(view, partitions, { format, text, document })
   if (!healthy) process.exitCode = exitCodes.unhealthy

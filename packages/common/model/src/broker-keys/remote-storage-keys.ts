@@ -21,6 +21,13 @@ export const remoteStorageKeys = [
       'Enables tiered storage in the store at `naru.remote.storage.url`. Set it on every broker.',
   },
   {
+    name: 'naru.remote.storage.default.enable',
+    ...boolean,
+    default: 'false',
+    documentation:
+      'Whether a new topic gets `remote.storage.enable=true`, unless it sets that key or is compacted or internal. Existing topics do not change. Set it on every broker.',
+  },
+  {
     name: 'remote.log.manager.task.interval.ms',
     ...long,
     default: '1000',

@@ -297,6 +297,7 @@ export interface GetStorageStatusResponse {
   readonly problems: readonly string[]
   readonly requests: readonly StoreRequests[]
   readonly uncountedBrokerIds: readonly number[]
+  readonly untieredTopics: readonly string[]
 }
 
 export interface IsrChange {

@@ -22,7 +22,7 @@ import {
   resolveTruncations,
   validateMirrorState,
 } from '../topics/mirror-state.ts'
-import { decideTiering } from '../topics/remote-logs.ts'
+import { decideTiering, revertsToTiered } from '../topics/remote-logs.ts'
 import { validateSchemaValidation } from '../topics/schema-validation.ts'
 import { topicDefault } from './broker-settings.ts'
 import { applyOperation, type ConfigChange } from './setting-changes.ts'
@@ -73,6 +73,8 @@ export function decideTopicConfig(
     if (rejected !== undefined) return rejected
     // Deleting an unknown key is allowed, as in Kafka.
     if (value === null && topicConfigKey(change.name) === undefined) continue
+    if (revertsToTiered(image, { topicId: topic.topicId, name: change.name, value }, settings))
+      continue
     records.push({
       type: 'config',
       resourceType: resourceTypes.topic,

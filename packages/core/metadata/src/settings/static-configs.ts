@@ -15,6 +15,7 @@ export const inheritedKeys = [
   'default.replication.factor',
   'delete.topic.enable',
   'broker.session.timeout.ms',
+  'naru.remote.storage.default.enable',
 ] as const
 /** Reported without its value, which may contain a password. */
 export const schemaRegistryKey = 'confluent.schema.registry.url'
@@ -79,6 +80,7 @@ export function inheritSettings(image: MetadataImage, own: ControllerSettings): 
     // Only brokers use the registry and the object store.
     hasSchemaRegistry: inherited(schemaRegistryKey) !== undefined,
     hasRemoteStorage: hasBrokerWithStore(image),
+    isTieredByDefault: inherited('naru.remote.storage.default.enable') === 'true',
     configDefault: (name) => inherited(name) ?? own.configDefault(name),
   }
 }

@@ -3,9 +3,10 @@ import type { DecideContext } from '../controller-settings.ts'
 import type { MetadataImage } from '../image.ts'
 import { requiredConfigs, validateRequiredConfig } from './coordinator-topics.ts'
 import { validateMirrorState } from './mirror-state.ts'
+import { defaultTieringConfigs } from './remote-logs.ts'
 import { validateSchemaValidation } from './schema-validation.ts'
 
-/** Returns the canonical configs of a new topic, including those that it must have. */
+/** Returns the canonical configs of a new topic, including those that it gets unasked. */
 export function validateConfigs(
   image: MetadataImage,
   topic: { name: string; configs: readonly { name: string; value: string | null }[] },
@@ -29,5 +30,7 @@ export function validateConfigs(
     if (rejected !== undefined) return rejected
     configs.set(name, validated.value)
   }
-  return [...configs].map(([name, value]) => ({ name, value }))
+  const overrides = (name: string) => configs.get(name)
+  const tiering = defaultTieringConfigs(image, { topic: topic.name, overrides }, settings)
+  return [...configs, ...tiering].map(([name, value]) => ({ name, value }))
 }

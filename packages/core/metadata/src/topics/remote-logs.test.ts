@@ -1,7 +1,7 @@
-import { isError, parseTopicConfig, topicConfigKey } from '@naru/model'
+import { isError, parseTopicConfig, resourceTypes, topicConfigKey } from '@naru/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Command } from '../commands/commands.ts'
-import { cloneImage, emptyImage } from '../image.ts'
+import { cloneImage, configKey, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
 import { decodeMetadataRecords, encodeMetadataRecords } from '../records/records.ts'
 import { remoteStorageKey } from '../settings/static-configs.ts'
@@ -194,5 +194,71 @@ describe('tiering', () => {
     expect(run({ type: 'createTopic', topic, topicId: idOf(1), validateOnly: false })).toContain(
       'internal topic',
     )
+  })
+})
+
+describe('naru.remote.storage.default.enable', () => {
+  const isTiered = (name: string) =>
+    remoteLogIdOf(cluster.image, cluster.image.topics.get(name)?.topicId ?? '') !== undefined
+  const ownConfigs = (name: string) =>
+    Object.fromEntries(cluster.image.configs.get(configKey(resourceTypes.topic, name)) ?? [])
+
+  /** Returns whether the new topic is tiered, or the message of a rejection. */
+  function create(name: string, values: Configs = {}): boolean | string {
+    const configs = Object.entries(values).map(([key, value]) => ({ name: key, value }))
+    const topic = { name, partitions: 1, replicationFactor: 1, assignments: [], configs }
+    const topicId = idOf(cluster.image.topics.size + 1)
+    return run({ type: 'createTopic', topic, topicId, validateOnly: false }) ?? isTiered(name)
+  }
+
+  beforeEach(() => {
+    cluster.settings = { ...cluster.settings, isTieredByDefault: true }
+  })
+
+  it.each<[string, Configs, boolean]>([
+    ['orders', {}, true],
+    ['orders', { 'naru.mirror.state': 'mirroring' }, true],
+    ['orders', { 'remote.storage.enable': 'false' }, false],
+    ['orders', { 'cleanup.policy': 'compact,delete' }, false],
+    ['__consumer_offsets', {}, false],
+  ])('creates %s with %j, and tiers it: %s', (name, configs, expected) => {
+    expect(create(name, configs)).toBe(expected)
+  })
+
+  it('accepts a topic that inherits compaction, or a longer local retention', () => {
+    alterBroker('2', { 'log.cleanup.policy': 'compact', 'log.local.retention.ms': '-2' })
+    alterBroker('', { 'log.local.retention.ms': '5000' })
+    expect(create('prices')).toBe(false)
+    const short = { 'cleanup.policy': 'delete', 'retention.ms': '1000' }
+    expect(create('short', short)).toBe(true)
+    expect(ownConfigs('short')).toEqual({ ...short, ...tiered, 'local.retention.ms': '-2' })
+    expect(create('wrong', { ...short, 'local.retention.ms': '2000' })).toContain('must not exceed')
+  })
+
+  it('creates plain topics below naru.version 10, and never changes an existing one', () => {
+    cluster.image.features.set('naru.version', 9)
+    expect(create('orders')).toBe(false)
+    cluster.image.features.set('naru.version', 10)
+    expect(alter({ 'retention.ms': '1000', 'remote.storage.enable': null })).toBeUndefined()
+    expect([isTiered('orders'), create('later')]).toEqual([false, true])
+  })
+
+  it('keeps a topic tiered when its config is reverted, or the default is turned off', () => {
+    create('orders')
+    const id = currentId()
+    expect(alter({ ...disabled, 'remote.storage.enable': null })).toBeUndefined()
+    cluster.settings = { ...cluster.settings, isTieredByDefault: false }
+    expect(alter({ 'retention.ms': '1000' })).toBeUndefined()
+    expect([currentId(), ownConfigs('orders')]).toMatchObject([id, tiered])
+  })
+
+  it('is inherited by a dedicated controller', () => {
+    cluster.settings = { ...settingsWith(), isDedicated: true }
+    const keys = [remoteStorageKey, 'naru.remote.storage.default.enable']
+    cluster.image.staticConfigs.set(
+      1,
+      keys.map((name) => ({ name, value: 'true' })),
+    )
+    expect(create('orders')).toBe(true)
   })
 })

@@ -20,6 +20,7 @@ import { remoteStorageKey } from '../settings/static-configs.ts'
 
 const { INVALID_CONFIG } = kafkaErrors
 const lagKeys = ['remote.copy.lag.bytes', 'remote.copy.lag.ms'] as const
+const retentionKeys = ['retention.ms', 'retention.bytes'] as const
 /** The keys that no broker default may set to a value that tiering does not support. */
 const restrictedKeys = ['cleanup.policy', ...lagKeys] as const
 const relevantKey = /^(remote\.|local\.retention\.|retention\.|cleanup\.policy$)/
@@ -72,6 +73,43 @@ export function decideTiering(
   return [{ type: 'remoteLog', remoteLogId, topicId, manifests: [] }]
 }
 
+/**
+ * The configs with which a new topic is tiered by default. They become its own, so that a change of
+ * the default can neither delete remote records nor start to delete local ones.
+ */
+export function defaultTieringConfigs(
+  image: MetadataImage,
+  { topic, overrides }: { readonly topic: string; readonly overrides: Overrides },
+  settings: ControllerSettings,
+): [TopicConfigName, string][] {
+  if (!settings.isTieredByDefault || overrides('remote.storage.enable') !== undefined) return []
+  if (validateAvailable(image, topic, settings) !== undefined) return []
+  const setting = (name: TopicConfigName) => overrides(name) ?? topicDefault(image, name, settings)
+  const policies = settingsOfBrokers(image, overrides, settings).map((it) => it('cleanup.policy'))
+  if (policies.some((policy) => listOf(policy).includes('compact'))) return []
+  // The brokers' local retention must not make a topic with a shorter retention invalid.
+  const capped = retentionKeys.filter(
+    (name) => overrides(`local.${name}`) === undefined && validateLocalRetention(setting, [name]),
+  )
+  return [
+    ['remote.storage.enable', 'true'],
+    ...capped.map((name): [TopicConfigName, string] => [`local.${name}`, '-2']),
+  ]
+}
+
+/**
+ * Whether a change only reverts a tiered topic to a default of tiering. A legacy AlterConfigs does
+ * that for each key that it omits, and must neither fail nor delete the remote records.
+ */
+export function revertsToTiered(
+  image: MetadataImage,
+  { topicId, name, value }: { topicId: TopicId; name: string; value: string | null },
+  { isTieredByDefault = false }: ControllerSettings,
+): boolean {
+  const isReverted = name === 'remote.storage.enable' && value === null
+  return isReverted && isTieredByDefault && remoteLogIdOf(image, topicId) !== undefined
+}
+
 /** Checks the tiered topics against `image`, in which the broker keys `changed` have new values. */
 export function validateTieredDefaults(
   image: MetadataImage,
@@ -108,15 +146,24 @@ function validateAvailable(
   return `every broker needs ${remoteStorageKey}=true, and ${evidence}`
 }
 
-/** Checks each broker's value, because a dynamic default may be set for a single broker. */
+/** A topic's configs on each broker, because a dynamic default may be set for a single one. */
+function settingsOfBrokers(
+  image: MetadataImage,
+  overrides: Overrides,
+  settings: ControllerSettings,
+): ((name: TopicConfigName) => string)[] {
+  return [settings.nodeId, ...image.brokers.keys()].map(
+    (nodeId) => (name) =>
+      overrides(name) ?? dynamicTopicDefault(image, nodeId, name) ?? settings.configDefault(name),
+  )
+}
+
 function validateRestrictedKeys(
   image: MetadataImage,
   overrides: Overrides,
   settings: ControllerSettings,
 ): string | undefined {
-  for (const nodeId of [settings.nodeId, ...image.brokers.keys()]) {
-    const setting = (name: TopicConfigName) =>
-      overrides(name) ?? dynamicTopicDefault(image, nodeId, name) ?? settings.configDefault(name)
+  for (const setting of settingsOfBrokers(image, overrides, settings)) {
     const policy = setting('cleanup.policy')
     if (listOf(policy).includes('compact'))
       return `cleanup.policy must not include compact, got ${policy}`
@@ -129,8 +176,11 @@ function validateRestrictedKeys(
   return undefined
 }
 
-function validateLocalRetention(setting: (name: TopicConfigName) => string): string | undefined {
-  for (const name of ['retention.ms', 'retention.bytes'] as const) {
+function validateLocalRetention(
+  setting: (name: TopicConfigName) => string,
+  names: readonly (typeof retentionKeys)[number][] = retentionKeys,
+): string | undefined {
+  for (const name of names) {
     const total = BigInt(setting(name))
     const local = BigInt(setting(`local.${name}`))
     if (local === -2n || local === total) continue

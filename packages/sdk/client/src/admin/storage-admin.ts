@@ -70,6 +70,11 @@ export interface StorageStatus {
   readonly requests: readonly StoreRequests[]
   /** The brokers that `requests` omits, because they are down or of an older version. */
   readonly uncountedBrokerIds: readonly number[]
+  /**
+   * The topics that are neither tiered nor compacted, which a restore from the store brings back
+   * empty. Sorted. Empty if a topic is selected, or if the cluster has no store.
+   */
+  readonly untieredTopics: readonly string[]
 }
 
 /**
@@ -138,6 +143,7 @@ export class StorageAdmin {
       problems: status.problems,
       requests: status.requests.map(toStoreRequests),
       uncountedBrokerIds: status.uncountedBrokerIds,
+      untieredTopics: status.untieredTopics,
     }
   }
 

@@ -55,6 +55,11 @@ export interface StorageAdminOptions extends VerificationSources {
   readonly sharePercent?: number | undefined
 }
 
+export interface StorageReport extends StorageStatus, ClusterRequests {
+  /** The topics that a restore brings back empty, sorted. Empty if a topic is selected. */
+  readonly untieredTopics: readonly string[]
+}
+
 export class StorageAdmin {
   readonly #options: StorageAdminOptions
   readonly #verifications: SharedLimit
@@ -138,16 +143,22 @@ export class StorageAdmin {
   }
 
   /** Covers the whole cluster. An empty `topic` selects all tiered topics. */
-  async status(topic: string): Promise<Result<StorageStatus & ClusterRequests>> {
+  async status(topic: string): Promise<Result<StorageReport>> {
     if (!this.isInUse && topic === '')
-      return { partitions: [], problems: [], requests: [], uncountedBrokerIds: [] }
+      return {
+        partitions: [],
+        problems: [],
+        requests: [],
+        uncountedBrokerIds: [],
+        untieredTopics: [],
+      }
     const rejection = this.#validate(topic)
     if (rejection !== undefined) return rejection
     const [status, requests] = await Promise.all([
       fetchStorageStatus(this.#options, topic),
       fetchStoreRequests(this.#options),
     ])
-    return { ...status, ...requests }
+    return { ...status, ...requests, untieredTopics: topic === '' ? this.#untieredTopics() : [] }
   }
 
   /** The failures in the whole cluster. Sends no request unless it uses tiered storage. */
@@ -181,6 +192,16 @@ export class StorageAdmin {
   async repair(request: PartitionRepairRequest): Promise<Result<Repair>> {
     const { operations, metadata } = this.#options
     return this.#validate(request.topic) ?? repairPartition(operations, metadata.image, request)
+  }
+
+  /** Compacted topics have a backup instead. */
+  #untieredTopics(): string[] {
+    const { topics, remoteLogIds } = this.#options.metadata.image
+    const compacted = new Set(compactedTopics(this.#options, ''))
+    return [...topics.values()]
+      .filter((topic) => !remoteLogIds.has(topic.topicId) && !compacted.has(topic))
+      .map(({ name }) => name)
+      .sort()
   }
 
   #validate(topic: string): KafkaError | undefined {

@@ -31,6 +31,7 @@ it.each([
   [['url=s3://bucket', 's3.storage.class=DEEP_ARCHIVE'], 'GLACIER_IR'],
   [['url=file:///store', 's3.encryption=sse-s3'], 'needs an s3: URL'],
   [['url=file:///store', 's3.storage.class=STANDARD_IA'], 'needs an s3: URL'],
+  [['url=s3://bucket', 'default.enable=true'], 'needs remote.log.storage.system.enable=true'],
   [['url=bucket'], 'must have the form'],
   [['url=file://relative'], 'must have the form'],
   [['url=s3://bucket/../other'], 'must have the form'],

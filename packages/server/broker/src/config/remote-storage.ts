@@ -34,6 +34,9 @@ export function resolveStoreLocation(
 ): StoreLocation | undefined {
   const url = getSetting('naru.remote.storage.url')
   const enable = getSetting('remote.log.storage.system.enable')
+  const byDefault = getSetting('naru.remote.storage.default.enable')
+  if (byDefault.text === 'true' && enable.text !== 'true' && !isController)
+    throw invalid(byDefault, `needs ${enable.name}=true`)
   if (url.text === '') {
     if (enable.text !== 'true' || isController) return undefined
     throw invalid(enable, `needs ${url.name}, as s3://bucket/prefix or file:///directory`)
