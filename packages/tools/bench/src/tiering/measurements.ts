@@ -4,7 +4,7 @@ import { Failure } from '@naru/cli-kit'
 import type { Client, PartitionStorage } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type BenchContext, withNewTopic } from '../bench-context.ts'
-import { type BenchStats, medianOf } from '../bench-stats.ts'
+import { type BenchStats, cpuPerGb, medianOf } from '../bench-stats.ts'
 import { addConsumers, fill } from '../consume-load.ts'
 import { interleave } from '../interleaved-runs.ts'
 import { interrupted, Load } from '../load.ts'
@@ -75,8 +75,15 @@ export async function measureWrites(run: Run): Promise<Row[]> {
     baseline: medianOf(baseline).bytesPerS / 1e6,
     tiered: medianOf(tiered).bytesPerS / 1e6,
   })
+  const cpuOf = (mode: Mode) => cpuPerGb(medianOf(alone[mode])) ?? Number.NaN
   return [
     rowOf('produce', alone),
+    {
+      measurement: 'produce-cpu',
+      unit: 's/GB',
+      baseline: cpuOf('baseline'),
+      tiered: cpuOf('tiered'),
+    },
     { measurement: 'produce-upload-lag', unit: 'MB', tiered: lagBytes / 1e6 },
     rowOf('produce-beside', beside),
   ]
