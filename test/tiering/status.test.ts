@@ -15,6 +15,7 @@ import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { webConsole } from '@naru/console'
 import { fetchQuotaKey } from '@naru/model'
+import { manifestCodec } from '@naru/remote-log'
 import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { audit, openBrowser } from '../support/console/browser.ts'
@@ -190,7 +191,8 @@ it('a verification reports the records that an outdated manifest lacks', async (
   // A diverged leader keeps claiming the manifest, and may overwrite the copy.
   const repair = async () => {
     const [state] = await states()
-    if (state === 'diverged') put(current)
+    // The state may be out of date, and a second copy would overwrite the leader's new claim.
+    if (manifestCodec.decode(readFileSync(manifest)).endOffset <= recordCount) put(current)
     return state
   }
   await expect.poll(repair, polling).toBe('ok')
