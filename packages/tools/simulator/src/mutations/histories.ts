@@ -78,6 +78,13 @@ export const historyMutations: readonly Mutation[] = [
     detectedBy: takeoverTests,
   },
   {
+    rule: 'H2: the marker is taken at its version after the probe',
+    file: `${tiering}/marker.ts`,
+    from: 'own, probed.version',
+    to: 'own, found.version',
+    detectedBy: `${tiering}/restore/cluster-restorer.test.ts`,
+  },
+  {
     rule: 'H2: the marker names a history',
     file: `${tiering}/marker.ts`,
     from: ' || marker.historyId !== own.historyId',
