@@ -81,9 +81,7 @@ export default defineConfig({
         project({
           name,
           include: [`test/${name}/**/*.test.ts`],
-          globalSetup: ['support/bundle.ts', 'support/java-tools-ready.ts', ...setup].map(
-            (path) => `test/${path}`,
-          ),
+          globalSetup: ['support/java-tools-ready.ts', ...setup].map((path) => `test/${path}`),
           testTimeout: isExtended ? 1_800_000 : 300_000,
           // The first run downloads the servers.
           hookTimeout: 1_200_000,

@@ -3,7 +3,7 @@
 export interface Component {
   /** The directories under `packages/` whose unit tests belong to the component. */
   readonly packages: readonly string[]
-  /** Global setup files, relative to `test/`, besides those that all components have. */
+  /** Global setup files, relative to `test/`, besides the one that downloads Kafka's tools. */
   readonly setup?: readonly string[]
 }
 

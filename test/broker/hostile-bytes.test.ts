@@ -3,9 +3,6 @@ import { residentMb } from '@naru/bench'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { runFromSources } from '../support/bundle.ts'
-
-runFromSources()
 
 /** The allowed broker memory growth during an attack. */
 const maxGrowthMegabytes = 200

@@ -8,14 +8,11 @@ import { kafkaErrors } from '@naru/model'
 import { type Api, apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { runFromSources } from '../support/bundle.ts'
 import { eventually } from '../support/eventually.ts'
 import * as requests from '../support/requests.ts'
 import { reservePort } from '../support/reserved-ports.ts'
 import { SmallDisk } from '../support/small-disk.ts'
 import { WireClient } from '../support/wire-client.ts'
-
-runFromSources()
 
 const large = requests.batch(['x'.repeat(900_000)])
 const small = requests.batch(['x'.repeat(10_000)])

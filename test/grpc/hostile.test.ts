@@ -4,13 +4,10 @@ import { residentMb } from '@naru/bench'
 import { type Client, connect, type Producer } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { runFromSources } from '../support/bundle.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcMember } from '../support/grpc-member.ts'
 import { GrpcStub, methodsOf, type ServiceName } from '../support/grpc-stub.ts'
 import { memory } from '../support/process-memory.ts'
-
-runFromSources()
 
 /** 1 GB in total, which would cost the broker 2 GB without a limit. */
 const largeMessages = 60

@@ -36,9 +36,7 @@ if (!isCheckout) {
   module.enableCompileCache()
   const { registerCheckoutLoader } = await import('../src/checkout-loader.ts')
   registerCheckoutLoader(new URL('../../..', import.meta.url).href)
-  // Set by test/support/bundle.ts. Tests also start other checkouts, which must ignore it.
-  const bundle = process.env.TEST_NARU_BUNDLE
-  await import(bundle?.startsWith(join(root, 'node_modules')) ? bundle : '../src/main.ts')
+  await import('../src/main.ts')
 } else {
   const child = spawn(node24, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: 'inherit',
