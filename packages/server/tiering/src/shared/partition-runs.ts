@@ -61,7 +61,8 @@ export class PartitionRuns implements RunSource {
   #read: { base: RunBase; upTo: bigint; startedMs: number } | undefined
   /** Why the last run could not be read. */
   #obstacle: TieringError | 'gone' | undefined
-  #period: number | undefined
+  /** When `isSegmentDue` was last called. */
+  #checkedMs: number | undefined
   /** The records below this offset are older than the current period. */
   #periodStartOffset = 0n
 
@@ -109,9 +110,10 @@ export class PartitionRuns implements RunSource {
   isSegmentDue({ endOffset }: Manifest): boolean {
     const { shared, clock, key, replica } = this.#options
     if (shared === undefined) return false
-    const period = periodAt(clock.now(), shared.periodOf(this.uploadIntervalMs), key)
-    if (period !== (this.#period ?? period)) this.#periodStartOffset = replica.lastStableOffset
-    this.#period = period
+    const [nowMs, periodMs] = [clock.now(), shared.periodOf(this.uploadIntervalMs)]
+    if (periodAt(this.#checkedMs ?? nowMs, periodMs, key) !== periodAt(nowMs, periodMs, key))
+      this.#periodStartOffset = replica.lastStableOffset
+    this.#checkedMs = nowMs
     return endOffset < this.#periodStartOffset
   }
 
