@@ -44,7 +44,7 @@ export function prefixOf({ id, partition, isBackup }: RemotePartition): string {
 
 /** Committed batches of one partition, and all that a segment's index needs to know of them. */
 export interface Run extends RemotePartition {
-  /** That of the leader which uploaded it. */
+  /** The epoch of the leader that uploaded the run. */
   readonly leaderEpoch: number
   /** The leader epoch of the record before `baseOffset`, or -1. */
   readonly previousEpoch: number

@@ -78,7 +78,7 @@ export class Uploader {
     return true
   }
 
-  /** Full segments are due at once. A smaller one is due after its period, or when the log rolls. */
+  /** Full segments are due at once. A smaller one is due after its period or a roll. */
   async #dueCount(manifest: Manifest, upTo: bigint): Promise<number> {
     const { replica, settings } = this.#options
     const { log } = replica

@@ -46,7 +46,7 @@ export interface FoldRequest {
 export interface Remainder extends RemotePartition {
   /** The keys of their objects. */
   readonly keys: Set<string>
-  /** Those that do not continue the manifest, because an earlier object is lost or was not given. */
+  /** The runs after a gap, because an earlier object is lost or was not given. */
   readonly spans: Span[]
   /** Set if the manifest or a run is missing or corrupt. */
   failure: RemoteLogError | undefined

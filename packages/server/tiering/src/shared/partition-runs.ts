@@ -25,7 +25,7 @@ const maxSharingDelayMs = 30_000
 export interface Batches {
   readonly builder: SegmentBuilder
   readonly aborted: readonly TransactionRange[]
-  /** That of the last batch in the log, if the builder has another form of it. */
+  /** Identifies the last batch in the log, if the builder has another form of it. */
   readonly lastFingerprint?: bigint
 }
 

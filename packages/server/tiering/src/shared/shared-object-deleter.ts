@@ -7,10 +7,10 @@ import { TaskStatus } from '../task-status.ts'
 import { foldSharedObjects } from './fold.ts'
 import { listSharedObjects } from './shared-objects.ts'
 
-/** After a failure, in task intervals. A pass reads the manifest of each partition that has runs. */
+/** The pause after a failure. A pass reads the manifest of each partition that has runs. */
 const tasksPerRetry = 10
 
-/** Rule S4: deletes the shared objects of all brokers once they have expired, and are not needed. */
+/** Rule S4: deletes the expired shared objects of all brokers, unless they are needed. */
 export class SharedObjectDeleter {
   readonly status: TaskStatus
   readonly #ports: ClusterPorts
@@ -48,7 +48,7 @@ export class SharedObjectDeleter {
       onCorrupt: ({ key }, error) => corrupt.set(key, error),
       targetOf: (partition) => PartitionObjects.of(store, partition),
     })
-    // This broker must know the topics that it judges to be deleted.
+    // A topic that this broker does not know yet would count as deleted.
     if (remainders.size > 0 && !(await metadata.isCurrent())) return
     const { remoteLogIds, topicsById } = metadata.image
     const logIds = new Set(remoteLogIds.values())

@@ -112,7 +112,7 @@ export class SharedUploads {
     if (failure?.loss === undefined && failure && prefix.startsWith(logsRoot)) throw failure
   }
 
-  /** Rule T10: looks for lost objects, whose records the leaders still have, until the broker stops. */
+  /** Rule T10: keeps looking for lost objects, whose records the leaders still have. */
   async run(): Promise<void> {
     const { clock, settings, signal } = this.#ports
     for (;;) {

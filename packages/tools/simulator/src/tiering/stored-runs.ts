@@ -10,7 +10,7 @@ import {
 } from '@naru/remote-log'
 
 export interface SharedRun extends Run {
-  /** That of the partition's manifest. */
+  /** The prefix of the partition's manifest. */
   readonly prefix: string
   readonly ownerEpoch: number
   readonly batches: Buffer
@@ -35,7 +35,7 @@ export function runsIn(key: string, bytes: Buffer | undefined): readonly SharedR
   return runs
 }
 
-/** The runs that a restore must add to `manifest`, ascending. They may overlap it and each other. */
+/** The runs that a restore must add to `manifest`, ascending. They may overlap. */
 export function runsAfter(
   store: SimulatedObjectStore,
   prefix: string,
