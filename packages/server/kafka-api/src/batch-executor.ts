@@ -9,6 +9,8 @@ import { encodeInSteps } from './response-steps.ts'
 const maxConcurrentMutations = 128
 /** Low, because a single query may read a batch or describe a large group. */
 const maxConcurrentQueries = 8
+/** Enough to search a thousand partitions of an object store within seconds. */
+const maxConcurrentRemoteQueries = 64
 const largeResponseBytes = 1 << 20
 const maxResponseBytes = 128 << 20
 const objectBytes = 96
@@ -42,6 +44,10 @@ export class BatchExecutor {
     this.#bounded((charge) =>
       this.#map(items, async (item) => charge(await task(item)), maxConcurrentQueries),
     )
+
+  /** Maps items with tasks that wait for an object store, and whose results are small. */
+  readonly queryRemote: MapItems = (items, task) =>
+    this.#map(items, task, maxConcurrentRemoteQueries)
 
   /**
    * Like `query`, for a listing of stored state, of which `collect` passes each entry through

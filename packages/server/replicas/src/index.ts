@@ -22,6 +22,7 @@ export { fetchProducerSnapshot, serveProducerSnapshots } from './partitions/prod
 export { advanceStartOffset } from './partitions/record-deletion.ts'
 export { Rejections } from './partitions/rejections.ts'
 export type {
+  RemoteClient,
   RemoteLog,
   RemoteLogStart,
   RemoteLogs,

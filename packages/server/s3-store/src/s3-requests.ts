@@ -20,7 +20,8 @@ import {
   withTrailer,
 } from './s3-upload.ts'
 
-const maxSockets = 32
+/** Remote reads take up to 128. The rest keeps uploads from waiting behind them. */
+const maxSockets = 160
 const maxAttempts = 3
 /** Exists only during a probe, or until the next one if that was interrupted. */
 const probeKey = 'checksum-probe'

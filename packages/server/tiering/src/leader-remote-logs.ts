@@ -8,7 +8,10 @@ import { Sweeper } from './leader/sweeper.ts'
 import { PartitionObjects } from './partition-objects.ts'
 import type { Bucket, Leadership, ManifestRegistry, TieringSettings } from './ports.ts'
 import type { RemoteQuota } from './quotas/remote-quota.ts'
+import { ReadBudget } from './reads/read-budget.ts'
 import { ReadCache } from './reads/read-cache.ts'
+import { readLimitsOf } from './reads/read-limits.ts'
+import { Readers } from './reads/readers.ts'
 import type { SharedUploads } from './shared/shared-uploads.ts'
 
 const maxConcurrentUploads = 4
@@ -38,6 +41,7 @@ export interface LeaderRemoteLogsOptions {
 /** The remote logs of the tiered partitions that this broker leads. */
 export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly cache: ReadCache
+  readonly #readers: Readers
   readonly #options: LeaderRemoteLogsOptions
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
@@ -50,7 +54,8 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
 
   constructor(options: LeaderRemoteLogsOptions) {
     this.#options = options
-    this.cache = new ReadCache(options.settings.cacheBytes, options.clock)
+    this.cache = new ReadCache(readLimitsOf(options.settings))
+    this.#readers = new Readers(new ReadBudget(this.cache.limits, options.clock))
   }
 
   idOf(topicId: TopicId): string | undefined {
@@ -65,6 +70,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       requests: this.#requests,
       commands: this.#commands,
       cache: this.cache,
+      readers: this.#readers,
     }
     const remoteLog = new LeaderRemoteLog({
       ...this.#options,

@@ -122,7 +122,7 @@ export const remoteStorageKeys = [
     default: '67108864',
     min: 1 << 20,
     documentation:
-      'Memory for records that were read from the object store. It is part of `queued.max.request.bytes`, and at most half of that.',
+      'Memory for records that were read from the object store, of which each reader gets an equal share. It is part of `queued.max.request.bytes`, and at most half of that.',
   },
   {
     name: 'naru.remote.storage.sweep.interval.ms',

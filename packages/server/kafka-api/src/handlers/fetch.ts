@@ -11,6 +11,7 @@ import {
   type FollowerReads,
   fetchError,
   isCaughtUp,
+  type RemoteClient,
   type ReplicaWatch,
   fetch as read,
   type SessionPartition,
@@ -108,6 +109,7 @@ class Fetcher {
       followers,
       onClose,
       memory,
+      client: remoteClientOf(context),
     }
     const reportIdle = plan.idle?.observe(partitions, this.#conditionsOf(request))
     try {
@@ -136,6 +138,12 @@ class Fetcher {
       rack: rackId,
     }
   }
+}
+
+/** The forwarded fetches of one client may arrive on several connections, which others use too. */
+function remoteClientOf(context: HandlerContext): RemoteClient {
+  const { principal, isForwarded, clientId, connection, onDisconnect } = context
+  return isForwarded ? { principal, id: clientId } : { principal, id: connection, onDisconnect }
 }
 
 function sessionRequest(request: Request, { apiVersion, principal }: HandlerContext) {

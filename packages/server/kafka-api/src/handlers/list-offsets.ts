@@ -41,8 +41,11 @@ export function listOffsets(ports: Pick<Ports, 'executor' | 'partitions' | 'cloc
       name: topic.name,
       partitions: [...Map.groupBy(topic.partitions, ({ partitionIndex }) => partitionIndex)],
     }))
+    const hasRemoteSearch = request.topics.some(({ name, partitions: requested }) =>
+      requested.some((it) => isRemoteSearch(partitions.getLeader(name, it.partitionIndex), it)),
+    )
     const topics = await mapPartitions(
-      executor.query,
+      hasRemoteSearch ? executor.queryRemote : executor.query,
       requestedTopics,
       (name, [index, [requested, duplicate]]) => {
         if (requested === undefined || duplicate !== undefined)
@@ -51,14 +54,17 @@ export function listOffsets(ports: Pick<Ports, 'executor' | 'partitions' | 'cloc
           requested.timestamp === latest
             ? partitions.getTrustedLeader(name, index)
             : partitions.getLeader(name, index)
-        const isSearch = requested.timestamp >= 0n || requested.timestamp === maxTimestamp
-        if (isSearch && !isError(replica) && replica.isTiered && clock.monotonic() > deadlineMs)
+        if (isRemoteSearch(replica, requested) && clock.monotonic() > deadlineMs)
           return errorResult(index, kafkaErrors.KAFKA_STORAGE_ERROR)
         return listOffset(replica, requested, { apiVersion, isolation, timeoutMs, principal })
       },
     )
     return { topics }
   })
+}
+
+function isRemoteSearch(replica: Result<LocalReplica>, { timestamp }: PartitionRequest): boolean {
+  return (timestamp >= 0n || timestamp === maxTimestamp) && !isError(replica) && replica.isTiered
 }
 
 interface LookupOptions {

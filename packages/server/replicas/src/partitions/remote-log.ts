@@ -78,15 +78,24 @@ export interface RemoteReader {
   /** Changes whenever `poll` may have a new result. */
   readonly version: number
   /** Reads from the cache. After a miss, returns undefined and downloads in the background. */
-  poll(request: ReadRequest, principal: string): Result<RemoteRecords> | undefined
+  poll(request: ReadRequest, client: RemoteClient): Result<RemoteRecords> | undefined
   /** Waits for the bucket for a bounded time, and downloads as little as possible. */
   read(request: ReadRequest): Promise<Result<Buffer>>
   /** Resolves with the matching batch, if any. Waits like `read`. */
   search(request: RemoteSearch): Promise<Result<Buffer> | undefined>
 }
 
+/** Who reads. Principals have equal shares of the cache, and so have the clients of each. */
+export interface RemoteClient {
+  readonly principal: string
+  /** Equal for all reads of one client, whatever their partitions. */
+  readonly id?: unknown
+  /** Registers a callback for the end of the client's connection. The result cancels that. */
+  readonly onDisconnect?: ((callback: () => void) => () => void) | undefined
+}
+
 export interface RemoteRecords {
-  /** Batches of one segment, including empty ones. */
+  /** Consecutive batches, including empty ones. */
   readonly records: Buffer
   /** At least the aborted transactions that overlap `records`, in marker order. */
   readonly aborted: readonly TransactionRange[]

@@ -13,6 +13,7 @@ import {
   type ReadPosition,
   validatePosition,
 } from '../partitions/readable-replica.ts'
+import type { RemoteClient } from '../partitions/remote-log.ts'
 import { isRemoteOffset } from '../partitions/tiered-offsets.ts'
 import { storageError } from '../storage-error.ts'
 import type { FetchMemory } from './fetch-memory.ts'
@@ -47,6 +48,8 @@ export interface FetchRequest {
   /** Registers a callback for connection close. */
   readonly onClose: (callback: () => void) => void
   readonly memory: FetchMemory
+  /** By default, all fetches of the principal count as one client of the remote logs. */
+  readonly client?: RemoteClient
 }
 
 export interface FetchedPartition {
@@ -298,7 +301,7 @@ async function readLog(
     }
     if (isRemoteOffset(replica, fetchOffset)) {
       const { isReadCommitted } = request
-      const remoteRead = { ...read, isReadCommitted, principal: memory.principal }
+      const remoteRead = { ...read, isReadCommitted, client: request.client ?? memory }
       return await readRemote(replica, base, remoteRead)
     }
     const result = await readUnlessStalled(replica.directory, memory, async (allocate) =>

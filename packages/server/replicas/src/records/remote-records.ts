@@ -3,6 +3,7 @@ import type { ReadRequest } from '@naru/log'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import { endOffsetOf } from '@naru/records'
 import type { LocalReplica } from '../partitions/local-replica.ts'
+import type { RemoteClient } from '../partitions/remote-log.ts'
 import { isRemoteOffset } from '../partitions/tiered-offsets.ts'
 import {
   abortedAmong,
@@ -15,8 +16,7 @@ import {
 
 export interface ClientRead extends ReadRequest {
   readonly isReadCommitted: boolean
-  /** Principals take turns at downloading. */
-  readonly principal: string
+  readonly client: RemoteClient
 }
 
 /**
@@ -33,7 +33,7 @@ export async function readAvailableRecords(
   let emptyBatch: StableRecords | undefined
   while (isRemoteOffset(replica, offset)) {
     if (remoteLog === undefined) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    const result = remoteLog.reader.poll({ ...request, offset }, request.principal)
+    const result = remoteLog.reader.poll({ ...request, offset }, request.client)
     if (result === undefined || isError(result)) return emptyBatch ?? result
     const records = dropEmptyBatches(result.records)
     const abortedTransactions = request.isReadCommitted ? abortedAmong(records, result.aborted) : []

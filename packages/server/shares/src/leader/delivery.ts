@@ -65,7 +65,7 @@ export class Delivery {
     const { partition, signal, warn, onException } = options
     this.#options = options
     this.#partition = partition
-    this.#reader = new PartitionReader(options.replica, partition)
+    this.#reader = new PartitionReader(options.replica, partition, options.groupId)
     this.writer = new StateWriter({
       ...options,
       snapshot: () => ({

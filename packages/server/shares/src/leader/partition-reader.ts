@@ -30,12 +30,14 @@ export interface ReadRange {
 export class PartitionReader {
   readonly #replica: LocalReplica
   readonly #partition: SharePartition
+  readonly #groupId: string
   #bytesPerOffset = initialBytesPerOffset
   #batchBytes = 0
 
-  constructor(replica: LocalReplica, partition: SharePartition) {
+  constructor(replica: LocalReplica, partition: SharePartition, groupId: string) {
     this.#replica = replica
     this.#partition = partition
+    this.#groupId = groupId
   }
 
   estimateBytes({ offset, upTo }: ReadRange): number {
@@ -61,7 +63,9 @@ export class PartitionReader {
       Math.max(1, Math.min(limitBytes, Math.max(minReadBytes, neededBytes))),
     )
     const { allocate, principal } = memory
-    const request = { ...range, maxBytes, minOneBatch, allocate, isReadCommitted, principal }
+    // The members of a group share one position, and so are one client of the remote log.
+    const client = { principal, id: this.#groupId }
+    const request = { ...range, maxBytes, minOneBatch, allocate, isReadCommitted, client }
     try {
       const result = (await readAvailableRecords(replica, request)) ?? noRecords
       if (isError(result)) return result

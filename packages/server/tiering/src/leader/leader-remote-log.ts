@@ -48,6 +48,7 @@ export interface LeaderRemoteLogOptions
   /** Bounds this broker's metadata commands, which may wait for a controller. */
   readonly commands: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
+  readonly readers: RemoteLogReaderOptions['readers']
   readonly fetchQuota?: RemoteQuota | undefined
   /** Added to each pause between two rounds. */
   readonly jitterMs: () => number

@@ -7,6 +7,13 @@ import { type Chunk, type Extent, isChunkIntact, type SegmentIndex } from '@naru
 export const decodedItemBytes = 200
 /** A smaller buffer may be part of a pool. */
 const minFreedBytes = 64 << 10
+/** The encoded size of a transaction, which is less than that of a chunk. */
+const encodedItemBytes = 24
+
+/** An upper bound for the heap size of a segment's index. */
+export function decodedIndexBytes({ indexBytes, name }: Extent): number {
+  return Math.floor(Math.max(0, indexBytes - name.length) / encodedItemBytes) * decodedItemBytes
+}
 
 /** Consecutive chunks of one segment, which one request downloads. */
 export interface BlockPlan {
@@ -14,6 +21,13 @@ export interface BlockPlan {
   /** May be within the last chunk, if a truncation has cut the segment short. */
   readonly endOffset: bigint
   readonly chunks: readonly Chunk[]
+  /** The aborted transactions that overlap the chunks, in marker order. */
+  readonly aborted: readonly TransactionRange[]
+  /** The range of the chunks in the object. */
+  readonly position: number
+  readonly length: number
+  /** The memory that the block takes. */
+  readonly sizeBytes: number
 }
 
 /**
@@ -22,22 +36,28 @@ export interface BlockPlan {
  */
 export function planBlock(
   segment: Extent,
-  { chunks }: SegmentIndex,
+  { chunks, aborted: allAborted }: SegmentIndex,
   { offset, upTo, maxBytes }: { offset: bigint; upTo: bigint; maxBytes: number },
 ): BlockPlan | undefined {
   const first = chunkIndexOf(chunks, offset)
   let last = chunks[first]
   if (last === undefined) return undefined
-  const maxPosition = last.position + maxBytes
+  const { position } = last
   const planned = [last]
   for (const chunk of chunks.slice(first + 1)) {
     if (last.endOffset >= min(upTo, segment.endOffset)) break
-    if (chunk.position + chunk.sizeBytes > maxPosition) break
+    if (chunk.position + chunk.sizeBytes > position + maxBytes) break
     planned.push(chunk)
     last = chunk
   }
   const baseOffset = chunks[first - 1]?.endOffset ?? segment.baseOffset
-  return { baseOffset, endOffset: min(last.endOffset, segment.endOffset), chunks: planned }
+  const endOffset = min(last.endOffset, segment.endOffset)
+  const aborted = allAborted.filter(
+    (range) => range.firstOffset < endOffset && range.lastOffset >= baseOffset,
+  )
+  const length = last.position + last.sizeBytes - position
+  const sizeBytes = length + (aborted.length + planned.length) * decodedItemBytes
+  return { baseOffset, endOffset, chunks: planned, aborted, position, length, sizeBytes }
 }
 
 /** Verified batches, with all that a fetch needs: it does not depend on other cache entries. */
@@ -49,31 +69,24 @@ export class Block {
   readonly #bytes: Buffer
 
   /** Keeps the chunks before the first corrupt one. Undefined if there are none. */
-  static verify(plan: BlockPlan, index: SegmentIndex, bytes: Buffer): Block | undefined {
-    const start = (plan.chunks[0] as Chunk).position
+  static verify(plan: BlockPlan, bytes: Buffer): Block | undefined {
     const chunks: Chunk[] = []
     for (const chunk of plan.chunks) {
-      const position = chunk.position - start
+      const position = chunk.position - plan.position
       if (!isChunkIntact(chunk, bytes.subarray(position, position + chunk.sizeBytes))) break
       chunks.push({ ...chunk, position })
     }
     const last = chunks.at(-1)
     if (last === undefined) return undefined
     const verified = { ...plan, endOffset: min(plan.endOffset, last.endOffset), chunks }
-    return new Block(verified, index, bytes)
+    return new Block(verified, bytes)
   }
 
-  private constructor(plan: BlockPlan, { aborted }: SegmentIndex, bytes: Buffer) {
+  private constructor(plan: BlockPlan, bytes: Buffer) {
     this.endOffset = plan.endOffset
-    this.aborted = aborted.filter(
-      (range) => range.firstOffset < plan.endOffset && range.lastOffset >= plan.baseOffset,
-    )
+    this.aborted = plan.aborted.filter((range) => range.firstOffset < plan.endOffset)
     this.#chunks = plan.chunks
     this.#bytes = bytes
-  }
-
-  get sizeBytes(): number {
-    return this.#bytes.length + (this.aborted.length + this.#chunks.length) * decodedItemBytes
   }
 
   /**

@@ -1,26 +1,27 @@
 /** Reads the records below the local log. See "Reads" in docs/internals/TIERED-STORAGE.md. */
-import { type Clock, type Logger, min, type Timer } from '@naru/base'
+import type { Clock, Logger } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { endOffsetOf } from '@naru/records'
 import { type Loss, type Manifest, manifestName } from '@naru/remote-log'
-import type { RemoteReader, RemoteRecords, RemoteSearch, TieredReplica } from '@naru/replicas'
+import type {
+  RemoteClient,
+  RemoteReader,
+  RemoteRecords,
+  RemoteSearch,
+  TieredReplica,
+} from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
-import { type CachedBlock, CachedObjects } from './cached-objects.ts'
+import { CachedObjects } from './cached-objects.ts'
+import { readCachedRecords } from './cached-records.ts'
 import type { ReadCache } from './read-cache.ts'
+import { type BlockRequest, type BlockSource, readTimeoutMs } from './read-stream.ts'
+import type { Readers } from './readers.ts'
+import { StreamTable } from './stream-table.ts'
+import { type Ticket, TicketClosedError } from './ticket.ts'
 import { mayMatch, TimestampSearch } from './timestamp-search.ts'
 
-/** After this time a read fails retriably. Its download continues. */
-export const readTimeoutMs = 5_000
-/** For how long a queued download stays wanted after its latest fetch. */
-const unpolledLoadMs = 2 * readTimeoutMs
 const retryBackoffMs = 500
-/** How long a new block is protected from eviction, for the fetch that asked for it to return. */
-const maxHoldMs = 3_000
-/** How long a partly read block stays protected, within `maxHoldMs`. */
-const refetchHoldMs = 500
-const prefetchBlocks = 4
 const maxRememberedFailures = 64
 /** For how long a failed download that is not retried counts as the reader's `failure`. */
 const failureTtlMs = 60_000
@@ -36,6 +37,7 @@ const overloaded = kafkaErrors.KAFKA_STORAGE_ERROR.withMessage('Too many remote 
 export interface RemoteLogReaderOptions {
   readonly objects: PartitionObjects
   readonly cache: ReadCache
+  readonly readers: Readers
   readonly clock: Clock
   readonly logger: Logger
   readonly replica: { readonly log: Pick<TieredReplica['log'], 'name' | 'logStartOffset'> }
@@ -72,23 +74,18 @@ export interface ReadFailure {
   readonly timestampMs: number
 }
 
-/** A download for `poll`, which is queued or running. */
-interface Load {
-  readonly startedMs: number
-  wantedUntilMs: number
-  timer: Timer | undefined
-}
+/** Ends an attempt whose manifest has been replaced, or whose ticket has been closed. */
+const superseded = Symbol('superseded')
 
 export class RemoteLogReader implements RemoteReader {
   version = 0
   readonly #options: RemoteLogReaderOptions
   #objects: CachedObjects
   readonly #openedMs: number
-  /** By offset. */
-  readonly #loads = new Map<bigint, Load>()
+  readonly #streams: StreamTable
   /** By offset. Kept until a retry succeeds, so that a client that rarely fetches sees them too. */
   readonly #failures = new Map<bigint, { error: KafkaError; retryAtMs: number }>()
-  readonly #counters = { fetchedBytes: 0, failures: 0, losses: 0 }
+  readonly #counters = { fetchedBytes: 0, downloadedBytes: 0, failures: 0, losses: 0 }
   #outage: { error: TieringError; untilMs: number } | undefined
   #lastFailure: ReadFailure | undefined
   #nextLogMs = 0
@@ -96,13 +93,20 @@ export class RemoteLogReader implements RemoteReader {
 
   constructor(options: RemoteLogReaderOptions) {
     this.#options = options
-    this.#objects = new CachedObjects(options.objects, options.cache)
-    this.#openedMs = options.clock.monotonic()
+    const { cache, readers, clock } = options
+    this.#objects = this.#newObjects()
+    const source: BlockSource = {
+      canReadAhead: (offset) => this.#isRemote(offset) && !this.#failures.has(offset),
+      isCached: (offset) => this.#objects.blockAt(offset) !== undefined,
+      load: (request, isAwaited) => this.#load(request, isAwaited),
+      wake: () => this.wake(),
+    }
+    this.#streams = new StreamTable({ source, readers, limits: cache.limits, clock })
+    this.#openedMs = clock.monotonic()
   }
 
   get stats(): ReadStats {
-    const { downloadedBytes } = this.#objects
-    return { ...this.#counters, downloadedBytes, lastFailure: this.#lastFailure }
+    return { ...this.#counters, lastFailure: this.#lastFailure }
   }
 
   /** Why the store failed the latest download, if it did recently. */
@@ -112,7 +116,7 @@ export class RemoteLogReader implements RemoteReader {
     return outage !== undefined && clock.monotonic() < outage.untilMs ? outage.error : undefined
   }
 
-  poll(request: ReadRequest, principal: string): Result<RemoteRecords> | undefined {
+  poll(request: ReadRequest, client: RemoteClient): Result<RemoteRecords> | undefined {
     const { clock, source } = this.#options
     const { offset } = request
     const nowMs = clock.monotonic()
@@ -121,28 +125,29 @@ export class RemoteLogReader implements RemoteReader {
       const isClaiming = source.failure === undefined && nowMs < this.#openedMs + readTimeoutMs
       return isClaiming && !this.#isClosed ? undefined : manifest
     }
-    const cached = this.#objects.slotOf(offset)?.cached
-    const load = this.#loads.get(offset)
-    // Once another download has served the offset, this one would hold an unread block.
-    if (load !== undefined) load.wantedUntilMs = cached === undefined ? nowMs + unpolledLoadMs : 0
-    if (cached !== undefined) return this.#serve(cached, request)
+    const cached = readCachedRecords(this.#objects, request, this.#options.cache.limits)
+    if (cached !== undefined) {
+      const { records, aborted, endOffset } = cached
+      this.#counters.fetchedBytes += records.length
+      this.#failures.delete(offset)
+      const stream = this.#streams.streamAt(client, offset)
+      stream?.onHit(offset, cached)
+      if (!this.#isRemote(endOffset)) stream?.close()
+      return { records, aborted }
+    }
     const failure = this.#failures.get(offset)
-    if (load !== undefined)
-      return failure?.error ?? (nowMs >= load.startedMs + readTimeoutMs ? timedOut : undefined)
-    const isDue = failure === undefined || nowMs >= failure.retryAtMs
-    return isDue && !this.#load(offset, { principal }) ? overloaded : failure?.error
+    if (failure !== undefined && nowMs < failure.retryAtMs) return failure.error
+    const stream = this.#streams.streamAt(client, offset)
+    if (stream === undefined) return overloaded
+    const mayWait = stream.onMiss(offset, request.maxBytes)
+    return failure?.error ?? (mayWait ? undefined : timedOut)
   }
 
-  async read(request: ReadRequest): Promise<Result<Buffer>> {
+  read(request: ReadRequest): Promise<Result<Buffer>> {
     const { offset } = request
-    const cached =
-      this.#objects.slotOf(offset)?.cached ??
-      (await this.#await(brokerPrincipal, offset, (manifest) =>
-        this.#objects.blockOf(manifest, { offset, maxBytes: 0 }),
-      ))
-    if (isError(cached)) return cached
-    this.#options.cache.touch(cached)
-    return Buffer.from(cached.block.read(request))
+    return this.#await(brokerPrincipal, offset, (manifest, ticket) =>
+      this.#objects.read(manifest, { offset, ticket }, (block) => Buffer.from(block.read(request))),
+    )
   }
 
   async search(request: RemoteSearch): Promise<Result<Buffer> | undefined> {
@@ -150,10 +155,9 @@ export class RemoteLogReader implements RemoteReader {
     if (isError(manifest)) return manifest
     if (!mayMatch(manifest, request)) return undefined
     const { principal = brokerPrincipal, from } = request
-    return this.#await(principal, from, async (current) => {
-      const batch = await new TimestampSearch(this.#objects, current, request).run()
-      return batch && Buffer.from(batch)
-    })
+    return this.#await(principal, from, (current, ticket) =>
+      new TimestampSearch(this.#objects, current, request, ticket).run(),
+    )
   }
 
   /** Wakes the fetches that wait for this partition. */
@@ -162,23 +166,19 @@ export class RemoteLogReader implements RemoteReader {
     if (!this.#isClosed) this.#options.onReadable()
   }
 
-  /**
-   * Must be called before the first read of a repaired manifest. Its chunks have other boundaries,
-   * so their blocks would overlap those that are cached or still downloading.
-   */
+  /** Must be called before the first read of a repaired manifest, which has given up records. */
   reset(): void {
-    const { objects, cache } = this.#options
-    const { downloadedBytes } = this.#objects
-    this.#objects.clear()
-    this.#objects = new CachedObjects(objects, cache)
-    this.#objects.downloadedBytes = downloadedBytes
+    this.#streams.clear()
+    this.#objects.close()
+    this.#objects = this.#newObjects()
     this.#failures.clear()
+    this.wake()
   }
 
   close(): void {
     this.#isClosed = true
-    for (const { timer } of this.#loads.values()) timer?.cancel()
-    this.#objects.clear()
+    this.#streams.clear()
+    this.#objects.close()
   }
 
   get #manifest(): Result<Manifest> {
@@ -189,85 +189,30 @@ export class RemoteLogReader implements RemoteReader {
     return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage('The manifest has not been read yet')
   }
 
-  /** Copies the batches, because callers change them in place and recycle their buffer. */
-  #serve(cached: CachedBlock, request: ReadRequest): RemoteRecords {
-    const { cache, clock } = this.#options
-    const { block, lastReadOffset } = cached
-    const { offset, allocate = Buffer.allocUnsafe } = request
-    const batches = block.read(request)
-    const endOffset = endOffsetOf(batches)
-    if (endOffset === undefined) return { records: Buffer.alloc(0), aborted: [] }
-    const records = allocate(batches.length)
-    batches.copy(records)
-    this.#counters.fetchedBytes += records.length
-    this.#failures.delete(offset)
-    cached.lastReadOffset = offset
-    const isConsumed = endOffset >= min(block.endOffset, request.upTo)
-    const holdMs = Math.min(cached.maxHoldMs, clock.monotonic() + refetchHoldMs)
-    cache.touch(cached)
-    cache.hold(cached, isConsumed ? 0 : holdMs)
-    const isSequential = isConsumed || offset > (lastReadOffset ?? offset)
-    if (isSequential) this.#prefetch(block.endOffset, prefetchBlocks)
-    return { records, aborted: block.aborted }
-  }
-
-  /** Downloads those of the `count` blocks from `offset` on that are not cached. */
-  #prefetch(offset: bigint, count: number): void {
-    if (count === 0 || offset >= this.#options.replica.log.logStartOffset) return
-    const slot = this.#objects.slotOf(offset)
-    if (slot !== undefined) this.#prefetch(slot.endOffset, count - 1)
-    else if (!this.#loads.has(offset) && !this.#failures.has(offset))
-      this.#load(offset, { onPlanned: (endOffset) => this.#prefetch(endOffset, count - 1) })
-  }
-
-  /** Without a principal, the download is a prefetch. Returns false if it was refused. */
-  #load(
-    offset: bigint,
-    { principal, ...request }: { principal?: string; onPlanned?: (endOffset: bigint) => void },
-  ): boolean {
-    const { cache, clock } = this.#options
-    const startedMs = clock.monotonic()
-    const load: Load = { startedMs, wantedUntilMs: startedMs + unpolledLoadMs, timer: undefined }
-    const download = async () => {
-      // The client may have left, or sought elsewhere, while the download was queued.
-      if (clock.monotonic() < load.wantedUntilMs) {
-        const onCached = (cached: CachedBlock) => this.#onLoaded(offset, cached)
-        const result = await this.#attempt(offset, (manifest) =>
-          this.#objects.blockOf(manifest, {
-            ...request,
-            offset,
-            onCached,
-            maxBytes: cache.blockBytes,
-          }),
-        )
-        if (isError(result)) this.#remember(offset, result)
-        else this.#onLoaded(offset, result)
-      }
-      load.timer?.cancel()
-      this.#loads.delete(offset)
-      this.wake()
-    }
-    if (!(principal === undefined ? cache.prefetch(download) : cache.schedule(principal, download)))
-      return false
-    this.#loads.set(offset, load)
-    this.#remind(load)
-    return true
-  }
-
-  /** Makes parked fetches poll again, so that they notice a timeout and keep the load wanted. */
-  #remind(load: Load): void {
-    load.timer = this.#options.clock.setTimer(readTimeoutMs, () => {
-      this.#remind(load)
-      this.wake()
+  #newObjects(): CachedObjects {
+    const { objects, cache } = this.#options
+    return new CachedObjects(objects, cache, (bytes) => {
+      this.#counters.downloadedBytes += bytes
+      this.#outage = undefined
     })
   }
 
-  #onLoaded(offset: bigint, cached: CachedBlock): void {
-    const { cache, clock } = this.#options
-    this.#failures.delete(offset)
-    this.#outage = undefined
-    cached.maxHoldMs = clock.monotonic() + maxHoldMs
-    cache.hold(cached, cached.maxHoldMs)
+  #isRemote(offset: bigint): boolean {
+    return offset < this.#options.replica.log.logStartOffset
+  }
+
+  /** See {@link BlockSource.load}. */
+  async #load(request: BlockRequest, isAwaited: () => boolean): Promise<bigint | undefined> {
+    const { offset } = request
+    const result = await this.#attempt(offset, (manifest) => this.#objects.load(manifest, request))
+    if (result === superseded) return offset
+    this.wake()
+    if (isError(result)) {
+      if (isAwaited()) this.#remember(offset, result)
+      return undefined
+    }
+    if (result > offset) this.#failures.delete(offset)
+    return result
   }
 
   #remember(offset: bigint, error: KafkaError): void {
@@ -279,48 +224,65 @@ export class RemoteLogReader implements RemoteReader {
     if (!this.#isClosed) clock.setTimer(retryBackoffMs, () => this.wake())
   }
 
-  /** Runs a download, and waits for it until the timeout. A later call finds its results cached. */
-  #await<T>(
+  /** Runs a read, and waits for it until the timeout. A later call finds its downloads cached. */
+  async #await<T>(
     principal: string,
     offset: bigint,
-    download: (manifest: Manifest) => Promise<T>,
+    run: (manifest: Manifest, ticket: Ticket) => Promise<T>,
   ): Promise<Result<T>> {
-    const { cache, clock } = this.#options
-    const { promise, resolve } = Promise.withResolvers<Result<T>>()
-    const deadlineMs = clock.monotonic() + readTimeoutMs
-    const timer = clock.setTimer(readTimeoutMs, () => resolve(timedOut))
-    const isQueued = cache.schedule(principal, async () => {
-      if (clock.monotonic() < deadlineMs + readTimeoutMs)
-        resolve(await this.#attempt(offset, download))
+    const { readers, clock } = this.#options
+    const read = readers.open({ principal }, (reader, onClosed) => {
+      const ticket = reader.newTicket({ isUrgent: true })
+      const close = () => {
+        ticket.close()
+        onClosed()
+      }
+      return { ticket, close }
     })
-    if (!isQueued) resolve(overloaded)
-    return promise.finally(() => timer.cancel())
+    if (read === undefined) return overloaded
+    const timeout = Promise.withResolvers<KafkaError>()
+    const timer = clock.setTimer(readTimeoutMs, () => timeout.resolve(timedOut))
+    try {
+      for (;;) {
+        const attempt = this.#attempt(offset, (manifest) => run(manifest, read.ticket))
+        const result = await Promise.race([attempt, timeout.promise])
+        if (result !== superseded) return result
+      }
+    } finally {
+      timer.cancel()
+      read.close()
+    }
   }
 
   async #attempt<T>(
     offset: bigint,
-    download: (manifest: Manifest) => Promise<T>,
-  ): Promise<Result<T>> {
+    run: (manifest: Manifest) => Promise<T>,
+  ): Promise<Result<T> | typeof superseded> {
     const manifest = this.#manifest
     if (isError(manifest)) return manifest
-    const result = await download(manifest)
-      .catch((error: unknown) => this.#report(offset, manifest, toTieringError(error)))
+    const result = await run(manifest)
+      .catch((error: unknown) =>
+        error instanceof TicketClosedError
+          ? superseded
+          : this.#report(offset, manifest, toTieringError(error)),
+      )
       .catch((error: unknown) => {
         this.#options.onFatal(error)
         return kafkaErrors.UNKNOWN_SERVER_ERROR
       })
-    if (!this.#isClosed) return result
-    this.#objects.clear()
-    return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+    return this.#isClosed ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : result
   }
 
-  #report(offset: bigint, manifest: Manifest, error: TieringError): KafkaError {
+  #report(offset: bigint, manifest: Manifest, error: TieringError): KafkaError | typeof superseded {
     const { clock, logger, replica, source, onLoss } = this.#options
-    // The store has another manifest, and this leader has not replaced its own. It may be outdated.
-    if (error.code === 'CONFLICT' && source.manifest === manifest)
-      onLoss({ name: manifestName, isMissing: true })
-    // A read that has raced with a deletion is not a fault.
-    if (error.code === 'CONFLICT' || this.#isClosed) return toKafkaError(error)
+    if (this.#isClosed) return toKafkaError(error)
+    // A read that has raced with a merge or a deletion is not a fault.
+    if (error.code === 'CONFLICT') {
+      if (source.manifest !== manifest) return superseded
+      // The store has another manifest than this leader, whose own may be outdated.
+      if (offset >= manifest.startOffset) onLoss({ name: manifestName, isMissing: true })
+      return toKafkaError(error)
+    }
     const isNews = error.code !== this.#lastFailure?.error.code
     this.#lastFailure = { offset, error, timestampMs: clock.now() }
     this.#counters.failures++

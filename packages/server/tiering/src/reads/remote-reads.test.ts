@@ -37,7 +37,7 @@ import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import type { TieringSettings } from '../ports.ts'
 import { RemoteQuota } from '../quotas/remote-quota.ts'
 import { currentLeadership, ownBucket } from '../testing/test-broker.ts'
-import { readTimeoutMs } from './remote-log-reader.ts'
+import { readTimeoutMs } from './read-stream.ts'
 
 const { CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR, NONE, OFFSET_OUT_OF_RANGE } = kafkaErrors
 const soleLeader = { ...assignment, leader: 1, leaderEpoch: 1, replicas: [1], isr: [1] }
@@ -351,7 +351,7 @@ describe('a cold read', () => {
     }
     await counts(1 << 20)
     await broker.wait(100)
-    expect(await counts(1 << 20)).toEqual([4, 4, 4])
+    expect(await counts(1 << 20)).toEqual([8, 8, 8])
     expect(await counts(7_000)).toEqual([4, 2, 0])
   })
 
@@ -365,19 +365,21 @@ describe('a cold read', () => {
     await broker.wait(2_000)
     for (const offset of [0n, 3n])
       expect(visibleOffsets(await broker.fetch(replica, offset, { maxWaitMs: 1 }))[0]).toBe(offset)
-    // The index and one block.
-    expect(downloads).toHaveLength(2)
+    // A small segment comes with its index.
+    expect(downloads).toHaveLength(1)
   })
 
   it('prefetches across segments, and downloads each byte once', async () => {
     const broker = new TestBroker({ cacheBytes: 1 << 20 })
     const replica = await broker.fill(41)
     const downloads = broker.recordDownloads()
-    await broker.fetch(replica, 0n)
+    await broker.fetch(replica, 0n, { maxBytes: 25_000 })
     await broker.wait(100)
     expect(new Set(downloads.map(({ key }) => key)).size).toBe(5)
     expect(await broker.clock.drive(broker.consume(replica, 0n))).toEqual(range(0, 41))
-    expect(downloads).toHaveLength(2 * 10)
+    const segments = broker.store.keys().filter((key) => key.endsWith('.segment'))
+    const sizes = segments.slice(0, 10).map((key) => broker.store.read(key)?.length ?? 0)
+    expect(statsOf(replica).downloadedBytes).toBe(sizes.reduce((sum, size) => sum + size))
   })
 
   it('downloads one chunk for a single record', async () => {
@@ -436,7 +438,7 @@ describe('a cache that is too small', () => {
       }
     })
     await broker.clock.drive(Promise.all(readers))
-    // The clock is simulated. Each hold that no read ends takes 3 s.
+    // The clock is simulated. A hold that no read ends takes at least 1 s.
     expect(broker.clock.monotonic() - startMs).toBeLessThan(1_000)
   })
 
@@ -466,8 +468,9 @@ describe('a cache that is too small', () => {
     const positions = range(0, 399).map((offset): [LocalReplica, bigint] => [flooded, offset])
     await broker.clock.drive(broker.fetchAll(positions, { principal: 'User:a', maxWaitMs: 1 }))
     await broker.wait(100)
-    const result = await broker.fetch(other, 0n, { principal: 'User:b', maxWaitMs: 4_000 })
-    expect(visibleOffsets(result)).toEqual([0n, 1n])
+    const result = await broker.fetch(other, 0n, { principal: 'User:b', maxWaitMs: 100 })
+    // The share of one of two users has room for blocks of one chunk.
+    expect(visibleOffsets(result)).toEqual([0n])
   })
 
   it('is released when the leadership ends', async () => {

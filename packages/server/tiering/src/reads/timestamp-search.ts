@@ -2,7 +2,9 @@ import { max, min } from '@naru/base'
 import { batchesOf, noTimestamp, readBatchHeader } from '@naru/records'
 import type { Extent, Manifest } from '@naru/remote-log'
 import type { RemoteSearch } from '@naru/replicas'
+import type { Block } from './block.ts'
 import type { CachedObjects } from './cached-objects.ts'
+import type { Ticket } from './ticket.ts'
 
 /** A page, a segment, a chunk or a batch. */
 type Span = Pick<Extent, 'baseOffset' | 'endOffset' | 'maxTimestamp'>
@@ -17,18 +19,19 @@ export class TimestampSearch {
   readonly #objects: CachedObjects
   readonly #manifest: Manifest
   readonly #request: RemoteSearch
+  readonly #ticket: Ticket
   #timestamp: bigint
   /** The largest timestamp that was too small in this pass. */
   #runnerUp = noTimestamp
 
-  constructor(objects: CachedObjects, manifest: Manifest, request: RemoteSearch) {
+  constructor(objects: CachedObjects, manifest: Manifest, request: RemoteSearch, ticket: Ticket) {
     this.#objects = objects
+    this.#ticket = ticket
     this.#manifest = manifest
     this.#request = request
     this.#timestamp = request.timestamp
   }
 
-  /** The result is shared and must not be changed. */
   async run(): Promise<Buffer | undefined> {
     if (!this.#request.isNewest) return this.#firstBatch()
     // The largest timestamp of a span may belong to a record outside the searched offsets.
@@ -44,7 +47,7 @@ export class TimestampSearch {
   async #firstBatch(): Promise<Buffer | undefined> {
     for (const extent of this.#manifest.extents) {
       if (!this.#isCandidate(extent)) continue
-      for (const segment of await this.#objects.segmentsOf(extent)) {
+      for (const segment of await this.#objects.segmentsOf(extent, this.#ticket)) {
         const batch = this.#isCandidate(segment) ? await this.#searchSegment(segment) : undefined
         if (batch !== undefined) return batch
       }
@@ -54,7 +57,7 @@ export class TimestampSearch {
 
   async #searchSegment(segment: Extent): Promise<Buffer | undefined> {
     let { baseOffset } = segment
-    for (const chunk of (await this.#objects.indexOf(segment)).chunks) {
+    for (const chunk of (await this.#objects.indexAndBatchesOf(segment, this.#ticket)).chunks) {
       const endOffset = min(chunk.endOffset, segment.endOffset)
       const span = { baseOffset, endOffset, maxTimestamp: chunk.maxTimestamp }
       const batch = this.#isCandidate(span) ? await this.#searchChunk(span) : undefined
@@ -64,14 +67,26 @@ export class TimestampSearch {
     return undefined
   }
 
-  async #searchChunk(chunk: Span): Promise<Buffer | undefined> {
-    const offset = max(chunk.baseOffset, this.#request.from)
-    const { block } = await this.#objects.blockOf(this.#manifest, { offset, maxBytes: 0 })
-    const request = { offset, upTo: chunk.endOffset, maxBytes: Infinity, minOneBatch: true }
+  /** Blocks that were cached before a merge may each have only a part of the chunk. */
+  async #searchChunk({ baseOffset, endOffset }: Span): Promise<Buffer | undefined> {
+    for (let offset = max(baseOffset, this.#request.from); offset < endOffset; ) {
+      const request = { offset, ticket: this.#ticket }
+      const { batch, nextOffset } = await this.#objects.read(this.#manifest, request, (block) => ({
+        batch: this.#searchBlock(block, offset, endOffset),
+        nextOffset: block.endOffset,
+      }))
+      if (batch !== undefined) return batch
+      offset = nextOffset
+    }
+    return undefined
+  }
+
+  #searchBlock(block: Block, offset: bigint, upTo: bigint): Buffer | undefined {
+    const request = { offset, upTo, maxBytes: Infinity, minOneBatch: true }
     for (const batch of batchesOf(block.read(request))) {
       const { baseOffset, lastOffset, maxTimestamp, recordCount } = readBatchHeader(batch)
       const span = { baseOffset, endOffset: lastOffset + 1n, maxTimestamp }
-      if (recordCount > 0 && this.#isCandidate(span)) return batch
+      if (recordCount > 0 && this.#isCandidate(span)) return Buffer.from(batch)
     }
     return undefined
   }

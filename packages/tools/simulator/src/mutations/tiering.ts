@@ -1,5 +1,6 @@
 /** Mutations of the fencing and deletion guards of tiered storage. */
 import type { Mutation } from './mutation.ts'
+import { remoteReadMutations } from './remote-reads.ts'
 
 const core = (name: string) => `packages/core/remote-log/src/${name}.ts`
 const leader = (name: string) => `packages/server/tiering/src/leader/${name}.ts`
@@ -84,6 +85,7 @@ const sharedObjectMutations: readonly Mutation[] = [
 
 export const tieringMutations: readonly Mutation[] = [
   ...sharedObjectMutations,
+  ...remoteReadMutations,
   {
     rule: 'T2: a deposed leader cannot claim the manifest',
     file: 'packages/core/remote-log/src/claims.ts',
