@@ -39,10 +39,13 @@ async function connectAsAdmin(
   return connect(bootstrap, { ...(await adminOptions(security)), retryTimeoutMs })
 }
 
-function restore({ bootstrap, security }: TemporaryCluster, ...flags: string[]) {
+function run({ bootstrap, security }: TemporaryCluster, ...args: string[]) {
   const target = ['-b', bootstrap, '--command-config', security?.commandConfig as string]
-  return naru(['cluster', 'restore', ...target, ...flags], { timeoutMs })
+  return naru([...args, ...target], { timeoutMs })
 }
+
+const restore = (cluster: TemporaryCluster, ...flags: string[]) =>
+  run(cluster, 'cluster', 'restore', ...flags)
 
 const logged = ({ brokers }: TemporaryCluster, text: string) =>
   eventually(
@@ -62,6 +65,8 @@ it('a restore brings back settings and committed data, and fences the old cluste
   timeout: timeoutMs,
 }, async () => {
   await using bucket = await createTemporaryDirectory('naru-bucket-')
+  await using drillBucket = await createTemporaryDirectory('naru-drill-')
+  const [url, drillUrl] = [`${pathToFileURL(bucket.path)}`, `${pathToFileURL(drillBucket.path)}`]
   const launch = (...settings: string[]) =>
     launchTemporaryCluster({
       executable,
@@ -69,7 +74,7 @@ it('a restore brings back settings and committed data, and fences the old cluste
       isSecure: true,
       settingsOf: () => [
         'remote.log.storage.system.enable=true',
-        `naru.remote.storage.url=${pathToFileURL(bucket.path)}`,
+        `naru.remote.storage.url=${url}`,
         'naru.remote.upload.interval.ms=200',
         'naru.remote.storage.sweep.interval.ms=1000',
         'remote.log.manager.task.interval.ms=100',
@@ -149,6 +154,39 @@ it('a restore brings back settings and committed data, and fences the old cluste
     __consumer_offsets: await endOf('__consumer_offsets'),
     __share_group_state: await endOf('__share_group_state'),
   })
+
+  // A drill restores a copy, and the cluster keeps its store.
+  const marker = readFileSync(join(bucket.path, 'cluster'), 'utf8')
+  const copy = (to: string) => naru(['storage', 'copy', url, to, 'orders', 'prices'], { timeoutMs })
+  expect((await copy(`${url}/x/../drill`)).stderr).toContain('must not overlap the source')
+  const copied = await copy(drillUrl)
+  expect(copied.stdout, copied.stderr).toContain('copied 4 topics')
+
+  // Single topics return from that copy.
+  const restoreTopic = (name: string, as: string) =>
+    run(oldCluster, 'topic', 'restore', name, '--from', drillUrl, '--as', as)
+  expect((await restoreTopic('orders', 'plain')).stderr).toContain('already exists')
+  for (const name of ['orders', 'prices']) {
+    const restored = await restoreTopic(name, `${name}-old`)
+    expect(restored.stdout, restored.stderr).toContain(`restored ${name}-old`)
+  }
+  await send('orders-old', 'c')
+  expect(await read(before, 'orders-old')).toEqual(['0:a', '1:b', '3:c'])
+  expect(await read(before, 'prices-old')).toEqual(['2:committed'])
+  expect(await before.admin.describeTopicConfigs('prices-old')).toContainEqual(
+    expect.objectContaining({ name: 'cleanup.policy', value: 'compact' }),
+  )
+  for (const name of ['orders-old', 'prices-old']) await before.admin.deleteTopic(name)
+  {
+    await using drillCluster = await launch(`naru.remote.storage.url=${drillUrl}`)
+    await using drill = await connectAsAdmin(drillCluster)
+    await drill.admin.cluster.restore()
+    expect(await read(drill, 'orders')).toEqual(['0:a', '1:b'])
+    expect(await read(drill, 'prices')).toEqual(['2:committed'])
+    expect(await drill.admin.groups.offsets('billing')).toMatchObject([{ offset: 2n }])
+  }
+  expect(readFileSync(join(bucket.path, 'cluster'), 'utf8')).toBe(marker)
+  expect(await read(before, 'orders')).toEqual(['0:a', '1:b', '2:lost'])
 
   expect((await restore(oldCluster, '--yes')).stderr).toMatch(
     /^\S+ Cannot restore the cluster: The cluster needs no restore: .* no other cluster/m,

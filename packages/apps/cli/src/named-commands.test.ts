@@ -12,7 +12,7 @@ const readOnlyVerbs =
 const withoutCondition: Readonly<Record<string, RegExp>> = {
   'run a process': /^(dev|top|demo .*|(.* )?start|connect run|sql shell)$/,
   'read or write records': /^(produce|consume|events)$/,
-  'need no cluster': /^(errors|version|completion|security init)$/,
+  'need no cluster': /^(errors|version|completion|security init|storage copy)$/,
   'change the cluster as a whole':
     /^(cluster .*|storage replace|quorum (move|transfer|recover|rejoin))$/,
   'move replicas or leaders':
@@ -20,6 +20,7 @@ const withoutCondition: Readonly<Record<string, RegExp>> = {
   'keep what exists already': /^(schema import|security services)$/,
   'end a transaction, whose id remains': /^txn abort$/,
   'replace lost objects, and fail if there are none': /^storage repair$/,
+  'create a topic, or continue an unfinished one': /^topic restore$/,
   'create or extend a mirror, as needed': /^mirror reverse$/,
 }
 

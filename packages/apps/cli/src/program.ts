@@ -107,7 +107,7 @@ export const sections: Readonly<Record<string, CommandTable>> = {
   'Manage a cluster:': {
     topic: {
       description:
-        'topics: create, list, describe, set, set-replicas, add-partitions, delete-records, delete',
+        'topics: create, list, describe, set, set-replicas, add-partitions, delete-records, delete, restore',
       commands: {
         create: () => import('./commands/topic-create.ts'),
         list: () => import('./commands/topic-list.ts'),
@@ -117,6 +117,7 @@ export const sections: Readonly<Record<string, CommandTable>> = {
         'add-partitions': () => import('./commands/topic-add-partitions.ts'),
         'delete-records': () => import('./commands/topic-delete-records.ts'),
         delete: () => import('./commands/topic-delete.ts'),
+        restore: () => import('./commands/topic-restore.ts'),
       },
     },
     partition: {
@@ -130,12 +131,13 @@ export const sections: Readonly<Record<string, CommandTable>> = {
       },
     },
     storage: {
-      description: 'tiered storage: status, verify, repair, replace',
+      description: 'tiered storage: status, verify, repair, replace, copy',
       commands: {
         status: () => import('./commands/storage-status.ts'),
         verify: () => import('./commands/storage-verify.ts'),
         repair: () => import('./commands/storage-repair.ts'),
         replace: () => import('./commands/storage-replace.ts'),
+        copy: () => import('./commands/storage-copy.ts'),
       },
     },
     group: {

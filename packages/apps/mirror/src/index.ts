@@ -1,3 +1,4 @@
+export { importTopic } from './operations/import-topic.ts'
 export type { Promotion } from './operations/promote.ts'
 export type { Reversal } from './operations/reverse.ts'
 export type { MirrorStatus, PartitionStatus, TopicStatus } from './operations/status.ts'

@@ -82,6 +82,7 @@ export { maxBatchBytes } from './limits.ts'
 export type { MirrorState, MirrorTruncation } from './mirror.ts'
 export {
   mirrorAppendLimits,
+  mirrorOriginConfig,
   mirrorStateConfig,
   mirrorStates,
   mirrorTransactionalId,

@@ -13,6 +13,39 @@ export type MirrorState = (typeof mirrorStates)[number]
  */
 export const mirrorTruncationConfig = 'naru.mirror.truncation'
 
+/** Identifies what `naru topic restore` copies into a mirror topic, until it has promoted that. */
+export const mirrorOriginConfig = 'naru.mirror.origin'
+
+/** The definitions of these topic configs. */
+export const mirrorKeys = [
+  {
+    name: mirrorOriginConfig,
+    type: 'string',
+    default: '',
+    synonym: '',
+    effect: 'supported',
+    documentation:
+      'Set by `naru topic restore` until it is complete: what a rerun may continue from.',
+  },
+  {
+    name: mirrorStateConfig,
+    type: 'string',
+    default: 'none',
+    synonym: '',
+    oneOf: mirrorStates,
+    effect: 'supported',
+    documentation: 'Set by `naru mirror`. The topic is read-only unless the value is `none`.',
+  },
+  {
+    name: mirrorTruncationConfig,
+    type: 'string',
+    default: '',
+    synonym: '',
+    effect: 'supported',
+    documentation: 'Set by `naru mirror reverse`: where each partition was truncated.',
+  },
+] as const
+
 /** A replica must discard its records from `offset` on, unless it has reached `leaderEpoch`. */
 export interface MirrorTruncation {
   readonly offset: bigint

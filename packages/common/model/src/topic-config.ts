@@ -7,12 +7,7 @@ import {
   validateConfigValue,
 } from './config-key.ts'
 import { maxBatchBytes } from './limits.ts'
-import {
-  type MirrorState,
-  mirrorStateConfig,
-  mirrorStates,
-  mirrorTruncationConfig,
-} from './mirror.ts'
+import { type MirrorState, mirrorKeys, mirrorStateConfig } from './mirror.ts'
 import {
   parseSchemaValidation,
   type SchemaValidationConfig,
@@ -258,23 +253,7 @@ const keys = [
     documentation:
       'When writes are acknowledged: after fsync (`ack`), or once in the page cache (`async`, `never`). `async` flushes within 100 ms.',
   },
-  {
-    name: mirrorStateConfig,
-    type: 'string',
-    default: 'none',
-    synonym: '',
-    oneOf: mirrorStates,
-    effect: 'supported',
-    documentation: 'Set by `naru mirror`. The topic is read-only unless the value is `none`.',
-  },
-  {
-    name: mirrorTruncationConfig,
-    type: 'string',
-    default: '',
-    synonym: '',
-    effect: 'supported',
-    documentation: 'Set by `naru mirror reverse`: where each partition was truncated.',
-  },
+  ...mirrorKeys,
   {
     name: 'preallocate',
     type: 'boolean',

@@ -68,6 +68,10 @@ export async function readMarker(store: ObjectStore): Promise<StoredMarker | und
   if (stored === undefined) return undefined
   const marker = decode(stored.bytes)
   if (marker !== undefined) return { ...marker, version: stored.version }
+  if (unfinishedCopyOf(stored.bytes) !== undefined) {
+    const message = `The store at ${store.location} is an unfinished copy. Let naru storage copy finish, or run it again`
+    throw new ObjectStoreError('MISCONFIGURED', message)
+  }
   throw new ObjectStoreError(
     'MISCONFIGURED',
     `Object ${store.location}/${markerKey} is not a cluster marker of format ${formats.join(' or ')}. Set naru.remote.storage.url to a prefix that only this cluster uses`,
@@ -77,13 +81,11 @@ export async function readMarker(store: ObjectStore): Promise<StoredMarker | und
 /** Replaces the marker of `version`, or creates the first. Resolves with false on a conflict. */
 export async function writeMarker(
   store: ObjectStore,
-  { storeId, clusterId, historyId, ownerEpoch }: Marker,
+  marker: Marker,
   version: string | undefined,
 ): Promise<boolean> {
-  const history = historyId > 0n && { format: 1, historyId: Number(historyId) }
-  const json = JSON.stringify({ format: 0, storeId, clusterId, ownerEpoch, ...history })
   try {
-    await store.replace(markerKey, Buffer.from(`${json}\n`), version)
+    await store.replace(markerKey, encodeMarker(marker), version)
     return true
   } catch (error) {
     if (error instanceof ObjectStoreError && error.code === 'CONFLICT') return false
@@ -119,6 +121,26 @@ export async function probeConditionalWrites(
     'UNAVAILABLE',
     `The store at ${store.location} rejects writes whose If-Match is current. If this persists, use a store, or a version of it, with conditional writes`,
   )
+}
+
+export function encodeMarker({ storeId, clusterId, historyId, ownerEpoch }: Marker): Buffer {
+  const history = historyId > 0n && { format: 1, historyId: Number(historyId) }
+  const json = JSON.stringify({ format: 0, storeId, clusterId, ownerEpoch, ...history })
+  return Buffer.from(`${json}\n`)
+}
+
+/** Takes the marker's place during a copy (rule B7). Without a format, every version rejects it. */
+export function unfinishedCopyMarker(sourceId: string, attempt: string): Buffer {
+  return Buffer.from(`${JSON.stringify({ unfinishedCopyOf: sourceId, attempt })}\n`)
+}
+
+/** The id of the source, if `bytes` are an {@link unfinishedCopyMarker}. */
+export function unfinishedCopyOf(bytes: Buffer): unknown {
+  try {
+    return JSON.parse(bytes.toString()).unfinishedCopyOf
+  } catch {
+    return undefined
+  }
 }
 
 function decode(bytes: Buffer): Marker | undefined {

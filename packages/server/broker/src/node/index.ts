@@ -1,3 +1,12 @@
+export {
+  type CopyProgress,
+  copyStore,
+  openStoredTopic,
+  RemoteLogError,
+  type StoreCopy,
+  type StoredPartition,
+  type StoredTopic,
+} from '@naru/tiering'
 export { DiskHungError } from '../shutdown.ts'
 export { resolveHostConfig } from './host-config.ts'
 export { openObjectStore } from './object-store.ts'

@@ -1,5 +1,6 @@
 import { AbortedBatches, readConsistently } from '@naru/log'
 import {
+  type BatchHeader,
   batchesOf,
   endOffsetOf,
   fillerBatch,
@@ -47,11 +48,19 @@ export function readCommittedChunk(
         const lastOffsetDelta = Number(header.lastOffset - offset)
         return fillerBatch({ ...header, baseOffset: offset, lastOffsetDelta })
       }
-      if (isControl(header.attributes) || transactions.transactionOf(header))
-        return fillerBatch(header)
-      return header.producerId === noProducerId ? batch : withoutProducer(batch, header)
+      return committedForm(batch, header, transactions)
     })
     const lastFingerprint = fingerprintOf(originals.at(-1) as Buffer)
     return { bytes: Buffer.concat(batches), isCompacted, lastFingerprint }
   })
+}
+
+/** A batch without its producer, or an empty one in place of a marker or an aborted batch. */
+export function committedForm(
+  batch: Buffer,
+  header: BatchHeader,
+  transactions: AbortedBatches,
+): Buffer {
+  if (isControl(header.attributes) || transactions.transactionOf(header)) return fillerBatch(header)
+  return header.producerId === noProducerId ? batch : withoutProducer(batch, header)
 }

@@ -1,15 +1,17 @@
 import { retry } from '@naru/async'
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
-import type { ClusterPorts } from '../ports.ts'
+import type { Bucket, ClusterPorts } from '../ports.ts'
 
 const maxRetries = 4
 const backoff = { initialMs: 100, maxMs: 1_000 }
+
+type Ports = Pick<ClusterPorts, 'clock' | 'signal'> & { readonly bucket: Pick<Bucket, 'store'> }
 
 /**
  * Repeats each request that finds the store unavailable. A `replace` that has taken effect
  * nevertheless then rejects with CONFLICT.
  */
-export function retryingStore({ bucket: { store }, clock, signal }: ClusterPorts): ObjectStore {
+export function retryingStore({ bucket: { store }, clock, signal }: Ports): ObjectStore {
   const isRetriable = (error: unknown) =>
     error instanceof ObjectStoreError && error.code === 'UNAVAILABLE'
   const repeat = <T>(request: () => Promise<T>) =>

@@ -29,7 +29,9 @@ const maxBatchBytes = 64 << 20
 /** The memory of a run without its records. */
 const runOverheadBytes = 500
 
-type FoldPorts = Pick<ClusterPorts, 'settings' | 'clock' | 'random' | 'signal'>
+interface FoldPorts extends Pick<ClusterPorts, 'clock' | 'random' | 'signal'> {
+  readonly settings: Pick<ClusterPorts['settings'], 'segmentBytes' | 'chunkBytes'>
+}
 
 export interface FoldRequest {
   /** Is only read, unless a target is in it. */

@@ -5,6 +5,48 @@ const source = 'packages/server/tiering/src'
 
 export const clusterRestoreMutations: readonly Mutation[] = [
   {
+    rule: 'B8: a restored topic does not mix two backups',
+    file: `${source}/copy/stored-batches.ts`,
+    from: 'isBackup || current.isDeleted',
+    to: 'current.isDeleted',
+    detectedBy: `${source}/copy/stored-topic.test.ts`,
+  },
+  {
+    rule: 'B8: a fold is repeated if the source has deleted a shared object',
+    file: `${source}/copy/stored-topic.ts`,
+    from: 'current.endOffset > folded.endOffset',
+    to: 'false',
+    detectedBy: `${source}/copy/stored-topic.test.ts`,
+  },
+  {
+    rule: 'B7: a copy starts over if an object has vanished',
+    file: `${source}/copy/store-copy.ts`,
+    from: '!(await objects.isListed(extent))',
+    to: 'false',
+    detectedBy: `${source}/copy`,
+  },
+  {
+    rule: 'B7: a copy omits a topic that is deleted meanwhile',
+    file: `${source}/copy/store-copy.ts`,
+    from: 'selected.filter(isRemaining)',
+    to: '[...selected]',
+    detectedBy: `${source}/copy`,
+  },
+  {
+    rule: 'B7: a superseded copy changes nothing',
+    file: `${source}/copy/copy-destination.ts`,
+    from: '?.version !== this.#version',
+    to: ' === undefined',
+    detectedBy: `${source}/copy`,
+  },
+  {
+    rule: 'B7: a copy refuses a destination with other objects',
+    file: `${source}/copy/copy-destination.ts`,
+    from: 'key !== undefined',
+    to: 'false',
+    detectedBy: `${source}/copy`,
+  },
+  {
     rule: 'T1: a cluster writes only to a store that it owns',
     file: `${source}/cluster-bucket.ts`,
     from: 'found.clusterId !== image.clusterId',

@@ -1,0 +1,93 @@
+import { pathToFileURL } from 'node:url'
+import { formatBytes, pluralize } from '@naru/base'
+import { openStoredTopic, type StoredPartition, type StoredTopic } from '@naru/broker/node'
+import { planLine, printRows, successLine, table, usageError, type View, warn } from '@naru/cli-kit'
+import { withClient } from '@naru/cli-kit/client'
+import { clientCommand, dryRunOption, examples, integer, keyValue } from '@naru/cli-kit/program'
+import { formatPartition, type TopicPartition } from '@naru/client'
+import { createTemporaryDirectory } from '@naru/launcher'
+import { importTopic } from '@naru/mirror'
+import { isInternalTopic } from '@naru/model'
+import { foregroundClock, systemRandom } from '@naru/platform'
+import {
+  asStoreFailure,
+  openStore,
+  progressPrinter,
+  storeConfigOption,
+} from '../storage/open-store.ts'
+
+type Row = StoredPartition & TopicPartition
+
+const view: View<Row> = {
+  kind: 'TopicRestore',
+  name: formatPartition,
+  fields: [
+    { name: 'topic', type: 'string', value: ({ topic }) => topic },
+    { name: 'partition', type: 'int32', value: ({ partition }) => partition },
+    { name: 'startOffset', type: 'int64', value: ({ startOffset }) => startOffset },
+    { name: 'endOffset', type: 'int64', value: ({ endOffset }) => endOffset },
+  ],
+}
+
+export const command = clientCommand('restore', view)
+  .description(
+    'create a topic from a tiered or compacted one in an object store, which is only read',
+  )
+  .argument('<name>', 'the name of the topic in the store')
+  .requiredOption('--from <url>', 'the store, in the form of naru.remote.storage.url')
+  .option('--as <name>', 'the name of the new topic (default: the same)')
+  .option(
+    '-r, --replicas <n>',
+    'replication factor (default: as in the store)',
+    integer('--replicas', 1, 32_767),
+  )
+  .option('-c, --config <key=value>', 'overrides a config; may be repeated', keyValue('--config'))
+  .addOption(storeConfigOption())
+  .addOption(dryRunOption())
+  .addHelpText(
+    'after',
+    examples(
+      'naru topic restore orders --from s3://events-replica/production --dry-run',
+      'naru topic restore orders --from file:///mnt/copy --as orders-old -c retention.ms=-1',
+    ),
+  )
+
+command.action(async (name, options) => {
+  const { format, as: topic = name, config = {}, dryRun: validateOnly = false } = options
+  const operation = `restore topic ${topic}`
+  if (isInternalTopic(topic)) throw usageError(`Cannot ${operation}: it is an internal topic`)
+  await using source = await openStore(options.from, '--from', options.storeConfig)
+  await using directory = await createTemporaryDirectory('naru-restore-')
+  await using scratch = await openStore(`${pathToFileURL(directory.path)}`, 'TMPDIR', undefined)
+  const rethrow = (error: unknown): never => {
+    throw asStoreFailure(error, operation)
+  }
+  await withClient(options, operation, async (client) => {
+    const ports = { source, scratch, clock: foregroundClock, random: systemRandom }
+    const stored = await openStoredTopic(ports, name).catch(rethrow)
+    const rows = stored.partitions.map((it, partition) => ({ ...it, topic, partition }))
+    warnOfLosses(stored, rows, config)
+    const replicationFactor = options.replicas ?? stored.replicationFactor
+    const imported = { ...stored, replicationFactor, configs: { ...stored.configs, ...config } }
+    const print = progressPrinter()
+    const onProgress = (sizeBytes: number) => print(`copied ${formatBytes(sizeBytes)}`)
+    await importTopic(client, topic, imported, { validateOnly, onProgress }).catch(rethrow)
+    const subject = `${topic} · ${pluralize(rows.length, 'partition')}`
+    const summary = validateOnly
+      ? planLine(`restore ${subject}`)
+      : successLine(`restored ${subject}`)
+    const text = () => `${table(view, rows, 'table')}${summary}`
+    await printRows(view, rows, { format, text, document: { applied: !validateOnly } })
+  })
+})
+
+function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[], overrides: object): void {
+  const incomplete = rows.filter(({ isIncomplete }) => isIncomplete).map(formatPartition)
+  if (incomplete.length > 0)
+    warn(`the store lacks the last records, or all objects, of ${incomplete.join(', ')}`)
+  if (configs['remote.log.copy.disable'] === 'true')
+    warn('outdated or empty, because remote.log.copy.disable was set')
+  const keepsRetention = !Object.keys(overrides).some((key) => key.startsWith('retention.'))
+  if (keepsRetention && rows.some(({ expiredCount }) => expiredCount > 0n))
+    warn('some records are past the retention; to keep them, add -c retention.ms=-1')
+}

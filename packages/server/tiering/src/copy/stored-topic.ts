@@ -1,0 +1,181 @@
+/** Rule B8: one topic of a store, as the configs and the batches of a new topic. */
+import { mapConcurrently } from '@naru/async'
+import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'
+import { type BackupTopic, recordSourceOf, retentionOf } from '@naru/metadata'
+import { mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
+import {
+  applyTruncation,
+  emptyManifest,
+  isLeftover,
+  type Manifest,
+  manifestName,
+  markUnreached,
+} from '@naru/remote-log'
+import { assertManifestNotLost } from '../leader/manifest-writer.ts'
+import { retainedRemoteOffset } from '../leader/retention.ts'
+import { listPartitions } from '../listing.ts'
+import { PartitionObjects } from '../partition-objects.ts'
+import { foldSharedObjects } from '../shared/fold.ts'
+import { listSharedObjects } from '../shared/shared-objects.ts'
+import {
+  placeOf,
+  readOnly,
+  readSourceState,
+  rejection,
+  requireTopic,
+  type SourceState,
+} from './source-store.ts'
+import { type PartitionSource, readCommitted } from './stored-batches.ts'
+
+const maxConcurrentPartitions = 8
+const maxFolds = 3
+const foldSettings = { segmentBytes: 16 << 20, chunkBytes: 1 << 20 }
+
+export interface StoredTopicPorts {
+  readonly source: ObjectStore
+  /** An empty store, for the records that only shared objects have. It must outlive the topic. */
+  readonly scratch: ObjectStore
+  readonly clock: Clock
+  readonly random: Random
+}
+
+export interface StoredTopic {
+  /** Stays the same for as long as a copy of a prefix of each partition can be continued. */
+  readonly origin: string
+  readonly replicationFactor: number
+  /** The topic's own, and the defaults of its cluster that decide which records it keeps. */
+  readonly configs: Readonly<Record<string, string>>
+  readonly partitions: readonly StoredPartition[]
+}
+
+export interface StoredPartition {
+  readonly startOffset: bigint
+  readonly endOffset: bigint
+  /** At least this many offsets from the start on are past the topic's retention. */
+  readonly expiredCount: bigint
+  /** The store has no object of the partition, or has lost some of its last records. */
+  readonly isIncomplete: boolean
+  /** Yields whole batches from `offset` on, one chunk at a time. See {@link readCommitted}. */
+  read(offset: bigint): AsyncIterable<Buffer>
+}
+
+/** Reads the manifests and the shared objects. Rejects with ObjectStoreError or RemoteLogError. */
+export async function openStoredTopic(ports: StoredTopicPorts, name: string): Promise<StoredTopic> {
+  const source = readOnly(ports.source, ports.clock)
+  const state = await readSourceState(source)
+  const { backup } = state
+  const topic = requireTopic(source, backup, name)
+  if (recordSourceOf(backup, topic) === 'none')
+    throw rejection(
+      `Topic ${name} is neither tiered nor compacted, so the store has no records of it`,
+    )
+  const configs = Object.fromEntries(
+    [...backup.topicDefaults, ...topic.configs].map((it) => [it.name, it.value]),
+  )
+  const truncations = configs[mirrorTruncationConfig] ?? ''
+  const sources = await foldedSources({ ...ports, source }, state, topic)
+  const partitions = sources.map((it, partition) => {
+    const folded = applyTruncation(it.folded, parseMirrorTruncations(truncations)[partition])
+    const { startOffset, endOffset, lostEndOffset } = folded
+    const retained = retainedRemoteOffset(folded, retentionOf(backup, topic), ports.clock.now())
+    return {
+      startOffset,
+      endOffset,
+      expiredCount: retained - startOffset,
+      isIncomplete: it.manifest.sequence === 0n || lostEndOffset > endOffset,
+      read: (offset: bigint) => readCommitted({ ...it, folded }, offset),
+    }
+  })
+  // A rewritten backup lacks the tombstones that a copy of the previous one still needs.
+  const starts = sources.map(({ isBackup, manifest }) =>
+    isBackup ? `${manifest.startOffset}/${manifest.extents[0]?.name}` : '',
+  )
+  const lineage = crc32c(Buffer.from([state.marker.ownerEpoch, truncations, ...starts].join()))
+  const own = Object.entries(configs).filter(([key]) => !key.startsWith('naru.mirror.'))
+  const tiering = topic.remoteLogId === null ? {} : { 'remote.storage.enable': 'true' }
+  return {
+    origin: `${placeOf(topic).id}/${lineage.toString(16)}`,
+    replicationFactor: topic.replicationFactor,
+    configs: { ...Object.fromEntries(own), ...tiering },
+    partitions,
+  }
+}
+
+/**
+ * Folds the shared objects into copies of the manifests. A running cluster may delete one before
+ * it is read. It has then extended the manifest, so the fold is repeated from there.
+ */
+async function foldedSources(
+  ports: StoredTopicPorts,
+  state: SourceState,
+  topic: BackupTopic,
+): Promise<PartitionSource[]> {
+  const { source, scratch } = ports
+  const { id, root } = placeOf(topic)
+  const objects = await listSharedObjects(source)
+  const count = await countPartitions(source, state, topic)
+  const sources: PartitionSource[] = []
+  let pending = Array.from({ length: count }, (_, partition) => partition)
+  for (let folds = 0; folds < maxFolds && pending.length > 0; folds++) {
+    const targets = new Map<number, PartitionObjects>()
+    await mapConcurrently(pending, maxConcurrentPartitions, async (partition) => {
+      const original = new PartitionObjects(source, id, partition, root)
+      const copy = new PartitionObjects(scratch, id, partition, root)
+      const manifest = await readUsableManifest(original, state, topic)
+      await copy.writeManifest(manifest, (await copy.readManifest())?.version)
+      targets.set(partition, copy)
+      const isBackup = topic.remoteLogId === null
+      sources[partition] = { original, manifest, copy, folded: manifest, isBackup }
+    })
+    const remainders = await foldSharedObjects(
+      { ...ports, settings: foldSettings, signal: new AbortController().signal },
+      {
+        source,
+        objects,
+        targetOf: (run) => (run.id === id ? targets.get(run.partition) : undefined),
+      },
+    )
+    const byPartition = new Map(remainders.values().map((it) => [it.partition, it]))
+    const outdated = await mapConcurrently(pending, maxConcurrentPartitions, async (partition) => {
+      const { original, copy, manifest } = sources[partition] as PartitionSource
+      const { failure, spans = [] } = byPartition.get(partition) ?? {}
+      if (failure !== undefined) throw failure
+      const folded = markUnreached((await copy.readManifest())?.manifest ?? manifest, spans)
+      sources[partition] = { ...(sources[partition] as PartitionSource), folded }
+      const current = (await original.readManifest())?.manifest ?? manifest
+      return current.endOffset > folded.endOffset ? [partition] : []
+    })
+    pending = outdated.flat()
+  }
+  return sources
+}
+
+/** Partitions may have been added since the metadata was backed up. */
+async function countPartitions(source: ObjectStore, state: SourceState, topic: BackupTopic) {
+  const { id, root } = placeOf(topic)
+  const owner = { ownerEpoch: state.authorEpoch, hadManifest: false }
+  let count = topic.partitions
+  for (const partition of await listPartitions(source, id, root)) {
+    if (partition < count) continue
+    const stored = await new PartitionObjects(source, id, partition, root).readManifest()
+    if (stored !== undefined && !isLeftover(stored.manifest, owner)) count = partition + 1
+  }
+  return count
+}
+
+async function readUsableManifest(
+  objects: PartitionObjects,
+  { authorEpoch }: SourceState,
+  { name, remoteLogId }: BackupTopic,
+): Promise<Manifest> {
+  const { manifest } = (await objects.readManifest()) ?? {}
+  if (manifest === undefined) {
+    await assertManifestNotLost(objects)
+    return emptyManifest({ startOffset: 0n, endOffset: 0n })
+  }
+  if (manifest.isDeleted) throw rejection(`The objects of topic ${name} are being deleted`)
+  // Rule B5.
+  if (isLeftover(manifest, { ownerEpoch: authorEpoch, hadManifest: remoteLogId !== null }))
+    throw objects.corrupt(manifestName, 'A fenced cluster has written it')
+  return manifest
+}
