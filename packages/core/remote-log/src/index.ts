@@ -12,6 +12,8 @@ export type { Lineage, LocalLog } from './lineage.ts'
 export { compareLog, fingerprintOf, sharedEndOffset } from './lineage.ts'
 export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
 export { extentOf, isPage, manifestCodec, noFingerprint, pageCodec, sizeOf } from './manifest.ts'
+export type { MergePolicy, SegmentContents } from './merges.ts'
+export { canJoin, clipContents, joinContents, planMerge } from './merges.ts'
 export {
   backupsRoot,
   isGarbage,
@@ -46,6 +48,7 @@ export type { LogEnd, Span } from './shared-runs.ts'
 export {
   addSpan,
   appendFolded,
+  chunksOf,
   continuing,
   endOf,
   foldRuns,
@@ -67,6 +70,7 @@ export {
   emptyManifest,
   inlineFirstPage,
   markDeleted,
+  mergeSegments,
   pageExtent,
   recordLosses,
   replaceExtents,

@@ -169,7 +169,8 @@ function* newBatches(baseOffset: bigint, runs: readonly LoadedRun[]): Generator<
   }
 }
 
-function* chunksOf(batches: Iterable<Buffer>, maxBytes: number): Generator<Buffer> {
+/** Joins `batches` into chunks of at most `maxBytes`, unless one alone is larger. */
+export function* chunksOf(batches: Iterable<Buffer>, maxBytes: number): Generator<Buffer> {
   let [chunk, sizeBytes] = [[] as Buffer[], 0]
   for (const batch of batches) {
     if (sizeBytes > 0 && sizeBytes + batch.length > maxBytes) {

@@ -12,6 +12,8 @@ import {
   type WriterEpoch,
 } from './manifest.ts'
 
+/** Up to this share of a page, the segments between two pages stay in the manifest. */
+const maxInlineShare = 1 / 8
 const noLastBatch = { lastFingerprint: noFingerprint, hasDiverged: false }
 
 /** The manifest of a partition whose records are all local. It must be claimed to be written. */
@@ -117,10 +119,16 @@ export function clipExtents(extents: readonly Extent[], endOffset: bigint): Exte
 /**
  * The segments to move to a new page, if there are enough. The oldest `pageSize` segments stay in
  * the manifest, where retention removes them, so that a page is not rewritten after every deletion.
+ * So do the newest, and the few that a merge has left of a page.
  */
 export function segmentsToPage({ extents }: Manifest, pageSize: number): Extent[] | undefined {
-  const lastPage = extents.findLastIndex(isPage)
-  const first = lastPage < 0 ? pageSize : lastPage + 1
+  let first = pageSize
+  for (const [index, extent] of extents.entries()) {
+    if (!isPage(extent)) continue
+    if (index - first > Math.ceil(pageSize * maxInlineShare))
+      return extents.slice(first, Math.min(index, first + pageSize))
+    first = index + 1
+  }
   const isDue = extents.length - first >= 2 * pageSize
   return isDue ? extents.slice(first, first + pageSize) : undefined
 }
@@ -148,6 +156,29 @@ export function pageExtent(name: string, segments: readonly Extent[]): Extent {
 /** Rule T11: gives the same offsets other objects, none of which is known to be lost. */
 export function replaceExtents(manifest: Manifest, extents: readonly Extent[]): Manifest {
   return next(manifest, { extents, losses: [] })
+}
+
+/**
+ * Rule T12: replaces consecutive extents by their `segments`, and some of those by `merged`.
+ * Undefined if the manifest no longer has the extents, or all records of `merged`.
+ */
+export function mergeSegments(
+  manifest: Manifest,
+  { replaced, segments }: { replaced: readonly Extent[]; segments: readonly Extent[] },
+  merged: Extent,
+): Manifest | undefined {
+  const { extents, startOffset } = manifest
+  const index = extents.findIndex(({ name }) => name === replaced[0]?.name)
+  const isListed = ({ name, endOffset }: Extent, position: number) =>
+    extents[index + position]?.name === name && extents[index + position]?.endOffset === endOffset
+  if (!replaced.every(isListed) || merged.baseOffset < startOffset) return undefined
+  const before = segments.filter(
+    (it) => it.endOffset > startOffset && it.baseOffset < merged.baseOffset,
+  )
+  const after = segments.filter(({ baseOffset }) => baseOffset >= merged.endOffset)
+  return next(manifest, {
+    extents: extents.toSpliced(index, replaced.length, ...before, merged, ...after),
+  })
 }
 
 /**

@@ -16,6 +16,7 @@ import type { SharedUploads } from './shared/shared-uploads.ts'
 
 const maxConcurrentUploads = 4
 const maxConcurrentRequests = 16
+const maxConcurrentMerges = 1
 /** Up to this many partitions are checked in every task interval. */
 const maxPunctualLogs = 1_000
 /** Well below the lag at which a partition is reported. */
@@ -46,6 +47,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
   readonly #uploads = new Semaphore(maxConcurrentUploads)
   readonly #requests = new Semaphore(maxConcurrentRequests)
   readonly #commands = new Semaphore(maxConcurrentRequests)
+  readonly #merges = new Semaphore(maxConcurrentMerges)
   readonly #running = new Map<LeaderRemoteLog, TopicId>()
   /** The traffic of the remote logs that have ended, while their topic is tiered. */
   readonly #pastTraffic = new Map<TopicId, Traffic>()
@@ -69,6 +71,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       uploads: this.#uploads,
       requests: this.#requests,
       commands: this.#commands,
+      merges: this.#merges,
       cache: this.cache,
       readers: this.#readers,
     }

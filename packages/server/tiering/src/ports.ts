@@ -42,6 +42,8 @@ export interface TieringSettings {
   readonly uploadsPerSegment?: number
   /** With fewer partitions to upload, each gets a segment. Default: 2. */
   readonly minRunsPerObject?: number
+  /** The fewest segments that are merged. Default: 8. */
+  readonly mergeFanIn?: number
 }
 
 /** What backups, restores and deletions need from their broker. */

@@ -28,6 +28,7 @@ import { deleteDropped } from './garbage.ts'
 import { ListingReview } from './listing-review.ts'
 import { Losses } from './losses.ts'
 import { localLogOf, ManifestWriter } from './manifest-writer.ts'
+import { Merger } from './merger.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
 
@@ -47,6 +48,7 @@ export interface LeaderRemoteLogOptions
   readonly requests: Semaphore
   /** Bounds this broker's metadata commands, which may wait for a controller. */
   readonly commands: Semaphore
+  readonly merges: Semaphore
   readonly cache: RemoteLogReaderOptions['cache']
   readonly readers: RemoteLogReaderOptions['readers']
   readonly fetchQuota?: RemoteQuota | undefined
@@ -76,14 +78,15 @@ export class LeaderRemoteLog implements RemoteLog {
   readonly #operations = new SerialQueue()
   readonly #writer: ManifestWriter
   readonly #uploader: Uploader
+  readonly #merger: Merger
   readonly #key: ManifestKey
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
   #failure: TieringError | undefined
   #failureCount = 0
   #isRegistering = false
-  /** The next manifest to be published may have other segments for the same offsets. */
-  #mayBeRewritten = false
+  /** The next manifest to be published may be that of a repair, by any leader. */
+  #mayBeRepaired = false
   /** A new leader waits for a check, so that a restored topic's retention can be raised first. */
   #isRetentionDue = false
   /** The extents that this leader's writes have dropped, or may have. */
@@ -101,6 +104,17 @@ export class LeaderRemoteLog implements RemoteLog {
     const term = { leaderEpoch, truncation, isUnclean: electionCause !== 'clean' }
     this.#writer = new ManifestWriter({ ...options, ...term, request: (it) => this.#request(it) })
     this.#uploader = new Uploader({ ...options, source: this, signal: this.#closing.signal })
+    this.#merger = new Merger({
+      ...options,
+      source: this,
+      losses: this.losses,
+      signal: this.#closing.signal,
+      commit: (change) =>
+        this.#operations.run(async () => {
+          const merged = await change(await this.#reconcile())
+          return merged && this.#write(merged)
+        }),
+    })
   }
 
   get manifest(): Manifest | undefined {
@@ -165,7 +179,7 @@ export class LeaderRemoteLog implements RemoteLog {
   async repair(request: RepairRequest): Promise<Result<Repair>> {
     const { replica } = this.#options
     const commit = async (repaired: Manifest, lost: readonly string[]) => {
-      this.#mayBeRewritten = true
+      this.#mayBeRepaired = true
       await this.#write(repaired)
       this.losses.forget(lost)
     }
@@ -237,6 +251,7 @@ export class LeaderRemoteLog implements RemoteLog {
     const startOffset = min(manifest.startOffset, leader.highWatermark)
     if (startOffset > leader.logStartOffset) await advanceStartOffset(replica, startOffset)
     await this.#collectGarbage(manifest)
+    this.#merger.wake()
   }
 
   async #claim(): Promise<void> {
@@ -245,7 +260,7 @@ export class LeaderRemoteLog implements RemoteLog {
     try {
       const previous = this.#writer.manifest
       const { losses, sequence } = await this.#writer.claim(manifests.has(this.#key))
-      this.#mayBeRewritten ||= previous !== undefined && sequence !== previous.sequence + 1n
+      this.#mayBeRepaired ||= previous !== undefined && sequence !== previous.sequence + 1n
       this.losses.add(losses)
     } catch (error) {
       // An outage leaves the last manifest valid, but a lost or superseded one proves nothing.
@@ -354,8 +369,8 @@ export class LeaderRemoteLog implements RemoteLog {
   #publish(manifest: Manifest | undefined): void {
     const hasNewStart = manifest?.startOffset !== this.#manifest?.startOffset
     this.#manifest = manifest
-    if (this.#mayBeRewritten) this.reader.reset()
-    this.#mayBeRewritten = false
+    if (this.#mayBeRepaired) this.reader.reset()
+    this.#mayBeRepaired = false
     if (hasNewStart) this.reader.wake()
   }
 

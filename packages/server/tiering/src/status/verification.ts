@@ -117,17 +117,18 @@ class Verifier {
       const pageIndex = pending.findIndex(isPage)
       const inline = pageIndex < 0 ? pending : pending.slice(0, pageIndex)
       const segments = isPage(first) ? await this.#readPage(first) : inline
-      if (segments === undefined) {
+      const replaced = segments
+        ? await this.#verifySegments(segments.filter(({ endOffset }) => endOffset > offset))
+        : first
+      if (replaced === undefined) offset = (inline.at(-1) ?? first).endOffset
+      else {
         manifest = await this.#readManifest()
-        offset = max(offset, manifest.startOffset)
-        continue
+        offset = max(max(offset, replaced.baseOffset), manifest.startOffset)
       }
-      await this.#verifySegments(segments.filter(({ endOffset }) => endOffset > offset))
-      offset = (inline.at(-1) ?? first).endOffset
     }
   }
 
-  /** Resolves with undefined if retention has replaced the page, whose segments may remain. */
+  /** Resolves with undefined if the leader has replaced the page, whose segments may remain. */
   async #readPage(page: Extent): Promise<readonly Extent[] | undefined> {
     try {
       return await this.#objects.segmentsOf(page)
@@ -138,20 +139,26 @@ class Verifier {
     }
   }
 
-  async #verifySegments(segments: readonly Extent[]): Promise<void> {
-    const verify = (segment: Extent) =>
-      this.#verifySegment(segment).catch((error: unknown) => this.#confirmLoss(segment, error))
+  /** Stops at the first segment that the leader has replaced or deleted, and resolves with it. */
+  async #verifySegments(segments: readonly Extent[]): Promise<Extent | undefined> {
     for (let from = 0; from < segments.length; from += maxConcurrentSegments) {
-      if (this.#options.signal.aborted) return
-      await Promise.all(segments.slice(from, from + maxConcurrentSegments).map(verify))
+      if (this.#options.signal.aborted) break
+      const batch = segments.slice(from, from + maxConcurrentSegments)
+      const outcomes = await Promise.allSettled(batch.map((it) => this.#verifySegment(it)))
+      for (const [index, outcome] of outcomes.entries()) {
+        const segment = batch[index] as Extent
+        if (outcome.status === 'fulfilled') {
+          this.#result.segments++
+          this.#result.sizeBytes += segment.sizeBytes
+        } else if (!(await this.#confirmLoss(segment, outcome.reason))) return segment
+      }
     }
+    return undefined
   }
 
-  async #verifySegment(segment: Extent): Promise<void> {
+  #verifySegment(segment: Extent): Promise<void> {
     const isDeep = this.#options.isDeep || this.#recordedLosses.has(segment.name)
-    await verifySegment(this.#objects, segment, { ...this.#options, isDeep })
-    this.#result.segments++
-    this.#result.sizeBytes += segment.sizeBytes
+    return verifySegment(this.#objects, segment, { ...this.#options, isDeep })
   }
 
   /** An upload in progress is not garbage (T7), so it is not reported. */
@@ -159,10 +166,11 @@ class Verifier {
     const manifest = await this.#readManifest()
     if (manifest.isDeleted || this.#options.signal.aborted) return
     const listed = await listedExtents(this.#objects, manifest).catch((error: unknown) => {
-      // Retention may have replaced a page.
-      if (!(error instanceof RemoteLogError) || attempt === maxListingAttempts) throw error
+      // No page was lost before, so the leader has replaced one, as a backlog of merges does.
+      if (!(error instanceof RemoteLogError)) throw error
     })
-    if (listed === undefined) return this.#findUnreferenced(attempt + 1)
+    if (listed === undefined)
+      return attempt < maxListingAttempts ? this.#findUnreferenced(attempt + 1) : undefined
     for await (const listing of this.#objects.list()) {
       if (this.#options.signal.aborted) return
       for (const { name, key } of listing) {

@@ -1,4 +1,11 @@
-import { type Extent, isChunkIntact, type SegmentIndex, segmentIndexCodec } from '@naru/remote-log'
+import {
+  type Chunk,
+  type Extent,
+  isChunkIntact,
+  type SegmentContents,
+  type SegmentIndex,
+  segmentIndexCodec,
+} from '@naru/remote-log'
 import type { PartitionObjects } from '../partition-objects.ts'
 
 export interface VerificationOptions {
@@ -22,10 +29,12 @@ export async function verifySegment(
   const index = decodeIndex(objects, segment, tail)
   for (const chunk of isDeep ? index.chunks : []) {
     if (signal.aborted) return
-    if (!isChunkIntact(chunk, await getRange(objects, name, chunk.position, chunk.sizeBytes))) {
-      const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
-      throw objects.corrupt(name, reason)
-    }
+    verifyChunk(
+      objects,
+      name,
+      chunk,
+      await getRange(objects, name, chunk.position, chunk.sizeBytes),
+    )
     // A restore may have cut off the later chunks because they are corrupt.
     if (chunk.endOffset >= segment.endOffset) return
   }
@@ -38,6 +47,30 @@ export async function readSegmentIndex(
 ): Promise<SegmentIndex> {
   const { name, sizeBytes, indexBytes } = segment
   return decodeIndex(objects, segment, await getRange(objects, name, Number(sizeBytes), indexBytes))
+}
+
+/** Downloads a segment by one request. Rejects with RemoteLogError unless its chunks are intact. */
+export async function readSegment(
+  objects: PartitionObjects,
+  segment: Extent,
+): Promise<SegmentContents> {
+  const { name, sizeBytes, indexBytes } = segment
+  const bytes = await getRange(objects, name, 0, Number(sizeBytes) + indexBytes)
+  const index = decodeIndex(objects, segment, bytes.subarray(Number(sizeBytes)))
+  const chunks: Buffer[] = []
+  for (const chunk of index.chunks) {
+    const batches = bytes.subarray(chunk.position, chunk.position + chunk.sizeBytes)
+    verifyChunk(objects, name, chunk, batches)
+    chunks.push(batches)
+    if (chunk.endOffset >= segment.endOffset) break
+  }
+  return { chunks, aborted: index.aborted }
+}
+
+function verifyChunk(objects: PartitionObjects, name: string, chunk: Chunk, bytes: Buffer): void {
+  if (isChunkIntact(chunk, bytes)) return
+  const reason = `The checksum of the chunk that ends at offset ${chunk.endOffset} does not match`
+  throw objects.corrupt(name, reason)
 }
 
 async function getRange(objects: PartitionObjects, name: string, position: number, length: number) {

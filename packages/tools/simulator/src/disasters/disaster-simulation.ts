@@ -7,6 +7,7 @@ import { decodeMetadataRecords, historyIdOf } from '@naru/metadata'
 import { metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
+import { watchGarbage } from '../tiering/merge-audit.ts'
 import { type DisasterKind, Disasters } from './disasters.ts'
 import { operate } from './operator.ts'
 import { checkReads, recoveryProblems } from './recovery-checks.ts'
@@ -31,6 +32,8 @@ async function simulate(world: World): Promise<void> {
     if (isInService) await recovery.complete()
     else await recovery.interrupt(random.below(2_000))
   }
+  const garbage = watchGarbage(world.store, world.current.image)
+  await world.waitFor('no unreferenced object remains', garbage)
 }
 
 /** The time from a disaster until its history is back in service. */
@@ -142,7 +145,7 @@ async function runOnce(seed: number) {
   try {
     await simulate(world)
     const trace = histories.map(({ network }) => network.trace.value).join('-')
-    return { trace, virtualMs: world.nowMs, coverage }
+    return { trace, virtualMs: world.nowMs, coverage: [...coverage, ...world.audit.coverage] }
   } catch (error) {
     const steps = coverage.filter((step, i) => !step.startsWith('copy') && step !== coverage[i - 1])
     if (error instanceof Error) error.message += `\nafter: ${steps.join('; ')}`

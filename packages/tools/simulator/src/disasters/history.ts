@@ -134,6 +134,7 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
       segmentBytes: random.pick([500, 8_000]),
       chunkBytes: 1_000,
       pageSize: random.pick([2, 8]),
+      mergeFanIn: random.pick([2, 2, 3]),
       minRunsPerObject: random.pick([1, 1, 2]),
       uploadsPerSegment: random.pick([3, 720]),
     },

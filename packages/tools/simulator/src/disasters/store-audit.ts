@@ -5,6 +5,7 @@ import type { BackupTopic } from '@naru/metadata'
 import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
+import { checkMerge } from '../tiering/merge-audit.ts'
 import { runsIn } from '../tiering/stored-runs.ts'
 import type { History } from './history.ts'
 import { type Listing, type LogLocation, listLog, locate } from './stored-log.ts'
@@ -41,6 +42,7 @@ export type Loss =
   | { readonly kind: 'remote-log'; readonly remoteLogId: string }
 
 export class StoreAudit {
+  readonly coverage: string[] = []
   /** The index of the last history that has changed the marker. */
   owner = 0
   readonly #store: SimulatedObjectStore
@@ -72,6 +74,7 @@ export class StoreAudit {
     store.onChange = (change) => {
       try {
         this.#onChange(change)
+        this.coverage.push(...checkMerge(store, change))
       } catch (error) {
         this.#violation ??= error
       }

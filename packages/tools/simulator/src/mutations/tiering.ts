@@ -224,4 +224,38 @@ export const tieringMutations: readonly Mutation[] = [
     from: 'if (segment.endOffset > startOffset) listed.set(',
     to: 'if (segment.endOffset < startOffset) listed.set(',
   },
+  {
+    rule: 'T12: a merge keeps the aborted transactions',
+    file: leader('merger'),
+    from: 'builder.build(name, aborted, ',
+    to: 'builder.build(name, [], ',
+  },
+  {
+    rule: 'T12: a merge keeps the other segments of a page',
+    file: leader('garbage'),
+    from: '.filter((name) => isGarbage(manifest, listed, name))',
+    to: '',
+    detectedBy: `${leaderTests}/merger.test.ts`,
+  },
+  {
+    rule: 'T12: a merge does not hide a lost marker',
+    file: leader('merger'),
+    from: ' || !canJoin(before, baseOffset, after)',
+    to: '',
+    detectedBy: `${leaderTests}/merger.test.ts`,
+  },
+  {
+    rule: 'T12: a merge does not give a corrupt chunk a new checksum',
+    file: 'packages/server/tiering/src/status/verify-segment.ts',
+    from: '    verifyChunk(objects, name, chunk, batches)\n',
+    to: '',
+    detectedBy: `${leaderTests}/merger.test.ts`,
+  },
+  {
+    rule: 'T12: a merge whose sources have changed is dropped',
+    file: core('transitions'),
+    from: '!replaced.every(isListed) || merged.baseOffset < startOffset',
+    to: 'false',
+    detectedBy: `${leaderTests}/merger.test.ts`,
+  },
 ]

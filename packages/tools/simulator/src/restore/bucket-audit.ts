@@ -14,6 +14,7 @@ import {
 } from '@naru/remote-log'
 import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
+import { checkMerge } from '../tiering/merge-audit.ts'
 import { runsIn, storedEndOffset } from '../tiering/stored-runs.ts'
 import type { RestoreCluster } from './restore-cluster.ts'
 
@@ -21,6 +22,7 @@ const keyPattern = /^((?:logs|backups\/topics)\/([^/]+)\/\d+\/)(.+)$/
 const foreignName = 'notes.txt'
 
 export class BucketAudit {
+  readonly coverage: string[] = []
   /** The last backup of the metadata that the first cluster wrote. */
   backup: MetadataBackup | undefined
   /** By prefix, the end of the records that the first cluster has uploaded. */
@@ -42,6 +44,7 @@ export class BucketAudit {
     store.onChange = (change) => {
       try {
         if (change.process !== undefined) this.#onChange(change)
+        this.coverage.push(...checkMerge(store, change))
       } catch (error) {
         this.#violation ??= error
       }

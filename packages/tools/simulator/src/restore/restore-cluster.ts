@@ -64,6 +64,7 @@ function dataOptions(random: SeededRandom): ReplicationOptions {
       minRunsPerObject: random.pick([1, 1, 2]),
       uploadsPerSegment: random.pick([2, 10]),
       pageSize: random.pick([2, 4]),
+      mergeFanIn: random.pick([2, 2, 3]),
     },
     brokerSettings: {
       ...options.brokerSettings,

@@ -13,6 +13,7 @@ import { isError } from '@naru/model'
 import type { RestoreReport } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { SimulatedBroker } from '../replication/simulated-broker.ts'
+import { watchGarbage } from '../tiering/merge-audit.ts'
 import { BucketAudit, prefixOf } from './bucket-audit.ts'
 import { RestoreCluster } from './restore-cluster.ts'
 import {
@@ -69,7 +70,13 @@ class RestoreSimulation {
     await this.#complete('the restored state is read', checkRestoredState(restore))
     this.#faults.untilMs = 0
     await this.#checkNewWrites(restore)
+    const garbage = watchGarbage(this.#store, this.#current.committedMetadata.image)
     await this.#checkDeletions()
+    await this.#waitFor('no unreferenced object remains', garbage)
+  }
+
+  get coverage(): readonly string[] {
+    return this.#audit.coverage
   }
 
   stop(): void {
@@ -214,7 +221,7 @@ async function runOnce(seed: number) {
   try {
     await simulation.run()
     const trace = clusters.map(({ network }) => network.trace.value).join('-')
-    return { trace, virtualMs: clusters[0]?.clock.monotonic() ?? 0 }
+    return { trace, virtualMs: clusters[0]?.clock.monotonic() ?? 0, coverage: simulation.coverage }
   } finally {
     simulation.stop()
   }

@@ -7,6 +7,7 @@ import { type Extent, isPage, type Manifest, manifestCodec, pageCodec } from '@n
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { CommittedLog } from '../replication/committed-log.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import { checkMerge } from './merge-audit.ts'
 import { runsIn, type SharedRun, storedEndOffset } from './stored-runs.ts'
 
 const keyPattern = /^(logs\/([^/]+)\/(\d+)\/)(.+)$/
@@ -23,6 +24,7 @@ interface Location {
 }
 
 export class BucketHistory {
+  readonly coverage: string[] = []
   readonly #cluster: ReplicationCluster
   readonly #store: SimulatedObjectStore
   readonly #expiryOf: (topic: string) => Expiry | undefined
@@ -46,6 +48,7 @@ export class BucketHistory {
     store.onChange = (change) => {
       try {
         this.#onChange(change)
+        this.coverage.push(...checkMerge(store, change))
       } catch (error) {
         this.#violation ??= error
       }

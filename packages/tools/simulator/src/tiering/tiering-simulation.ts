@@ -6,7 +6,7 @@ import {
   randomFailoverOptions,
   randomReplicationOptions,
 } from '../replication/replication-options.ts'
-import { type ReplicationSummary, simulateWorkload } from '../replication/replication-simulation.ts'
+import { simulateWorkload } from '../replication/replication-simulation.ts'
 import { ReplicationWorkload } from '../replication/replication-workload.ts'
 import type { Workload } from '../replication/workload.ts'
 import { transactionOptions } from '../transactions/transaction-simulation.ts'
@@ -20,11 +20,12 @@ const replicationOptions = { cluster: clusterOptions, data: randomReplicationOpt
  * Tiers the topics of another workload in a store that delays, fails and applies writes late. Of
  * every four seeds, one has transactions, one unclean elections, and two the replication workload.
  */
-export function simulateTiering(seed: number): Promise<ReplicationSummary> {
+export async function simulateTiering(seed: number) {
   const kind = (['replication', 'transactions', 'replication', 'unclean'] as const)[seed % 4]
   const options = kind === 'transactions' ? transactionOptions : replicationOptions
   const data = (random: SeededRandom) => {
-    const tiered = withTiering(options.data(random), random)
+    const mixed = withTiering(options.data(random), random)
+    const tiered = random.chance(0.4) ? withSmallSegments(mixed) : mixed
     return kind === 'unclean' ? { ...tiered, revokesCommits: true, movesReplicas: false } : tiered
   }
   const createInner = (cluster: ReplicationCluster): Workload => {
@@ -33,8 +34,13 @@ export function simulateTiering(seed: number): Promise<ReplicationSummary> {
       kind === 'transactions' ? new TransactionWorkload(cluster) : new ReplicationWorkload(cluster)
     return cluster.dataOptions.movesReplicas ? new MoveWorkload(cluster, workload) : workload
   }
-  const create = (cluster: ReplicationCluster) => new TieringWorkload(cluster, createInner(cluster))
-  return simulateWorkload(create, seed, { ...options, data })
+  let workload: TieringWorkload | undefined
+  const create = (cluster: ReplicationCluster) => {
+    workload = new TieringWorkload(cluster, createInner(cluster))
+    return workload
+  }
+  const summary = await simulateWorkload(create, seed, { ...options, data })
+  return { ...summary, coverage: workload?.coverage ?? [] }
 }
 
 function clusterOptions(random: SeededRandom) {
@@ -52,6 +58,7 @@ function withTiering(options: ReplicationOptions, random: SeededRandom): Replica
       segmentBytes: random.pick([300, 1_500, 8_000]),
       chunkBytes: random.pick([200, 1_000]),
       pageSize: random.pick([2, 4]),
+      mergeFanIn: random.pick([2, 2, 3]),
       minRunsPerObject: random.pick([1, 1, 2]),
       uploadsPerSegment: random.pick([2, 5]),
     },
@@ -60,8 +67,16 @@ function withTiering(options: ReplicationOptions, random: SeededRandom): Replica
       'remote.log.storage.system.enable': true,
       'naru.remote.storage.url': 's3://simulated',
       'remote.log.manager.task.interval.ms': random.pick([50, 150]),
+      // Applies until a leader has the topic's own, and so bounds the life of a shared object.
+      'naru.remote.upload.interval.ms': 400,
       'naru.remote.storage.sweep.interval.ms': 1_500,
       'log.retention.check.interval.ms': random.pick([150, 400]),
     },
   }
+}
+
+/** Each upload is a segment, and far from a full one, so that merges are frequent. */
+function withSmallSegments(options: ReplicationOptions): ReplicationOptions {
+  const tiering = { segmentBytes: 8_000, minRunsPerObject: Number.POSITIVE_INFINITY }
+  return { ...options, segmentBytes: 6_000, tiering: { ...options.tiering, ...tiering } }
 }

@@ -48,6 +48,10 @@ export class TieringWorkload implements Workload {
     }
   }
 
+  get coverage(): readonly string[] {
+    return this.#bucket.coverage
+  }
+
   get isWarmingUp(): boolean {
     return this.#inner.isWarmingUp ?? false
   }
