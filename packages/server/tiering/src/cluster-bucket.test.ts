@@ -7,8 +7,9 @@ import {
   SimulatedObjectStore,
 } from '@naru/fakes'
 import { isHeld, replay } from '@naru/metadata'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { MetadataBackupWriter } from './backup/metadata-backup-writer.ts'
+import { metadataKey, storedMetadataCodec } from './backup/stored-metadata.ts'
 import { ClusterBucket, missingBucket } from './cluster-bucket.ts'
 import { markerKey, readMarker, writeMarker } from './marker.ts'
 import { TestBroker } from './testing/test-broker.ts'
@@ -211,4 +212,56 @@ it('a broker without a store names the configs that it lacks', async () => {
   await expect(missingBucket().ownerEpoch()).rejects.toMatchObject(
     misconfigured(/remote.log.storage.system.enable=true and naru.remote.storage.url/),
   )
+})
+
+describe('a lost marker', () => {
+  async function lose() {
+    const test = setUp()
+    const { clock, store, clusterOf, start, epochOf } = test
+    const bucket = start()
+    await epochOf(bucket)
+    const writer = new MetadataBackupWriter({ ...clusterOf().ports, bucket })
+    await clock.drive(writer.runOnce())
+    const marker = String(store.read(markerKey))
+    store.remove(markerKey)
+    return { ...test, bucket, marker }
+  }
+
+  it('is written again if the backup of the metadata proves the store ours', async () => {
+    const { store, bucket, marker, errors, advance } = await lose()
+    await advance(11_000)
+    expect([String(store.read(markerKey)), bucket.failure, errors]).toEqual([marker, undefined, []])
+  })
+
+  it.each([
+    ['is outdated', { stamp: 1n }, /create it with the content {.*"ownerEpoch":0}/],
+    ['has a later owner', { ownerEpoch: 7 }, /"ownerEpoch":7}, and run naru cluster restore/],
+  ])('is not written again if that backup %s', async (_, change, remedy) => {
+    const { store, bucket, advance } = await lose()
+    const stored = storedMetadataCodec.decode(store.read(metadataKey) as Buffer)
+    store.write(metadataKey, storedMetadataCodec.encode({ ...stored, ...change }))
+    await advance(11_000)
+    expect([bucket.failure, store.read(markerKey)]).toMatchObject([
+      misconfigured(remedy),
+      undefined,
+    ])
+  })
+
+  it('can be put back from the message, if the backup is lost too', async () => {
+    const { store, bucket, marker, advance } = await lose()
+    store.remove(metadataKey)
+    store.write('logs/id/0/manifest', Buffer.alloc(1))
+    await advance(11_000)
+    expect(bucket.failure?.message).toContain(marker.trim())
+    expect(bucket.failure?.message).not.toContain('storage replace')
+  })
+
+  it('does not let a new cluster adopt the store', async () => {
+    const { store, bucket, start, epochOf } = await lose()
+    bucket[Symbol.dispose]()
+    await expect(epochOf(start('new'))).rejects.toMatchObject(
+      misconfigured(/backup of cluster ours/),
+    )
+    expect(store.keys()).toEqual([metadataKey])
+  })
 })

@@ -21,6 +21,7 @@ import {
   takeMarker,
   writeMarker,
 } from './marker.ts'
+import { missingMarkerError, provesOwnership } from './missing-marker.ts'
 import type { Bucket, ClusterPorts } from './ports.ts'
 import { listSharedObjects } from './shared/shared-objects.ts'
 
@@ -168,10 +169,25 @@ export class ClusterBucket implements Bucket, Disposable {
     return stored === undefined || isAhead(stored, metadata) ? 0n : max(stored.stamp, 0n)
   }
 
+  /** Writes the first marker of a store, or replaces one that is lost. */
   async #createMarker(knownId: string | undefined): Promise<StoredMarker> {
-    const { store, metadata, random } = this.#options
-    if (knownId !== undefined) throw this.#wrongStore(knownId, undefined)
-    await writeMarker(store, ownMarker(metadata.image, randomId(random)), undefined)
+    const { store, metadata, random, logger } = this.#options
+    const { image } = metadata
+    const backup = await this.#readBackup()
+    // A new cluster would otherwise adopt the store of a lost one, and replace its backup.
+    const isForeign = backup !== undefined && backup.backup.clusterId !== image.clusterId
+    if (knownId === undefined ? isForeign : !(await provesOwnership(store, image, backup))) {
+      const { objects } = await store.list('')
+      if (knownId !== undefined && objects.length === 0) throw this.#wrongStore(knownId, undefined)
+      throw missingMarkerError(store, image, backup)
+    }
+    const isWritten = await writeMarker(
+      store,
+      ownMarker(image, knownId ?? randomId(random)),
+      undefined,
+    )
+    if (isWritten && knownId !== undefined)
+      logger.warn('remote-storage-marker-restored', { url: store.location })
     const stored = await readMarker(store)
     if (stored !== undefined) return stored
     throw new ObjectStoreError('UNAVAILABLE', `Cannot create ${store.location}/${markerKey}`)

@@ -12,9 +12,15 @@ import {
   loadingPartitions,
 } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
-import { metadataKey, readSealed, storedMetadataCodec } from '../backup/stored-metadata.ts'
+import {
+  metadataKey,
+  readMetadataBackup,
+  readSealed,
+  storedMetadataCodec,
+} from '../backup/stored-metadata.ts'
 import { missingError, retryOnRace, supersededError, toTieringError } from '../errors.ts'
 import { isOwnMarker, markerKey, readMarker, takeMarker } from '../marker.ts'
+import { missingMarkerError } from '../missing-marker.ts'
 import type { ClusterPorts, RestorePorts } from '../ports.ts'
 import { applyRestore } from './apply-restore.ts'
 import { chooseMetadata } from './chosen-metadata.ts'
@@ -122,6 +128,8 @@ export class ClusterRestorer {
     const { restore, remoteStoreId } = image
     const historyId = historyIdOf(image)
     const marker = await readMarker(store)
+    const backup = marker === undefined ? await readMetadataBackup(store) : undefined
+    if (backup !== undefined) throw missingMarkerError(store, image, backup)
     if (restore === undefined && (!marker || marker.clusterId === image.clusterId)) {
       return INVALID_REQUEST.withMessage(
         `The cluster needs no restore: the store at ${store.location} is not ahead of it, and belongs to no other cluster. To restore a lost cluster, start an empty one with its naru.remote.storage.url`,
