@@ -336,6 +336,13 @@ it('a restarted leader reports a partition that has lost all its objects', async
   renameSync(prefix, `${bucket}-lost`)
   await cluster.startAll()
   await expect.poll(states, polling).toEqual(['missing', 'ok', 'ok'])
+  // As during an outage, the leader does not know where the partition starts.
+  const [described, deletion] = await Promise.all([
+    cli('topic', 'describe', topic, '--format=json'),
+    cli('topic', 'delete-records', topic, '--before=3', '--partition=0', '--dry-run'),
+  ])
+  expect(described.stdout).toMatch(/"start": ?null,\s*"end": ?"\d+"/)
+  expect(deletion.stdout).toMatch(/up to 3 records.*unknown → 3/s)
   renameSync(`${bucket}-lost`, prefix)
   await expect.poll(status, polling).toMatchObject({ problems: [] })
 })

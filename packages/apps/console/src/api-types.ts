@@ -190,7 +190,8 @@ export interface RecordDeletion {
   readonly topicId: string
   readonly partitions: readonly {
     readonly partition: number
-    readonly start: string
+    /** Absent while the leader cannot reach the object store. */
+    readonly start?: string | undefined
     readonly before: string
   }[]
 }

@@ -1,5 +1,5 @@
 import { clamp } from '@naru/base'
-import { kafkaErrors } from '@naru/model'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection/connection.ts'
@@ -9,6 +9,8 @@ import { checkValue, is } from './validation.ts'
 /** Sentinel timestamps of ListOffsets. */
 const latestTimestamp = -1n
 const earliestTimestamp = -2n
+/** A new leader of a tiered partition needs a moment to read its start offset from the store. */
+const unknownStartRetries = 3
 
 /** Whether a consumer hides the records of open and aborted transactions (`isolation.level`). */
 export type IsolationLevel = 'read_committed' | 'read_uncommitted'
@@ -88,24 +90,56 @@ export async function offsetBounds(
   )
 }
 
+/** Like {@link OffsetBounds}, for a partition whose leader may not know its start offset. */
+export interface KnownOffsets {
+  /** Undefined while the leader of a tiered partition cannot reach the object store. */
+  readonly start: bigint | undefined
+  readonly end: bigint
+}
+
+/** Like `offsetBounds`, but does not wait for the store of a tiered partition. */
+export function knownOffsets(
+  cluster: Cluster,
+  target: TopicPartitions,
+): Promise<Map<number, KnownOffsets>> {
+  const call = cluster.startCall()
+  return call.retry(async (retries) => {
+    const leaders = await call.leaders(target, { forceRefresh: retries > 0 })
+    return fetchKnownOffsets(target, leaders, retries >= unknownStartRetries)
+  })
+}
+
+/** A failed disk causes the same error as an unknown start offset, but for the end offset too. */
+async function fetchKnownOffsets(
+  target: Omit<TopicPartitions, 'partitions'>,
+  leaders: readonly Leader[],
+  acceptsUnknown: boolean,
+): Promise<Map<number, KnownOffsets>> {
+  const ignoredError = acceptsUnknown ? kafkaErrors.KAFKA_STORAGE_ERROR : undefined
+  const starts = await sendListOffsets({ ...target, ignoredError }, leaders, earliestTimestamp)
+  const ends = await sendListOffsets(target, leaders, latestTimestamp)
+  return new Map([...ends].map(([key, end]) => [key, { start: starts.get(key), end }]))
+}
+
 /**
- * Like `offsetBounds`, but skips offline partitions. If a leader does not respond in time, its
+ * Like `knownOffsets`, but skips offline partitions. If a leader does not respond in time, its
  * partitions are omitted too and `leaderError` is set.
  */
 export async function availableOffsetBounds(
   cluster: Cluster,
   { topic, partitions: requested }: TopicPartitions,
-): Promise<{ bounds: Map<number, OffsetBounds>; leaderError: NaruError | undefined }> {
-  const bounds = new Map<number, OffsetBounds>()
-  const fetchBounds = async (leader: number, partitions: readonly number[]) => {
+  { requiresStart = false } = {},
+): Promise<{ bounds: Map<number, KnownOffsets>; leaderError: NaruError | undefined }> {
+  const bounds = new Map<number, KnownOffsets>()
+  const fetchBounds = async (leader: number, partitions: readonly number[], retries: number) => {
     const targets = [{ connection: await cluster.broker(leader), partitions }]
-    const starts = await sendListOffsets({ topic }, targets, earliestTimestamp)
-    const ends = await sendListOffsets({ topic }, targets, latestTimestamp)
-    for (const [partition, result] of zipBounds(starts, ends)) bounds.set(partition, result)
+    const acceptsUnknown = !requiresStart && retries >= unknownStartRetries
+    for (const [partition, result] of await fetchKnownOffsets({ topic }, targets, acceptsUnknown))
+      bounds.set(partition, result)
   }
   const call = cluster.startCall()
   try {
-    await call.retry(async () => {
+    await call.retry(async (retries) => {
       const view = await call.topic(topic, { forceRefresh: true })
       const remaining = view.partitions.filter(
         ({ leader, partition }) =>
@@ -115,7 +149,7 @@ export async function availableOffsetBounds(
       const requests = [...byLeader].map(([leader, leaderPartitions]) => {
         const partitionIds = leaderPartitions.map(({ partition }) => partition)
         return cluster.withShortTimeout(
-          fetchBounds(leader, partitionIds),
+          fetchBounds(leader, partitionIds, retries),
           `broker ${leader} did not respond`,
         )
       })
@@ -158,10 +192,20 @@ async function listOffsets(
   })
 }
 
+interface Leader {
+  readonly connection: Connection
+  readonly partitions: readonly number[]
+}
+
+interface Lookup extends Omit<TopicPartitions, 'partitions'> {
+  /** The partitions that fail with this error are omitted. */
+  readonly ignoredError?: KafkaError | undefined
+}
+
 /** Sends ListOffsets to each leader. */
 async function sendListOffsets(
-  { topic, isolationLevel }: Omit<TopicPartitions, 'partitions'>,
-  leaders: readonly { readonly connection: Connection; readonly partitions: readonly number[] }[],
+  { topic, isolationLevel, ignoredError }: Lookup,
+  leaders: readonly Leader[],
   timestamp: bigint,
 ): Promise<Map<number, bigint>> {
   const responses = await Promise.all(
@@ -176,11 +220,12 @@ async function sendListOffsets(
         timeoutMs: 30_000,
       })
       const result = new Map(response.topics[0]?.partitions.map((p) => [p.partitionIndex, p]))
-      return partitions.map((partition): [number, bigint] => {
+      return partitions.flatMap((partition): [number, bigint][] => {
         const { errorCode, offset } = result.get(partition) ?? missingPartition
+        if (errorCode === ignoredError?.code) return []
         const operation = `find an offset of ${topic}:${partition}`
         checkErrorCode(errorCode, operation, { address: connection.address })
-        return [partition, offset]
+        return [[partition, offset]]
       })
     }),
   )

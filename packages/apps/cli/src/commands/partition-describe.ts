@@ -79,7 +79,11 @@ async function describe(
   const { topic, partition: number } = topicPartition
   const all = await client.admin.partitions.list([topic])
   const metadata = all.find(({ partition }) => partition === number) as PartitionView
-  const offsets = await client.admin.offsets({ name: topic, topicId: '', partitions: [metadata] })
+  const offsets = await client.admin.knownOffsets({
+    name: topic,
+    topicId: '',
+    partitions: [metadata],
+  })
   const { start, end } = offsets.get(number) ?? {}
   return { ...metadata, states: statesOf(metadata), start, end }
 }
@@ -102,7 +106,7 @@ function formatHeader(description: PartitionDescription): string {
     leader < 0 ? 'no leader' : `leader ${leader}`,
     `epoch ${leaderEpoch}`,
     `${isr.length} of ${replicas.length} in sync${minIsr === undefined ? '' : `, min ISR ${minIsr}`}`,
-    ...(start === undefined ? [] : [`offsets ${start} to ${end}`]),
+    ...(end === undefined ? [] : [`offsets ${start ?? 'unknown'} to ${end}`]),
     ...states,
   ]
   return `${parts.join(' · ')}\n${reassignmentLine(description)}`

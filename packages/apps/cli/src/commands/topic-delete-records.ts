@@ -24,7 +24,11 @@ const view: View<Row> = {
     { name: 'partition', type: 'int32', value: ({ partition }) => partition },
     { name: 'before', type: 'int64, the log start offset', value: ({ start }) => start },
     { name: 'after', type: 'int64, the log start offset', value: ({ before }) => before },
-    { name: 'records', type: 'int64', value: ({ start, before }) => before - start },
+    {
+      name: 'records',
+      type: 'int64',
+      value: ({ start, before }) => (start === undefined ? undefined : before - start),
+    },
   ],
 }
 
@@ -73,16 +77,19 @@ command.action(async (topic, options) => {
     for (const partition of partitions ?? []) checkPartition(metadata, partition, operation)
     const plan = await client.admin.planRecordDeletion(topic, { before, partitions })
     const rows = plan.partitions.map((entry) => ({ topic, ...entry }))
-    const changed = rows.filter((row) => row.before > row.start)
-    const records = changed.reduce((sum, row) => sum + row.before - row.start, 0n)
-    const summary = `${pluralize(records, 'record')} from ${pluralize(changed.length, 'partition')} of ${topic}`
+    const changed = rows.filter((row) => row.before > (row.start ?? 0n))
+    const records = changed.reduce((sum, row) => sum + row.before - (row.start ?? 0n), 0n)
+    const bound = changed.some(({ start }) => start === undefined) ? 'up to ' : ''
+    const summary = `${bound}${pluralize(records, 'record')} from ${pluralize(changed.length, 'partition')} of ${topic}`
     if (records > 0n) {
       const prompt = 'Type the name of the topic to delete them:'
       await confirm(options, `delete ${summary}`, { expectedInput: topic, prompt })
     }
     if (!isDryRun) await client.admin.applyRecordDeletion(plan)
     const head = isDryRun ? `would delete ${summary}\n` : successLine(`deleted ${summary}`)
-    const lines = changed.map((row) => `  ${formatPartition(row)}  ${row.start} → ${row.before}\n`)
+    const lines = changed.map(
+      (row) => `  ${formatPartition(row)}  ${row.start ?? 'unknown'} → ${row.before}\n`,
+    )
     const text = () => [head, ...lines].join('')
     await printRows(view, rows, { format, text, document: { applied: !isDryRun } })
   })

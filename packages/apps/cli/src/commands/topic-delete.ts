@@ -74,9 +74,11 @@ command.action((names, options) =>
 
 function planOf(
   { name, partitions }: TopicView,
-  offsets: ReadonlyMap<number, { start: bigint; end: bigint }>,
+  offsets: ReadonlyMap<number, { start: bigint | undefined; end: bigint }>,
 ): Deletion {
-  const counts = [...offsets.values()].map(({ start, end }) => end - start)
+  const counts = [...offsets.values()].flatMap(({ start, end }) =>
+    start === undefined ? [] : end - start,
+  )
   const records = counts.reduce((sum, count) => sum + count, 0n)
   const isExact = counts.length === partitions.length
   return { name, partitions: partitions.length, records, isExact }

@@ -15,7 +15,7 @@ import { type PartitionState, statesOf } from '../cluster/partition-state.ts'
 
 type Partition = PartitionView & {
   readonly states: readonly PartitionState[]
-  /** Undefined while the partition has no leader. */
+  /** Undefined while the partition has no leader, or that cannot reach its store. */
   readonly start: bigint | undefined
   readonly end: bigint | undefined
 }
@@ -92,7 +92,7 @@ command.action((names, options) =>
 
 async function describe({ admin }: Client, topic: TopicView): Promise<TopicDescription> {
   const settings = await admin.describeTopicConfigs(topic.name)
-  const offsets = await admin.offsets(topic)
+  const offsets = await admin.knownOffsets(topic)
   const listed = await admin.partitions.list([topic.name])
   const partitions = listed.map((partition) => {
     const { start, end } = offsets.get(partition.partition) ?? {}

@@ -21,7 +21,11 @@ const deletionRequest = Type.Object({
 const deletion = Type.Object({
   topicId: Type.String(),
   partitions: Type.Array(
-    Type.Object({ partition: partitionShape, start: offsetShape, before: offsetShape }),
+    Type.Object({
+      partition: partitionShape,
+      start: Type.Optional(offsetShape),
+      before: offsetShape,
+    }),
   ),
 })
 
@@ -58,7 +62,7 @@ export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
       return {
         topicId,
         partitions: partitions.map(({ partition, start, before }) => {
-          return { partition, start: String(start), before: String(before) }
+          return { partition, start: start?.toString(), before: String(before) }
         }),
       }
     },
@@ -73,7 +77,11 @@ export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
     },
     async ({ caller, params: { topic }, body }) => {
       const partitions = body.partitions.map(({ partition, start, before }) => {
-        return { partition, start: BigInt(start), before: BigInt(before) }
+        return {
+          partition,
+          start: start === undefined ? undefined : BigInt(start),
+          before: BigInt(before),
+        }
       })
       await caller.client.admin.applyRecordDeletion({ topic, topicId: body.topicId, partitions })
       monitors.of(caller).invalidate()

@@ -95,8 +95,8 @@ async function describeTopic({ admin }: Client, monitor: Monitor, name: string):
   const rows = partitions.map((entry) => {
     const range = bounds.get(entry.partition)
     const { sizeBytes = null, diskBytes = null } = logs.get(entry.partition) ?? {}
-    const offsets = { start: range?.start.toString(), end: range?.end.toString() }
-    const records = measured(range && range.end - range.start)
+    const offsets = { start: range?.start?.toString(), end: range?.end.toString() }
+    const records = measured(range?.start === undefined ? undefined : range.end - range.start)
     return { ...entry, ...offsets, records, sizeBytes, diskBytes }
   })
   const rate = snapshot.topics.find(({ topic }) => topic === view.name)?.rate

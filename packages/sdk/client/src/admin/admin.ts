@@ -2,7 +2,7 @@ import { zeroTopicId } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { checkErrorCode } from '../errors.ts'
-import { availableOffsetBounds, type OffsetBounds } from '../offsets.ts'
+import { availableOffsetBounds, type KnownOffsets, type OffsetBounds } from '../offsets.ts'
 import type { TopicView } from '../topic-view.ts'
 import { checkOptions, checkValue, is } from '../validation.ts'
 import { AclAdmin } from './acl-admin.ts'
@@ -232,13 +232,20 @@ export class Admin {
    * keyed by partition. Rejects if a leader is unreachable for `retryTimeoutMs`.
    */
   async offsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
+    const { bounds, leaderError } = await this.#availableOffsets(topic, { requiresStart: true })
+    if (leaderError !== undefined) throw leaderError
+    return bounds as Map<number, OffsetBounds>
+  }
+
+  /** Like `offsets`, but does not wait for a start offset that only an unreachable store has. */
+  async knownOffsets(topic: TopicView): Promise<ReadonlyMap<number, KnownOffsets>> {
     const { bounds, leaderError } = await this.#availableOffsets(topic)
     if (leaderError !== undefined) throw leaderError
     return bounds
   }
 
-  /** Like `offsets`, but omits partitions whose leader is unreachable. */
-  async availableOffsets(topic: TopicView): Promise<ReadonlyMap<number, OffsetBounds>> {
+  /** Like `knownOffsets`, but omits partitions whose leader is unreachable. */
+  async availableOffsets(topic: TopicView): Promise<ReadonlyMap<number, KnownOffsets>> {
     return (await this.#availableOffsets(topic)).bounds
   }
 
@@ -250,8 +257,8 @@ export class Admin {
     return availableEndOffsets(this.#cluster, topics)
   }
 
-  #availableOffsets({ name, partitions }: TopicView) {
+  #availableOffsets({ name, partitions }: TopicView, options = { requiresStart: false }) {
     const partitionIds = partitions.map(({ partition }) => partition)
-    return availableOffsetBounds(this.#cluster, { topic: name, partitions: partitionIds })
+    return availableOffsetBounds(this.#cluster, { topic: name, partitions: partitionIds }, options)
   }
 }

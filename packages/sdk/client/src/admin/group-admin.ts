@@ -11,7 +11,7 @@ import {
   commitOffsets,
   fetchOffsets,
 } from '../groups/committed-offsets.ts'
-import { availableOffsetBounds, type OffsetBounds, type Position } from '../offsets.ts'
+import { availableOffsetBounds, type KnownOffsets, type Position } from '../offsets.ts'
 import {
   byPartition,
   byTopic,
@@ -127,11 +127,12 @@ export class GroupAdmin {
           const { offset, lag } = committed.get(formatPartition({ topic, partition })) ?? {}
           const { start, end } = bounds.get(partition) ?? {}
           const base = { topic, partition, committed: offset }
-          if (start === undefined || end === undefined) {
-            return { ...base, end: undefined, lag: undefined }
-          }
-          if (type === 'share') return { ...base, ...shareLagOf(offset, lag, { start, end }) }
-          const next = max(offset ?? start, start)
+          // Without the start offset, the lag counts from the committed one.
+          const first = start ?? offset
+          if (first === undefined || end === undefined) return { ...base, end, lag: undefined }
+          if (type === 'share')
+            return { ...base, ...shareLagOf(offset, lag, { start: first, end }) }
+          const next = max(offset ?? first, first)
           return { ...base, end, lag: next > end ? 0n : end - next }
         })
       }),
@@ -267,7 +268,7 @@ export class GroupAdmin {
   async #boundsOf(
     topic: string,
     entries: readonly TopicPartition[],
-  ): Promise<ReadonlyMap<number, OffsetBounds>> {
+  ): Promise<ReadonlyMap<number, KnownOffsets>> {
     if ((await this.#cluster.find(topic)) === undefined) return new Map()
     const partitions = entries.map(({ partition }) => partition)
     return (await availableOffsetBounds(this.#cluster, { topic, partitions })).bounds

@@ -3,7 +3,7 @@ import { clamp, max } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import type { Cluster } from '../cluster.ts'
 import { hasKafkaError, NaruError } from '../errors.ts'
-import { isPosition, offsetBounds, type Position, resolvePosition } from '../offsets.ts'
+import { isPosition, knownOffsets, type Position, resolvePosition } from '../offsets.ts'
 import { requirePartition } from '../topic-view.ts'
 import { checkOptions, invalidValue, is } from '../validation.ts'
 import { ConfigAdmin } from './config-admin.ts'
@@ -20,8 +20,11 @@ export interface RecordDeletionRequest {
 /** The offsets to delete from one partition. */
 export interface PartitionDeletion {
   readonly partition: number
-  /** The log start offset at the time of the plan. */
-  readonly start: bigint
+  /**
+   * The log start offset at the time of the plan. Undefined while the leader of a tiered partition
+   * cannot reach the object store.
+   */
+  readonly start: bigint | undefined
   /** The new log start offset. Equals `start` if nothing is deleted. */
   readonly before: bigint
 }
@@ -53,13 +56,13 @@ export async function planRecordDeletion(
   await checkDeletable(call, topic)
   const target = { topic, partitions: [...ids] }
   const offsets = await resolvePosition(call, target, before)
-  const bounds = [...(await offsetBounds(call, target))]
+  const bounds = [...(await knownOffsets(call, target))]
   // A typing error, or a time in milliseconds, would otherwise delete every record.
   const highest = bounds.reduce((result, [, { end }]) => max(result, end), 0n)
   if (typeof before === 'bigint' && before > highest)
     throw invalidValue('The offset', `<= ${highest}, the highest end offset`, before)
   const planned = bounds.map(([partition, { start, end }]) => {
-    return { partition, start, before: clamp(offsets.get(partition) ?? start, start, end) }
+    return { partition, start, before: clamp(offsets.get(partition) ?? 0n, start ?? 0n, end) }
   })
   planned.sort((a, b) => a.partition - b.partition)
   return { topic, topicId: view.topicId, partitions: planned }
@@ -73,7 +76,7 @@ export async function applyRecordDeletion(
     const message = 'the topic was deleted and created again after the deletion was planned'
     throw new NaruError('NARU_INVALID', `Cannot delete records of ${topic}: ${message}`)
   }
-  const changed = partitions.filter(({ start, before }) => before > start)
+  const changed = partitions.filter(({ start = 0n, before }) => before > start)
   if (changed.length === 0) return
   // A negative offset would stand for the high watermark.
   for (const { before } of changed) if (before < 0n) throw invalidValue('before', '>= 0', before)

@@ -10,12 +10,17 @@ import { mutate } from '../../lib/query.ts'
 type Row = RecordDeletion['partitions'][number]
 
 const ranges = { time: 'Before a time', offset: 'Before an offset', latest: 'All records' }
-const recordsIn = ({ start, before }: Row) => Number(BigInt(before) - BigInt(start))
+/** An upper bound if the start offset is unknown. */
+const recordsIn = ({ start = '0', before }: Row) => Number(BigInt(before) - BigInt(start))
 const columns: Column<Row>[] = [
   { title: 'Partition', cell: ({ partition }) => partition },
   { title: 'Start offset', variant: 'number', cell: ({ start }) => formatCount(start) },
   { title: 'New start offset', variant: 'number', cell: ({ before }) => formatCount(before) },
-  { title: 'Records', variant: 'number', cell: (row) => formatCount(recordsIn(row)) },
+  {
+    title: 'Records',
+    variant: 'number',
+    cell: (row) => formatCount(row.start === undefined ? undefined : recordsIn(row)),
+  },
 ]
 
 export function DeleteRecords({ topic, count }: { topic: string; count: number }) {
@@ -93,13 +98,14 @@ function Choice({
 function Confirmation(props: { topic: string; plan: RecordDeletion; onDone: () => void }) {
   const { topic, plan, onDone } = props
   const total = plan.partitions.reduce((sum, row) => sum + recordsIn(row), 0)
+  const bound = plan.partitions.some(({ start }) => start === undefined) ? 'up to ' : ''
   const apply = async (field: Fields) => {
     if (field('name') !== topic) throw new Error(`Type "${topic}" to confirm`)
     await mutate('POST', path`/topics/${topic}/delete-records`, plan)
     onDone()
   }
   return (
-    <Form submitLabel={`Delete ${plural(total, 'record')}`} isDestructive onSubmit={apply}>
+    <Form submitLabel={`Delete ${bound}${plural(total, 'record')}`} isDestructive onSubmit={apply}>
       <p class="muted">
         Nothing has changed yet. Deleting cannot be undone, and includes records that have not been
         consumed. Transaction markers and compacted offsets count as records.
