@@ -1,12 +1,20 @@
 import type { MetadataRuntime } from '@naru/consensus'
+import type { LogDirectory } from '@naru/log'
 import { shareGroupStateTopic } from '@naru/model'
-import { CompactionTask, type Partitions, type ProducerLimit, RetentionTask } from '@naru/replicas'
+import {
+  CompactionTask,
+  EvictionTask,
+  type Partitions,
+  type ProducerLimit,
+  RetentionTask,
+} from '@naru/replicas'
 import type { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 
 interface Dependencies {
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly partitions: Partitions
+  readonly directories: ReadonlyMap<string, LogDirectory>
   readonly producerLimit: ProducerLimit
   readonly dynamicConfig: DynamicConfig
 }
@@ -17,7 +25,7 @@ interface Dependencies {
  */
 const shareStateCleaner = { intervalMs: 1_000, maxKeyBytes: 16 << 20 }
 
-/** Retention and compaction (`cleanup.policy`). */
+/** Retention and compaction (`cleanup.policy`), and the eviction of uploaded segments. */
 export function createCleanupTasks(
   options: BrokerContext,
   services: Dependencies,
@@ -31,6 +39,7 @@ export function createCleanupTasks(
     intervalMs: config.get('log.retention.check.interval.ms'),
     producerExpirationMs: () => dynamicConfig.get('producer.id.expiration.ms'),
   })
+  const eviction = disposables.use(new EvictionTask({ ...options, partitions }))
   const compaction = new CompactionTask({
     ...options,
     partitions: {
@@ -52,6 +61,7 @@ export function createCleanupTasks(
   return {
     start: () => {
       retention.start()
+      if (options.objectStore !== undefined) eviction.start(services.directories.values())
       if (!config.get('log.cleaner.enable')) return
       compaction.start()
       shareCompaction.start()

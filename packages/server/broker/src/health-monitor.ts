@@ -64,7 +64,7 @@ export class HealthMonitor implements Disposable {
       probe[Symbol.dispose]()
       this.#probes.delete(directoryId)
     }
-    for (const reserve of this.#context.diskReserves.values()) reserve.refresh()
+    for (const reserve of this.#context.diskReserves.values()) void reserve.refresh()
     const demotions = metadata.image.demotions.get(this.#context.config.nodeId) ?? []
     links.tick({
       isRequested: unreachablePeers.length > 0,

@@ -27,6 +27,7 @@ export class DelayedRemovals {
   readonly #timers = new Map<Timer, string>()
   #due: string[] = []
   #isRemoving = false
+  #removal: Promise<void> = Promise.resolve()
   #isCancelled = false
 
   constructor(options: DelayedRemovalsOptions) {
@@ -38,12 +39,16 @@ export class DelayedRemovals {
     this.#timers.set(timer, path)
   }
 
-  /** Ends all delays, because the space is needed. Readers tolerate that, as with a delay of 0. */
-  expedite(): void {
+  /**
+   * Ends all delays, because the space is needed. Readers tolerate that, as with a delay of 0.
+   * Resolves when the files are gone.
+   */
+  expedite(): Promise<void> {
     for (const [timer, path] of this.#timers) {
       timer.cancel()
       this.#enqueue(timer, path)
     }
+    return this.#removal
   }
 
   /** Stops deleting. The next startup removes the remaining files. */
@@ -55,7 +60,7 @@ export class DelayedRemovals {
   #enqueue(timer: Timer, path: string): void {
     this.#timers.delete(timer)
     this.#due.push(path)
-    if (!this.#isRemoving) this.#removeDue().catch(this.#options.onError)
+    if (!this.#isRemoving) this.#removal = this.#removeDue().catch(this.#options.onError)
   }
 
   async #removeDue(): Promise<void> {

@@ -137,7 +137,7 @@ export class LogDirectory implements AsyncDisposable {
     )
     for (const path of recovered.deleted) this.#removals.add(0, path)
     this.#pipeline.checkpointer.start()
-    this.reserve?.watch(() => void this.#reclaimSpace())
+    this.reserve?.watch(() => void this.reclaimSpace())
   }
 
   /** Recovers the directory and opens it for appends. */
@@ -422,11 +422,11 @@ export class LogDirectory implements AsyncDisposable {
   }
 
   /** Frees the space of deleted records now, also in active segments that hold nothing else. */
-  async #reclaimSpace(): Promise<void> {
+  async reclaimSpace(): Promise<void> {
     const isStopped = () => this.#health.offline !== undefined || this.#isClosing
     if (isStopped()) return
-    this.#removals.expedite()
-    if (this.#isReclaiming) return
+    const removal = this.#removals.expedite()
+    if (this.#isReclaiming) return removal
     this.#isReclaiming = true
     const { slicer } = this.#pipeline
     for (const log of this.#logs.values()) {
@@ -435,6 +435,7 @@ export class LogDirectory implements AsyncDisposable {
       if (isStopped()) break
     }
     this.#isReclaiming = false
+    await removal
   }
 
   #reclaimSpaceOf(log: Log): void {

@@ -1,4 +1,5 @@
 export { CompactionTask } from './cleanup/compaction-task.ts'
+export { EvictionTask } from './cleanup/eviction-task.ts'
 export { RetentionTask } from './cleanup/retention-task.ts'
 export { DirectoryCordons } from './log-dirs/directory-cordons.ts'
 export type { DescribedReplica, RequestedMove } from './log-dirs/replica-moves.ts'
@@ -26,6 +27,7 @@ export type {
   RemoteLog,
   RemoteLogStart,
   RemoteLogs,
+  RemoteRange,
   RemoteReader,
   RemoteRecords,
   RemoteSearch,

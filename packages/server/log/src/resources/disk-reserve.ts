@@ -35,6 +35,8 @@ export interface SpaceConsumer {
 const pollIntervalMs = 1_000
 const retryBackoffMs = 200
 const defaultReserve = { share: 0.05, minBytes: 4 << 20, maxBytes: 256 << 20 }
+/** The margin, in default reserves. It absorbs the writes of the time that freeing space takes. */
+const reservesPerMargin = 4
 const maxBallastBytes = 16 << 20
 /** Free space for a LevelDB write: enough to flush a memtable, or at least to extend its log. */
 const headroom = { targetBytes: 2 << 20, minBytes: 256 << 10 }
@@ -47,7 +49,9 @@ export class DiskReserve {
   readonly #ballast: Ballast
   readonly #consumers = new Set<SpaceConsumer>()
   readonly #listeners = new Set<() => void>()
+  readonly #shortageListeners = new Set<() => void>()
   #reservedBytes = 0
+  #marginBytes = 0
   /** Usable bytes above the reserve at the last measurement. */
   #unreservedBytes = Number.POSITIVE_INFINITY
   /** Bytes admitted since the last measurement began. */
@@ -83,6 +87,16 @@ export class DiskReserve {
     return this.#unreservedBytes - this.#admittedBytes
   }
 
+  /** The space above the reserve that should stay free, if there are cached records to evict. */
+  get marginBytes(): number {
+    return this.#marginBytes
+  }
+
+  /** How much of the margin is used. Negative if none is. */
+  get shortfallBytes(): number {
+    return this.#marginBytes - this.availableBytes
+  }
+
   /** Creates the ballast and starts to monitor the disk. */
   async start(): Promise<void> {
     this.#isRunning = true
@@ -102,9 +116,14 @@ export class DiskReserve {
     this.#listeners.add(listener)
   }
 
+  /** Calls `listener` after each measurement that finds a shortfall. */
+  watchShortage(listener: () => void): void {
+    this.#shortageListeners.add(listener)
+  }
+
   /** Measures now, to notice before the next poll that another process has filled the disk. */
-  refresh(): void {
-    void this.#measure()
+  refresh(): Promise<void> {
+    return this.#measure()
   }
 
   /** Accounts for `bytes` that `consumer` is about to write. False if it must not write them. */
@@ -196,7 +215,9 @@ export class DiskReserve {
     const { reservedBytes } = this.#options
     this.#reservedBytes = reservedBytes < 0 ? defaultReservedBytes(space.totalBytes) : reservedBytes
     this.#unreservedBytes = space.usableBytes - pendingBytes - this.#reservedBytes
+    this.#marginBytes = reservesPerMargin * defaultReservedBytes(space.totalBytes)
     if (space.usableBytes < this.#reservedBytes) this.#setFull(true)
+    if (this.shortfallBytes > 0) for (const listener of this.#shortageListeners) listener()
   }
 
   /** Undefined if unknown: some FUSE file systems report a size of zero. */
