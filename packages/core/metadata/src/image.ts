@@ -36,6 +36,9 @@ export interface DeletedTopic {
 /** A remote log whose objects may still be in the bucket (rule T9 of tiered storage). */
 export type DeletedRemoteLog = Omit<RecordOf<'removeRemoteLog'>, 'type'>
 
+/** A log start offset that the store has not taken yet (rule T4 of tiered storage). */
+export type RemoteStartOffset = Omit<RecordOf<'remoteStartOffset'>, 'type'>
+
 export type History = Omit<RecordOf<'history'>, 'type'>
 
 export type ClusterRestore = Omit<RecordOf<'clusterRestore'>, 'type'>
@@ -82,6 +85,8 @@ export interface MetadataImage {
   readonly remoteLogIds: Map<TopicId, string>
   /** By remote log id, the partitions that are known to have had a manifest. */
   readonly remoteManifests: Map<string, Set<number>>
+  /** By remote log id and partition. */
+  readonly remoteStartOffsets: Map<string, Map<number, RemoteStartOffset>>
   /** Tombstones by remote log id, oldest first. */
   readonly deletedRemoteLogs: Map<string, DeletedRemoteLog>
   /** Identifies the cluster's object store, once a broker has used one. */
@@ -116,6 +121,7 @@ export function emptyImage(): MetadataImage {
     recovery: undefined,
     remoteLogIds: new Map(),
     remoteManifests: new Map(),
+    remoteStartOffsets: new Map(),
     deletedRemoteLogs: new Map(),
     remoteStoreId: undefined,
     backupStamp: -1n,
@@ -172,6 +178,9 @@ export function cloneImage(image: MetadataImage): MetadataImage {
     recovery: image.recovery,
     remoteLogIds: new Map(image.remoteLogIds),
     remoteManifests: new Map([...image.remoteManifests].map(([id, set]) => [id, new Set(set)])),
+    remoteStartOffsets: new Map(
+      [...image.remoteStartOffsets].map(([id, map]) => [id, new Map(map)]),
+    ),
     deletedRemoteLogs: new Map(image.deletedRemoteLogs),
     remoteStoreId: image.remoteStoreId,
     backupStamp: image.backupStamp,

@@ -148,5 +148,6 @@ export {
 export { mirrorStateOf, mirrorTruncationOf, validateMirrorState } from './topics/mirror-state.ts'
 export { placeReplicas } from './topics/placement.ts'
 export { remoteLogIdOf } from './topics/remote-logs.ts'
+export { remoteStartOffsetOf, type StartOffsetUpdate } from './topics/remote-start-offsets.ts'
 export type { NewTopic } from './topics/topics.ts'
 export { maxPartitionsPerRequest, tooManyPartitions } from './topics/topics.ts'

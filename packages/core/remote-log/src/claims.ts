@@ -1,7 +1,7 @@
 /** What a leader, or a history that takes the store over, makes of the manifest that it finds. */
 import type { LocalLog } from './lineage.ts'
 import type { Manifest, WriterEpoch } from './manifest.ts'
-import { claim, emptyManifest, markDiverged, truncateEnd } from './transitions.ts'
+import { advanceStart, claim, emptyManifest, markDiverged, truncateEnd } from './transitions.ts'
 
 /** Where the demotion of a topic to a mirror topic has ended a partition. */
 export interface Truncation {
@@ -80,4 +80,24 @@ export function applyTruncation(manifest: Manifest, truncation: Truncation | und
     return manifest
   const minRunEpoch = truncation.leaderEpoch
   return { ...truncateEnd(manifest, truncation.offset), sequence, minRunEpoch }
+}
+
+/** A log start offset that the metadata has in place of the manifest. */
+export interface RecordedDeletion {
+  readonly startOffset: bigint
+  /** The epoch of the leader that has deleted the records. */
+  readonly leaderEpoch: number
+}
+
+/**
+ * Rule T4, for a takeover. Keeps the sequence. Records of a later leader epoch below the offset are
+ * those of another history, which has not deleted them.
+ */
+export function applyStartOffset(manifest: Manifest, deletion?: RecordedDeletion): Manifest {
+  const { sequence, epochs } = manifest
+  if (deletion === undefined || sequence === 0n || deletion.startOffset <= manifest.startOffset)
+    return manifest
+  const later = epochs.find(({ epoch }) => epoch > deletion.leaderEpoch)
+  if (later !== undefined && later.startOffset < deletion.startOffset) return manifest
+  return { ...advanceStart(manifest, deletion.startOffset), sequence }
 }

@@ -1,11 +1,13 @@
 export type { Claimant, Fence } from './claims.ts'
 export {
+  applyStartOffset,
   applyTruncation,
   canDeferClaim,
   decideClaim,
   decideMark,
   discard,
   isLeftover,
+  type RecordedDeletion,
 } from './claims.ts'
 export { findGap, findInconsistency } from './consistency.ts'
 export type { Lineage, LocalLog } from './lineage.ts'

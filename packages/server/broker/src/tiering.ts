@@ -12,6 +12,7 @@ import {
   ClusterRestorer,
   LeaderRemoteLogs,
   logComparer,
+  MetadataStartOffsets,
   missingBucket,
   replaceStore,
   SharedUploads,
@@ -87,6 +88,7 @@ export function startTiering(
     onFatal,
     fetchQuota: traffic.quotas.fetch,
     idOf: (topicId) => remoteLogIdOf(metadata.image, topicId),
+    startOffsets: new MetadataStartOffsets(metadata),
     manifests: {
       has: ({ remoteLogId, partition }) =>
         metadata.image.remoteManifests.get(remoteLogId)?.has(partition) ?? false,

@@ -32,6 +32,7 @@ export type { RestoredTopic, RestoreReport } from './restore/restore-report.ts'
 export { foldSharedObjects } from './shared/fold.ts'
 export { SharedUploads } from './shared/shared-uploads.ts'
 export { verifySharedObjects } from './shared/verify-shared-objects.ts'
+export { MetadataStartOffsets } from './start-offset-registry.ts'
 export type { OffsetRange } from './status/damage.ts'
 export {
   type Condition,

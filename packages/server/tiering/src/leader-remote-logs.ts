@@ -6,7 +6,13 @@ import type { RemoteLogStart, RemoteLogs, TieredReplica } from '@naru/replicas'
 import { LeaderRemoteLog, type Traffic } from './leader/leader-remote-log.ts'
 import { Sweeper } from './leader/sweeper.ts'
 import { PartitionObjects } from './partition-objects.ts'
-import type { Bucket, Leadership, ManifestRegistry, TieringSettings } from './ports.ts'
+import type {
+  Bucket,
+  Leadership,
+  ManifestRegistry,
+  StartOffsetRegistry,
+  TieringSettings,
+} from './ports.ts'
 import type { RemoteQuota } from './quotas/remote-quota.ts'
 import { ReadBudget } from './reads/read-budget.ts'
 import { ReadCache } from './reads/read-cache.ts'
@@ -25,6 +31,7 @@ const maxJitterMs = 30_000
 export interface LeaderRemoteLogsOptions {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
+  readonly startOffsets: StartOffsetRegistry
   readonly leadership: Leadership
   /** Without it, every upload is a segment. */
   readonly shared?: SharedUploads

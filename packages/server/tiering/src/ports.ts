@@ -1,7 +1,7 @@
 import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { MetadataImage } from '@naru/metadata'
-import type { NodeId, TopicConfigName, TopicId } from '@naru/model'
+import type { MetadataImage, StartOffsetUpdate } from '@naru/metadata'
+import type { KafkaError, NodeId, TopicConfigName, TopicId } from '@naru/model'
 import type { Manifest } from '@naru/remote-log'
 
 /** The object store of this cluster. */
@@ -111,4 +111,12 @@ export interface ManifestRegistry {
   has(key: ManifestKey): boolean
   /** Resolves when the attempt has ended, even if it failed. */
   add(key: ManifestKey): Promise<unknown>
+}
+
+/** The log start offsets that the metadata has in place of the manifests (rule T4). */
+export interface StartOffsetRegistry {
+  /** 0 if there is none. */
+  get(key: ManifestKey): bigint
+  /** Resolves once `get` reflects the update, unless that is a deposed leader's. */
+  update(update: StartOffsetUpdate): Promise<KafkaError | undefined>
 }

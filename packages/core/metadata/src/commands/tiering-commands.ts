@@ -1,10 +1,15 @@
 import { max } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
-import { int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
+import { array, boolean, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import type { MetadataImage } from '../image.ts'
 import type { MetadataRecord } from '../records/records.ts'
-import { isRestoring, wasEmpty } from '../restore/cluster-restore.ts'
-import { validateTieringEnabled } from '../settings/feature-levels.ts'
+import { isRestoring, validateNotHeld, wasEmpty } from '../restore/cluster-restore.ts'
+import {
+  encodingLevel,
+  sharedObjectsLevel,
+  validateTieringEnabled,
+} from '../settings/feature-levels.ts'
+import { decideStartOffsets } from '../topics/remote-start-offsets.ts'
 import { defineCommand, rejectCommand } from './command-definition.ts'
 
 export const tieringCommands = {
@@ -76,6 +81,34 @@ export const tieringCommands = {
         !image.remoteManifests.get(remoteLogId)?.has(partition)
       const record = { type: 'remoteLog', remoteLogId, topicId, manifests: [partition] } as const
       return { records: isNew ? [record] : [], response: {} }
+    },
+  }),
+  /** Rule T4: records log start offsets that the store has not taken, or removes those it has. */
+  updateStartOffsets: defineCommand({
+    request: struct({
+      updates: array(
+        struct({
+          remoteLogId: string,
+          topicId: uuid,
+          partition: int32,
+          leaderEpoch: int32,
+          startOffset: int64,
+          isInManifest: boolean,
+        }),
+      ),
+    }),
+    response: struct({}),
+    isIdempotent: true,
+    decide(image, { updates }) {
+      const level = encodingLevel(image, [])
+      if (level < sharedObjectsLevel) {
+        const message = `naru.version must be >= ${sharedObjectsLevel}, got ${level}`
+        return rejectCommand(kafkaErrors.UNSUPPORTED_VERSION.withMessage(message))
+      }
+      // The takeover must find the offsets that it has compared with the store.
+      const held = validateNotHeld(image, 'delete records')
+      if (held !== undefined) return rejectCommand(held)
+      return { records: decideStartOffsets(image, updates), response: {} }
     },
   }),
 }

@@ -1,6 +1,7 @@
 /** Converts an image to records for a snapshot, and back. */
 import { quotaRecord } from '../access/client-quotas.ts'
 import { emptyImage, type MetadataImage, replaceImage, type TopicImage } from '../image.ts'
+import { allRemoteStartOffsets } from '../topics/remote-start-offsets.ts'
 import type { MetadataRecord } from './records.ts'
 import { replay } from './replay.ts'
 
@@ -112,6 +113,8 @@ function tieringRecords(image: MetadataImage): MetadataRecord[] {
     const manifests = [...(image.remoteManifests.get(remoteLogId) ?? [])]
     records.push({ type: 'remoteLog', remoteLogId, topicId, manifests })
   }
+  for (const entry of allRemoteStartOffsets(image))
+    records.push({ type: 'remoteStartOffset', ...entry })
   for (const deleted of image.deletedRemoteLogs.values())
     records.push({ type: 'removeRemoteLog', ...deleted })
   return records

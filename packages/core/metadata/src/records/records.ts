@@ -200,6 +200,14 @@ const schemas = {
     /** So is every producer id. */
     firstProducerId: int64,
   }),
+  /** The log start offset of a tiered partition, while its manifest lacks it. 0 removes it. */
+  remoteStartOffset: struct({
+    remoteLogId: string,
+    partition: int32,
+    startOffset: int64,
+    /** The epoch of the leader that has deleted the records. */
+    leaderEpoch: int32,
+  }),
 }
 
 type Schemas = typeof schemas
@@ -246,10 +254,11 @@ const levels: { readonly [T in RecordType]: readonly number[] } = {
   deletedTopicIds: [10],
   demotions: [11],
   history: [12],
+  remoteStartOffset: [13],
 }
 
 /** The newest level of `naru.version` that has records. */
-export const recordLevel = 12
+export const recordLevel = 13
 /** The level that introduced `partitionStates`, `quorumLeader` and compact `partition` records. */
 export const partitionStatesLevel = 2
 

@@ -181,10 +181,20 @@ const handlers: ReplayHandlers = {
     for (const partition of manifests) partitions.add(partition)
     image.remoteManifests.set(remoteLogId, partitions)
   },
-  removeRemoteLog({ remoteLogIds, remoteManifests, deletedRemoteLogs }, { type: _, ...deleted }) {
+  remoteStartOffset({ remoteStartOffsets }, { type: _, ...entry }) {
+    const { remoteLogId, partition, startOffset } = entry
+    const partitions = remoteStartOffsets.get(remoteLogId) ?? new Map()
+    if (startOffset > 0n) partitions.set(partition, entry)
+    else partitions.delete(partition)
+    if (partitions.size > 0) remoteStartOffsets.set(remoteLogId, partitions)
+    else remoteStartOffsets.delete(remoteLogId)
+  },
+  removeRemoteLog(image, { type: _, ...deleted }) {
+    const { remoteLogIds, remoteManifests, remoteStartOffsets, deletedRemoteLogs } = image
     const { remoteLogId, topicId } = deleted
     if (remoteLogIds.get(topicId) === remoteLogId) remoteLogIds.delete(topicId)
     remoteManifests.delete(remoteLogId)
+    remoteStartOffsets.delete(remoteLogId)
     deletedRemoteLogs.set(remoteLogId, deleted)
   },
   remoteLogDeletionConfirmed(image, { remoteLogId }) {

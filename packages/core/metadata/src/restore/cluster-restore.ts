@@ -23,6 +23,7 @@ import { unregisteredVoters } from '../quorum/roles.ts'
 import type { MetadataRecord, RecordOf } from '../records/records.ts'
 import { historyLevel, naruVersion } from '../settings/feature-levels.ts'
 import { decideUpdateFeatures, validateUpgrade } from '../settings/features.ts'
+import { allRemoteStartOffsets, removalOf } from '../topics/remote-start-offsets.ts'
 import { enterHistory, maxLeaderEpoch, startHistory } from './history.ts'
 import type { BackupPart } from './metadata-backup.ts'
 
@@ -202,7 +203,9 @@ export function decideClearTopics(
   const removals = [...new Set(topicIds)]
     .filter((topicId) => image.topicsById.has(topicId))
     .map((topicId) => ({ type: 'removeTopic', topicId, pendingBrokers: null }) as const)
-  return [...removals, { type: 'clusterRestore', ...restore, phase: 'creating' }]
+  // The takeover has applied these to the manifests, or the choice has given them up.
+  const startOffsets = allRemoteStartOffsets(image).map(removalOf)
+  return [...startOffsets, ...removals, { type: 'clusterRestore', ...restore, phase: 'creating' }]
 }
 
 /** Declares that all topics exist, and completes the restore if their records are loaded. */

@@ -27,6 +27,7 @@ import type { ReadonlyDeep } from '../readonly-deep.ts'
 import { captureImage } from '../records/image-records.ts'
 import { encodeMetadataRecords, type MetadataRecord } from '../records/records.ts'
 import { encodingLevel } from '../settings/feature-levels.ts'
+import { allRemoteStartOffsets } from '../topics/remote-start-offsets.ts'
 import { highestLeaderEpoch } from './history.ts'
 
 /** Keeps a command that restores settings far below the size limit of a log entry. */
@@ -54,6 +55,10 @@ export const deletedRemoteLogList = array(
   struct({ remoteLogId: string, topicId: uuid, topic: string }),
 )
 
+const startOffsetList = array(
+  struct({ remoteLogId: string, partition: int32, startOffset: int64, leaderEpoch: int32 }),
+)
+
 export const backupTopic = struct({
   topicId: uuid,
   name: string,
@@ -79,6 +84,8 @@ export const metadataBackup = struct({
   deletedTopicIds: tagged(0, 0, array(uuid), []),
   /** The remaining defaults for topics. A restore only reports those that differ. */
   otherTopicDefaults: tagged(1, 0, configList, []),
+  /** The log start offsets that the manifests may lack. */
+  remoteStartOffsets: tagged(2, 0, startOffsetList, []),
 })
 
 export type BackupTopic = ReadonlyDeep<ValueOf<typeof backupTopic>>
@@ -123,6 +130,7 @@ export function* backUpInSteps(
       .map((it) => backUp(image, it)),
     deletedRemoteLogs: [...image.deletedRemoteLogs.values()],
     deletedTopicIds: [...image.deletedIds],
+    remoteStartOffsets: allRemoteStartOffsets(image),
     // Last, because the image may change during a pause.
     settings: yield* encodeSettings(records, encodingLevel(image, [])),
   }

@@ -17,6 +17,7 @@ import {
   validateMirrorDemotionEnabled,
   validateMirrorsEnabled,
 } from '../settings/feature-levels.ts'
+import { remoteStartOffsetOf } from './remote-start-offsets.ts'
 
 type ConfigRecord = RecordOf<'config'>
 
@@ -109,6 +110,12 @@ export function resolveTruncations(
   const offsets = change?.value?.split(',') ?? []
   if (offsets.length !== partitions.length || !offsets.every((offset) => /^\d{1,16}$/.test(offset)))
     return invalid(`${subject} must list ${partitions.length} offsets; use naru mirror reverse`)
+  const remoteLogId = image.remoteLogIds.get(image.topics.get(topic)?.topicId ?? '') ?? ''
+  // A recorded log start offset would later delete the records that are copied below it.
+  const isBelowStart = (offset: string, partition: number) =>
+    BigInt(offset) < remoteStartOffsetOf(image, { remoteLogId, partition })
+  if (offsets.some(isBelowStart))
+    return invalid(`Cannot truncate topic ${topic} below its start until its store is available`)
   const value = partitions.map(({ leaderEpoch }, i) => `${offsets[i]}:${leaderEpoch + 1}`).join()
   if (value.length > maxValueLength)
     return invalid(`${subject} must have <= ${maxValueLength} characters, got ${value.length}`)

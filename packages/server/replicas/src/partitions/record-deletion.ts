@@ -23,7 +23,7 @@ export async function deleteRecordsBefore(
   const target = leader.deletionTarget(offset)
   if (isError(target)) return target
   const { remoteLog } = replica
-  // Rule T4: the manifest goes first, or the records below the local log would reappear.
+  // Rule T4: the remote log goes first, or the records below the local log would reappear.
   if (remoteLog !== undefined) {
     const error = await remoteLog.deleteRecords(target)
     if (error !== undefined) return error
@@ -31,7 +31,9 @@ export async function deleteRecordsBefore(
   }
   // Only a leader deletes, so a former one must not report `target`.
   if (replica.leader !== leader) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-  const remoteStartOffset = remoteLog?.range?.startOffset
+  // Without the manifest, only a lower bound is known.
+  const remoteStartOffset =
+    remoteLog && max(remoteLog.range?.startOffset ?? remoteLog.recordedStartOffset, target)
   await advanceStartOffset(replica, target)
   // If its epoch has ended meanwhile, `leader` has the previous offset.
   const localStartOffset = max(target, leader.logStartOffset)

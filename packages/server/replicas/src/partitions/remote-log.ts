@@ -50,6 +50,8 @@ export interface RemoteLog {
    * have. Undefined while they are unknown, as after a failover during an outage.
    */
   readonly range: RemoteRange | undefined
+  /** Rule T4: a log start offset that the metadata has in place of the manifest, or 0. */
+  readonly recordedStartOffset: bigint
   readonly reader: RemoteReader
   /**
    * Rule T6: whether an uncleanly elected replica may lead. An offset means that its log must first

@@ -25,8 +25,11 @@ export const manifestUnknown = kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(
 /** The partition's log start offset, or {@link unknownOffset}. */
 export function logStartOffsetOf(replica: ReplicaTiers): bigint {
   const localStartOffset = replica.leader?.logStartOffset ?? replica.log.logStartOffset
-  if (!replica.isTiered || localStartOffset === 0n) return localStartOffset
-  const range = replica.remoteLog?.range
+  if (!replica.isTiered) return localStartOffset
+  const { range, recordedStartOffset = 0n } = replica.remoteLog ?? {}
+  // A new leader may not have deleted the local records below the recorded offset yet.
+  if (recordedStartOffset >= localStartOffset)
+    return min(recordedStartOffset, replica.leader?.highWatermark ?? localStartOffset)
   return range === undefined ? unknownOffset : min(range.startOffset, localStartOffset)
 }
 

@@ -29,6 +29,7 @@ it('keeps every local record during an outage, and uploads them afterwards', asy
   expect(replica.leader?.highWatermark).toBe(20n)
   expect(replica.log.logStartOffset).toBe(0n)
   expect(failureOf(replica)?.code).toBe('UNAVAILABLE')
+  test.isControllerDown = true
   const deletion = await test.clock.drive(replica.deleteRecords(5n))
   expect(isError(deletion, kafkaErrors.KAFKA_STORAGE_ERROR)).toBe(true)
   test.store.isDown = false

@@ -1,6 +1,6 @@
 /** The remote log of a partition during one leader epoch. Every write to the bucket starts here. */
 import { type Semaphore, SerialQueue } from '@naru/async'
-import { backoffMs, type Logger, min, ObjectStoreError, sleep } from '@naru/base'
+import { backoffMs, type Logger, max, min, ObjectStoreError, sleep } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import {
   addPage,
@@ -19,7 +19,13 @@ import {
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog, type RemoteLogStart } from '@naru/replicas'
 import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
-import type { Bucket, Leadership, ManifestKey, ManifestRegistry } from '../ports.ts'
+import type {
+  Bucket,
+  Leadership,
+  ManifestKey,
+  ManifestRegistry,
+  StartOffsetRegistry,
+} from '../ports.ts'
 import type { RemoteQuota } from '../quotas/remote-quota.ts'
 import { ThrottledReader } from '../quotas/throttled-reader.ts'
 import type { RemoteLogReader, RemoteLogReaderOptions } from '../reads/remote-log-reader.ts'
@@ -29,10 +35,13 @@ import { ListingReview } from './listing-review.ts'
 import { Losses } from './losses.ts'
 import { localLogOf, ManifestWriter } from './manifest-writer.ts'
 import { Merger } from './merger.ts'
+import { RecordedStart } from './recorded-start.ts'
 import { retainedStartOffset } from './retention.ts'
 import { Uploader, type UploaderOptions } from './uploader.ts'
 
 const maxBackoffMs = 5_000
+/** How long DeleteRecords waits for the store, before it resorts to the metadata. */
+const deletionTimeoutMs = 2_000
 const unconfirmedLeader = kafkaErrors.REQUEST_TIMED_OUT.withMessage(
   'No controller has confirmed that this broker still leads the partition',
 )
@@ -42,6 +51,7 @@ export interface LeaderRemoteLogOptions
     RemoteLogStart {
   readonly bucket: Bucket
   readonly manifests: ManifestRegistry
+  readonly startOffsets: StartOffsetRegistry
   readonly leadership: Leadership
   readonly logger: Logger
   /** Bounds the claims and sweeps of this broker, of which a failover starts thousands. */
@@ -79,6 +89,7 @@ export class LeaderRemoteLog implements RemoteLog {
   readonly #writer: ManifestWriter
   readonly #uploader: Uploader
   readonly #merger: Merger
+  readonly #recordedStart: RecordedStart
   readonly #key: ManifestKey
   /** The confirmed manifest, while the local log is known to continue it. */
   #manifest: Manifest | undefined
@@ -103,12 +114,14 @@ export class LeaderRemoteLog implements RemoteLog {
     const { leaderEpoch, truncation, electionCause } = options.assignment
     const term = { leaderEpoch, truncation, isUnclean: electionCause !== 'clean' }
     this.#writer = new ManifestWriter({ ...options, ...term, request: (it) => this.#request(it) })
-    this.#uploader = new Uploader({ ...options, source: this, signal: this.#closing.signal })
+    const { signal } = this.#closing
+    this.#uploader = new Uploader({ ...options, source: this, signal })
+    this.#recordedStart = new RecordedStart({ ...options, key: this.#key, leaderEpoch, signal })
     this.#merger = new Merger({
       ...options,
       source: this,
       losses: this.losses,
-      signal: this.#closing.signal,
+      signal,
       commit: (change) =>
         this.#operations.run(async () => {
           const merged = await change(await this.#reconcile())
@@ -122,7 +135,11 @@ export class LeaderRemoteLog implements RemoteLog {
   }
 
   get range(): RemoteLog['range'] {
-    return this.#manifest
+    return this.#manifest && this.#recordedStart.rangeOf(this.#manifest)
+  }
+
+  get recordedStartOffset(): bigint {
+    return this.#recordedStart.offset
   }
 
   /** Why the last attempt to update the remote log failed. Undefined if it succeeded. */
@@ -152,26 +169,25 @@ export class LeaderRemoteLog implements RemoteLog {
   recovery(): ReturnType<RemoteLog['recovery']> {
     const { manifest } = this.#writer
     if (manifest === undefined) return 'pending'
-    const lineage = compareLog(manifest, localLogOf(this.#options.replica))
-    return lineage === 'diverged' ? manifest.endOffset : 'complete'
+    const local = localLogOf(this.#options.replica)
+    // Other replicas may start at the recorded offset, so those below it are not assigned again.
+    const endOffset = max(manifest.endOffset, this.recordedStartOffset)
+    const isBehind = local.endOffset < endOffset || compareLog(manifest, local) === 'diverged'
+    return isBehind ? endOffset : 'complete'
   }
 
   applyRetention(): void {
     this.#isRetentionDue = true
+    if (this.#isStoreFailing) this.#recordedStart.expire(this.#manifest)
   }
 
   async deleteRecords(offset: bigint): Promise<KafkaError | undefined> {
-    // Requests must not queue up behind the timeouts of an outage.
-    const failure =
-      this.#failure instanceof ObjectStoreError
-        ? this.#failure
-        : await this.#attempt(async () => {
-            await this.#advanceStart(await this.#reconcile(), offset)
-          })
+    const outcome = this.#isStoreFailing ? 'outage' : await this.#deleteFromManifest(offset)
     // A successor that has read the manifest before this write would still serve the records.
-    const isCurrent = failure === undefined && (await this.#options.leadership.isCurrent())
+    const isCurrent = outcome === undefined && (await this.#options.leadership.isCurrent())
     if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-    if (failure !== undefined) return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(failure.message)
+    if (outcome === 'outage') return this.#recordedStart.advance(offset)
+    if (outcome !== undefined) return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(outcome.message)
     return isCurrent ? undefined : unconfirmedLeader
   }
 
@@ -212,6 +228,7 @@ export class LeaderRemoteLog implements RemoteLog {
     let failures = 0
     while (!this.#isClosed) {
       let hasMore = false
+      this.#recordedStart.trimLog()
       this.#uploader.runs.observe(this.#writer.manifest)
       const failure = await this.#attempt(async () => {
         hasMore = await this.#upload()
@@ -227,6 +244,28 @@ export class LeaderRemoteLog implements RemoteLog {
 
   get #isClosed(): boolean {
     return this.#closing.signal.aborted
+  }
+
+  /** The bucket's own check does not queue behind the timeouts of other requests. */
+  get #isStoreFailing(): boolean {
+    const failure = this.#failure ?? this.#options.bucket.failure
+    return failure instanceof ObjectStoreError
+  }
+
+  /** A request must not wait for the timeouts of a store that hangs, nor leave work behind. */
+  async #deleteFromManifest(offset: bigint): Promise<TieringError | 'outage' | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<
+      TieringError | 'outage' | undefined
+    >()
+    let isAbandoned = false
+    const timer = this.#options.clock.setTimer(deletionTimeoutMs, () => {
+      isAbandoned = true
+      resolve('outage')
+    })
+    this.#attempt(async () => {
+      if (!isAbandoned) await this.#advanceStart(await this.#reconcile(), offset)
+    }).then((failure) => resolve(failure instanceof ObjectStoreError ? 'outage' : failure), reject)
+    return promise.finally(() => timer.cancel())
   }
 
   /** Returns true if more may be due at once. */
@@ -250,6 +289,7 @@ export class LeaderRemoteLog implements RemoteLog {
     this.#throwIfClosed()
     const startOffset = min(manifest.startOffset, leader.highWatermark)
     if (startOffset > leader.logStartOffset) await advanceStartOffset(replica, startOffset)
+    this.#recordedStart.release(manifest)
     await this.#collectGarbage(manifest)
     this.#merger.wake()
   }
@@ -293,9 +333,15 @@ export class LeaderRemoteLog implements RemoteLog {
     const manifest = this.#writer.manifest as Manifest
     const lineage = await this.#writer.compare()
     this.#throwIfClosed()
+    const { startOffset, endOffset } = localLogOf(this.#options.replica)
+    // Rule T4: a recorded start offset explains a gap only if it reaches the local log.
+    const recorded = this.recordedStartOffset
+    const isContinued =
+      lineage === 'continues' || (lineage !== 'diverged' && startOffset <= recorded)
+    if (isContinued && recorded > manifest.startOffset)
+      return this.#advanceStart(manifest, recorded)
     this.#publish(lineage === 'continues' ? manifest : undefined)
     if (lineage === 'continues') return manifest
-    const { startOffset, endOffset } = localLogOf(this.#options.replica)
     if (lineage === 'expired') return this.#advanceStart(manifest, startOffset)
     this.#writer.release()
     // Only an undeclared restore can make a leader lack uploaded records.

@@ -24,7 +24,26 @@ export async function retainedStartOffset(
   return count === 0 ? manifest.startOffset : (segments[count] as RetainedSegment).baseOffset
 }
 
-/** The same for a log without a local tail. A lower bound, since a page counts as one segment. */
+/**
+ * A lower bound for a leader that has not read the manifest. The records from `deletedOffset` to
+ * the local log may have any timestamps, so only the size of that log can prove them expired, and
+ * no local record expires before them.
+ */
+export async function provenStartOffset(
+  replica: TieredReplica,
+  deletedOffset: bigint,
+): Promise<bigint> {
+  const { config, leader, deps, log } = replica
+  const { logStartOffset } = log
+  const remote = { baseOffset: deletedOffset, sizeBytes: 0, largestTimestampMs: undefined }
+  const local = await localTail(replica, { endOffset: logStartOffset })
+  const segments = deletedOffset < logStartOffset ? [remote, ...local] : local
+  const highWatermark = leader?.highWatermark ?? 0n
+  const count = expiredSegments(segments, config, { nowMs: deps.clock.now(), highWatermark })
+  return count === 0 ? deletedOffset : (segments[count] as RetainedSegment).baseOffset
+}
+
+/** A lower bound for a log without a local tail, since a page counts as one segment. */
 export function retainedRemoteOffset(
   { extents, startOffset, endOffset }: Manifest,
   policy: RetentionPolicy,
@@ -43,7 +62,7 @@ function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSe
 /** The local segments from the manifest's end offset on. The first may be partly uploaded. */
 async function localTail(
   { log }: TieredReplica,
-  { endOffset }: Manifest,
+  { endOffset }: Pick<Manifest, 'endOffset'>,
 ): Promise<RetainedSegment[]> {
   // Measured first, so that an append in between makes the estimate smaller, which retains more.
   const tailBytes = (await bytesFrom(log, endOffset)) ?? 0

@@ -362,3 +362,27 @@ it('rejects the other choice once one is recorded', async () => {
     message: 'The cluster is restored from its disks',
   })
 })
+
+it.each([
+  ['applies a deletion that only the metadata has to the manifest', 9, 5n],
+  ['keeps the records of later leaders than that of a recorded deletion', -1, 0n],
+])('%s', async (_, leaderEpoch, startOffset) => {
+  const { image, old, restore, manifestAt, logPrefix } = await hold()
+  const remoteLogId = logPrefix.split('/')[1] as string
+  replay(image, {
+    type: 'remoteStartOffset',
+    remoteLogId,
+    partition: 0,
+    startOffset: 5n,
+    leaderEpoch,
+  })
+  const { compareLog } = old
+  old.compareLog = async (key, manifest) => {
+    const local = await compareLog(key, manifest)
+    return local && { ...local, startOffset: manifest.startOffset }
+  }
+  await restore()
+  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
+  expect(manifestAt(`${logPrefix}0/`).startOffset).toBe(startOffset)
+  expect(image.remoteStartOffsets.size).toBe(0)
+})

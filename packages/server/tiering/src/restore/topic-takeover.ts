@@ -18,6 +18,7 @@ import {
   topicPartitionKey,
 } from '@naru/model'
 import {
+  applyStartOffset,
   applyTruncation,
   backupsRoot,
   claim,
@@ -28,6 +29,7 @@ import {
   type Manifest,
   manifestCodec,
   manifestName,
+  type RecordedDeletion,
   type Root,
   truncateEnd,
 } from '@naru/remote-log'
@@ -99,6 +101,8 @@ export class TopicTakeover {
   readonly #source: RecordSource
   readonly #id: string
   readonly #root: Root
+  /** By partition, the deletions that the chosen metadata has in place of the manifests. */
+  readonly #startOffsets: ReadonlyMap<number, RecordedDeletion>
 
   constructor(ports: RestorePorts, plan: TopicPlan, topic: BackupTopic) {
     this.#ports = ports
@@ -107,6 +111,10 @@ export class TopicTakeover {
     this.#source = recordSourceOf(plan.stored.backup, topic)
     this.#id = topic.remoteLogId ?? topic.topicId
     this.#root = topic.remoteLogId === null ? backupsRoot : logsRoot
+    const recorded = plan.stored.backup.remoteStartOffsets.filter(
+      (it) => it.remoteLogId === this.#id,
+    )
+    this.#startOffsets = new Map(recorded.map((it) => [it.partition, it]))
   }
 
   async run(): Promise<RestoredTopic> {
@@ -180,6 +188,7 @@ export class TopicTakeover {
       : emptyManifest(noLog)
     const truncation = parseMirrorTruncations(this.#config(mirrorTruncationConfig) ?? '')[partition]
     let manifest = isVoid ? discard(current, noLog) : applyTruncation(current, truncation)
+    if (!isVoid) manifest = applyStartOffset(manifest, this.#startOffsets.get(partition))
     let local = await compare(manifest)
     if (isVoid && this.#source === 'remote-log' && typeof local === 'object')
       manifest = discard(manifest, local)

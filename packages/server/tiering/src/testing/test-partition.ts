@@ -1,5 +1,6 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Manifest, manifestCodec } from '@naru/remote-log'
 import {
@@ -11,7 +12,7 @@ import {
 import { assignment, startReplica } from '@naru/replicas/testing'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
-import type { Bucket } from '../ports.ts'
+import type { Bucket, StartOffsetRegistry } from '../ports.ts'
 import { currentLeadership, ownBucket } from './test-broker.ts'
 
 export const prefix = 'logs/id/0/'
@@ -34,7 +35,7 @@ export class TestPartition {
   readonly store = new SimulatedObjectStore(this.clock, new SeededRandom(1))
   readonly #random = new SeededRandom(2)
   readonly #registered = new Set<number>()
-  /** While set, no manifest is registered. */
+  /** While set, the metadata does not change. */
   isControllerDown = false
   /** Each round of a remote log looks up its registration. */
   lookups = 0
@@ -42,6 +43,16 @@ export class TestPartition {
   leadership = currentLeadership
   settings = settings
   readonly aheadReports: number[] = []
+  /** The log start offset in the metadata. */
+  recordedOffset = 0n
+  readonly #startOffsets: StartOffsetRegistry = {
+    get: () => this.recordedOffset,
+    update: async ({ startOffset, isInManifest }) => {
+      if (this.isControllerDown) return kafkaErrors.REQUEST_TIMED_OUT
+      this.recordedOffset = isInManifest ? 0n : startOffset
+      return undefined
+    },
+  }
 
   get manifest(): Manifest {
     return manifestCodec.decode(this.store.read(manifestKey) as Buffer)
@@ -60,6 +71,7 @@ export class TestPartition {
       logger: silentLogger,
       idOf: () => 'id',
       leadership: this.leadership,
+      startOffsets: this.#startOffsets,
       manifests: {
         has: ({ partition }) => {
           this.lookups++
