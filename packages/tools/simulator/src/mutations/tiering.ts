@@ -6,6 +6,7 @@ const core = (name: string) => `packages/core/remote-log/src/${name}.ts`
 const leader = (name: string) => `packages/server/tiering/src/leader/${name}.ts`
 const replicas = (name: string) => `packages/server/replicas/src/${name}.ts`
 const leaderTests = 'packages/server/tiering/src/leader'
+const startOffsetTests = 'packages/core/metadata/src/topics/remote-start-offsets.test.ts'
 const shared = (name: string) => `packages/server/tiering/src/shared/${name}.ts`
 const sharedTests = 'packages/server/tiering/src/shared'
 const runTests = 'packages/core/remote-log/src/shared-runs.test.ts'
@@ -173,10 +174,57 @@ export const tieringMutations: readonly Mutation[] = [
     to: '    this.#manifest = manifest\n    await this.#writer.write(manifest)\n',
   },
   {
-    rule: 'T4: DeleteRecords advances the manifest first',
+    rule: 'T4: DeleteRecords makes the start offset durable first',
     file: replicas('partitions/record-deletion'),
     from: '    if (error !== undefined) return error\n',
     to: '',
+  },
+  {
+    rule: 'T4: a deletion during an outage is recorded in the metadata',
+    file: leader('leader-remote-log'),
+    from: 'return this.#recordedStart.advance(offset)',
+    to: 'return undefined',
+  },
+  {
+    rule: 'T4: a recorded start offset stays until the manifest has it',
+    file: 'packages/core/metadata/src/topics/remote-start-offsets.ts',
+    from: ' && recorded <= update.startOffset',
+    to: '',
+    detectedBy: startOffsetTests,
+  },
+  {
+    rule: 'T4: a deposed leader cannot record a start offset',
+    file: 'packages/core/metadata/src/topics/remote-start-offsets.ts',
+    from: 'state?.leaderEpoch !== update.leaderEpoch',
+    to: 'state === undefined',
+    detectedBy: startOffsetTests,
+  },
+  {
+    rule: 'T4: a recorded start offset explains only a gap below it',
+    file: leader('leader-remote-log'),
+    from: ' && startOffset <= recorded',
+    to: '',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T4: a recorded start offset needs the unread remote records to be expired',
+    file: leader('retention'),
+    from: '[remote, ...local]',
+    to: '[...local]',
+    detectedBy: leaderTests,
+  },
+  {
+    rule: 'T4: only uploaded segments are evicted',
+    file: replicas('cleanup/eviction-task'),
+    from: 'min(remoteLog?.range?.endOffset ?? 0n, leader.highWatermark)',
+    to: 'leader.highWatermark',
+  },
+  {
+    rule: 'T6: an unclean leader continues after the recorded start offset',
+    file: leader('leader-remote-log'),
+    from: 'max(manifest.endOffset, this.recordedStartOffset)',
+    to: 'manifest.endOffset',
+    detectedBy: leaderTests,
   },
   {
     rule: "T5: a new replica starts with the leader's producer state",

@@ -21,7 +21,12 @@ import {
   randomFailoverOptions,
   randomReplicationOptions,
 } from './replication-options.ts'
-import { type BrokerEnvironment, type OpenedLog, SimulatedBroker } from './simulated-broker.ts'
+import {
+  type BrokerEnvironment,
+  type DeletionObserver,
+  type OpenedLog,
+  SimulatedBroker,
+} from './simulated-broker.ts'
 
 export class ReplicationCluster extends SimulatedCluster implements BrokerEnvironment {
   readonly dataOptions: ReplicationOptions
@@ -49,6 +54,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
   readonly pendingMinIsrDecreases: string[] = []
   /** The partitions whose topic has a retention limit, by log name. */
   readonly expiringLogs = new Map<string, { topicId: string; partition: number }>()
+  deletionObserver: DeletionObserver | undefined
   /** By log name, the highest offset up to which any replica has begun to compact. */
   readonly compactedOffsets = new Map<string, bigint>()
   /** The logs of which a replica has fetched compacted batches, and so may lack a tombstone. */

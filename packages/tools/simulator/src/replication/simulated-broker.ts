@@ -10,6 +10,7 @@ import {
 import { type MetadataNodeOptions, MetadataRuntime } from '@naru/consensus'
 import { mount, type SimulatedObjectStore, type SimulatedTransport } from '@naru/fakes'
 import { type Log, LogCompactor, LogDirectory } from '@naru/log'
+import type { Command, StartOffsetUpdate } from '@naru/metadata'
 import { isError } from '@naru/model'
 import { LocalReplica, type Partitions } from '@naru/replicas'
 import {
@@ -23,7 +24,15 @@ import { brokerConfig, brokerFeatures } from './broker-config.ts'
 import type { DataDisk, Machine } from './data-disk.ts'
 import type { ReplicationOptions } from './replication-options.ts'
 
+/** Follows the deletions of tiered records. */
+export interface DeletionObserver {
+  onAcknowledged(replica: LocalReplica, remoteLogId: string, startOffset: bigint): void
+  /** Called before a leader sends a log start offset to the controller. */
+  onRecording(broker: SimulatedBroker, update: StartOffsetUpdate): void
+}
+
 export interface BrokerEnvironment extends NodeEnvironment {
+  readonly deletionObserver: DeletionObserver | undefined
   readonly dataOptions: ReplicationOptions
   readonly transport: SimulatedTransport
   readonly objectStore: SimulatedObjectStore | undefined
@@ -161,6 +170,7 @@ export class SimulatedBroker implements NodeProgram {
     incarnation.runtime = runtime
     this.#cluster.onProcessStarted(this, runtime.incarnationId)
     this.#instrumentRegistration(runtime)
+    this.#instrumentCommands(runtime)
     return runtime
   }
 
@@ -184,6 +194,16 @@ export class SimulatedBroker implements NodeProgram {
       return endOffset
     }
     return compactor
+  }
+
+  #instrumentCommands(runtime: MetadataRuntime): void {
+    const submit = runtime.submit.bind(runtime)
+    runtime.submit = (command, timeoutMs) => {
+      const sent: Command = command
+      for (const update of sent.type === 'updateStartOffsets' ? sent.updates : [])
+        this.#cluster.deletionObserver?.onRecording(this, update)
+      return submit(command, timeoutMs)
+    }
   }
 
   #instrumentRegistration({ membership }: MetadataRuntime): void {
@@ -213,8 +233,12 @@ export class SimulatedBroker implements NodeProgram {
           // Loading may advance the high watermark.
           await replica.open()
           this.#cluster.onDeletingRecords(replica, offset)
+          const remoteLogId = replica.remoteLog && replica.deps.remoteLogs?.idOf(replica.topicId)
           const start = await LocalReplica.prototype.deleteRecords.call(replica, offset)
-          if (!isError(start)) this.#cluster.onRecordsDeleted(replica.log, start)
+          if (isError(start)) return start
+          this.#cluster.onRecordsDeleted(replica.log, start)
+          if (remoteLogId !== undefined)
+            this.#cluster.deletionObserver?.onAcknowledged(replica, remoteLogId, start)
           return start
         }
       }

@@ -1,9 +1,14 @@
-// Restarts and elections while the store is down. None may wait for it, but an unclean one (T6).
+// Elections and deletions while the store is down. Only an unclean election waits for it (T6).
 import { healthyNetwork, type SeededRandom, type SimulatedObjectStore } from '@naru/fakes'
 import { isError } from '@naru/model'
 import { encodeBatch } from '@naru/records'
-import { appendFromCoordinator, endOfLeaderEpoch, type LocalReplica } from '@naru/replicas'
-import { expect, it } from 'vitest'
+import {
+  appendFromCoordinator,
+  endOfLeaderEpoch,
+  type LocalReplica,
+  logStartOffsetOf,
+} from '@naru/replicas'
+import { assert, expect, it } from 'vitest'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -72,8 +77,14 @@ async function start(replicas: number[]) {
   const assignments = [{ partition: 0, replicas }]
   const topic = { name, partitions: -1, replicationFactor: -1, assignments, configs }
   await elect(() => submit({ type: 'createTopic', topic, topicId, validateOnly: false }))
-  const record = { key: null, value: null, headers: [], timestamp: BigInt(Math.floor(clock.now())) }
-  appendFromCoordinator(leader(), encodeBatch([record]))
+  const append = () => {
+    const timestamp = BigInt(Math.floor(clock.now()))
+    appendFromCoordinator(
+      leader(),
+      encodeBatch([{ key: null, value: null, headers: [], timestamp }]),
+    )
+  }
+  append()
   const epoch = leader().epochOf(0n)
   await until(() => replicas.every((id) => replicaOn(id)?.log.logStartOffset === 1n))
   return {
@@ -84,6 +95,21 @@ async function start(replicas: number[]) {
     until,
     elect,
     submit,
+    replicaOn,
+    /** Appends `count` records, each in its own segment. */
+    async write(count: number) {
+      for (let index = 0; index < count; index++) {
+        leader().log.roll()
+        append()
+      }
+      await until(() => leader().leader?.highWatermark === leader().log.logEndOffset)
+    },
+    async configure(key: string, value: string) {
+      const changes = [{ name: key, operation: 'set', value } as const]
+      const { config } = leader()
+      submit({ type: 'alterTopicConfig', topic: name, changes, validateOnly: false })
+      await until(() => leader().config !== config)
+    },
     killAll() {
       for (const node of nodes) cluster.kill(node, { isPowerLost: false })
     },
@@ -137,5 +163,52 @@ it('a replica that has copied no record validates a caught-up consumer', async (
   expectValidPosition()
   await elect(killAll)
   expectValidPosition()
+  killAll()
+})
+
+it('deletions free the disks during an outage, and survive failovers and its end', async () => {
+  const test = await start([1, 2, 3])
+  const { cluster, store, leader, replicaOn, until, elect, killAll } = test
+  const startsAt = (offset: bigint) => () =>
+    [1, 2, 3].every((id) => replicaOn(id)?.log.logStartOffset === offset)
+  store.isDown = true
+  await test.write(9)
+  await elect(killAll)
+  expect(logStartOffsetOf(leader())).toBe(-1n)
+  await until(() => leader().leader?.highWatermark === 10n)
+  cluster.onDeletingRecords(leader(), 4n)
+  let result: unknown
+  void leader()
+    .deleteRecords(4n)
+    .then((start) => (result = start))
+  await until(() => result !== undefined)
+  await elect(killAll)
+  await until(startsAt(4n))
+  expect([result, logStartOffsetOf(leader())]).toEqual([4n, 4n])
+  cluster.onDeletingRecords(leader(), 9n)
+  await test.configure('retention.bytes', '1')
+  await until(startsAt(9n))
+  await elect(killAll)
+  store.isDown = false
+  await until(() => cluster.committedMetadata.image.remoteStartOffsets.size === 0)
+  expect(leader().remoteLog?.range).toMatchObject({ startOffset: 9n })
+  killAll()
+})
+
+it("a follower's disk that is short of space loses only its uploaded segments", async () => {
+  const test = await start([1, 2, 3])
+  const { cluster, store, leader, replicaOn, until, killAll } = test
+  await test.configure('local.retention.ms', '-2')
+  await test.write(3)
+  await until(() => leader().remoteLog?.range?.endOffset === 4n)
+  const follower = cluster.nodes.find(({ id }) => replicaOn(id)?.followerReplica)
+  assert(follower !== undefined)
+  const log = replicaOn(follower.id)?.log as LocalReplica['log']
+  for (const { disk } of cluster.disksOf(follower)) disk.usableBytes = 512 << 20
+  await until(() => log.sizeBytes === 0)
+  store.isDown = true
+  await test.write(2)
+  await cluster.runUntil(cluster.clock.monotonic() + 3_000, () => false)
+  expect([log.logStartOffset, log.logEndOffset, logStartOffsetOf(leader())]).toEqual([4n, 6n, 0n])
   killAll()
 })

@@ -14,6 +14,10 @@ import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { SimulatedConsumer } from '../replication/simulated-consumer.ts'
 import type { Workload } from '../replication/workload.ts'
 import { BucketHistory, type Expiry } from './bucket-history.ts'
+import { DeletionHistory } from './deletion-history.ts'
+
+/** Above the reserve of a simulated disk, but within its margin. */
+const lowSpaceBytes = 512 << 20
 
 export class TieringWorkload implements Workload {
   readonly #cluster: ReplicationCluster
@@ -21,9 +25,12 @@ export class TieringWorkload implements Workload {
   readonly #random: SeededRandom
   readonly #store: SimulatedObjectStore
   readonly #bucket: BucketHistory
+  readonly #deletions: DeletionHistory
   /** A low chance leaves a topic untiered for a while. */
   readonly #enableChance: number
   readonly #outageChance: number
+  /** A low chance makes an outage outlast several leaders. */
+  readonly #recoveryChance: number
   /** By topic id and partition. */
   readonly #readers = new Map<string, SimulatedConsumer>()
   #isDone = false
@@ -35,8 +42,11 @@ export class TieringWorkload implements Workload {
     this.#random = random
     this.#store = cluster.objectStore as SimulatedObjectStore
     this.#bucket = new BucketHistory(cluster, this.#store, (topic) => this.#expiryOf(topic))
+    this.#deletions = new DeletionHistory(cluster, this.#bucket)
+    cluster.deletionObserver = this.#deletions
     this.#enableChance = random.pick([0.03, 0.5, 0.5])
-    this.#outageChance = random.pick([0, 0.01, 0.02])
+    this.#outageChance = random.pick([0, 0.01, 0.02, 0.05])
+    this.#recoveryChance = random.pick([0.04, 0.01])
     // Runs last a few seconds, so requests must fail sooner than they would in a real store.
     const faults = randomObjectStoreFaults(random)
     const delayMs = Math.min(faults.delayMs, 20)
@@ -59,10 +69,12 @@ export class TieringWorkload implements Workload {
   step(): void {
     const random = this.#random
     this.#bucket.check()
+    this.#deletions.check()
     this.#inner.step()
     if (this.#isDone) return
-    if (random.chance(this.#store.isDown ? 0.04 : this.#outageChance))
+    if (random.chance(this.#store.isDown ? this.#recoveryChance : this.#outageChance))
       this.#store.isDown = !this.#store.isDown
+    if (random.chance(0.01)) this.#toggleDiskPressure()
     for (const topic of this.#topics()) {
       if (this.#idOf(topic) === undefined) {
         if (random.chance(this.#enableChance)) this.#enable(topic)
@@ -88,6 +100,7 @@ export class TieringWorkload implements Workload {
   /** Every record must be uploaded and read, and every other object deleted. */
   *problems(): Generator<string> {
     yield* this.#inner.problems()
+    yield* this.#deletions.problems()
     const cluster = this.#cluster
     if (this.#store.pendingWrites > 0) yield 'the store has writes in flight'
     const unneeded = new Set(['logs/', sharedRoot].flatMap((root) => this.#store.keys(root)))
@@ -157,6 +170,12 @@ export class TieringWorkload implements Workload {
     const position = this.#readers.get(`${topicId}-${partition}`)?.position
     if (position !== undefined && position < (endOffset ?? 0n))
       yield `the reader of ${name}-${partition} is at ${position} of ${endOffset}`
+  }
+
+  #toggleDiskPressure(): void {
+    const node = this.#random.pick(this.#cluster.brokerNodes)
+    const { disk } = this.#random.pick(this.#cluster.disksOf(node))
+    disk.usableBytes = disk.usableBytes === undefined ? lowSpaceBytes : undefined
   }
 
   #topics(): TopicImage[] {

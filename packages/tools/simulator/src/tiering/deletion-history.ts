@@ -1,0 +1,93 @@
+/** Rule T4: checks the deletions of tiered records, including those during an outage. */
+import { max, min } from '@naru/base'
+import { remoteLogIdOf, remoteStartOffsetOf, type StartOffsetUpdate } from '@naru/metadata'
+import { partitionPrefix } from '@naru/remote-log'
+import { type LocalReplica, logStartOffsetOf, unknownOffset } from '@naru/replicas'
+import { checkInvariant } from '../raft/raft-history.ts'
+import type { ReplicationCluster } from '../replication/replication-cluster.ts'
+import type { DeletionObserver, SimulatedBroker } from '../replication/simulated-broker.ts'
+import type { BucketHistory } from './bucket-history.ts'
+
+interface Deletion {
+  readonly remoteLogId: string
+  readonly topicId: string
+  readonly partition: number
+  readonly startOffset: bigint
+}
+
+export class DeletionHistory implements DeletionObserver {
+  readonly #cluster: ReplicationCluster
+  readonly #bucket: BucketHistory
+  /** By prefix, the highest offset that DeleteRecords has acknowledged. */
+  readonly #acknowledged = new Map<string, Deletion>()
+
+  constructor(cluster: ReplicationCluster, bucket: BucketHistory) {
+    this.#cluster = cluster
+    this.#bucket = bucket
+  }
+
+  onAcknowledged({ topicId, partition }: LocalReplica, remoteLogId: string, offset: bigint): void {
+    const prefix = partitionPrefix(remoteLogId, partition)
+    const startOffset = max(offset, this.#acknowledged.get(prefix)?.startOffset ?? 0n)
+    this.#acknowledged.set(prefix, { remoteLogId, topicId, partition, startOffset })
+  }
+
+  /**
+   * Allows a deletion that no client has requested if the log keeps `retention.bytes`. Any other
+   * then violates the invariant that records are deleted only on request.
+   */
+  onRecording({ partitions }: SimulatedBroker, update: StartOffsetUpdate): void {
+    const { topicId, partition, leaderEpoch, startOffset, isInManifest } = update
+    const leader = partitions?.leaderReplica(topicId, partition)
+    const committed = this.#cluster.invariants.committedOf(topicId, partition)
+    if (isInManifest || startOffset <= committed.deletedBefore) return
+    // A deposed leader may have truncated the records that it had counted.
+    if (leader?.core.leaderEpoch === leaderEpoch) {
+      const { sizeBytes, segments, config } = leader.log
+      const from = segments[0]?.baseOffset ?? 0n
+      const keptBytes = committed.batches
+        .filter(({ baseOffset, nextOffset }) => baseOffset >= from && nextOffset <= startOffset)
+        .reduce((rest, { bytes }) => rest - bytes.length, sizeBytes)
+      if (config.retentionBytes < 0 || keptBytes < config.retentionBytes) return
+    }
+    committed.deletedBefore = startOffset
+  }
+
+  check(): void {
+    const { image } = this.#cluster.committedMetadata
+    for (const [prefix, deletion] of this.#acknowledged) {
+      const { remoteLogId, topicId, partition, startOffset } = deletion
+      if (remoteLogIdOf(image, topicId) !== remoteLogId) continue
+      const recorded = remoteStartOffsetOf(image, deletion)
+      const durable = max(recorded, this.#bucket.manifestAt(prefix)?.startOffset ?? 0n)
+      checkInvariant(
+        durable >= startOffset,
+        'an acknowledged deletion is in the manifest or in the metadata',
+        () => `${prefix} starts at ${durable}, expected >= ${startOffset}`,
+      )
+      const { name = '', partitions } = image.topicsById.get(topicId) ?? {}
+      const { leader = -1, leaderEpoch } = partitions?.[partition] ?? {}
+      const replica = this.#cluster.brokerOf(leader)?.partitions?.get(name, partition)
+      if (replica?.leader === undefined || replica.leader.leaderEpoch !== leaderEpoch) continue
+      const visible = logStartOffsetOf(replica)
+      const expected = min(min(recorded, startOffset), replica.leader.highWatermark)
+      checkInvariant(
+        visible === unknownOffset || visible >= expected || replica.remoteLog === undefined,
+        'a leader serves no records below the recorded start offset',
+        () => `${prefix} starts at ${visible}, expected >= ${expected}`,
+      )
+    }
+  }
+
+  /** Once the store is available, the manifests must take over every recorded offset. */
+  *problems(): Generator<string> {
+    const { image } = this.#cluster.committedMetadata
+    for (const [topicId, remoteLogId] of image.remoteLogIds) {
+      for (const partition of image.remoteStartOffsets.get(remoteLogId)?.keys() ?? []) {
+        const state = image.topicsById.get(topicId)?.partitions[partition]
+        if (state !== undefined && !this.#cluster.isOffline(state))
+          yield `the metadata has the start offset of ${partitionPrefix(remoteLogId, partition)}`
+      }
+    }
+  }
+}
