@@ -70,8 +70,6 @@ function withTiering(options: ReplicationOptions, random: SeededRandom): Replica
       // Applies until a leader has the topic's own, and so bounds the life of a shared object.
       'naru.remote.upload.interval.ms': 400,
       'naru.remote.storage.sweep.interval.ms': 1_500,
-      // With the default, the shared objects of compacted partitions would outlast a run.
-      'naru.remote.upload.interval.ms': 400,
       'log.retention.check.interval.ms': random.pick([150, 400]),
     },
   }
