@@ -143,18 +143,23 @@ it.each([
   },
 )
 
-it('needs no choice about a deletion that the retention on the disks would repeat', async () => {
-  const { old, store, image, restore, manifestAt, logPrefix } = await hold()
-  const deleted = advanceStart(manifestAt(`${logPrefix}0/`), 2n)
-  store.write(`${logPrefix}0/manifest`, manifestCodec.encode(deleted))
-  const { compareLog } = old
-  old.compareLog = async (name, manifest) => {
-    const local = await compareLog(name, manifest)
-    return local && { ...local, isPrefixExpired: true }
-  }
-  await restore()
-  expect(image.restore).toMatchObject({ phase: 'complete', choice: 'none' })
-})
+it.each([undefined, 'disks'] as const)(
+  'keeps a deletion that the retention on the disks would repeat (choice: %s)',
+  async (source) => {
+    const { old, store, image, ends, restore, manifestAt, logPrefix } = await hold()
+    if (source !== undefined) ends.set('prices-0', 0n)
+    const deleted = advanceStart(manifestAt(`${logPrefix}0/`), 2n)
+    store.write(`${logPrefix}0/manifest`, manifestCodec.encode(deleted))
+    const { compareLog } = old
+    old.compareLog = async (name, manifest) => {
+      const local = await compareLog(name, manifest)
+      return local && { ...local, isPrefixExpired: true }
+    }
+    await restore(source)
+    expect(image.restore).toMatchObject({ phase: 'complete', choice: source ?? 'none' })
+    expect(manifestAt(`${logPrefix}0/`)).toMatchObject({ startOffset: 2n, endOffset: 3n })
+  },
+)
 
 it('replaces a tiered topic whose disks have other records at the end of its remote log', async () => {
   const { old, store, image, restore, losses, manifestAt, logPrefix } = await hold()

@@ -263,7 +263,7 @@ export class TopicTakeover {
       return clampBackup(this.#ports, { objects, manifest, topic: this.#topic.name, ends })
     }
     // The leader would delete its log up to the start of the remote one.
-    if (source === 'remote-log' && hasDeletedRecords(manifest, local))
+    if (source === 'remote-log' && hasDeletedRecords(manifest, local) && !local.isPrefixExpired)
       return discard(manifest, local)
     if (!isStoreAhead(manifest, local)) return manifest
     // A backup has no consistent prefix: it lacks the records that later ones have superseded.
