@@ -11,6 +11,7 @@ import { watchGarbage } from '../tiering/merge-audit.ts'
 import { type DisasterKind, Disasters } from './disasters.ts'
 import { operate } from './operator.ts'
 import { checkReads, recoveryProblems } from './recovery-checks.ts'
+import { configsOf, hasRetentionLimit, userTopics } from './topic-changes.ts'
 import { World } from './world.ts'
 
 const maxVisitIntervalMs = 600
@@ -114,6 +115,7 @@ class Recovery {
 
   async #visitThrough(broker: SimulatedBroker | undefined): Promise<void> {
     const world = this.#world
+    const hadUnexplainedDeletion = this.#kind === 'move' && hasUnexplainedDeletion(world)
     const { status, action } = await operate(world, broker, { isHasty: this.#kind !== 'move' })
     this.#visit = undefined
     this.#status = status
@@ -121,7 +123,8 @@ class Recovery {
     if (action === undefined) return
     world.coverage.push(`operator: ${action}`)
     this.#sinceMs = world.nowMs
-    checkInvariant(this.#mayNeedOperator, 'a move needs no operator', () => `${action}: ${status}`)
+    const mayAct = this.#mayNeedOperator || hadUnexplainedDeletion
+    checkInvariant(mayAct, 'a move needs no operator', () => `${action}: ${status}`)
   }
 
   #checkNoUncleanElection(): void {
@@ -137,6 +140,17 @@ class Recovery {
       JSON.stringify(election),
     )
   }
+}
+
+/**
+ * Whether retention has trimmed a remote log during the last stop, and has been lifted since. A
+ * replica that had stopped by then has records that only an operator may give up.
+ */
+function hasUnexplainedDeletion({ current, audit, cleanStopMs }: World): boolean {
+  return userTopics(current.image)
+    .filter(({ name }) => !hasRetentionLimit(configsOf(current.image, name)))
+    .flatMap(({ partitions }) => partitions.flatMap((partition) => audit.logsOf(partition)))
+    .some(({ trimmed }) => trimmed !== undefined && trimmed.writtenMs >= cleanStopMs)
 }
 
 async function runOnce(seed: number) {

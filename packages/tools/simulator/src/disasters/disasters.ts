@@ -160,6 +160,7 @@ export class Disasters {
   async #stopCleanly(): Promise<void> {
     const world = this.#world
     const { current } = world
+    world.cleanStopMs = world.nowMs
     for (const node of current.nodes) {
       world.stoppedNodes.add(node)
       node.stop()

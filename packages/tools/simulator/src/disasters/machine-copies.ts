@@ -48,6 +48,7 @@ export function installCopy(history: History, copy: MachineCopy, medium: Medium)
     disks.find((disk) => disk.path === path)?.restore(volume, { isSnapshot: medium !== 'files' })
   node.disk = new RaftDisk(copy.key)
   copy.restoreRaftState(node.disk)
+  if (medium !== 'snapshot') discardObserverLog(node)
   copy.restoreCheckpoints(history.checkpointsOf(node))
   if (medium === 'declared snapshot') history.declaredNodes.add(node)
   return node
@@ -95,10 +96,22 @@ function localStartOffsets(history: History, node: ClusterNode): Map<string, big
   return offsets
 }
 
-function rejoinQuorum(history: History, node: ClusterNode): void {
+/** What `openRestoredLog` does at startup, to the storage that the simulation replaces. */
+function discardObserverLog(node: ClusterNode): void {
+  const { snapshot, entries } = readStored(node.disk)
+  const last = entries.findLast((entry) => entry.kind === 'voters')
+  const voters = last?.voters ?? snapshot?.voters ?? []
+  if (voters.length > 0 && !voters.includes(node.disk.key)) clearLog(node)
+}
+
+function clearLog(node: ClusterNode): void {
   const { key, recoveryEpoch, isRestored } = node.disk
   const state = { recoveryEpoch: recoveryEpoch + 1, isRecovering: true, isRestored }
   node.disk = Object.assign(new RaftDisk(key), state)
+}
+
+function rejoinQuorum(history: History, node: ClusterNode): void {
+  clearLog(node)
   const { disk, path } = history.metadataDiskOf(node)
   disk.lose(`${path}/naru-high-watermarks`)
 }

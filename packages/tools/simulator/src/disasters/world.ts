@@ -46,6 +46,8 @@ export class World {
   readonly coverage: string[] = []
   /** The history that was restored without anything to tell its brokers so. */
   undeclared: History | undefined
+  /** When the last clean stop of all brokers began. Monotonic. */
+  cleanStopMs = 0
   /** Monotonic. Since then, all brokers of the last history run, and the store is healthy. */
   healthySinceMs = 0
   #faults = { untilMs: 0, crashChance: 0, outageChance: 0 }
