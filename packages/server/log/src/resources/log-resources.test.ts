@@ -52,7 +52,7 @@ it('admitted bytes count as used until they are written', async () => {
 it('a refresh notices a full disk before the next poll', async () => {
   const { clock, reserve, space } = await setUp()
   space.usableBytes = 99 * kib
-  reserve.refresh()
+  void reserve.refresh()
   await clock.drive(clock.sleep(1))
   expect(reserve.isFull).toBe(true)
 })

@@ -4,8 +4,8 @@ import { hasSharedObjects } from '@naru/metadata'
 import {
   buildSharedObject,
   type LoadedRun,
-  prefixOf,
   logsRoot,
+  prefixOf,
   type Run,
   type SharedObject,
   segmentPeriodMs,
