@@ -1,10 +1,12 @@
 // A whole cluster on older copies of its disks, with a store that has continued since.
-import { cpSync, globSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
+
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, connect } from '@naru/client'
 import { afterEach, beforeEach, expect, it, onTestFailed } from 'vitest'
 import { naru } from '../support/naru.ts'
+import { hasBackup } from '../support/stored-backups.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const polling = { timeout: 90_000, interval: 100 }
@@ -82,18 +84,15 @@ function write(value: string, topics: readonly string[]): Promise<void> {
   return withClient(async (client) => {
     for (const topic of topics) {
       const { offset } = await client.producer().send({ topic, key: value, value })
-      if (topic === 'prices') await awaitBackup(offset + 1n)
+      if (topic === 'prices') await awaitBackup(client, topic, offset + 1n)
       else if (topic !== 'plain') await awaitUploads(client, topic, offset + 1n)
     }
   })
 }
 
-/** The name of a segment begins with its end offset. Only `prices` has a backup with records. */
-async function awaitBackup(endOffset: bigint): Promise<void> {
-  const manifests = () =>
-    globSync(`${bucket}/backups/topics/*/0/manifest`).map((path) => readFileSync(path, 'latin1'))
-  const listed = expect.stringContaining(`${String(endOffset).padStart(20, '0')}-`)
-  await expect.poll(manifests, polling).toContainEqual(listed)
+async function awaitBackup({ admin }: Client, topic: string, endOffset: bigint): Promise<void> {
+  const { topicId } = await admin.describeTopic(topic)
+  await expect.poll(() => hasBackup(bucket, topicId, endOffset), polling).toBe(true)
 }
 
 const topics = {

@@ -1,4 +1,5 @@
 // An upgrade of a cluster with a store from before histories, and restores of what it left behind.
+
 import { cpSync, globSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -8,6 +9,7 @@ import { AckRecorder } from '../support/ack-recorder.ts'
 import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
+import { hasBackup } from '../support/stored-backups.ts'
 import type { TestCluster } from '../support/test-cluster.ts'
 import { entryPointOf, hasHistory } from './installed-commit.ts'
 import { awaitInSync, latestLevel, levelOf } from './upgrade-steps.ts'
@@ -72,9 +74,7 @@ async function checkpoint(cluster: TestCluster, price: string): Promise<Checkpoi
       .join()
   for (const topic of ['prices', '__consumer_offsets']) {
     const [{ topicId }, [end]] = [await admin.describeTopic(topic), await endsOf(client, topic)]
-    // The name of a segment begins with its end offset.
-    const segment = `${String(end).padStart(20, '0')}-`
-    await expect.poll(() => read(`topics/${topicId}/0/manifest`), polling).toContain(segment)
+    await expect.poll(() => hasBackup(bucketOf(cluster), topicId, end ?? 0n), polling).toBe(true)
     await expect.poll(() => read('metadata'), polling).toContain(topic)
   }
   await awaitProblems(client, [])
