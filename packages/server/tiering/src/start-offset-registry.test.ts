@@ -1,4 +1,5 @@
 import type { Command } from '@naru/metadata'
+import { TestCluster } from '@naru/metadata/testing'
 import { expect, it } from 'vitest'
 import { MetadataStartOffsets } from './start-offset-registry.ts'
 
@@ -11,11 +12,17 @@ it.each([
     commands.push(updates.map(({ startOffset }) => startOffset))
     return {}
   }
-  const registry = new MetadataStartOffsets({ submit } as never)
+  const { image } = new TestCluster(1)
+  const registry = new MetadataStartOffsets({ image, submit } as never)
   const common = { remoteLogId: 'id', topicId: '', leaderEpoch: 0, isInManifest: false }
   const update = (partition: number, startOffset: bigint) =>
     registry.update({ ...common, partition, startOffset })
   const repeated = [update(0, 9n), update(0, 7n)]
   await Promise.all([...repeated, ...Array.from({ length: count }, (_, it) => update(it, 1n))])
   expect([commands.map(({ length }) => length), commands[0]?.[0]]).toEqual([sizes, 9n])
+  image.features.set('naru.version', 12)
+  expect(await update(0, 10n)).toMatchObject({
+    message: expect.stringContaining('naru.version 13'),
+  })
+  expect(commands).toHaveLength(sizes.length)
 })

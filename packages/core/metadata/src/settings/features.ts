@@ -159,6 +159,8 @@ function validateDirection(image: MetadataImage, update: FeatureUpdate): string 
   const endsSharing = current >= sharedObjectsLevel && level < sharedObjectsLevel
   if (name === naruVersion && endsSharing && image.remoteStoreId !== undefined)
     return 'older brokers would neither restore nor delete the shared objects in the store'
+  if (name === naruVersion && endsSharing && image.remoteStartOffsets.size > 0)
+    return 'older brokers would serve records that were deleted during an outage of the store'
   if (name === naruVersion && level < historyLevel && image.history !== undefined)
     return 'older brokers would ignore that the cluster has been restored or recovered'
   if (name === naruVersion && level < hostsLevel) {

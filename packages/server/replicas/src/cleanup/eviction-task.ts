@@ -82,7 +82,7 @@ export class EvictionTask implements Disposable {
     const { leader, remoteLog, config, log } = replica
     // A demotion needs the local records in order to find the open transactions.
     if (leader === undefined || config.mirrorState === 'demoting') return 0n
-    const uploadedEndOffset = min(remoteLog?.range?.endOffset ?? 0n, leader.highWatermark)
+    const uploadedEndOffset = min(remoteLog?.evictableEndOffset ?? 0n, leader.highWatermark)
     const offset = min(startOffset, uploadedEndOffset)
     if (offset > log.logStartOffset)
       await advanceStartOffset(replica, offset).catch(ignoreDiskError)

@@ -52,6 +52,8 @@ export interface RemoteLog {
   readonly range: RemoteRange | undefined
   /** Rule T4: a log start offset that the metadata has in place of the manifest, or 0. */
   readonly recordedStartOffset: bigint
+  /** The end of `range`, or 0 while the store is known to lack some of it, or may be another. */
+  readonly evictableEndOffset: bigint
   readonly reader: RemoteReader
   /**
    * Rule T6: whether an uncleanly elected replica may lead. An offset means that its log must first

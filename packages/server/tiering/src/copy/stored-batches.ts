@@ -33,7 +33,7 @@ export async function* readCommitted(
 ): AsyncGenerator<Buffer> {
   const { original, copy, folded, isBackup } = source
   let { manifest } = source
-  let offset = from
+  let offset = max(from, folded.startOffset)
   for (;;) {
     try {
       for await (const chunk of readChunks(original, manifest, offset, folded.endOffset)) {

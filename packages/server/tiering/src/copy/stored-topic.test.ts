@@ -1,5 +1,6 @@
 import { ObjectStoreError } from '@naru/base'
 import { SeededRandom, SimulatedObjectStore } from '@naru/fakes'
+import { replay } from '@naru/metadata'
 import {
   assignOffset,
   batchesOf,
@@ -65,6 +66,17 @@ it('has the configs, and the partitions that were added since the backup of the 
   })
   await expect(open('plain')).rejects.toThrow('neither tiered nor compacted')
   await expect(open('order')).rejects.toThrow('has no topic order')
+})
+
+it('omits the records whose deletion only the backup of the metadata has', async () => {
+  const { old, backUp, open, resume, logPrefix } = await setUpTopic()
+  const remoteLogId = logPrefix.split('/')[1] as string
+  const deletion = { remoteLogId, partition: 0, startOffset: 3n, leaderEpoch: 9 }
+  replay(old.cluster.image, { type: 'remoteStartOffset', ...deletion })
+  old.createTopic('other')
+  await backUp()
+  expect((await open()).partitions[0]).toMatchObject({ startOffset: 3n, endOffset: 3n })
+  expect(await resume([], 'orders', 0)).toEqual([])
 })
 
 it('yields each record once after an outage from any request on, and a rerun', async () => {

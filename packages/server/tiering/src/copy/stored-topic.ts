@@ -4,6 +4,7 @@ import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'
 import { type BackupTopic, recordSourceOf, retentionOf } from '@naru/metadata'
 import { mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
 import {
+  applyStartOffset,
   applyTruncation,
   emptyManifest,
   isLeftover,
@@ -75,7 +76,11 @@ export async function openStoredTopic(ports: StoredTopicPorts, name: string): Pr
   const truncations = configs[mirrorTruncationConfig] ?? ''
   const sources = await foldedSources({ ...ports, source }, state, topic)
   const partitions = sources.map((it, partition) => {
-    const folded = applyTruncation(it.folded, parseMirrorTruncations(truncations)[partition])
+    const truncated = applyTruncation(it.folded, parseMirrorTruncations(truncations)[partition])
+    const deletion = backup.remoteStartOffsets.findLast(
+      (entry) => entry.remoteLogId === topic.remoteLogId && entry.partition === partition,
+    )
+    const folded = applyStartOffset(truncated, deletion)
     const { startOffset, endOffset, lostEndOffset } = folded
     const retained = retainedRemoteOffset(folded, retentionOf(backup, topic), ports.clock.now())
     return {

@@ -8,8 +8,9 @@ import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { ClusterBucket } from '../cluster-bucket.ts'
 import { markerKey } from '../marker.ts'
+import type { Bucket } from '../ports.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
-import { TestBroker } from '../testing/test-broker.ts'
+import { ownBucket, TestBroker } from '../testing/test-broker.ts'
 import {
   batchBytes,
   failureOf,
@@ -19,6 +20,22 @@ import {
   TestPartition,
 } from '../testing/test-partition.ts'
 import type { LeaderRemoteLog } from './leader-remote-log.ts'
+
+it('permits no eviction while an object is lost, or the store may be another', async () => {
+  const test = new TestPartition()
+  const bucket = { ...ownBucket(test.store.connect()), failure: undefined as Bucket['failure'] }
+  test.bucket = bucket
+  const replica = await test.lead(1)
+  await test.write(replica, 3)
+  const remoteLog = replica.remoteLog as LeaderRemoteLog
+  const ends = [remoteLog.evictableEndOffset]
+  for (const code of ['MISCONFIGURED', 'UNAVAILABLE'] as const) {
+    bucket.failure = new ObjectStoreError(code, 'failed')
+    ends.push(remoteLog.evictableEndOffset)
+  }
+  remoteLog.losses.add([{ name: test.manifest.extents[0]?.name as string, isMissing: true }])
+  expect([...ends, remoteLog.evictableEndOffset]).toEqual([3n, 0n, 3n, 0n])
+})
 
 it('keeps every local record during an outage, and uploads them afterwards', async () => {
   const test = new TestPartition()

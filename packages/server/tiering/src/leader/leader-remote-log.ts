@@ -138,6 +138,13 @@ export class LeaderRemoteLog implements RemoteLog {
     return this.#manifest && this.#recordedStart.rangeOf(this.#manifest)
   }
 
+  /** The local records may be the last copy, from which a repair or a new store can be filled. */
+  get evictableEndOffset(): bigint {
+    const failures = [this.#failure, this.#options.bucket.failure]
+    const isInDoubt = failures.some((failure) => failure?.code === 'MISCONFIGURED')
+    return isInDoubt || this.losses.known.length > 0 ? 0n : (this.range?.endOffset ?? 0n)
+  }
+
   get recordedStartOffset(): bigint {
     return this.#recordedStart.offset
   }
@@ -258,9 +265,11 @@ export class LeaderRemoteLog implements RemoteLog {
       TieringError | 'outage' | undefined
     >()
     let isAbandoned = false
-    const timer = this.#options.clock.setTimer(deletionTimeoutMs, () => {
-      isAbandoned = true
-      resolve('outage')
+    const { clock, startOffsets } = this.#options
+    const timer = clock.setTimer(deletionTimeoutMs, () => {
+      // Without another place for the offset, a store that is merely busy must be awaited.
+      isAbandoned = startOffsets.isEnabled
+      if (isAbandoned) resolve('outage')
     })
     this.#attempt(async () => {
       if (!isAbandoned) await this.#advanceStart(await this.#reconcile(), offset)

@@ -41,10 +41,16 @@ export async function chooseMetadata(
     return { ...stored, isFromDisks: false, conflicts }
   // The bounds remain those of the store, which the new history must exceed.
   const { leaderEpoch = 0, nextProducerId = 0n } = stored?.backup ?? {}
+  // A deletion that no manifest has yet needs a choice too, which its partition then asks for.
+  const deletions = isKnown || choice === 'disks' ? [] : (stored?.backup.remoteStartOffsets ?? [])
+  // The last entry of a partition counts.
+  const remoteStartOffsets = [...own.remoteStartOffsets, ...deletions].sort((a, b) =>
+    Number(a.startOffset - b.startOffset),
+  )
   return {
     ...(stored ?? noBackup),
     timestampMs: BigInt(Math.floor(clock.now())),
-    backup: { ...own, leaderEpoch, nextProducerId },
+    backup: { ...own, leaderEpoch, nextProducerId, remoteStartOffsets },
     isFromDisks: true,
     conflicts: [],
   }

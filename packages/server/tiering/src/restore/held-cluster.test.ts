@@ -368,6 +368,18 @@ it('rejects the other choice once one is recorded', async () => {
   })
 })
 
+it('needs a choice about a deletion that only the backup of the metadata has', async () => {
+  const { losses } = await hold(({ old, logPrefix }) => {
+    const remoteLogId = logPrefix.split('/')[1] as string
+    const deletion = { remoteLogId, partition: 0, startOffset: 2n, leaderEpoch: 9 }
+    replay(old.cluster.image, { type: 'remoteStartOffset', ...deletion })
+    old.cluster.runOrThrow({ type: 'bindRemoteStore', storeId: 's', backupStamp: 1n << 50n })
+  })
+  expect(await losses()).toContain(
+    'store orders: offsets 0 to 1 on the disks, which were deleted since',
+  )
+})
+
 it.each([
   ['applies a deletion that only the metadata has to the manifest', 9, 5n],
   ['keeps the records of later leaders than that of a recorded deletion', -1, 0n],

@@ -56,7 +56,7 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
     shared,
     idOf: () => undefined,
     leadership: currentLeadership,
-    startOffsets: { get: () => 0n, update: async () => undefined },
+    startOffsets: { isEnabled: true, get: () => 0n, update: async () => undefined },
     manifests: {
       has: ({ remoteLogId }) => cluster.image.remoteManifests.has(remoteLogId),
       add: async () => {},

@@ -46,6 +46,7 @@ export class TestPartition {
   /** The log start offset in the metadata. */
   recordedOffset = 0n
   readonly #startOffsets: StartOffsetRegistry = {
+    isEnabled: true,
     get: () => this.recordedOffset,
     update: async ({ startOffset, isInManifest }) => {
       if (this.isControllerDown) return kafkaErrors.REQUEST_TIMED_OUT
