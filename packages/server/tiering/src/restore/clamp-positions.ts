@@ -43,12 +43,14 @@ interface PositionBackup {
   readonly objects: PartitionObjects
   readonly manifest: Manifest
   readonly ends: ReadonlyMap<string, RestoredEnds>
+  /** The first leader epoch of the restoring history. */
+  readonly firstLeaderEpoch: number
 }
 
 /** Uploads the corrections. Returns a manifest that lists them, with an unchanged sequence. */
 export async function clampBackup(
   { clock, random }: Pick<ClusterPorts, 'clock' | 'random'>,
-  { topic, objects, manifest, ends }: PositionBackup,
+  { topic, objects, manifest, ends, firstLeaderEpoch }: PositionBackup,
 ): Promise<Manifest> {
   const clamp = new PositionClamp(topic, ends)
   for (const extent of manifest.extents) {
@@ -63,7 +65,8 @@ export async function clampBackup(
   const records = clamp.corrections.map((correction) => ({ ...correction, headers: [], timestamp }))
   if (records.length === 0) return manifest
   const builder = new SegmentBuilder(manifest.endOffset)
-  const leaderEpoch = manifest.epochs.at(-1)?.epoch ?? 0
+  // An epoch of their own tells the corrections from what the old disks have at these offsets.
+  const leaderEpoch = Math.max(firstLeaderEpoch - 1, manifest.epochs.at(-1)?.epoch ?? 0)
   for (let from = 0; from < records.length; from += correctionsPerBatch) {
     const options = { baseOffset: builder.endOffset, leaderEpoch }
     builder.addChunk(encodeBatch(records.slice(from, from + correctionsPerBatch), options))

@@ -52,6 +52,21 @@ it('takes over a store in which every write changes the version, as with SSE-KMS
   expect(JSON.parse(`${store.read(markerKey)}`)).toMatchObject({ clusterId: 'new' })
 })
 
+it('gives the corrections of positions a leader epoch that no old disk has', async () => {
+  const { store, old, newCluster } = await setUp()
+  const { image, restore } = newCluster('new')
+  await restore()
+  const { topicId } = old.cluster.image.topics.get('__consumer_offsets') ?? {}
+  const { epochs } = manifestCodec.decode(
+    store.read(`backups/topics/${topicId}/0/manifest`) as Buffer,
+  )
+  const epoch = (image.restore?.leaderEpoch ?? 0) - 1
+  expect(epochs).toEqual([
+    { epoch: 4, startOffset: 0n },
+    { epoch, startOffset: 4n },
+  ])
+})
+
 it('does not take over again once it is complete and its report is gone', async () => {
   const { store, newCluster } = await setUp()
   const { image, restore } = newCluster('new')

@@ -260,7 +260,8 @@ export class TopicTakeover {
         return intactPrefix(objects, manifest, this.#ports.signal)
       const { ends } = this.#plan
       if (writer === undefined || ends === undefined) return manifest
-      return clampBackup(this.#ports, { objects, manifest, topic: this.#topic.name, ends })
+      const backup = { objects, manifest, topic: this.#topic.name, ends }
+      return clampBackup(this.#ports, { ...backup, firstLeaderEpoch: writer.leaderEpoch })
     }
     // The leader would delete its log up to the start of the remote one.
     if (source === 'remote-log' && hasDeletedRecords(manifest, local) && !local.isPrefixExpired)
