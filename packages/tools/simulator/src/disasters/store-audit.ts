@@ -1,7 +1,7 @@
 /** Checks that no history loses or reassigns what the store has, unless an operator has agreed. */
 import { min } from '@naru/base'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'
-import type { BackupTopic } from '@naru/metadata'
+import { type BackupTopic, historyIdOf } from '@naru/metadata'
 import { markerKey, metadataKey, storedMetadataCodec } from '@naru/tiering'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { TopicIdPartition } from '../replication/leader-cache.ts'
@@ -235,9 +235,10 @@ export class StoreAudit {
     const isDeleted = this.#deletedIds.has(topicId) && writer.image.deletedIds.has(topicId)
     if (isDeleted && old.author <= writer.index) return
     const startOffset = this.#mayExpire(writer, topicId) ? log.startOffset : 0n
-    const expected = old.entries.filter(({ offset }) => offset >= startOffset)
+    const expected = old.entries.filter((it) => it.offset >= startOffset && !isRevived(it, writer))
     const [lost] = missingEntries(expected, log.entries, { isCompacted: isBackup })
-    const mayEndEarlier = old.endOffset < previous.endOffset
+    const mayEndEarlier =
+      old.endOffset < previous.endOffset || old.entries.some((it) => isRevived(it, writer))
     checkInvariant(
       lost === undefined && (mayEndEarlier || log.endOffset >= old.endOffset),
       'the store loses no record',
@@ -297,6 +298,16 @@ export class StoreAudit {
   #isAbandoned(logId: string): boolean {
     return this.#agreed.some((loss) => loss.kind === 'remote-log' && loss.remoteLogId === logId)
   }
+}
+
+/**
+ * Whether a rollback has brought back a record that the history on undeclared snapshots had already
+ * replaced. That history is not held, and overwrites the record as a leftover (rule B5).
+ */
+function isRevived({ author, content }: Authored<Entry>, writer: History): boolean {
+  const isNewHistory = historyIdOf(writer.image) >= writer.createdMs
+  if (isNewHistory || author >= writer.copiedIndex) return false
+  return !writer.writes.some((write) => write.content === content)
 }
 
 function isWrittenSince(it: Authored<unknown>, loss: { author: number; sinceMs: number }): boolean {
