@@ -75,7 +75,7 @@ it('stores no absolute path in any mode, and a copy leaves the original as it wa
   editConfig(original, (text) => text + layout)
 
   const first = await startDev(original, '--with', 'all')
-  await first.run('topic create orders -p 2 -c remote.storage.enable=true')
+  await first.run('topic create orders -p 2 -c remote.storage.enable=true -c local.retention.ms=1')
   await first.run('produce orders', '{"id":1}\n')
   const statements = `CREATE STREAM orders (id INT) WITH (kafka_topic='orders', value_format='JSON');
     CREATE TABLE counts AS SELECT id, COUNT(*) AS n FROM orders GROUP BY id;`
