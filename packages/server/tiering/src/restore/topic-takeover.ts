@@ -214,7 +214,7 @@ export class TopicTakeover {
     const local = await this.#ports.compareLog({ topicId, partition }, manifest)
     const isChosen = writer !== undefined && choice !== 'none' && this.#source !== 'none'
     if (local !== undefined || !isChosen || !this.#expectsLeader(partition)) return local
-    const message = `Cannot compare ${topicPartitionKey(name, partition)} with the store until it has a leader that responds`
+    const message = `Cannot compare ${topicPartitionKey(name, partition)} with the store until it has a leader that responds. Start its brokers, on empty disks if they have lost their own`
     throw new ObjectStoreError('UNAVAILABLE', message)
   }
 
@@ -225,8 +225,10 @@ export class TopicTakeover {
     const { leader, replicas, isr, elr } = state
     const isElectable = isr.length + elr.length > 0 || awaitsAllReplicas(state)
     const areRunning = replicas.flatMap((id) => brokers.get(id) ?? []).every(isActive)
-    // A restore from the store needs every broker, so one that is down will return.
-    return leader >= 0 || (isElectable && (areRunning || this.#plan.choice === 'store'))
+    // A restore from the store needs every broker, so one that is down will return. A remote log
+    // that was not cut back would replace the records of the disks, although those were chosen.
+    const awaitsBrokers = this.#plan.choice === 'store' || this.#source === 'remote-log'
+    return leader >= 0 || (isElectable && (areRunning || awaitsBrokers))
   }
 
   /** Whether the partition starts afresh in the store. Rejects if that would hide a loss. */
