@@ -43,7 +43,7 @@ const idleMs = 3_000
 /** The most events per node and second of an idle cluster: heartbeats and what they cause. */
 const maxIdleEventRate = 200
 /** The periodic tasks of tiered storage on one broker, such as backups and deletions. */
-const tieringTasks = 4
+const tieringTasks = 5
 
 type WorkloadFactory = (cluster: ReplicationCluster) => Workload
 type OptionFactories = ConstructorParameters<typeof ReplicationCluster>[1]
