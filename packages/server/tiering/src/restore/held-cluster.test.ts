@@ -124,6 +124,30 @@ it.each(['disks', 'store'] as const)(
   },
 )
 
+it('does not choose the disks while the only eligible replica of a remote log is down', async () => {
+  const { image, ends, restore, manifestAt, logPrefix } = await hold()
+  const { topicId = '', partitions = [] } = image.topics.get('orders') ?? {}
+  const { leader: nodeId = 0, leaderEpoch = 0, partitionEpoch = 0 } = partitions[0] ?? {}
+  const offline = {
+    leader: -1,
+    leaderEpoch,
+    partitionEpoch,
+    isr: [],
+    elr: [nodeId],
+    lastKnownElr: [],
+  }
+  replay(image, { type: 'partitionStates', topicId, partitions: [{ partition: 0, ...offline }] })
+  const broker = image.brokers.get(nodeId)
+  if (broker !== undefined) image.brokers.set(nodeId, { ...broker, isFenced: true })
+  ends.set('orders-0', undefined)
+  expect(await restore('disks')).toMatchObject({
+    message: expect.stringContaining('Start its brokers'),
+  })
+  ends.set('orders-0', 1n)
+  await restore('disks')
+  expect([isHeld(image), manifestAt(`${logPrefix}0/`).endOffset]).toEqual([false, 1n])
+})
+
 it.each([
   { source: 'disks', expected: { startOffset: 0n, endOffset: 0n } },
   { source: 'store', expected: { startOffset: 2n, endOffset: 3n } },
