@@ -70,7 +70,11 @@ export class DeletionHistory implements DeletionObserver {
       const replica = this.#cluster.brokerOf(leader)?.partitions?.get(name, partition)
       if (replica?.leader === undefined || replica.leader.leaderEpoch !== leaderEpoch) continue
       const visible = logStartOffsetOf(replica)
-      const expected = min(min(recorded, startOffset), replica.leader.highWatermark)
+      // A leader learns of its own update only after that is committed.
+      const isOwn =
+        image.remoteStartOffsets.get(remoteLogId)?.get(partition)?.leaderEpoch === leaderEpoch
+      const known = isOwn ? (replica.remoteLog?.recordedStartOffset ?? 0n) : recorded
+      const expected = min(min(known, startOffset), replica.leader.highWatermark)
       checkInvariant(
         visible === unknownOffset || visible >= expected || replica.remoteLog === undefined,
         'a leader serves no records below the recorded start offset',
