@@ -20,6 +20,11 @@ export class RemoteQuota implements Disposable {
     return this.#pause !== undefined
   }
 
+  /** The most that may be charged in advance. A larger refund could erase the debts of others. */
+  get maxReservationBytes(): number {
+    return this.#bytes.quantumBytes
+  }
+
   /** The total time during which a transfer has waited. */
   get throttledMs(): number {
     const nowMs = this.#clock.monotonic()

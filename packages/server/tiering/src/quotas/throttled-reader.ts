@@ -29,7 +29,7 @@ export class ThrottledReader extends RemoteLogReader {
     const reservedBytes = this.#reservedBytes
     if (reservedBytes === undefined && quota?.admit(this.#retry) === false) return undefined
     const result = super.poll(...args)
-    const [{ maxBytes }] = args
+    const maxBytes = Math.min(args[0].maxBytes, quota?.maxReservationBytes ?? 0)
     this.#reservedBytes = result === undefined ? (reservedBytes ?? maxBytes) : undefined
     const fetchedBytes = result === undefined || isError(result) ? 0 : result.records.length
     quota?.spend(fetchedBytes + (this.#reservedBytes ?? 0) - (reservedBytes ?? 0))

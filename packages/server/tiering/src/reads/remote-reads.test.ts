@@ -703,3 +703,14 @@ it('shares the fetch quota among consumers without an error, and spares local re
   const local = await broker.fetch(replicas[0] as LocalReplica, 10n)
   expect(endOffsetOf(local.records)).toBe(11n)
 })
+
+it('does not pause other readers for a fetch that is abandoned during its download', async () => {
+  const broker = new TestBroker()
+  const { clock, fetchQuota } = broker
+  const { remoteLog } = await broker.fill(11)
+  fetchQuota.setRate(1_000)
+  const request = { offset: 0n, upTo: 10n, maxBytes: 50 << 20, minOneBatch: true }
+  expect(remoteLog?.reader.poll(request, { principal: 'ada', id: 'a' })).toBeUndefined()
+  await clock.drive(clock.sleep(200))
+  expect(fetchQuota.admit(() => {})).toBe(true)
+})
