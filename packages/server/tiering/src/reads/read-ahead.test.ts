@@ -143,7 +143,9 @@ describe('generated readers', () => {
       expect(downloadedBytes).toBeLessThan(1.3 * storedBytes)
       expect(broker.errors).toEqual([])
     })
-    await fc.assert(property, { numRuns: 15 })
+    // Here, a queued block is granted just before its slow reader polls again.
+    await fc.assert(property, { seed: -2040105313, path: '1', numRuns: 1, endOnFailure: true })
+    await fc.assert(property, { numRuns: 15, endOnFailure: true })
   })
 
   it('all finish if the cache has room for only a few of their blocks', async () => {

@@ -167,10 +167,11 @@ export class ReadStream {
   #isAwaitingReader(wait: Wait): boolean {
     const { reader } = this.#options
     const nowMs = this.#polledMs
+    const isQueued = this.#loads[0]?.ticket.isQueued === true
+    if (isQueued) this.#excuseWait()
     wait.polls = reader.progressMs >= wait.lastPollMs ? 1 : wait.polls + 1
     wait.lastPollMs = nowMs
-    if (!this.#loads[0]?.ticket.isQueued) return false
-    this.#excuseWait()
+    if (!isQueued) return false
     if (!reader.hasUnreadBlocks) return false
     if (wait.polls >= stallPolls && nowMs >= wait.sinceMs + stallMs) {
       reader.releaseUnreadBlocks()
@@ -179,10 +180,16 @@ export class ReadStream {
     return true
   }
 
-  /** Time in the queue does not count towards the timeout while the reader gets other records. */
+  /**
+   * Time in the queue does not count towards the timeout while the reader gets other records, or
+   * has not come back from processing them.
+   */
   #excuseWait(): void {
+    const { reader, clock } = this.#options
     const wait = this.#wait
-    if (wait !== undefined) wait.sinceMs = Math.max(wait.sinceMs, this.#options.reader.progressMs)
+    if (wait === undefined) return
+    const isProcessing = reader.progressMs >= wait.lastPollMs
+    wait.sinceMs = isProcessing ? clock.monotonic() : Math.max(wait.sinceMs, reader.progressMs)
   }
 
   /** Begins the next load, if the previous one is planned and the window has room. */
