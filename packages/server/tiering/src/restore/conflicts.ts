@@ -109,6 +109,15 @@ export function recordConflicts(
   return conflicts
 }
 
+/** A topic that the store replaces comes back without the partitions that only the disks have. */
+export function extraPartitionConflicts(topic: string, from: number, count: number): Conflict[] {
+  const description = 'the partition and its records, which are only on the disks'
+  const common = { lostBy: 'store', topic, startOffset: 0n, endOffset: -1n, description }
+  return Array.from({ length: Math.max(0, count - from) }, (_, index) => {
+    return { ...common, partition: from + index, isUncertain: false }
+  })
+}
+
 /**
  * A partition without a leader may turn out to have diverged from its remote log. The store then
  * replaces the whole topic, including the partitions that it is not ahead of.

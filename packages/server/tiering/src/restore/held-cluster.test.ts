@@ -101,6 +101,16 @@ it('warns that a partition without a leader can cause its whole topic to be repl
   )
 })
 
+it('lists the partitions that a topic loses if the store replaces it', async () => {
+  const { image, ends, losses } = await hold(({ old }) => void old.createTopic('later'))
+  const [first] = image.topics.get('prices')?.partitions ?? []
+  if (first !== undefined) replay(image, { type: 'partition', ...first, partition: 2 })
+  ends.set('prices-0', 0n)
+  expect(await losses()).toContain(
+    'store prices: the partition and its records, which are only on the disks',
+  )
+})
+
 it('waits for a leader of each partition, and then takes over by itself', async () => {
   const { image, ends, restore } = await hold()
   ends.set('orders-0', undefined)

@@ -44,6 +44,7 @@ import { readBackupSegment } from './backup-reader.ts'
 import { clampBackup, holdsPositions, type RestoredEnds } from './clamp-positions.ts'
 import {
   deletionConflicts,
+  extraPartitionConflicts,
   hasDeletedRecords,
   isStoreAhead,
   type LocalState,
@@ -132,6 +133,8 @@ export class TopicTakeover {
     )
     if (this.#source === 'remote-log' && !isReplaced)
       this.conflicts.push(...replacementRisks(name, found))
+    const localCount = this.#ports.metadata.image.topicsById.get(topicId)?.partitions.length ?? 0
+    if (isReplaced) this.conflicts.push(...extraPartitionConflicts(name, count, localCount))
     const hosts = countHosts(this.#ports.metadata.image.brokers.values())
     return {
       topicId,
