@@ -234,7 +234,9 @@ export class StoreAudit {
     // A deletion must spare the records of a later history that has brought the topic back.
     const isDeleted = this.#deletedIds.has(topicId) && writer.image.deletedIds.has(topicId)
     if (isDeleted && old.author <= writer.index) return
-    const startOffset = this.#mayExpire(writer, topicId) ? log.startOffset : 0n
+    const startOffset = this.#mayExpire(writer, topicId)
+      ? log.startOffset
+      : this.#deletedBefore(log)
     const expected = old.entries.filter((it) => it.offset >= startOffset && !isRevived(it, writer))
     const [lost] = missingEntries(expected, log.entries, { isCompacted: isBackup })
     const mayEndEarlier =
@@ -245,6 +247,14 @@ export class StoreAudit {
       () =>
         `history ${writer.index} changed ${prefix} from [${old.startOffset}, ${old.endOffset}) to [${log.startOffset}, ${log.endOffset}), without offset ${lost?.offset} of history ${lost?.author}`,
     )
+  }
+
+  /** A takeover applies the deletions that the previous owner has recorded during an outage. */
+  #deletedBefore({ logId, partition }: LogLocation): bigint {
+    const bytes = this.#store.read(metadataKey)
+    const recorded = bytes ? storedMetadataCodec.decode(bytes).backup.remoteStartOffsets : []
+    const entry = recorded.findLast((it) => it.remoteLogId === logId && it.partition === partition)
+    return entry?.startOffset ?? 0n
   }
 
   /** A retention limit does not count if the store had a later change of the configs. */

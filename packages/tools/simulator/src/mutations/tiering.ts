@@ -216,7 +216,7 @@ export const tieringMutations: readonly Mutation[] = [
   {
     rule: 'T4: only uploaded segments are evicted',
     file: replicas('cleanup/eviction-task'),
-    from: 'min(remoteLog?.range?.endOffset ?? 0n, leader.highWatermark)',
+    from: 'min(remoteLog?.evictableEndOffset ?? 0n, leader.highWatermark)',
     to: 'leader.highWatermark',
   },
   {
