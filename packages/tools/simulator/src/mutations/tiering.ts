@@ -178,6 +178,7 @@ export const tieringMutations: readonly Mutation[] = [
     file: replicas('partitions/record-deletion'),
     from: '    if (error !== undefined) return error\n',
     to: '',
+    detectedBy: leaderTests,
   },
   {
     rule: 'T4: a deletion during an outage is recorded in the metadata',
