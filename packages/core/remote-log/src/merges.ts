@@ -106,8 +106,14 @@ export function canJoin(before: SegmentContents, offset: bigint, after: SegmentC
 
 /** The contents of consecutive segments, all of which {@link canJoin}. */
 export function joinContents(sources: readonly SegmentContents[]): SegmentContents {
+  return { chunks: sources.flatMap(({ chunks }) => chunks), aborted: joinAborted(sources) }
+}
+
+/** Each aborted transaction of `sources` once, in marker order. */
+export function joinAborted(
+  sources: readonly Pick<SegmentContents, 'aborted'>[],
+): TransactionRange[] {
   // A marker has an offset of its own, which thus identifies its transaction.
   const byMarker = new Map(sources.flatMap((it) => it.aborted).map((it) => [it.lastOffset, it]))
-  const aborted = [...byMarker.values()].sort((a, b) => Number(a.lastOffset - b.lastOffset))
-  return { chunks: sources.flatMap(({ chunks }) => chunks), aborted }
+  return [...byMarker.values()].sort((a, b) => Number(a.lastOffset - b.lastOffset))
 }

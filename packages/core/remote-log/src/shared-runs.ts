@@ -2,6 +2,7 @@
 import { crc32c, DecodeError, max } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
 import type { Extent, Manifest, WriterEpoch } from './manifest.ts'
+import { joinAborted } from './merges.ts'
 import { SegmentBuilder } from './segment-format.ts'
 import { type LoadedRun, prefixOf, type RemotePartition, type Run } from './shared-format.ts'
 import { append, type UploadedSegment } from './transitions.ts'
@@ -145,9 +146,7 @@ export function foldRuns(
       builders.push(new SegmentBuilder(last?.endOffset ?? baseOffset))
     builders.at(-1)?.addChunk(chunk)
   }
-  // A marker has an offset of its own, which thus identifies its transaction.
-  const byMarker = new Map(runs.flatMap(({ run }) => run.aborted).map((it) => [it.lastOffset, it]))
-  const all = [...byMarker.values()].sort((a, b) => Number(a.lastOffset - b.lastOffset))
+  const all = joinAborted(runs.map(({ run }) => run))
   return builders.map((builder, index) => {
     const from = builders[index - 1]?.endOffset ?? baseOffset
     const aborted = all.filter((it) => it.lastOffset >= from && it.firstOffset < builder.endOffset)

@@ -93,7 +93,7 @@ export class SharedUploads {
 
   /**
    * Rule S3: gives the manifest of `partition` the runs of its `ownerEpoch`. A corrupt object stops
-   * only a remote log, whose leader would assign its offsets again. A backup's leads regardless.
+   * only a remote log, whose leader would assign its offsets again. A backup delays no leader.
    */
   async fold(partition: PartitionObjects, ownerEpoch: number): Promise<void> {
     if (!this.isEnabled) return
@@ -108,8 +108,9 @@ export class SharedUploads {
     this.#nextFold.ownerEpochs.set(prefix, ownerEpoch)
     const { remainders, corrupt } = await this.#nextFold.done
     const failure = remainders.get(prefix)?.failure ?? corrupt
+    if (failure === undefined || !prefix.startsWith(logsRoot)) return
     // The claim reports a lost manifest, with its remedy.
-    if (failure?.loss === undefined && failure && prefix.startsWith(logsRoot)) throw failure
+    if (failure.loss === undefined) throw failure
   }
 
   /** Rule T10: keeps looking for lost objects, whose records the leaders still have. */
