@@ -17,7 +17,10 @@ import { type EvictableLog, planEviction } from './eviction-plan.ts'
 
 const eviction = struct({ topic: string, topicId: uuid, partition: int32, startOffset: int64 })
 
-/** Deletes the uploaded local records below each `startOffset`. With 0, it is only a query. */
+/**
+ * Deletes the local records below each `startOffset` that are in remote segments, and schedules a
+ * segment for the others. With 0, it is only a query.
+ */
 const evictSegments = defineOperation({
   name: 'evictSegments',
   request: struct({ partitions: array(eviction) }),
@@ -31,8 +34,8 @@ const settleMs = 100
 const retryBackoffMs = 1_000
 /** The part of the disk's margin that is freed in addition, so that passes are rare. */
 const extraShare = 1 / 4
-/** An active segment of this part of the margin is rolled, although it is only partly uploaded. */
-const rolledShare = 1 / 64
+/** An active segment of this part of the margin is worth a remote segment of its own. */
+const rolledShare = 1 / 4_096
 
 export interface EvictionTaskOptions {
   readonly partitions: Pick<Partitions, 'all' | 'get'>
@@ -83,6 +86,7 @@ export class EvictionTask implements Disposable {
     // A demotion needs the local records in order to find the open transactions.
     if (leader === undefined || config.mirrorState === 'demoting') return 0n
     const uploadedEndOffset = min(remoteLog?.evictableEndOffset ?? 0n, leader.highWatermark)
+    remoteLog?.requestSegment(startOffset)
     const offset = min(startOffset, uploadedEndOffset)
     if (offset > log.logStartOffset)
       await advanceStartOffset(replica, offset).catch(ignoreDiskError)
@@ -118,15 +122,16 @@ export class EvictionTask implements Disposable {
       const { log, isRemoved, isOnline } = candidate.replica
       const { baseOffset, sizeBytes } = log.activeSegment
       const isEvicted = baseOffset < (startOffsets.get(candidate) ?? 0n)
-      // The active segment of a busy log is never fully uploaded. Once rolled, it soon is.
+      // An active segment is seldom fully uploaded. Once rolled, it soon is.
       const isNext =
         !isEnough &&
         sizeBytes >= marginBytes * rolledShare &&
-        baseOffset < candidate.uploadedEndOffset
+        baseOffset <= candidate.uploadedEndOffset
       if ((isEvicted || isNext) && isOnline && !isRemoved) log.roll()
     }
+    const wanted = isEnough ? startOffsets : closedEnds(candidates)
+    await this.#askLeaders(new Map([...wanted].map(([it, offset]) => [it.replica, offset])))
     if (startOffsets.size === 0) return false
-    await this.#askLeaders(new Map([...startOffsets].map(([it, offset]) => [it.replica, offset])))
     const fields = { directory: directory.path, logs: startOffsets.size, bytes: freedBytes }
     logger.warn('segments-evicted', fields)
     return isEnough
@@ -138,7 +143,7 @@ export class EvictionTask implements Disposable {
     for (const [replica, uploadedEndOffset] of ends) {
       if (this.#slicer.shouldYield()) await this.#slicer.yield()
       const { log, isRemoved } = replica
-      if (isRemoved || this.#isClosed || uploadedEndOffset <= log.logStartOffset) continue
+      if (isRemoved || this.#isClosed || log.sizeBytes === 0) continue
       // A segment with a future timestamp counts from its last write.
       const segments = await describeSegments(log, this.#options.clock.now())
       candidates.push({ replica, segments, endOffset: log.logEndOffset, uploadedEndOffset })
@@ -173,6 +178,12 @@ function* tieredReplicas(partitions: Pick<Partitions, 'all'>, directory: LogDire
     yield
   }
   return replicas
+}
+
+/** The end of the closed segments of each log that has any. Leaders do not see followers roll. */
+function closedEnds(candidates: readonly Candidate[]): Map<Candidate, bigint> {
+  const ends = candidates.map((it) => [it, it.replica.log.activeSegment.baseOffset] as const)
+  return new Map(ends.filter(([{ replica }, offset]) => offset > replica.log.logStartOffset))
 }
 
 /** -1 while the replica has no role. */

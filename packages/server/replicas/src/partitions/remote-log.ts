@@ -62,6 +62,8 @@ export interface RemoteLog {
   recovery(): 'pending' | 'complete' | bigint
   /** Schedules the deletion of the records that exceed `retention.ms` or `retention.bytes`. */
   applyRetention(): void
+  /** Schedules a segment for the records below `offset`, which a shared object may have. */
+  requestSegment(offset: bigint): void
   /** Durably advances the log start offset to `offset`, which must be committed. */
   deleteRecords(offset: bigint): Promise<KafkaError | undefined>
   close(): void

@@ -188,6 +188,10 @@ export class LeaderRemoteLog implements RemoteLog {
     if (this.#isStoreFailing) this.#recordedStart.expire(this.#manifest)
   }
 
+  requestSegment(offset: bigint): void {
+    this.#uploader.runs.requestSegment(offset)
+  }
+
   async deleteRecords(offset: bigint): Promise<KafkaError | undefined> {
     const outcome = this.#isStoreFailing ? 'outage' : await this.#deleteFromManifest(offset)
     // A successor that has read the manifest before this write would still serve the records.

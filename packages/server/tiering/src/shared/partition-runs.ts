@@ -1,4 +1,4 @@
-import type { Clock } from '@naru/base'
+import { type Clock, max, min } from '@naru/base'
 import { bytesFrom } from '@naru/log'
 import type { TransactionRange } from '@naru/records'
 import {
@@ -63,8 +63,8 @@ export class PartitionRuns implements RunSource {
   #obstacle: TieringError | 'gone' | undefined
   /** When `isSegmentDue` was last called. */
   #checkedMs: number | undefined
-  /** The records below this offset are older than the current period. */
-  #periodStartOffset = 0n
+  /** The records below this offset are older than the current period, or fill a disk. */
+  #dueOffset = 0n
 
   constructor(options: PartitionRunsOptions) {
     this.#options = options
@@ -106,15 +106,19 @@ export class PartitionRuns implements RunSource {
     this.withdraw()
   }
 
-  /** Whether `manifest` lacks records of an earlier period. Must be asked in every round. */
+  requestSegment(offset: bigint): void {
+    this.#dueOffset = max(this.#dueOffset, min(offset, this.#options.replica.lastStableOffset))
+  }
+
+  /** Whether `manifest` lacks records that need a segment. Must be asked in every round. */
   isSegmentDue({ endOffset }: Manifest): boolean {
     const { shared, clock, key, replica } = this.#options
     if (shared === undefined) return false
     const [nowMs, periodMs] = [clock.now(), shared.periodOf(this.uploadIntervalMs)]
     if (periodAt(this.#checkedMs ?? nowMs, periodMs, key) !== periodAt(nowMs, periodMs, key))
-      this.#periodStartOffset = replica.lastStableOffset
+      this.requestSegment(replica.lastStableOffset)
     this.#checkedMs = nowMs
-    return endOffset < this.#periodStartOffset
+    return endOffset < this.#dueOffset
   }
 
   /**

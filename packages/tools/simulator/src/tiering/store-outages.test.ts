@@ -27,7 +27,7 @@ const topicConfigs = {
 }
 
 /** Three brokers, and a partition whose only record has left the disks of `replicas`. */
-async function start(replicas: number[]) {
+async function start(replicas: number[], tiering = {}) {
   const cluster = new ReplicationCluster(1, {
     cluster: (random: SeededRandom) => ({
       ...randomFailoverOptions(random),
@@ -42,7 +42,7 @@ async function start(replicas: number[]) {
       directories: 1,
       slowDiskChance: 0,
       revokesCommits: true,
-      tiering: { segmentBytes: 1_000, chunkBytes: 1_000, pageSize: 4 },
+      tiering: { segmentBytes: 1_000, chunkBytes: 1_000, pageSize: 4, ...tiering },
       brokerSettings: {
         'remote.log.storage.system.enable': true,
         'naru.remote.storage.url': 's3://simulated',
@@ -77,12 +77,9 @@ async function start(replicas: number[]) {
   const assignments = [{ partition: 0, replicas }]
   const topic = { name, partitions: -1, replicationFactor: -1, assignments, configs }
   await elect(() => submit({ type: 'createTopic', topic, topicId, validateOnly: false }))
-  const append = () => {
+  const append = (value: Buffer | null = null) => {
     const timestamp = BigInt(Math.floor(clock.now()))
-    appendFromCoordinator(
-      leader(),
-      encodeBatch([{ key: null, value: null, headers: [], timestamp }]),
-    )
+    appendFromCoordinator(leader(), encodeBatch([{ key: null, value, headers: [], timestamp }]))
   }
   append()
   const epoch = leader().epochOf(0n)
@@ -96,6 +93,7 @@ async function start(replicas: number[]) {
     elect,
     submit,
     replicaOn,
+    append,
     /** Appends `count` records, each in its own segment. */
     async write(count: number) {
       for (let index = 0; index < count; index++) {
@@ -210,5 +208,23 @@ it("a follower's disk that is short of space loses only its uploaded segments", 
   await test.write(2)
   await cluster.runUntil(cluster.clock.monotonic() + 3_000, () => false)
   expect([log.logStartOffset, log.logEndOffset, logStartOffsetOf(leader())]).toEqual([4n, 6n, 0n])
+  killAll()
+})
+
+it("a follower's disk that is short of space loses records that only shared objects had", async () => {
+  const test = await start([1, 2, 3], { segmentBytes: 8 << 20, minRunsPerObject: 1 })
+  const { cluster, store, leader, replicaOn, until, killAll } = test
+  await test.configure('local.retention.ms', '-2')
+  await test.configure('naru.remote.upload.interval.ms', '1000')
+  await test.configure('segment.bytes', String(8 << 20))
+  const follower = cluster.nodes.find(({ id }) => replicaOn(id)?.followerReplica)
+  assert(follower !== undefined)
+  const log = replicaOn(follower.id)?.log as LocalReplica['log']
+  test.append(Buffer.alloc(300 << 10))
+  await until(() => store.keys('shared/').some((key) => Number(store.read(key)?.length) > 1 << 18))
+  expect([leader().remoteLog?.range?.endOffset, log.logEndOffset]).toEqual([1n, 2n])
+  for (const { disk } of cluster.disksOf(follower)) disk.usableBytes = 512 << 20
+  await until(() => log.sizeBytes === 0)
+  expect([leader().remoteLog?.range?.endOffset, logStartOffsetOf(leader())]).toEqual([2n, 0n])
   killAll()
 })
