@@ -73,6 +73,7 @@ export function createServices(
       clock,
       bucket: dependencies.tiering.bucket,
       backups: dependencies.tiering.backups,
+      shared: dependencies.tiering.shared,
       traffic: dependencies.tiering.traffic,
       topicConfigs,
       hasStore: objectStore !== undefined,

@@ -33,6 +33,7 @@ const tasksPerMarkerCheck = 10
 export interface Tiering {
   readonly bucket: Bucket
   readonly traffic: StoreTraffic
+  readonly shared: SharedUploads
   readonly remoteLogs: LeaderRemoteLogs
   readonly backupLoader: BackupLoader
   readonly restorer: ClusterRestorer
@@ -105,6 +106,7 @@ export function startTiering(
   return {
     bucket,
     traffic,
+    shared,
     remoteLogs: disposables.use(remoteLogs),
     backupLoader,
     restorer,

@@ -41,7 +41,12 @@ export {
   remoteLogStates,
   remoteLogStatus,
 } from './status/remote-log-status.ts'
-export { findOutdatedManifest, type Verification, verifyRemoteLog } from './status/verification.ts'
+export {
+  type Finding,
+  findOutdatedManifest,
+  type Verification,
+  verifyRemoteLog,
+} from './status/verification.ts'
 export { hasObjects, verifyMetadataBackup } from './status/verify-backups.ts'
 export type { VerificationOptions } from './status/verify-segment.ts'
 export { replaceStore, type StoreReplacement } from './store-replacement.ts'

@@ -12,6 +12,7 @@ import {
   type Repair,
   type RequestCount,
   remoteLogStatus,
+  type SharedUploads,
   type VerificationOptions,
 } from '@naru/tiering'
 import { type PartitionRepairRequest, repairPartition, serveRepairs } from './repair-partition.ts'
@@ -31,6 +32,7 @@ import {
 import {
   compactedTopics,
   type PartitionVerification,
+  replaceSharedObjectsOperation,
   reportLossesOperation,
   type VerificationSources,
   verifyStore,
@@ -46,6 +48,7 @@ export interface StorageAdminOptions extends VerificationSources {
   readonly hasStore: boolean
   /** Undefined without a store. */
   readonly backups: Pick<Backups, 'condition' | 'deletionCondition' | 'backupOf'> | undefined
+  readonly shared: Pick<SharedUploads, 'replaceLost'>
   readonly traffic: {
     readonly quotas: Readonly<Record<'copy' | 'fetch', RemoteQuota>>
     requests(): readonly RequestCount[]
@@ -79,6 +82,9 @@ export class StorageAdmin {
     }))
     options.operations.register(storeRequestsOperation, async () => ({
       requests: toStoreRequests(options.traffic.requests(), options.traffic.quotas),
+    }))
+    options.operations.register(replaceSharedObjectsOperation, async ({ corruptKeys }) => ({
+      missingKeys: await options.shared.replaceLost(corruptKeys).catch(ignoreStoreError),
     }))
     serveRepairs(options.operations, options.partitions)
     options.operations.register(reportLossesOperation, async ({ topic, partition, losses }) => {
@@ -212,4 +218,10 @@ export class StorageAdmin {
     const message = `Topic ${topic} is not tiered: remote.storage.enable is false`
     return kafkaErrors.INVALID_REQUEST.withMessage(message)
   }
+}
+
+/** The status reports a store that fails, and the broker's next sweep repeats the check. */
+function ignoreStoreError(error: unknown): string[] {
+  if (!(error instanceof ObjectStoreError)) throw error
+  return []
 }

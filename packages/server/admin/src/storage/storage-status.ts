@@ -81,6 +81,11 @@ export function tieredTopics(image: MetadataImage, topic: string) {
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
+/** Ascending. */
+export function unfencedBrokerIds({ brokers }: MetadataImage): NodeId[] {
+  return [...brokers].flatMap(([id, { isFenced }]) => (isFenced ? [] : [id])).sort((a, b) => a - b)
+}
+
 /** Asks every unfenced broker. An empty `topic` selects all topics. */
 export async function fetchStorageStatus(
   { metadata, operations }: StorageSources,
@@ -91,14 +96,11 @@ export async function fetchStorageStatus(
   const assigned = tieredTopics(image, topic).flatMap(({ name, topicId, partitions }) =>
     partitions.map(({ partition, leader }) => ({ topic: name, topicId, partition, leader })),
   )
-  const nodeIds = [...image.brokers].flatMap(([nodeId, { isFenced }]) => (isFenced ? [] : [nodeId]))
   const reports = await Promise.all(
-    nodeIds
-      .sort((a, b) => a - b)
-      .map(async (nodeId) => ({
-        nodeId,
-        report: await operations.call(nodeId, storageStatusOperation, { topic }),
-      })),
+    unfencedBrokerIds(image).map(async (nodeId) => ({
+      nodeId,
+      report: await operations.call(nodeId, storageStatusOperation, { topic }),
+    })),
   )
   const reported = new Map(
     reports.flatMap(({ nodeId, report }) =>

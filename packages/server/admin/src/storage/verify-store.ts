@@ -1,5 +1,5 @@
 /** Verifies everything in the store that clients or a restore need. */
-import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
+import { hasSharedObjects, type MetadataImage, remoteLogIdOf } from '@naru/metadata'
 import { listOf, type NodeId, type TopicPartition } from '@naru/model'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import type { TopicConfigs } from '@naru/replicas'
@@ -8,6 +8,7 @@ import {
   type Bucket,
   backupsRoot,
   type ClusterPorts,
+  type Finding,
   findOutdatedManifest,
   hasObjects,
   manifestName,
@@ -18,7 +19,7 @@ import {
   verifyRemoteLog,
   verifySharedObjects,
 } from '@naru/tiering'
-import { type StorageSources, tieredTopics } from './storage-status.ts'
+import { type StorageSources, tieredTopics, unfencedBrokerIds } from './storage-status.ts'
 
 /** One lost object can affect every partition of a broker. */
 const maxSharedFindings = 10
@@ -39,6 +40,14 @@ export const reportLossesOperation = defineOperation({
     uploadedEndOffset: tagged(2, 0, int64, -1n),
   }),
   timeoutMs: 4_000,
+})
+
+/** Rule S1: has a broker replace its shared objects that are missing, or among `corruptKeys`. */
+export const replaceSharedObjectsOperation = defineOperation({
+  name: 'replaceSharedObjects',
+  request: struct({ corruptKeys: array(string) }),
+  response: struct({ missingKeys: array(string) }),
+  timeoutMs: 10_000,
 })
 
 export interface VerificationSources extends StorageSources {
@@ -100,9 +109,25 @@ export async function* verifyStore(
   if (topic !== '') return
   await bucket.ownerEpoch()
   const result = await verifyMetadataBackup(bucket, metadata)
-  for await (const finding of verifySharedObjects(bucket.store, options))
+  const findings = await Array.fromAsync(verifySharedObjects(bucket.store, options))
+  for (const finding of [...(await reportSharedObjects(sources, findings)), ...findings])
     if (++result[finding.kind] <= maxSharedFindings) result.findings.push(finding)
   yield { topic, partition: -1, ...result }
+}
+
+/** Resolves with the missing objects, which only the brokers that have uploaded them can name. */
+async function reportSharedObjects(
+  { metadata, operations }: StorageSources,
+  findings: readonly Finding[],
+): Promise<Finding[]> {
+  if (!hasSharedObjects(metadata.image)) return []
+  const corruptKeys = findings.filter(({ kind }) => kind === 'corrupt').map(({ key }) => key)
+  const ask = async (nodeId: NodeId): Promise<Finding[]> => {
+    const response = await operations.call(nodeId, replaceSharedObjectsOperation, { corruptKeys })
+    const reason = `Broker ${nodeId} uploads its records again`
+    return (response?.missingKeys ?? []).map((key) => ({ kind: 'missing', key, reason }))
+  }
+  return (await Promise.all(unfencedBrokerIds(metadata.image).map(ask))).flat()
 }
 
 /** Reports `result` to the leader, and adds a finding if the manifest is outdated or diverged. */

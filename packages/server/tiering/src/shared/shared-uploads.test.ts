@@ -113,7 +113,7 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
   const collect = () => clock.drive(deleter.runOnce())
   const objects = () => store.keys(sharedRoot)
   const helpers = { advance, lead, write, manifestOf, valuesOf, restore, collect, objects }
-  return { clock, store, broker, ports, logs, deleter, ids, replicas, ...helpers }
+  return { clock, store, broker, ports, shared, logs, deleter, ids, replicas, ...helpers }
 }
 
 const upTo = (count: number) => Array.from({ length: count }, (_, offset) => offset)
@@ -183,6 +183,18 @@ it('leaders upload the records of a lost object again', async () => {
   await advance(settings.sweepIntervalMs + 2 * intervalMs)
   const partition = { endOffset: 4n, lostEndOffset: 0n }
   expect(await restore(true)).toMatchObject([partition, partition])
+})
+
+it.each(['missing', 'corrupt'])('leaders replace a %s newest object on request', async (kind) => {
+  const { clock, store, shared, write, advance, restore, objects } = await setUp(2)
+  await write(4)
+  const key = objects().at(-1) as string
+  const [missing, corrupt] = kind === 'missing' ? [[key], []] : [[], [key]]
+  if (kind === 'missing') store.remove(key)
+  expect(await clock.drive(shared.replaceLost(corrupt))).toEqual(missing)
+  await advance(2 * intervalMs)
+  store.remove(key)
+  expect(await restore(true)).toMatchObject([{ endOffset: 4n }, { endOffset: 4n }])
 })
 
 it('partitions get segments when their periods end, and the objects are then deleted', async () => {

@@ -119,22 +119,30 @@ export class SharedUploads {
     for (;;) {
       await sleep(clock, settings.sweepIntervalMs, signal)
       if (signal.aborted) return
-      if (this.#uploaded.length > 0) await this.#checkUploads().catch(toTieringError)
+      await this.replaceLost().catch(toTieringError)
     }
   }
 
-  async #checkUploads(): Promise<void> {
+  /**
+   * Makes the leaders upload their runs again if an object of this broker is missing, or among the
+   * `corrupt` keys. Resolves with the missing keys. Rejects with ObjectStoreError.
+   */
+  async replaceLost(corrupt: readonly string[] = []): Promise<string[]> {
     const { bucket, clock, logger } = this.#ports
+    if (this.#uploaded.length === 0) return []
     // A takeover has folded the earlier ones, which are then deleted.
     const ownerEpoch = await bucket.ownerEpoch()
     const uploaded = this.#uploaded.filter((object) => object.ownerEpoch === ownerEpoch)
     const listed = new Set((await listSharedObjects(bucket.store)).map(({ key }) => key))
     const isCurrent = (object: SharedObject) => object.uploadedMs + object.lifetimeMs > clock.now()
-    const lost = uploaded.find((object) => isCurrent(object) && !listed.has(object.key))
+    const keys = uploaded.filter(isCurrent).map(({ key }) => key)
+    const missing = keys.filter((key) => !listed.has(key))
+    const [lost] = [...missing, ...new Set(keys).intersection(new Set(corrupt))]
     this.#uploaded = lost === undefined ? this.#uploaded.filter(isCurrent) : []
-    if (lost === undefined) return
+    if (lost === undefined) return []
     this.lossCount++
-    logger.error('remote-object-lost', { key: lost.key })
+    logger.error('remote-object-lost', { key: lost })
+    return missing
   }
 
   async #uploadObject(intervalMs: number): Promise<boolean> {
