@@ -48,7 +48,7 @@ export class BucketHistory {
     store.onChange = (change) => {
       try {
         this.#onChange(change)
-        this.coverage.push(...checkMerge(store, change))
+        this.coverage.push(...checkMerge(store, change), ...kindOf(change))
       } catch (error) {
         this.#violation ??= error
       }
@@ -205,4 +205,11 @@ function checkStable(committed: CommittedLog, { endOffset }: Pick<Manifest, 'end
   }
   const detail = () => `${committed.name} below ${endOffset}: producers ${[...open]}`
   checkInvariant(open.size === 0, 'no open transaction is uploaded', detail)
+}
+
+/** The kind of object that a write has added, for the coverage. */
+function kindOf({ key, after }: ObjectChange): string[] {
+  const kinds = { '.segment': 'segment', '.page': 'page', '.runs': 'shared object' }
+  const isAdded = after !== undefined && !key.startsWith('backups/')
+  return Object.entries(kinds).flatMap(([end, kind]) => (isAdded && key.endsWith(end) ? kind : []))
 }

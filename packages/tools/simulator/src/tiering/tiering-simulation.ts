@@ -25,7 +25,7 @@ export async function simulateTiering(seed: number) {
   const options = kind === 'transactions' ? transactionOptions : replicationOptions
   const data = (random: SeededRandom) => {
     const mixed = withTiering(options.data(random), random)
-    const tiered = random.chance(0.4) ? withSmallSegments(mixed) : mixed
+    const tiered = random.pick([mixed, withSmallSegments(mixed), withQuietPartitions(mixed)])
     return kind === 'unclean' ? { ...tiered, revokesCommits: true, movesReplicas: false } : tiered
   }
   const createInner = (cluster: ReplicationCluster): Workload => {
@@ -78,5 +78,11 @@ function withTiering(options: ReplicationOptions, random: SeededRandom): Replica
 /** Each upload is a segment, and far from a full one, so that merges are frequent. */
 function withSmallSegments(options: ReplicationOptions): ReplicationOptions {
   const tiering = { segmentBytes: 8_000, minRunsPerObject: Number.POSITIVE_INFINITY }
+  return { ...options, segmentBytes: 6_000, tiering: { ...options.tiering, ...tiering } }
+}
+
+/** A segment is seldom full, so that most uploads are runs. */
+function withQuietPartitions(options: ReplicationOptions): ReplicationOptions {
+  const tiering = { segmentBytes: 30_000, minRunsPerObject: 1 }
   return { ...options, segmentBytes: 6_000, tiering: { ...options.tiering, ...tiering } }
 }

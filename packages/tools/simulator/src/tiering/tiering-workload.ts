@@ -8,7 +8,7 @@ import {
 import { configKey, remoteLogIdOf, type TopicImage } from '@naru/metadata'
 import { isInternalTopic, resourceTypes } from '@naru/model'
 import { isControl, readBatchHeader } from '@naru/records'
-import { partitionPrefix, sharedRoot } from '@naru/remote-log'
+import { logsRoot, partitionPrefix, sharedRoot } from '@naru/remote-log'
 import { checkInvariant } from '../raft/raft-history.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import { SimulatedConsumer } from '../replication/simulated-consumer.ts'
@@ -20,6 +20,7 @@ import { DeletionHistory } from './deletion-history.ts'
 const lowSpaceBytes = 512 << 20
 
 export class TieringWorkload implements Workload {
+  readonly maxWarmUpMs = 4_000
   readonly #cluster: ReplicationCluster
   readonly #inner: Workload
   readonly #random: SeededRandom
@@ -33,6 +34,8 @@ export class TieringWorkload implements Workload {
   readonly #recoveryChance: number
   /** By topic id and partition. */
   readonly #readers = new Map<string, SimulatedConsumer>()
+  /** Faults begin once the store has had this many segments, since they seldom let it get any. */
+  #warmUpSegments: number
   #isDone = false
 
   constructor(cluster: ReplicationCluster, inner: Workload) {
@@ -44,9 +47,10 @@ export class TieringWorkload implements Workload {
     this.#bucket = new BucketHistory(cluster, this.#store, (topic) => this.#expiryOf(topic))
     this.#deletions = new DeletionHistory(cluster, this.#bucket)
     cluster.deletionObserver = this.#deletions
-    this.#enableChance = random.pick([0.03, 0.5, 0.5])
-    this.#outageChance = random.pick([0, 0.01, 0.02, 0.05])
-    this.#recoveryChance = random.pick([0.04, 0.01])
+    this.#warmUpSegments = random.pick([0, 3, 3, 6])
+    this.#enableChance = this.#warmUpSegments > 0 ? 0.5 : random.pick([0.03, 0.5])
+    this.#outageChance = random.pick([0, 0.005, 0.01, 0.03])
+    this.#recoveryChance = random.pick([0.08, 0.04, 0.01])
     // Runs last a few seconds, so requests must fail sooner than they would in a real store.
     const faults = randomObjectStoreFaults(random)
     const delayMs = Math.min(faults.delayMs, 20)
@@ -63,7 +67,7 @@ export class TieringWorkload implements Workload {
   }
 
   get isWarmingUp(): boolean {
-    return this.#inner.isWarmingUp ?? false
+    return this.#warmUpSegments > 0 || (this.#inner.isWarmingUp ?? false)
   }
 
   step(): void {
@@ -72,7 +76,8 @@ export class TieringWorkload implements Workload {
     this.#deletions.check()
     this.#inner.step()
     if (this.#isDone) return
-    if (random.chance(this.#store.isDown ? this.#recoveryChance : this.#outageChance))
+    if (this.#warmUpSegments > 0) this.#checkWarmUp()
+    else if (random.chance(this.#store.isDown ? this.#recoveryChance : this.#outageChance))
       this.#store.isDown = !this.#store.isDown
     if (random.chance(0.01)) this.#toggleDiskPressure()
     for (const topic of this.#topics()) {
@@ -103,7 +108,7 @@ export class TieringWorkload implements Workload {
     yield* this.#deletions.problems()
     const cluster = this.#cluster
     if (this.#store.pendingWrites > 0) yield 'the store has writes in flight'
-    const unneeded = new Set(['logs/', sharedRoot].flatMap((root) => this.#store.keys(root)))
+    const unneeded = new Set([logsRoot, sharedRoot].flatMap((root) => this.#store.keys(root)))
     for (const topic of this.#topics()) {
       const id = this.#idOf(topic)
       for (const state of id === undefined ? [] : topic.partitions) {
@@ -172,6 +177,12 @@ export class TieringWorkload implements Workload {
       yield `the reader of ${name}-${partition} is at ${position} of ${endOffset}`
   }
 
+  #checkWarmUp(): void {
+    const segments = this.#store.keys(logsRoot).filter((key) => key.endsWith('.segment'))
+    const isOver = this.#cluster.clock.monotonic() >= this.maxWarmUpMs
+    if (isOver || segments.length >= this.#warmUpSegments) this.#warmUpSegments = 0
+  }
+
   #toggleDiskPressure(): void {
     const node = this.#random.pick(this.#cluster.brokerNodes)
     const { disk } = this.#random.pick(this.#cluster.disksOf(node))
@@ -205,7 +216,7 @@ export class TieringWorkload implements Workload {
     this.#configure(name, {
       'remote.storage.enable': 'true',
       'local.retention.bytes': '1',
-      'naru.remote.upload.interval.ms': random.pick(['50', '400']),
+      'naru.remote.upload.interval.ms': random.pick(['50', '50', '400']),
       ...(expires && { 'retention.bytes': random.pick(['3000', '12000']) }),
     })
   }
