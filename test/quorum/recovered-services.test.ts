@@ -91,10 +91,19 @@ it('Streams and Connect continue after a recovery that has lost nothing of their
   await broker.stop()
   rmSync(join(broker.dataDirectory, 'lost-0'), { recursive: true })
   const config = join(broker.directory, 'server.properties')
-  expect(await naru(['quorum', 'recover', '-c', config, '--yes'])).toMatchObject({ code: 0 })
-  await broker.start()
+  async function recover(): Promise<void> {
+    expect(await naru(['quorum', 'recover', '-c', config, '--yes'])).toMatchObject({ code: 0 })
+    await broker.start()
+  }
+  await recover()
+  {
+    await using client = await open()
+    await client.producer().sendAll([...'bbbbb'].map((value) => ({ topic: 'lost', value })))
+  }
+  // A second recovery, which loses nothing, must not hide the first.
+  await broker.stop()
+  await recover()
   await using client = await open()
-  await client.producer().sendAll([...'bbbbb'].map((value) => ({ topic: 'lost', value })))
   write(3)
   // A group without leader epochs would otherwise skip the first two of them.
   const positions = await client.admin.groups.offsets('plain')

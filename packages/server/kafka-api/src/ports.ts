@@ -11,9 +11,10 @@ import type {
 import type { Clock, Logger, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { GroupCoordinators, ProducerIds, TransactionCoordinators } from '@naru/coordinators'
-import type { NodeId, TopicPartition } from '@naru/model'
+import type { NodeId } from '@naru/model'
 import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type {
+  EarlierPartition,
   FetchSessions,
   FetchSlicers,
   Partitions,
@@ -52,7 +53,14 @@ export interface Ports {
   readonly replicaSelector: ReplicaSelector
   readonly groups: Pick<
     GroupCoordinators,
-    'execute' | 'list' | 'commit' | 'find' | 'newMemberId' | 'partitionOf' | 'runtimeOf'
+    | 'execute'
+    | 'list'
+    | 'commit'
+    | 'find'
+    | 'leaderEpochAt'
+    | 'newMemberId'
+    | 'partitionOf'
+    | 'runtimeOf'
   >
   readonly shareState: ShareStateStore
   readonly sharePartitions: Pick<SharePartitions, 'fetch' | 'acknowledge'>
@@ -60,8 +68,10 @@ export interface Ports {
   readonly highWatermarks: (
     partitions: readonly SharePartitionId[],
   ) => Promise<(bigint | undefined)[]>
-  /** Likewise, the first offsets of the current history. */
-  readonly restoredEnds: (partitions: readonly TopicPartition[]) => Promise<(bigint | undefined)[]>
+  /** Likewise, the offsets at which those earlier histories end. */
+  readonly restoredEnds: (
+    partitions: readonly EarlierPartition[],
+  ) => Promise<(bigint | undefined)[]>
   readonly transactionVerifier: TransactionVerifier
   readonly producerIds: ProducerIds
   readonly transactions: Pick<

@@ -36,7 +36,11 @@ export type {
 export { isAssignedLog } from './partitions/replica-logs.ts'
 export type { TrafficObserver } from './partitions/replica-roles.ts'
 export type { PartitionsOptions } from './partitions/replica-set.ts'
-export { fetchRestoredEnds, serveRestoredEnds } from './partitions/restored-ends.ts'
+export {
+  type EarlierPartition,
+  fetchRestoredEnds,
+  serveRestoredEnds,
+} from './partitions/restored-ends.ts'
 export { isRejoiningBroker, saveSupersededRecords } from './partitions/superseded-records.ts'
 export {
   endOfLeaderEpoch,

@@ -131,6 +131,11 @@ export class GroupCoordinators {
     return isExhausted ? kafkaErrors.COORDINATOR_NOT_AVAILABLE : this.execute(groupId, command)
   }
 
+  /** The leader epoch in which the group's coordinator wrote at that time, or -1. */
+  leaderEpochAt(groupId: string, timestamp: bigint): Promise<Result<number>> {
+    return this.#host.leaderEpochAt(groupId, timestamp)
+  }
+
   /** The partition of `__consumer_offsets` that holds a group. */
   partitionOf(groupId: string): number {
     return this.#options.topic.partitionFor(groupId)

@@ -1,7 +1,12 @@
 /** Runs one coordinator for each partition of an internal topic that this broker leads. */
 import type { Clock, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
-import { type LocalReplica, type Partitions, storageError } from '@naru/replicas'
+import {
+  type LocalReplica,
+  offsetForTimestamp,
+  type Partitions,
+  storageError,
+} from '@naru/replicas'
 import type { CheckpointStorage } from '../checkpoints/checkpoint.ts'
 import { checkpointedLog } from '../checkpoints/checkpointed-log.ts'
 import { Checkpointer } from '../checkpoints/checkpointer.ts'
@@ -128,6 +133,16 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
   async execute<T>(key: string, command: CoordinatorCommand<C, T>): Promise<Result<T>> {
     const runtime = await this.getRuntime(this.#options.topic.partitionFor(key))
     return runtime?.execute(key, command) ?? kafkaErrors.NOT_COORDINATOR
+  }
+
+  /** The leader epoch of the first record since `timestamp` in the key's partition, or -1. */
+  async leaderEpochAt(key: string, timestamp: bigint): Promise<Result<number>> {
+    const { topic, partitions } = this.#options
+    const replica = partitions.getTrustedLeader(topic.name, topic.partitionFor(key))
+    if (isError(replica)) return replica
+    const search = offsetForTimestamp(replica, timestamp, replica.log.logEndOffset)
+    const record = await search.catch((error: unknown) => storageError(error))
+    return isError(record) ? record : record.leaderEpoch
   }
 
   /** Whether the disk of the key's partition is full and its reserve is exhausted too. */

@@ -66,7 +66,7 @@ async function fetchGroup(
       ({ name }) => access?.mayDescribe(context, name) ?? true,
     )
   // A listing must not fail because one partition is offline.
-  if (!(await clampToRestoredEnds(fetched, offsets, ports)) && topics !== null)
+  if (!(await clampToRestoredEnds(fetched, { groupId, offsets }, ports)) && topics !== null)
     return groupError(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   return {
     groupId,
@@ -76,13 +76,13 @@ async function fetchGroup(
 }
 
 /**
- * Moves the offsets of earlier histories back to where the restore has ended their partitions, or
- * the group would skip new records. Resolves with false if one of those ends is unknown.
+ * Moves the offsets of earlier histories back to where the next restore has ended their partitions,
+ * or the group would skip new records. Resolves with false if one of those ends is unknown.
  */
 async function clampToRestoredEnds(
   topics: FetchedTopic[],
-  offsets: GroupOffsets,
-  { metadata: { image }, restoredEnds }: FetchPorts,
+  { groupId, offsets }: { groupId: string; offsets: GroupOffsets },
+  { metadata: { image }, groups, restoredEnds }: FetchPorts,
 ): Promise<boolean> {
   const { history } = image
   if (history === undefined) return true
@@ -92,10 +92,20 @@ async function clampToRestoredEnds(
       const committed = committedOffset > 0n ? offsets.get(topic)?.get(partition) : undefined
       const isOutdated = committed && committed.commitTimestamp < history.id && isBare(committed)
       const exists = image.topics.get(topic)?.partitions[partition] !== undefined
-      return isOutdated && exists ? { topic, partition, fetched, partitions, index } : []
+      if (!isOutdated || !exists) return []
+      return { topic, partition, timestamp: committed.commitTimestamp, fetched, partitions, index }
     }),
   )
-  const ends = await restoredEnds(outdated)
+  // Several restores may have followed a commit. The epoch of its record tells its history.
+  const epochs = new Map<bigint, number>()
+  for (const timestamp of new Set(outdated.map((it) => it.timestamp))) {
+    const epoch = await groups.leaderEpochAt(groupId, timestamp)
+    if (isError(epoch)) return false
+    epochs.set(timestamp, epoch)
+  }
+  const ends = await restoredEnds(
+    outdated.map((it) => ({ ...it, leaderEpoch: epochs.get(it.timestamp) ?? -1 })),
+  )
   for (const [position, { fetched, partitions, index }] of outdated.entries()) {
     const end = ends[position] ?? fetched.committedOffset
     partitions[index] = { ...fetched, committedOffset: min(fetched.committedOffset, end) }

@@ -1,6 +1,6 @@
-/** Queries where the last restore or quorum recovery has ended partitions. */
+/** Queries where a restore or a quorum recovery has ended partitions. */
 import type { MetadataImage } from '@naru/metadata'
-import { isError, type TopicPartition } from '@naru/model'
+import { isError, LEADER_EPOCHS_PER_HISTORY, type TopicPartition } from '@naru/model'
 import { array, int32, int64, string, struct } from '@naru/protocol'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
@@ -42,24 +42,33 @@ export function serveRestoredEnds(
   }))
 }
 
+/** A partition as it was in an earlier history. */
+export interface EarlierPartition extends TopicPartition {
+  /** An epoch that any partition had in that history, or -1 for the parent of the current one. */
+  readonly leaderEpoch: number
+}
+
 /**
- * The first offsets of the current history, however far the logs have grown since. The result is in
- * order, and undefined where no leader has responded.
+ * The first offsets of the histories that followed, however far the logs have grown since. The
+ * result is in order, and undefined where no leader has responded.
  */
 export async function fetchRestoredEnds(
   operations: Pick<BrokerOperations, 'call'>,
   { topics, history }: MetadataImage,
-  requested: readonly TopicPartition[],
+  requested: readonly EarlierPartition[],
 ): Promise<(bigint | undefined)[]> {
   const results = Array<bigint | undefined>(requested.length).fill(undefined)
-  const byLeader = Map.groupBy(
-    requested.map(({ topic, partition }, index) => ({ topic, partition, index })),
-    ({ topic, partition }) => topics.get(topic)?.partitions[partition]?.leader ?? -1,
-  )
-  byLeader.delete(-1)
-  const firstLeaderEpoch = history?.firstLeaderEpoch ?? 0
+  const queries = requested.map(({ topic, partition, leaderEpoch }, index) => {
+    const leader = topics.get(topic)?.partitions[partition]?.leader ?? -1
+    const nextEpoch = leaderEpoch < 0 ? Infinity : leaderEpoch + LEADER_EPOCHS_PER_HISTORY
+    const firstLeaderEpoch = Math.min(nextEpoch, history?.firstLeaderEpoch ?? 0)
+    return { topic, partition, index, leader, firstLeaderEpoch }
+  })
+  const requests = Map.groupBy(queries, (query) => `${query.leader}/${query.firstLeaderEpoch}`)
   await Promise.all(
-    [...byLeader].map(async ([leader, partitions]) => {
+    requests.values().map(async (partitions) => {
+      const { leader = -1, firstLeaderEpoch = 0 } = partitions[0] ?? {}
+      if (leader < 0) return
       const response = await operations.call(leader, restoredEnds, { firstLeaderEpoch, partitions })
       for (const [position, { index }] of partitions.entries()) {
         const endOffset = response?.endOffsets[position]
