@@ -167,7 +167,7 @@ it('allows no write before it has compared the metadata with its backup', async 
   await clock.drive(new MetadataBackupWriter(ports).runOnce())
   expect(await epochOf(start())).toBe(0)
   cluster.image.backupStamp--
-  await expect(epochOf(start())).rejects.toThrow('has changes that this cluster lacks')
+  await expect(epochOf(start())).rejects.toThrow('The cluster is being restored')
   expect(isHeld(cluster.image)).toBe(true)
 })
 
@@ -195,6 +195,22 @@ it('takes the marker again if the store is rolled back to an earlier history', a
   await advance(11_000)
   expect(await clock.drive(readMarker(store.connect()))).toMatchObject({ ownerEpoch: 7 })
   expect(isHeld(cluster.image)).toBe(false)
+})
+
+it("uses another cluster's store as soon as a restore has taken it over", async () => {
+  const { clock, store, clusterOf, start, epochOf } = setUp()
+  const theirs = start('theirs')
+  await epochOf(theirs)
+  theirs[Symbol.dispose]()
+  const bucket = start()
+  await expect(epochOf(bucket)).rejects.toMatchObject(misconfigured(/belongs to cluster theirs/))
+  const { cluster } = clusterOf()
+  const { storeId = '' } = (await clock.drive(readMarker(store.connect()))) ?? {}
+  cluster.runOrThrow({ type: 'bindRemoteStore', storeId, backupStamp: 0n })
+  cluster.runOrThrow({ type: 'startHistory', cause: 'restored-from-store', parentId: 0n })
+  const epochs = { ownerEpoch: 1, leaderEpoch: 1 }
+  replay(cluster.image, { type: 'clusterRestore', phase: 'complete', choice: 'store', ...epochs })
+  expect(await epochOf(bucket)).toBe(1)
 })
 
 it('recovers once the credentials are corrected', async () => {

@@ -41,6 +41,8 @@ export class ClusterBucket implements Bucket, Disposable {
   /** Set while the store is known to be ours. An outage does not change that. */
   #marker: StoredMarker | undefined
   #failure: ObjectStoreError | undefined
+  /** The state of the restore when the last check began. */
+  #checkedRestore: MetadataImage['restore']
   #checking: Promise<void> | undefined
 
   constructor(options: ClusterBucketOptions) {
@@ -56,12 +58,12 @@ export class ClusterBucket implements Bucket, Disposable {
     const { image } = this.#options.metadata
     const isUsable = () => !this.#closing.signal.aborted && !isHeld(image)
     // The metadata has changed since the last check, or there has been none.
-    if (isUsable() && this.#ownEpoch === undefined && this.#failure === undefined)
+    if (isUsable() && this.#ownEpoch === undefined && this.#currentFailure === undefined)
       await this.#checkAndReport()
     const ownerEpoch = isUsable() ? this.#ownEpoch : undefined
     if (ownerEpoch !== undefined) return ownerEpoch
     const reason = isHeld(image) ? 'The cluster is being restored' : 'The store is being checked'
-    throw this.#failure ?? new ObjectStoreError('UNAVAILABLE', reason)
+    throw this.#currentFailure ?? new ObjectStoreError('UNAVAILABLE', reason)
   }
 
   async verify(): Promise<void> {
@@ -94,6 +96,11 @@ export class ClusterBucket implements Bucket, Disposable {
 
   [Symbol.dispose](): void {
     this.#closing.abort()
+  }
+
+  /** A restore takes over a store that an earlier check has found to be another cluster's. */
+  get #currentFailure(): ObjectStoreError | undefined {
+    return this.#checkedRestore === this.#options.metadata.image.restore ? this.#failure : undefined
   }
 
   /** A replaced store may return, and must not receive the records of its successor. */
@@ -229,9 +236,11 @@ export class ClusterBucket implements Bucket, Disposable {
   }
 
   #checkAndReport(): Promise<void> {
+    const { restore } = this.#options.metadata.image
     this.#checking ??= this.#check()
       .then(this.#onChecked.bind(this), this.#onFailed.bind(this))
       .finally(() => {
+        this.#checkedRestore = restore
         this.#checking = undefined
       })
     return this.#checking
