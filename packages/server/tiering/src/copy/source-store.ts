@@ -27,7 +27,7 @@ export async function readSourceState(source: ObjectStore): Promise<SourceState>
   const marker = await readMarker(source)
   if (marker === undefined)
     throw rejection(
-      `${source.location} is not the store of a cluster: it has no object '${markerKey}'`,
+      `${source.location} is not the store of a cluster: it has no object '${markerKey}'. If that was deleted, the cluster writes it again; without the cluster, naru cluster restore gives its content`,
     )
   const stored = await readMetadataBackup(source)
   if (stored === undefined) throw missingError(source, metadataKey)

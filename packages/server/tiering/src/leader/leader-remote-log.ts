@@ -219,8 +219,9 @@ export class LeaderRemoteLog implements RemoteLog {
       return repairRemoteLog({ ...this.#options, manifest, signal, readLocal, commit }, request)
     }
     return this.#operations.run(attempt).catch((error: unknown) => {
-      const { message } = toTieringError(error)
+      const { code, message } = toTieringError(error)
       if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
+      if (code === 'DIVERGED') return kafkaErrors.INVALID_REQUEST.withMessage(message)
       return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
     })
   }

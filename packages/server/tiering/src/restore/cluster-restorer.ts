@@ -239,7 +239,7 @@ function undecided({ conflicts }: Pick<RestoreReport, 'conflicts'>): KafkaError 
   const choose = 'naru cluster restore --dry-run, and choose with --from store or --from disks'
   return INVALID_REQUEST.withMessage(
     certain.length > 0
-      ? `The store is ahead of the disks (${subject}: ${description}${more}). Run ${choose}`
+      ? `The store is ahead of the disks (${subject}: ${description}${more}). If another cluster was restored from it, stop this one. Otherwise run ${choose}`
       : `Partitions without a leader cannot be compared with the store (${subject}${more}). Start their brokers. If those are lost, run ${choose}`,
   )
 }
