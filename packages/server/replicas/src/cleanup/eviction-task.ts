@@ -34,8 +34,10 @@ const settleMs = 100
 const retryBackoffMs = 1_000
 /** The part of the disk's margin that is freed in addition, so that passes are rare. */
 const extraShare = 1 / 4
-/** An active segment of this part of the margin is worth a remote segment of its own. */
-const rolledShare = 1 / 4_096
+/** A shortfall of this part of the margin is urgent: writes will soon be refused. */
+const urgentShare = 3 / 4
+/** An active segment of this part of the margin is worth the requests of a remote segment. */
+const rolledShares = { normal: 1 / 64, urgent: 1 / 4_096 }
 
 export interface EvictionTaskOptions {
   readonly partitions: Pick<Partitions, 'all' | 'get'>
@@ -118,6 +120,7 @@ export class EvictionTask implements Disposable {
     const neededBytes = shortfallBytes + marginBytes * extraShare
     const { startOffsets, freedBytes } = planEviction(candidates, neededBytes)
     const isEnough = freedBytes >= shortfallBytes
+    const urgency = shortfallBytes >= marginBytes * urgentShare ? 'urgent' : 'normal'
     for (const candidate of candidates) {
       const { log, isRemoved, isOnline } = candidate.replica
       const { baseOffset, sizeBytes } = log.activeSegment
@@ -125,7 +128,7 @@ export class EvictionTask implements Disposable {
       // An active segment is seldom fully uploaded. Once rolled, it soon is.
       const isNext =
         !isEnough &&
-        sizeBytes >= marginBytes * rolledShare &&
+        sizeBytes >= marginBytes * rolledShares[urgency] &&
         baseOffset <= candidate.uploadedEndOffset
       if ((isEvicted || isNext) && isOnline && !isRemoved) log.roll()
     }
