@@ -21,6 +21,9 @@ import { StateCache } from '../runtime/state-cache.ts'
 import { coordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorTopic } from './coordinator-topic.ts'
 
+/** The most time between a command and the timestamp of its records. */
+const maxWriteDelayMs = 5_000n
+
 export interface CoordinatorHostOptions {
   readonly partitions: Pick<Partitions, 'get' | 'getTrustedLeader'>
   readonly topic: CoordinatorTopic
@@ -135,14 +138,16 @@ export class CoordinatorHost<C extends CoordinatorCore<R>, R, S> {
     return runtime?.execute(key, command) ?? kafkaErrors.NOT_COORDINATOR
   }
 
-  /** The leader epoch of the first record since `timestamp` in the key's partition, or -1. */
+  /** The leader epoch of the record that the key's partition got at `timestamp`, or -1. */
   async leaderEpochAt(key: string, timestamp: bigint): Promise<Result<number>> {
     const { topic, partitions } = this.#options
     const replica = partitions.getTrustedLeader(topic.name, topic.partitionFor(key))
     if (isError(replica)) return replica
     const search = offsetForTimestamp(replica, timestamp, replica.log.logEndOffset)
     const record = await search.catch((error: unknown) => storageError(error))
-    return isError(record) ? record : record.leaderEpoch
+    if (isError(record)) return record
+    // An earlier record matches too if its clock was ahead, and may be of an earlier history.
+    return record.timestamp - timestamp <= maxWriteDelayMs ? record.leaderEpoch : -1
   }
 
   /** Whether the disk of the key's partition is full and its reserve is exhausted too. */
