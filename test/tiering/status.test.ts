@@ -320,25 +320,6 @@ it('the status is unhealthy while only the backup of the metadata fails', async 
   await expect.poll(status, polling).toMatchObject({ problems: [] })
 })
 
-it('a verification names a lost shared object, whose broker then replaces it', async () => {
-  await client.admin.createTopic('quiet', { partitions: 6, replicas: 1 })
-  await using producer = client.producer()
-  const directory = join(bucket, 'shared')
-  const objects = () => (existsSync(directory) ? readdirSync(directory) : [])
-  const known = objects()
-  const name = await eventually('a shared object is uploaded', async () => {
-    const records = [0, 1, 2, 3, 4, 5].map((partition) => ({ partition, value: 'a' }))
-    await Promise.all(records.map((record) => producer.send({ topic: 'quiet', ...record })))
-    return objects().find((it) => !known.includes(it) && it.endsWith('.runs'))
-  })
-  rmSync(join(directory, name))
-  const findings = async () => (await client.admin.storage.verify()).at(-1)?.findings
-  const missing = expect.objectContaining({ kind: 'missing', key: `shared/${name}` })
-  await expect.poll(findings, polling).toContainEqual(missing)
-  await expect.poll(findings, polling).toEqual([])
-  await client.admin.deleteTopic('quiet')
-})
-
 it('a partition is unknown while its leader is down, and resumes unused after a restart', async () => {
   const { leader, partition } = (await status()).partitions.findLast((entry) => entry.leader !== 1)!
   await cluster.broker(leader).kill()
@@ -392,4 +373,22 @@ it('a store that is lost for good is replaced, and receives the backups again', 
   await expect.poll(hasBackup, polling).toBe(true)
   const uploaded = { uploadedEnd: (await client.offsets(topic, 'latest')).get(0) }
   await expect.poll(status, polling).toMatchObject({ problems: [], partitions: [uploaded, {}, {}] })
+})
+
+it('a verification names a lost shared object, whose broker then replaces it', async () => {
+  await client.admin.createTopic('quiet', { partitions: 6, replicas: 1 })
+  await using producer = client.producer()
+  const directory = join(bucket, 'shared')
+  const objects = () => (existsSync(directory) ? readdirSync(directory) : [])
+  const known = objects()
+  const name = await eventually('a shared object is uploaded', async () => {
+    const records = [0, 1, 2, 3, 4, 5].map((partition) => ({ partition, value: 'a' }))
+    await Promise.all(records.map((record) => producer.send({ topic: 'quiet', ...record })))
+    return objects().find((it) => !known.includes(it) && it.endsWith('.runs'))
+  })
+  rmSync(join(directory, name))
+  const findings = async () => (await client.admin.storage.verify()).at(-1)?.findings
+  const missing = expect.objectContaining({ kind: 'missing', key: `shared/${name}` })
+  await expect.poll(findings, polling).toContainEqual(missing)
+  await expect.poll(findings, polling).toEqual([])
 })

@@ -84,7 +84,7 @@ export class StorageAdmin {
       requests: toStoreRequests(options.traffic.requests(), options.traffic.quotas),
     }))
     options.operations.register(replaceSharedObjectsOperation, async ({ corruptKeys }) => ({
-      missingKeys: await options.shared.replaceLost(corruptKeys).catch(ignoreStoreError),
+      missingKeys: await options.shared.replaceLost(new Set(corruptKeys)).catch(ignoreStoreError),
     }))
     serveRepairs(options.operations, options.partitions)
     options.operations.register(reportLossesOperation, async ({ topic, partition, losses }) => {

@@ -191,7 +191,7 @@ it.each(['missing', 'corrupt'])('leaders replace a %s newest object on request',
   const key = objects().at(-1) as string
   const [missing, corrupt] = kind === 'missing' ? [[key], []] : [[], [key]]
   if (kind === 'missing') store.remove(key)
-  expect(await clock.drive(shared.replaceLost(corrupt))).toEqual(missing)
+  expect(await clock.drive(shared.replaceLost(new Set(corrupt)))).toEqual(missing)
   await advance(2 * intervalMs)
   store.remove(key)
   expect(await restore(true)).toMatchObject([{ endOffset: 4n }, { endOffset: 4n }])

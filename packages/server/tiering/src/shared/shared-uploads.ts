@@ -47,7 +47,7 @@ export class SharedUploads {
   /** In the order of their arrival. */
   readonly #sources = new Set<RunSource>()
   /** The objects of this broker that had not expired at the last check. */
-  #uploaded: SharedObject[] = []
+  #uploaded: (SharedObject & { readonly storeId: string | undefined })[] = []
   #upload: Promise<boolean> | undefined
   /** Monotonic. */
   #nextUploadMs = 0
@@ -127,22 +127,24 @@ export class SharedUploads {
    * Makes the leaders upload their runs again if an object of this broker is missing, or among the
    * `corrupt` keys. Resolves with the missing keys. Rejects with ObjectStoreError.
    */
-  async replaceLost(corrupt: readonly string[] = []): Promise<string[]> {
-    const { bucket, clock, logger } = this.#ports
+  async replaceLost(corrupt: ReadonlySet<string> = new Set()): Promise<string[]> {
+    const { bucket, metadata, clock, logger } = this.#ports
     if (this.#uploaded.length === 0) return []
     // A takeover has folded the earlier ones, which are then deleted.
     const ownerEpoch = await bucket.ownerEpoch()
     const uploaded = this.#uploaded.filter((object) => object.ownerEpoch === ownerEpoch)
     const listed = new Set((await listSharedObjects(bucket.store)).map(({ key }) => key))
     const isCurrent = (object: SharedObject) => object.uploadedMs + object.lifetimeMs > clock.now()
-    const keys = uploaded.filter(isCurrent).map(({ key }) => key)
-    const missing = keys.filter((key) => !listed.has(key))
-    const [lost] = [...missing, ...new Set(keys).intersection(new Set(corrupt))]
+    const current = uploaded.filter(isCurrent)
+    const missing = current.filter(({ key }) => !listed.has(key))
+    const lost = missing[0] ?? current.find(({ key }) => corrupt.has(key))
     this.#uploaded = lost === undefined ? this.#uploaded.filter(isCurrent) : []
     if (lost === undefined) return []
     this.lossCount++
-    logger.error('remote-object-lost', { key: lost })
-    return missing
+    logger.error('remote-object-lost', { key: lost.key })
+    // A replacement is not expected to have the objects of the store that was given up.
+    const { remoteStoreId } = metadata.image
+    return missing.filter(({ storeId }) => storeId === remoteStoreId).map(({ key }) => key)
   }
 
   async #uploadObject(intervalMs: number): Promise<boolean> {
@@ -166,7 +168,7 @@ export class SharedUploads {
     const header = { uploadedMs: Math.floor(clock.now()), lifetimeMs, ownerEpoch, stamp }
     const { object, bytes } = buildSharedObject(header, [...runs.values()], random)
     await bucket.store.put(object.key, [bytes])
-    this.#uploaded.push(object)
+    this.#uploaded.push({ ...object, storeId: metadata.image.remoteStoreId })
     for (const [source, { run }] of runs) source.onUploaded(run)
     if (isFull) this.#nextUploadMs = 0
     return true
