@@ -39,7 +39,8 @@ export function canonicalValue(key: ConfigKey, value: string): string {
     : text
 }
 
-function expandUnit({ name }: ConfigKey, text: string): string {
+/** Expands a unit such as `7d` or `1GiB`, if the key has one. */
+export function expandUnit({ name }: Pick<ConfigKey, 'name'>, text: string): string {
   if (name.endsWith('.ms')) return String(parseDuration(text) ?? text)
   return name.endsWith('bytes') ? String(parseSize(text) ?? text) : text
 }

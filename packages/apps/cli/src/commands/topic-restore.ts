@@ -64,11 +64,11 @@ command.action(async (name, options) => {
   }
   await withClient(options, operation, async (client) => {
     const ports = { source, scratch, clock: foregroundClock, random: systemRandom }
-    const stored = await openStoredTopic(ports, name).catch(rethrow)
+    const stored = await openStoredTopic(ports, name, config).catch(rethrow)
     const rows = stored.partitions.map((it, partition) => ({ ...it, topic, partition }))
-    warnOfLosses(stored, rows, config)
+    warnOfLosses(stored, rows)
     const replicationFactor = options.replicas ?? stored.replicationFactor
-    const imported = { ...stored, replicationFactor, configs: { ...stored.configs, ...config } }
+    const imported = { ...stored, replicationFactor }
     const print = progressPrinter()
     const onProgress = (sizeBytes: number) => print(`copied ${formatBytes(sizeBytes)}`)
     await importTopic(client, topic, imported, { validateOnly, onProgress }).catch(rethrow)
@@ -81,13 +81,14 @@ command.action(async (name, options) => {
   })
 })
 
-function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[], overrides: object): void {
+function warnOfLosses({ configs }: StoredTopic, rows: readonly Row[]): void {
   const incomplete = rows.filter(({ isIncomplete }) => isIncomplete).map(formatPartition)
   if (incomplete.length > 0)
     warn(`the store lacks the last records, or all objects, of ${incomplete.join(', ')}`)
   if (configs['remote.log.copy.disable'] === 'true')
     warn('outdated or empty, because remote.log.copy.disable was set')
-  const keepsRetention = !Object.keys(overrides).some((key) => key.startsWith('retention.'))
-  if (keepsRetention && rows.some(({ expiredCount }) => expiredCount > 0n))
-    warn('some records are past the retention; to keep them, add -c retention.ms=-1')
+  if (rows.some(({ expiredCount }) => expiredCount > 0n))
+    warn(
+      'some records are past the retention; to keep them, add -c retention.ms=-1 -c retention.bytes=-1',
+    )
 }

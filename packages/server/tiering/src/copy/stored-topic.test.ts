@@ -21,9 +21,9 @@ async function setUpTopic() {
   const cluster = await setUpSource()
   const { clock, source } = cluster
   const random = new SeededRandom(4)
-  const open = (name = 'orders') => {
+  const open = (name = 'orders', overrides = {}) => {
     const scratch = new SimulatedObjectStore(clock, random).connect()
-    return clock.drive(openStoredTopic({ source, scratch, clock, random }, name))
+    return clock.drive(openStoredTopic({ source, scratch, clock, random }, name, overrides))
   }
   /** Like an import, continues after the last of `batches`, and keeps what it has on a failure. */
   const resume = async (batches: Buffer[] = [], name = 'orders', partition = 1) => {
@@ -51,6 +51,15 @@ function logOf(batches: Buffer[], aborted: Parameters<SegmentBuilder['build']>[1
   log.write(append(clear(log.manifest, 0n), [segment]))
   return log
 }
+
+it('counts the records that are past the retention which the restored topic gets', async () => {
+  const { clock, open } = await setUpTopic()
+  await clock.drive(clock.sleep(2_000))
+  const isExpired = async (overrides: object) =>
+    (await open('orders', overrides)).partitions.some(({ expiredCount }) => expiredCount > 0n)
+  expect(await isExpired({ 'retention.ms': '-1' })).toBe(false)
+  expect(await isExpired({ 'retention.ms': '1s', 'retention.bytes': '-1' })).toBe(true)
+})
 
 it('has the configs, and the partitions that were added since the backup of the metadata', async () => {
   const { store, open, logPrefix } = await setUpTopic()

@@ -2,7 +2,7 @@
 import { mapConcurrently } from '@naru/async'
 import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'
 import { type BackupTopic, recordSourceOf, retentionOf } from '@naru/metadata'
-import { mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
+import { expandUnit, mirrorTruncationConfig, parseMirrorTruncations } from '@naru/model'
 import {
   applyStartOffset,
   applyTruncation,
@@ -60,8 +60,15 @@ export interface StoredPartition {
   read(offset: bigint): AsyncIterable<Buffer>
 }
 
-/** Reads the manifests and the shared objects. Rejects with ObjectStoreError or RemoteLogError. */
-export async function openStoredTopic(ports: StoredTopicPorts, name: string): Promise<StoredTopic> {
+/**
+ * Reads the manifests and the shared objects. `overrides` are the configs that the restored topic
+ * gets instead of its own. Rejects with ObjectStoreError or RemoteLogError.
+ */
+export async function openStoredTopic(
+  ports: StoredTopicPorts,
+  name: string,
+  overrides: StoredTopic['configs'] = {},
+): Promise<StoredTopic> {
   const source = readOnly(ports.source, ports.clock)
   const state = await readSourceState(source)
   const { backup } = state
@@ -75,6 +82,10 @@ export async function openStoredTopic(ports: StoredTopicPorts, name: string): Pr
   )
   const truncations = configs[mirrorTruncationConfig] ?? ''
   const sources = await foldedSources({ ...ports, source }, state, topic)
+  const changes = Object.entries(overrides).map(([name, text]) => {
+    return { name, value: expandUnit({ name }, text.trim()) }
+  })
+  const retention = retentionOf(backup, { ...topic, configs: [...changes, ...topic.configs] })
   const partitions = sources.map((it, partition) => {
     const truncated = applyTruncation(it.folded, parseMirrorTruncations(truncations)[partition])
     const deletion = backup.remoteStartOffsets.findLast(
@@ -82,7 +93,7 @@ export async function openStoredTopic(ports: StoredTopicPorts, name: string): Pr
     )
     const folded = applyStartOffset(truncated, deletion)
     const { startOffset, endOffset, lostEndOffset } = folded
-    const retained = retainedRemoteOffset(folded, retentionOf(backup, topic), ports.clock.now())
+    const retained = retainedRemoteOffset(folded, retention, ports.clock.now())
     return {
       startOffset,
       endOffset,
@@ -101,7 +112,7 @@ export async function openStoredTopic(ports: StoredTopicPorts, name: string): Pr
   return {
     origin: `${placeOf(topic).id}/${lineage.toString(16)}`,
     replicationFactor: topic.replicationFactor,
-    configs: { ...Object.fromEntries(own), ...tiering },
+    configs: { ...Object.fromEntries(own), ...tiering, ...overrides },
     partitions,
   }
 }
