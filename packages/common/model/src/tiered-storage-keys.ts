@@ -34,7 +34,7 @@ export const tieredStorageKeys = [
     min: 100,
     effect: 'supported',
     documentation:
-      'The longest that a committed record waits before its upload to the object store begins.',
+      'The longest that a committed record waits before its upload to the object store begins, or remote.log.manager.task.interval.ms if that is longer. Records after the start of an open transaction also wait for its end.',
   },
   {
     name: 'remote.copy.lag.bytes',

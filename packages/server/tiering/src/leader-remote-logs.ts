@@ -88,7 +88,7 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
       ...start,
       replica,
       objects,
-      jitterMs: () => this.#jitterMs(),
+      maxJitterMs: () => this.#maxJitterMs(),
     })
     if (this.#disposal.signal.aborted) remoteLog.close()
     this.#sweeping ??= this.#sweep().catch(onFatal)
@@ -124,9 +124,8 @@ export class LeaderRemoteLogs implements RemoteLogs, Disposable {
    * Each remote log polls on its own timer. A millisecond of jitter for each further partition
    * bounds the polls per second, and spreads those of logs that were opened together.
    */
-  #jitterMs(): number {
-    const rangeMs = Math.min(this.#running.size - maxPunctualLogs, maxJitterMs)
-    return rangeMs > 0 ? this.#options.random.uint32() % rangeMs : 0
+  #maxJitterMs(): number {
+    return Math.max(0, Math.min(this.#running.size - maxPunctualLogs, maxJitterMs))
   }
 
   #retire(remoteLog: LeaderRemoteLog, topicId: TopicId): void {

@@ -62,8 +62,6 @@ export interface LeaderRemoteLogOptions
   readonly cache: RemoteLogReaderOptions['cache']
   readonly readers: RemoteLogReaderOptions['readers']
   readonly fetchQuota?: RemoteQuota | undefined
-  /** Added to each pause between two rounds. */
-  readonly jitterMs: () => number
   readonly onFatal: (error: unknown) => void
 }
 
@@ -235,7 +233,7 @@ export class LeaderRemoteLog implements RemoteLog {
 
   /** Works until `close`, and retries after failures. */
   async run(): Promise<void> {
-    const { clock, random, settings, jitterMs } = this.#options
+    const { clock, random, settings, maxJitterMs } = this.#options
     const backoff = { initialMs: settings.taskIntervalMs, maxMs: maxBackoffMs, random }
     let failures = 0
     while (!this.#isClosed) {
@@ -250,7 +248,8 @@ export class LeaderRemoteLog implements RemoteLog {
       this.#report(failure)
       failures = failure === undefined ? 0 : failures + 1
       const delayMs = failures > 0 ? backoffMs(backoff, failures - 1) : settings.taskIntervalMs
-      if (!hasMore) await sleep(clock, delayMs + jitterMs(), this.#closing.signal)
+      const jitterMs = maxJitterMs() > 0 ? random.uint32() % maxJitterMs() : 0
+      if (!hasMore) await sleep(clock, delayMs + jitterMs, this.#closing.signal)
     }
   }
 

@@ -24,6 +24,8 @@ export interface UploaderOptions extends Pick<RemoteLogStart, 'id' | 'assignment
   /** Counts the segments that this broker holds in memory. */
   readonly uploads: Semaphore
   readonly shared?: SharedUploads
+  /** Each pause between two rounds has a random part below this. */
+  readonly maxJitterMs: () => number
   readonly replica: TieredReplica
   readonly objects: PartitionObjects
   /** Has the confirmed manifest, while the local log is known to continue it. */

@@ -31,7 +31,9 @@ export interface Batches {
 
 export interface PartitionRunsOptions {
   readonly clock: Clock
-  readonly settings: Pick<TieringSettings, 'segmentBytes'>
+  readonly settings: Pick<TieringSettings, 'segmentBytes' | 'taskIntervalMs'>
+  /** The most that a pause between two rounds adds to the task interval. */
+  readonly maxJitterMs?: () => number
   /** Without it, every upload needs a segment. */
   readonly shared?: SharedUploads | undefined
   readonly replica: TieredReplica
@@ -56,6 +58,8 @@ export class PartitionRuns implements RunSource {
   readonly #options: PartitionRunsOptions
   /** Monotonic time since which the records that are only local have been waiting. */
   #pendingSinceMs: number | undefined
+  /** Monotonic time at which no record was last seen waiting. */
+  #idleMs: number | undefined
   #end: (LogEnd & { base: RunBase }) | undefined
   /** The run that is being uploaded. */
   #read: { base: RunBase; upTo: bigint; startedMs: number } | undefined
@@ -80,11 +84,19 @@ export class PartitionRuns implements RunSource {
     return this.#options.replica.config.tiering.uploadIntervalMs
   }
 
-  /** Zero for the records of an earlier leader, whose waiting time is unknown. */
+  /**
+   * The time until the records are due, because the next round would be too late for them. Zero for
+   * those of an earlier leader, whose waiting time is unknown.
+   */
   get remainingMs(): number {
-    const { replica, manifest } = this.#options
+    const { replica, manifest, settings, maxJitterMs } = this.#options
+    const { uploadIntervalMs } = this
+    const pauseMs = settings.taskIntervalMs + (maxJitterMs?.() ?? 0)
+    // Without the minimum, an interval below one pause would cause uploads without any pause.
+    const minWaitMs = Math.min(uploadIntervalMs, settings.taskIntervalMs / 2)
+    const waitMs = Math.max(uploadIntervalMs - pauseMs, minWaitMs)
     const isInherited = this.endOffset(manifest()) < (replica.leader?.epochStartOffset ?? 0n)
-    return isInherited ? 0 : this.uploadIntervalMs - this.lagMs
+    return isInherited ? 0 : waitMs - this.lagMs
   }
 
   /** The end of what `manifest` and this leader's runs have. */
@@ -92,11 +104,13 @@ export class PartitionRuns implements RunSource {
     return manifest === undefined ? 0n : this.#endOf(manifest).endOffset
   }
 
-  /** Starts or stops the clock of `lagMs`. */
+  /** Starts or stops the clock of `lagMs`. A record may have come just after the last call. */
   observe(manifest: Manifest | undefined): void {
     const { replica, clock } = this.#options
     const isPending = replica.log.confirmedOffset > this.endOffset(manifest)
-    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? clock.monotonic()) : undefined
+    const nowMs = clock.monotonic()
+    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? this.#idleMs ?? nowMs) : undefined
+    if (!isPending) this.#idleMs = nowMs
   }
 
   /** For an upload that began at `startedMs`, and was to reach `upTo`. */

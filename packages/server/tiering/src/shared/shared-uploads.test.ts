@@ -10,6 +10,7 @@ import { assignment, startReplica } from '@naru/replicas/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { MetadataBackupWriter } from '../backup/metadata-backup-writer.ts'
 import { ClusterBucket } from '../cluster-bucket.ts'
+import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import { writeMarker } from '../marker.ts'
 import { ClusterRestorer } from '../restore/cluster-restorer.ts'
@@ -75,14 +76,18 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
   for (const id of ids) replicas.push(await lead(id))
   await advance(intervalMs)
   /** Gives each partition one record in each of `rounds` upload intervals. */
-  async function write(rounds: number, targets = replicas): Promise<void> {
+  async function write(
+    rounds: number,
+    targets = replicas,
+    waitMs = intervalMs + 3 * settings.taskIntervalMs,
+  ): Promise<void> {
     for (let round = 0; round < rounds; round++) {
       for (const replica of targets) {
         const value = Buffer.from(String(replica.log.logEndOffset))
         const record = { key: null, value, headers: [], timestamp: BigInt(Math.floor(clock.now())) }
         appendFromCoordinator(replica, encodeBatch([record]))
       }
-      await advance(intervalMs + 3 * settings.taskIntervalMs)
+      await advance(waitMs)
     }
   }
   const manifestOf = (index: number) =>
@@ -195,6 +200,16 @@ it.each(['missing', 'corrupt'])('leaders replace a %s newest object on request',
   await advance(2 * intervalMs)
   store.remove(key)
   expect(await restore(true)).toMatchObject([{ endOffset: 4n }, { endOffset: 4n }])
+})
+
+it.each([2, 1])('no record of %i partitions waits longer than the interval', async (count) => {
+  const { replicas, write, advance } = await setUp(count)
+  for (let delayMs = 0; delayMs < settings.taskIntervalMs; delayMs += 30) {
+    await advance(delayMs)
+    await write(1, replicas, intervalMs)
+    for (const { remoteLog, log } of replicas)
+      expect((remoteLog as LeaderRemoteLog).uploadedEndOffset).toBe(log.logEndOffset)
+  }
 })
 
 it('partitions get segments when their periods end, and the objects are then deleted', async () => {

@@ -27,7 +27,7 @@ const maxLifetimeMs = 13 * 3_600_000
 /** The leader of a partition that has records to upload. */
 export interface RunSource {
   readonly uploadIntervalMs: number
-  /** The time until its oldest record has waited for that long. */
+  /** The time until it is due, so that its oldest record waits no longer than that. */
   readonly remainingMs: number
   /** Reads about `maxBytes`. Resolves with undefined if it has nothing for that owner epoch. */
   readRun(ownerEpoch: number, maxBytes: number): Promise<LoadedRun | undefined>
