@@ -156,6 +156,11 @@ export class LogDirectory implements AsyncDisposable {
     return this.#health.offline
   }
 
+  /** An append would now never be written, and would make the shutdown count as a crash. */
+  get isClosing(): boolean {
+    return this.#isClosing
+  }
+
   topicIdOf(log: Log): string {
     return (this.#states.get(log) as LogState).topicId
   }

@@ -65,7 +65,8 @@ export function appendFromCoordinator(
   batch: Buffer,
 ): AppendInfo | undefined {
   const leaderReplica = replica.leaderReplica
-  if (leaderReplica === undefined || !replica.isOnline) return undefined
+  if (leaderReplica === undefined || !replica.isOnline || replica.directory.isClosing)
+    return undefined
   // Only accounted for: offset commits are rejected before they reach the coordinator.
   replica.directory.admit(replica.log, batch.length)
   return write(replica, leaderReplica, batch, replica.deps.clock.now())
@@ -93,7 +94,7 @@ export function writableLeader(replica: LocalReplica, acks: Acks): Result<Leader
   const leaderReplica = replica.leaderReplica
   if (!replica.isOnline)
     return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(replica.directory.offline?.message ?? '')
-  if (leaderReplica === undefined) {
+  if (leaderReplica === undefined || replica.directory.isClosing) {
     return kafkaErrors.NOT_LEADER_OR_FOLLOWER.withMessage(
       `Broker ${replica.deps.nodeId} is not the leader of ${replica.log.name}`,
     )
