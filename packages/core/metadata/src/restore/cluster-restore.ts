@@ -163,7 +163,7 @@ function validateAllRunning(image: MetadataImage, voterIds: readonly NodeId[]) {
   const missing = [...unregisteredVoters(image, voterIds), ...inactive.map(({ nodeId }) => nodeId)]
   if (missing.length === 0) return undefined
   return REPLICA_NOT_AVAILABLE.withMessage(
-    `All brokers must be running, but ${missing.join(', ')} is not. Start it, on an empty disk if it has lost its own`,
+    `All brokers must be running, but ${missing.join(', ')} is not. Start it: on an empty disk if it has lost its own, and after naru quorum rejoin if it predates a recovery`,
   )
 }
 

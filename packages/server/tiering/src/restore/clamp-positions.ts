@@ -74,7 +74,8 @@ export async function clampBackup(
   const name = newObjectName(manifest, { kind: 'segment', endOffset: builder.endOffset }, random)
   const { parts, ...segment } = builder.build(name, [], clock.now())
   await objects.store.put(objects.keyOf(name), parts)
-  return { ...append(manifest, [segment]), sequence: manifest.sequence }
+  const { sequence, lostEndOffset } = manifest
+  return { ...append(manifest, [segment]), sequence, lostEndOffset }
 }
 
 /** Replays a partition, and retains only the corrections. */
