@@ -50,6 +50,7 @@ export type { LogEnd, Span } from './shared-runs.ts'
 export {
   addSpan,
   appendFolded,
+  bridgeGap,
   chunksOf,
   continuing,
   endOf,

@@ -1,8 +1,9 @@
 /** Rules S1 to S4: how the runs in shared objects continue a manifest. */
-import { crc32c, DecodeError, max } from '@naru/base'
+import { crc32c, DecodeError, max, type Random } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
-import type { Extent, Manifest, WriterEpoch } from './manifest.ts'
+import { type Extent, type Manifest, noFingerprint, type WriterEpoch } from './manifest.ts'
 import { joinAborted } from './merges.ts'
+import { newObjectName } from './object-names.ts'
 import { SegmentBuilder } from './segment-format.ts'
 import { type LoadedRun, prefixOf, type RemotePartition, type Run } from './shared-format.ts'
 import { append, type UploadedSegment } from './transitions.ts'
@@ -97,19 +98,48 @@ export function appendFolded(
 export function previewFold(manifest: Manifest, spans: readonly Span[], nowMs: number): Manifest {
   let preview = manifest
   for (const span of continuing(manifest, spans)) {
-    const { endOffset, maxTimestamp, epochs, lastFingerprint } = span
-    const extent = {
-      name: previewName,
-      baseOffset: preview.endOffset,
-      endOffset,
-      sizeBytes: BigInt(span.sizeBytes),
-      indexBytes: 1,
-      maxTimestamp,
-      retainedFromMs: maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp,
-    }
+    const { epochs, lastFingerprint } = span
+    const extent = extentAfter(preview, { ...span, name: previewName }, nowMs)
     preview = appendFolded(preview, [{ extent, epochs, lastFingerprint }], span)
   }
   return markUnreached({ ...preview, sequence: manifest.sequence }, spans)
+}
+
+/**
+ * Rule B6: the successor of `manifest` that lists a missing segment in place of lost runs, so that
+ * the next of `spans` continues it. Undefined unless the loss of an object has cut one off.
+ */
+export function bridgeGap(
+  manifest: Manifest,
+  spans: readonly Span[],
+  { nowMs, random }: { readonly nowMs: number; readonly random: Pick<Random, 'bytes'> },
+): Manifest | undefined {
+  if (continuing(manifest, spans).length > 0) return undefined
+  const end = endOf(manifest)
+  const [next] = spans
+    .filter((span) => isNeeded(manifest, span))
+    .filter((span) => span.baseOffset > end.endOffset && span.previousEpoch >= end.lastEpoch)
+    .sort((a, b) => Number(a.baseOffset - b.baseOffset))
+  if (next === undefined) return undefined
+  const endOffset = next.baseOffset
+  const name = newObjectName(manifest, { kind: 'segment', endOffset }, random)
+  const extent = extentAfter(manifest, { ...next, name, endOffset, sizeBytes: 1 }, nowMs)
+  const epochs = [{ epoch: next.previousEpoch, startOffset: end.endOffset }]
+  return appendFolded(manifest, [{ extent, epochs, lastFingerprint: noFingerprint }], {
+    ...next,
+    lastFingerprint: noFingerprint,
+  })
+}
+
+/** An extent without an object. */
+function extentAfter(
+  { endOffset: baseOffset }: Manifest,
+  { name, endOffset, sizeBytes, maxTimestamp }: Span & { readonly name: string },
+  nowMs: number,
+): Extent {
+  const retainedFromMs = maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp
+  const sizes = { sizeBytes: BigInt(sizeBytes), indexBytes: 1 }
+  return { name, baseOffset, endOffset, ...sizes, maxTimestamp, retainedFromMs }
 }
 
 /** Whether `extent` stems from {@link previewFold}, and so has no object. */

@@ -1,16 +1,23 @@
 /** What a takeover makes of the records that are only in shared objects. */
+import { mapConcurrently } from '@naru/async'
+import { wasEmpty } from '@naru/metadata'
 import {
   addSpan,
+  bridgeGap,
+  logsRoot,
   type Manifest,
   markUnreached,
   prefixOf,
   previewFold,
   type Span,
 } from '@naru/remote-log'
+import { retryOnRace } from '../errors.ts'
 import { PartitionObjects } from '../partition-objects.ts'
 import type { RestorePorts } from '../ports.ts'
-import { foldSharedObjects, readIndexes } from './fold.ts'
+import { foldSharedObjects, type Remainder, readIndexes } from './fold.ts'
 import { listSharedObjects } from './shared-objects.ts'
+
+const maxConcurrentWrites = 16
 
 export interface SharedRecords {
   /** The highest leader epoch of a run that no manifest has received. */
@@ -21,7 +28,7 @@ export interface SharedRecords {
 
 /** For a survey: reads the indexes only, and writes nothing. */
 export async function previewSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
-  const { store, clock } = ports
+  const { store } = ports
   const spans = new Map<string, Span[]>()
   let leaderEpoch = 0
   for await (const { object, runs } of readIndexes(store, await listSharedObjects(store), ports)) {
@@ -34,18 +41,29 @@ export async function previewSharedRecords(ports: RestorePorts): Promise<SharedR
   }
   return {
     leaderEpoch,
-    complete: (partition, manifest) =>
-      previewFold(manifest, spans.get(partition.keyOf('')) ?? [], clock.now()),
+    complete(partition, manifest) {
+      const prefix = partition.keyOf('')
+      const known = spans.get(prefix) ?? []
+      let preview = manifest
+      for (let next: Manifest | undefined = manifest; next !== undefined; ) {
+        preview = previewFold({ ...next, sequence: manifest.sequence }, known, ports.clock.now())
+        next = bridge(ports, { prefix, manifest: preview, spans: known })
+      }
+      return preview
+    },
   }
 }
 
 /** Rule S3: the new owner epoch voids all runs, so the manifests must receive them first. */
 export async function foldSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
   const { store } = ports
-  const remainders = await foldSharedObjects(ports, {
-    source: store,
-    targetOf: (partition) => PartitionObjects.of(store, partition),
-  })
+  const fold = () =>
+    foldSharedObjects(ports, {
+      source: store,
+      targetOf: (partition) => PartitionObjects.of(store, partition),
+    })
+  let remainders = await fold()
+  while (await storeBridges(ports, remainders.values())) remainders = await fold()
   return {
     leaderEpoch: 0,
     complete(partition, manifest) {
@@ -54,4 +72,35 @@ export async function foldSharedRecords(ports: RestorePorts): Promise<SharedReco
       return markUnreached(manifest, spans)
     },
   }
+}
+
+/** Resolves with whether a manifest has changed, so that another fold gets further. */
+async function storeBridges(
+  ports: RestorePorts,
+  remainders: Iterable<Remainder>,
+): Promise<boolean> {
+  async function store({ spans, ...partition }: Remainder): Promise<boolean> {
+    const objects = PartitionObjects.of(ports.store, partition)
+    const stored = await objects.readManifest()
+    const bridged = stored && bridge(ports, { prefix: prefixOf(partition), ...stored, spans })
+    if (bridged !== undefined) await objects.writeManifest(bridged, stored?.version)
+    return bridged !== undefined
+  }
+  const intact = [...remainders].filter(({ failure }) => failure === undefined)
+  const results = await mapConcurrently(intact, maxConcurrentWrites, (remainder) =>
+    retryOnRace(() => store(remainder)),
+  )
+  return results.includes(true)
+}
+
+/**
+ * Keeps the runs after a lost object, unless disks may still have its records. A backup ends there,
+ * because its later records are no state without the lost ones.
+ */
+function bridge(
+  { metadata, clock, random }: RestorePorts,
+  { prefix, manifest, spans }: { prefix: string; manifest: Manifest; spans: readonly Span[] },
+): Manifest | undefined {
+  if (!prefix.startsWith(logsRoot) || !wasEmpty(metadata.image)) return undefined
+  return bridgeGap(manifest, spans, { nowMs: clock.now(), random })
 }

@@ -14,7 +14,9 @@ import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
 import { writeMarker } from '../marker.ts'
 import { ClusterRestorer } from '../restore/cluster-restorer.ts'
+import type { RestoredPartition } from '../restore/restore-report.ts'
 import { remoteLogStatus } from '../status/remote-log-status.ts'
+import { offsetsOf } from '../testing/stored-log.ts'
 import { currentLeadership, TestBroker } from '../testing/test-broker.ts'
 import { SharedObjectDeleter } from './shared-object-deleter.ts'
 import { SharedUploads } from './shared-uploads.ts'
@@ -96,7 +98,7 @@ async function setUp(count: number, uploadsPerSegment = 40_000) {
   const valuesOf = (index: number) =>
     manifestOf(index).extents.flatMap(({ name, sizeBytes }) => {
       const bytes = store.read(`logs/${ids[index]}/0/${name}`)?.subarray(0, Number(sizeBytes))
-      const records = [...batchesOf(bytes as Buffer)].flatMap((batch) => recordsOf(batch))
+      const records = [...batchesOf(bytes ?? Buffer.alloc(0))].flatMap((batch) => recordsOf(batch))
       return records.map(({ value }) => Number(String(value)))
     })
   /** Resolves with partition 0 of each topic, or with the error. */
@@ -147,13 +149,24 @@ it('a restore brings back the records that only shared objects have', async () =
   expect([valuesOf(0), valuesOf(1)]).toEqual([upTo(5), upTo(5)])
 })
 
-it.each([true, false])('a restore ends before a lost object (dry run: %s)', async (isDryRun) => {
-  const { store, write, restore, objects } = await setUp(2)
-  await write(5)
-  store.remove(objects()[2] as string)
-  const partition = { endOffset: 2n, lostEndOffset: 5n }
-  expect(await restore(isDryRun)).toMatchObject([partition, partition])
-})
+it.each([[[2]], [[0]], [[1, 2, 4]], [[0, 3, 5]]])(
+  'a restore keeps the records around the lost objects %j',
+  async (lost) => {
+    const { store, write, restore, objects, valuesOf } = await setUp(2)
+    await write(6)
+    for (const key of objects().filter((_, index) => lost.includes(index))) store.remove(key)
+    const kept = upTo(6).filter((offset) => !lost.includes(offset))
+    const end = Math.max(...kept) + 1
+    for (const isDryRun of [true, false]) {
+      const [first, second] = (await restore(isDryRun)) as RestoredPartition[]
+      expect(second).toMatchObject({ endOffset: BigInt(end), lostEndOffset: 0n })
+      expect(offsetsOf(first?.damagedRanges ?? [])).toEqual(
+        lost.filter((it) => it < end).map(BigInt),
+      )
+    }
+    expect([valuesOf(0), valuesOf(1)]).toEqual([kept, kept])
+  },
+)
 
 it.each([8, -1])('a restore refuses an object that is corrupt at byte %i', async (position) => {
   const { store, write, restore, objects } = await setUp(2)

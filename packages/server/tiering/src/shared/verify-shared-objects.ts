@@ -42,7 +42,7 @@ export async function* verifySharedObjects(
     const stored = await PartitionObjects.of(store, key).readManifest().catch(ignoreLoss)
     const preview = stored && previewFold({ ...stored.manifest, lostEndOffset: 0n }, spans, 0)
     if (preview === undefined || preview.lostEndOffset === 0n) continue
-    const reason = `A shared object is lost: a restore would end ${prefix} at offset ${preview.endOffset}, expected ${preview.lostEndOffset}. Its leader uploads the records again`
+    const reason = `A shared object is lost: ${prefix} has a gap at offset ${preview.endOffset}, and ends at ${preview.lostEndOffset}. Its leader uploads the records again`
     yield { kind: 'missing', key: sharedRoot, reason }
   }
 }
