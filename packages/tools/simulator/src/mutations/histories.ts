@@ -175,4 +175,18 @@ export const historyMutations: readonly Mutation[] = [
     to: 'false && isLeftover',
     detectedBy: `${tiering}/backup/partition-backup.test.ts`,
   },
+  {
+    rule: 'B6: a restore keeps the runs after a lost object',
+    file: `${tiering}/shared/shared-records.ts`,
+    from: 'return results.includes(true)',
+    to: 'return false',
+    detectedBy: `${tiering}/shared/shared-uploads.test.ts`,
+  },
+  {
+    rule: 'H1: a clean stop has no late append',
+    file: 'packages/server/replicas/src/partitions/leader-append.ts',
+    from: 'undefined || replica.directory.isClosing) {',
+    to: 'undefined) {',
+    detectedBy: 'packages/server/replicas/src/partitions/leader-append.test.ts',
+  },
 ]
