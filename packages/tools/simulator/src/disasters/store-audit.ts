@@ -175,10 +175,11 @@ export class StoreAudit {
     this.#topics = new Map(topics.map((topic) => [topic.topicId, topic]))
     this.#topicsAuthor = origin.author
     const deleted = (backup?.deletedTopicIds ?? []).filter((topicId) => previous.has(topicId))
-    // A later history that brings the topic back may find its records, but need not keep them.
+    // A later history that brings the topic back need not keep its records, nor its last configs.
     for (const topicId of deleted.filter((id) => this.#deletedIds.has(id))) {
-      const loss = { kind: 'records', topicId, partition: -1, fromOffset: 0n } as const
-      this.#agreed = [...this.#agreed, { ...loss, author: origin.author + 1 }]
+      const loss = { topicId, author: origin.author + 1 }
+      const records = { ...loss, kind: 'records', partition: -1, fromOffset: 0n } as const
+      this.#agreed = [...this.#agreed, records, { ...loss, kind: 'metadata' }]
     }
     // The store was rolled back to a history that the one on the disks has already replaced.
     if (writer === undefined || previousAuthor < writer.copiedIndex) return
