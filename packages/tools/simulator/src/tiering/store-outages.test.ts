@@ -223,7 +223,7 @@ it("a follower's disk that is short of space loses records that only shared obje
   test.append(Buffer.alloc(300 << 10))
   await until(() => store.keys('shared/').some((key) => Number(store.read(key)?.length) > 1 << 18))
   expect([leader().remoteLog?.range?.endOffset, log.logEndOffset]).toEqual([1n, 2n])
-  for (const { disk } of cluster.disksOf(follower)) disk.usableBytes = 512 << 20
+  for (const { disk } of cluster.disksOf(follower)) disk.usableBytes = 128 << 20
   await until(() => log.sizeBytes === 0)
   expect([leader().remoteLog?.range?.endOffset, logStartOffsetOf(leader())]).toEqual([2n, 0n])
   killAll()
