@@ -13,7 +13,11 @@ const previewName = 'shared'
 const maxSegmentPeriodMs = 12 * 3_600_000
 
 /** One run, or several consecutive ones of the same leader. */
-export type Span = WriterEpoch & Omit<Run, keyof RemotePartition | 'aborted'>
+export type Span = WriterEpoch &
+  Omit<Run, keyof RemotePartition | 'aborted'> & {
+    /** The `maxTimestamp` of the first of several runs. */
+    readonly firstTimestamp?: bigint
+  }
 
 /** Where a remote log ends. */
 export interface LogEnd {
@@ -72,6 +76,7 @@ export function addSpan(spans: Span[], span: Span): void {
     endOffset: span.endOffset,
     sizeBytes: last.sizeBytes + span.sizeBytes,
     maxTimestamp: max(last.maxTimestamp, span.maxTimestamp),
+    firstTimestamp: last.firstTimestamp ?? last.maxTimestamp,
     epochs: [...last.epochs, ...span.epochs.filter(({ epoch }) => epoch > lastEpoch)],
     lastFingerprint: span.lastFingerprint,
   }
@@ -123,7 +128,10 @@ export function bridgeGap(
   if (next === undefined) return undefined
   const endOffset = next.baseOffset
   const name = newObjectName(manifest, { kind: 'segment', endOffset }, random)
-  const extent = extentAfter(manifest, { ...next, name, endOffset, sizeBytes: 1 }, nowMs)
+  // A search for a later time must not stop at the missing segment.
+  const maxTimestamp = next.firstTimestamp ?? next.maxTimestamp
+  const lost = { name, endOffset, sizeBytes: 1, maxTimestamp }
+  const extent = extentAfter(manifest, lost, nowMs)
   const epochs = [{ epoch: next.previousEpoch, startOffset: end.endOffset }]
   return appendFolded(manifest, [{ extent, epochs, lastFingerprint: noFingerprint }], {
     ...next,
@@ -134,7 +142,12 @@ export function bridgeGap(
 /** An extent without an object. */
 function extentAfter(
   { endOffset: baseOffset }: Manifest,
-  { name, endOffset, sizeBytes, maxTimestamp }: Span & { readonly name: string },
+  {
+    name,
+    endOffset,
+    sizeBytes,
+    maxTimestamp,
+  }: Pick<Span, 'endOffset' | 'sizeBytes' | 'maxTimestamp'> & { readonly name: string },
   nowMs: number,
 ): Extent {
   const retainedFromMs = maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp

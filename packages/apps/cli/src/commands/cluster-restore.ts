@@ -119,7 +119,7 @@ function formatReport(report: RestoreReport): string {
     'missing from the store, and therefore empty': missingPartitions(report),
     'last records missing or corrupt, and given up (if the store is a replica, let it catch up first)':
       lostTails(report),
-    'missing or corrupt, so consumers stop there until you put the objects back or run naru storage repair':
+    'missing or corrupt, so consumers stop there until you run naru storage repair (or put the objects back first; if the store is a replica, let it catch up)':
       damagedRanges(report),
     'segments that an interrupted upload or an outdated manifest has left unlisted, to be deleted':
       unlistedSegments(report),

@@ -4,11 +4,13 @@ import { wasEmpty } from '@naru/metadata'
 import {
   addSpan,
   bridgeGap,
+  continuing,
   logsRoot,
   type Manifest,
   markUnreached,
   prefixOf,
   previewFold,
+  type RemotePartition,
   type Span,
 } from '@naru/remote-log'
 import { retryOnRace } from '../errors.ts'
@@ -57,13 +59,23 @@ export async function previewSharedRecords(ports: RestorePorts): Promise<SharedR
 /** Rule S3: the new owner epoch voids all runs, so the manifests must receive them first. */
 export async function foldSharedRecords(ports: RestorePorts): Promise<SharedRecords> {
   const { store } = ports
-  const fold = () =>
-    foldSharedObjects(ports, {
+  const objects = await listSharedObjects(store)
+  const targetOf = (partition: RemotePartition) => PartitionObjects.of(store, partition)
+  const remainders = new Map(await foldSharedObjects(ports, { source: store, objects, targetOf }))
+  for (let open = [...remainders.values()]; open.length > 0; ) {
+    const bridged = await storeBridges(ports, open)
+    const keys = new Set(bridged.flatMap(({ keys }) => [...keys]))
+    const prefixes = new Set(bridged.map(prefixOf))
+    const rest = await foldSharedObjects(ports, {
       source: store,
-      targetOf: (partition) => PartitionObjects.of(store, partition),
+      objects: objects.filter(({ key }) => keys.has(key)),
+      targetOf: (partition) =>
+        prefixes.has(prefixOf(partition)) ? targetOf(partition) : undefined,
     })
-  let remainders = await fold()
-  while (await storeBridges(ports, remainders.values())) remainders = await fold()
+    for (const prefix of prefixes) remainders.delete(prefix)
+    for (const [prefix, remainder] of rest) remainders.set(prefix, remainder)
+    open = [...rest.values()]
+  }
   return {
     leaderEpoch: 0,
     complete(partition, manifest) {
@@ -74,23 +86,24 @@ export async function foldSharedRecords(ports: RestorePorts): Promise<SharedReco
   }
 }
 
-/** Resolves with whether a manifest has changed, so that another fold gets further. */
+/** Resolves with those of `remainders` that another fold gets further with. */
 async function storeBridges(
   ports: RestorePorts,
-  remainders: Iterable<Remainder>,
-): Promise<boolean> {
-  async function store({ spans, ...partition }: Remainder): Promise<boolean> {
+  remainders: readonly Remainder[],
+): Promise<Remainder[]> {
+  async function store({ spans, failure, ...partition }: Remainder): Promise<boolean> {
     const objects = PartitionObjects.of(ports.store, partition)
-    const stored = await objects.readManifest()
-    const bridged = stored && bridge(ports, { prefix: prefixOf(partition), ...stored, spans })
-    if (bridged !== undefined) await objects.writeManifest(bridged, stored?.version)
-    return bridged !== undefined
+    const stored = failure === undefined ? await objects.readManifest() : undefined
+    if (stored === undefined) return false
+    const bridged = bridge(ports, { prefix: prefixOf(partition), ...stored, spans })
+    if (bridged !== undefined) await objects.writeManifest(bridged, stored.version)
+    // Another run, or a write that has timed out, may have stored the bridge.
+    return continuing(bridged ?? stored.manifest, spans).length > 0
   }
-  const intact = [...remainders].filter(({ failure }) => failure === undefined)
-  const results = await mapConcurrently(intact, maxConcurrentWrites, (remainder) =>
+  const results = await mapConcurrently(remainders, maxConcurrentWrites, (remainder) =>
     retryOnRace(() => store(remainder)),
   )
-  return results.includes(true)
+  return remainders.filter((_, index) => results[index])
 }
 
 /**

@@ -168,6 +168,20 @@ it.each([[[2]], [[0]], [[1, 2, 4]], [[0, 3, 5]]])(
   },
 )
 
+it('a restore keeps the records after a lost object if it repeats its writes', async () => {
+  const { store, write, restore, objects, valuesOf, manifestOf } = await setUp(2)
+  await write(4)
+  store.remove(objects()[0] as string)
+  store.faults = { ...store.faults, retryChance: 0.5 }
+  await restore(false)
+  expect([valuesOf(0), valuesOf(1)]).toEqual([
+    [1, 2, 3],
+    [1, 2, 3],
+  ])
+  const [missing, kept] = manifestOf(0).extents
+  expect(missing?.maxTimestamp).toBeLessThan(kept?.maxTimestamp ?? 0n)
+})
+
 it.each([8, -1])('a restore refuses an object that is corrupt at byte %i', async (position) => {
   const { store, write, restore, objects } = await setUp(2)
   await write(2)

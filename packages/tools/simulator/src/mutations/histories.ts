@@ -178,8 +178,8 @@ export const historyMutations: readonly Mutation[] = [
   {
     rule: 'B6: a restore keeps the runs after a lost object',
     file: `${tiering}/shared/shared-records.ts`,
-    from: 'return results.includes(true)',
-    to: 'return false',
+    from: '=> results[index])',
+    to: '=> false)',
     detectedBy: `${tiering}/shared/shared-uploads.test.ts`,
   },
   {
