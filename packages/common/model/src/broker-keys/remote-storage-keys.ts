@@ -33,7 +33,7 @@ export const remoteStorageKeys = [
     default: '1000',
     min: 1,
     documentation:
-      'How often the leader of a tiered partition checks for records to upload. A broker that leads more than 1,000 adds a random delay of up to 30 s.',
+      'How often the leader of a tiered partition checks for records to upload. A broker that leads more than 1,000 adds a random delay of up to 1 ms for each further one, and at most 30 s. An upload can be late by twice the part of that which exceeds an eighth of its interval.',
   },
   {
     name: copyQuotaKey,

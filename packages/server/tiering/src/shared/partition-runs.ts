@@ -21,6 +21,9 @@ const maxRunShare = 1 / 4
 /** Shared objects are uploaded one at a time. A partition waits this long for room in one. */
 const maxSharingDelayMs = 30_000
 
+/** Allowing for more jitter would make records due at once, each with an object of its own. */
+const maxJitterShare = 1 / 8
+
 /** Batches in the form that the store has. */
 export interface Batches {
   readonly builder: SegmentBuilder
@@ -89,12 +92,11 @@ export class PartitionRuns implements RunSource {
    * those of an earlier leader, whose waiting time is unknown.
    */
   get remainingMs(): number {
-    const { replica, manifest, settings, maxJitterMs } = this.#options
+    const { replica, manifest, settings } = this.#options
     const { uploadIntervalMs } = this
-    const pauseMs = settings.taskIntervalMs + (maxJitterMs?.() ?? 0)
     // Without the minimum, an interval below one pause would cause uploads without any pause.
     const minWaitMs = Math.min(uploadIntervalMs, settings.taskIntervalMs / 2)
-    const waitMs = Math.max(uploadIntervalMs - pauseMs, minWaitMs)
+    const waitMs = Math.max(uploadIntervalMs - this.#pauseMs, minWaitMs)
     const isInherited = this.endOffset(manifest()) < (replica.leader?.epochStartOffset ?? 0n)
     return isInherited ? 0 : waitMs - this.lagMs
   }
@@ -109,7 +111,8 @@ export class PartitionRuns implements RunSource {
     const { replica, clock } = this.#options
     const isPending = replica.log.confirmedOffset > this.endOffset(manifest)
     const nowMs = clock.monotonic()
-    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? this.#idleMs ?? nowMs) : undefined
+    const arrivalMs = Math.max(this.#idleMs ?? nowMs, nowMs - this.#pauseMs)
+    this.#pendingSinceMs = isPending ? (this.#pendingSinceMs ?? arrivalMs) : undefined
     if (!isPending) this.#idleMs = nowMs
   }
 
@@ -190,6 +193,13 @@ export class PartitionRuns implements RunSource {
     this.#end = { ...endOf(run), base: this.#read.base }
     this.uploadedBytes += run.sizeBytes
     this.recordUpload(manifest, this.#read)
+  }
+
+  /** The time between two rounds that the upload interval allows for. */
+  get #pauseMs(): number {
+    const { settings, maxJitterMs } = this.#options
+    const jitterMs = Math.min(maxJitterMs?.() ?? 0, maxJitterShare * this.uploadIntervalMs)
+    return settings.taskIntervalMs + jitterMs
   }
 
   #endOf(manifest: Manifest): LogEnd {
