@@ -60,6 +60,8 @@ export class StoreAudit {
   readonly #initialTopics = new Map<History, ReadonlyMap<string, StoredTopic>>()
   /** By history and topic id, the last version of the configs that had a retention limit. */
   readonly #limits = new Map<string, number>()
+  /** The deletions of any backup of the metadata, which a choice of the disks replaces. */
+  readonly #deletions = new Map<string, { startOffset: bigint; author: number }>()
   #violation: unknown
 
   /** `histories` grows, oldest first. `deletedIds` has the topics that a client wants deleted. */
@@ -174,6 +176,8 @@ export class StoreAudit {
     })
     this.#topics = new Map(topics.map((topic) => [topic.topicId, topic]))
     this.#topicsAuthor = origin.author
+    for (const { remoteLogId, partition, startOffset } of backup?.remoteStartOffsets ?? [])
+      this.#deletions.set(`${remoteLogId}/${partition}`, { startOffset, author: origin.author })
     const deleted = (backup?.deletedTopicIds ?? []).filter((topicId) => previous.has(topicId))
     // A later history that brings the topic back need not keep its records, nor its last configs.
     for (const topicId of deleted.filter((id) => this.#deletedIds.has(id))) {
@@ -235,10 +239,10 @@ export class StoreAudit {
     // A deletion must spare the records of a later history that has brought the topic back.
     const isDeleted = this.#deletedIds.has(topicId) && writer.image.deletedIds.has(topicId)
     if (isDeleted && old.author <= writer.index) return
-    const startOffset = this.#mayExpire(writer, topicId)
-      ? log.startOffset
-      : this.#deletedBefore(log)
-    const expected = old.entries.filter((it) => it.offset >= startOffset && !isRevived(it, writer))
+    const startOffset = this.#mayExpire(writer, topicId) ? log.startOffset : 0n
+    const expected = old.entries.filter(
+      (it) => it.offset >= startOffset && !this.#isDeleted(log, it) && !isRevived(it, writer),
+    )
     const [lost] = missingEntries(expected, log.entries, { isCompacted: isBackup })
     const mayEndEarlier =
       old.endOffset < previous.endOffset || old.entries.some((it) => isRevived(it, writer))
@@ -251,11 +255,9 @@ export class StoreAudit {
   }
 
   /** A takeover applies the deletions that the previous owner has recorded during an outage. */
-  #deletedBefore({ logId, partition }: LogLocation): bigint {
-    const bytes = this.#store.read(metadataKey)
-    const recorded = bytes ? storedMetadataCodec.decode(bytes).backup.remoteStartOffsets : []
-    const entry = recorded.findLast((it) => it.remoteLogId === logId && it.partition === partition)
-    return entry?.startOffset ?? 0n
+  #isDeleted({ logId, partition }: LogLocation, entry: StoredLog['entries'][number]): boolean {
+    const { startOffset = 0n, author = 0 } = this.#deletions.get(`${logId}/${partition}`) ?? {}
+    return entry.offset < startOffset && entry.author <= author
   }
 
   /** A retention limit does not count if the store had a later change of the configs. */
