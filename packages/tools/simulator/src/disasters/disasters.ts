@@ -36,6 +36,7 @@ export class Disasters {
   /** For each history that was in service, its copies. Oldest first. */
   readonly #diskCopies: ClusterCopy[][] = []
   /** Each rolls the store back. */
+  readonly #cleanCopies = new Set<ClusterCopy>()
   readonly #storeCopies: (() => void)[] = []
 
   constructor(world: World) {
@@ -53,6 +54,7 @@ export class Disasters {
       if (isStopped) await this.#stopCleanly()
       world.coverage.push(`copy: ${isStopped ? 'after a clean stop' : 'while running'}`)
       copies.push(this.#copyAll())
+      if (isStopped) this.#cleanCopies.add(copies.at(-1) as ClusterCopy)
       world.start(current)
       await world.waitFor('the brokers restart', () =>
         current.servingBrokers.length < current.nodes.length ? ['a broker has not started'] : [],
@@ -130,6 +132,11 @@ export class Disasters {
     const medium = isUndeclared ? 'snapshot' : random.pick<Medium>(['files', 'declared snapshot'])
     this.#install(copies, medium)
     if (isUndeclared) world.undeclared = history
+    const voters = copies.filter(({ node }) => node.id <= history.options.voters)
+    const latest = sets?.findLast((set) => voters.some((copy) => set.includes(copy))) ?? []
+    // Undeclared copies of a clean stop count as a move until an observer with a later one starts.
+    if (medium === 'files' && this.#cleanCopies.has(latest))
+      history.forgetWrites((write) => !latest.some(({ writes }) => writes.includes(write)))
     const origin = isEarlier ? 'an earlier history' : 'the last history'
     world.coverage.push(`disks: ${medium}, ${isMixed ? 'mixed ages' : 'one age'}, of ${origin}`)
   }
