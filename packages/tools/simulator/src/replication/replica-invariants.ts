@@ -231,6 +231,9 @@ export class ReplicaInvariants {
     }
     const { lastIndex, image } = this.#cluster.committedMetadata
     if (lastIndex === this.#checkedIndex) return
+    // A controller can apply entries before it writes them, and before `image` has them.
+    const applied = this.#cluster.brokers.map(({ incarnation }) => incarnation.runtime?.lastIndex)
+    if (applied.some((index = 0n) => index > lastIndex)) return
     this.#checkedIndex = lastIndex
     for (const { partitions } of image.topics.values()) {
       for (const state of partitions) this.#checkState(state)
