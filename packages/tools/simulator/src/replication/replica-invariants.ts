@@ -78,6 +78,18 @@ export class ReplicaInvariants {
     return state?.directories[state.replicas.indexOf(nodeId)] !== dataDisk.id
   }
 
+  /** Whether a slow disk has completed the creation of a log after that of its successor. */
+  isSuperseded(location: ReplicaLocation): boolean {
+    const { nodeId, topicId, name } = location
+    const partition = Number(name.slice(name.lastIndexOf('-') + 1))
+    const existing = this.#trackers.get(keyOf(nodeId, topicId, partition))
+    const data = existing?.log && this.#disks.get(existing)
+    const state =
+      this.#cluster.committedMetadata.image.topicsById.get(topicId)?.partitions[partition]
+    const assignedId = state?.directories[state.replicas.indexOf(nodeId)]
+    return data !== undefined && data !== location.data && data.id === assignedId
+  }
+
   trackerOf(
     { nodeId, topicId, name, data: dataDisk }: ReplicaLocation,
     shadow: LogShadow,

@@ -212,6 +212,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
     // Stray logs are never used, so they are not tracked.
     const location = { nodeId, topicId, name: log.name, data: dataDisk }
     if (!isAssigned && this.invariants.isStray(location)) return
+    if (isCreated && this.invariants.isSuperseded(location)) return
     const partition = Number(log.name.slice(log.name.lastIndexOf('-') + 1))
     const committed = this.invariants.committedOf(topicId, partition)
     const shadow = isCreated
