@@ -106,6 +106,7 @@ export class BucketAudit {
     )
     // A fold completes the uploads of the manifest's owner, whichever cluster runs it.
     if (!isFold(name, change)) this.#writers.set(key, writer)
+    else if (after !== undefined) this.#onFolded(prefix, manifestCodec.decode(after))
     if (key === metadataKey && after !== undefined) this.#onMetadata(after, writer)
     else if (name === 'manifest') this.#onManifest(prefix, change, writer)
   }
@@ -138,6 +139,12 @@ export class BucketAudit {
     const topicId = this.#topicIds.get(id)
     if (topicId !== undefined)
       invariants.committedOf(topicId, Number(prefix.split('/').at(-2))).uploadedBefore = endOffset
+  }
+
+  /** The fold may have found an object that was in flight when the marker was taken. */
+  #onFolded(prefix: string, { ownerEpoch, endOffset }: Manifest): void {
+    if (ownerEpoch > 0) return
+    this.confirmedEnds.set(prefix, max(this.confirmedEnds.get(prefix) ?? 0n, endOffset))
   }
 
   #confirm(prefix: string): void {
