@@ -109,13 +109,20 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
 
 /**
  * Whether a cluster that still ran has uploaded other records than the disks have, too late for the
- * dry run. The choice of the store applies to those too, and replaces their topic.
+ * dry run. The choice of the store applies to those too, and replaces their topic. So it does for the
+ * records of a partition that the disks of a compacted topic lack.
  */
 function hasDivergedSinceDryRun({ current, audit }: World, topicId: string): boolean {
   const copied = current.writes.filter(
     ({ name, history }) => name.topicId === topicId && history < current.index,
   )
   const since = { author: current.index, sinceMs: current.storeChosenMs }
+  const { name = '', partitions = [] } = current.image.topicsById.get(topicId) ?? {}
+  const isAdded = (partition: number) =>
+    copied.every((write) => write.name.partition !== partition) &&
+    audit.uploadsSince({ topicId, partition }, since).some((it) => it.author < current.index)
+  if (isCompacted(current.image, name) && partitions.some((it) => isAdded(it.partition)))
+    return true
   return copied.some(({ name, offset, content }) =>
     audit.uploadsSince(name, since).some((it) => it.offset === offset && it.content !== content),
   )
