@@ -120,7 +120,7 @@ function hasDivergedSinceDryRun({ current, audit }: World, topicId: string): boo
   const { name = '', partitions = [] } = current.image.topicsById.get(topicId) ?? {}
   const isAdded = (partition: number) =>
     copied.every((write) => write.name.partition !== partition) &&
-    audit.uploadsSince({ topicId, partition }, since).some((it) => it.author < current.index)
+    audit.uploadsSince({ topicId, partition }, since).length > 0
   if (isCompacted(current.image, name) && partitions.some((it) => isAdded(it.partition)))
     return true
   return copied.some(({ name, offset, content }) =>

@@ -69,25 +69,25 @@ export class ReplicaInvariants {
    * Whether this is a stray copy: its disk was offline when it should have been deleted, and the
    * replica has since been assigned to another disk.
    */
-  isStray({ nodeId, topicId, name, data: dataDisk }: ReplicaLocation): boolean {
-    const partition = Number(name.slice(name.lastIndexOf('-') + 1))
-    const existing = this.#trackers.get(keyOf(nodeId, topicId, partition))
-    if (existing === undefined || this.#disks.get(existing) === dataDisk) return false
-    const state =
-      this.#cluster.committedMetadata.image.topicsById.get(topicId)?.partitions[partition]
-    return state?.directories[state.replicas.indexOf(nodeId)] !== dataDisk.id
+  isStray(location: ReplicaLocation): boolean {
+    const { data, assignedId } = this.#placementOf(location)
+    return data !== undefined && data !== location.data && assignedId !== location.data.id
   }
 
   /** Whether a slow disk has completed the creation of a log after that of its successor. */
   isSuperseded(location: ReplicaLocation): boolean {
-    const { nodeId, topicId, name } = location
+    const { log, data, assignedId } = this.#placementOf(location)
+    return log !== undefined && data !== location.data && data?.id === assignedId
+  }
+
+  /** The tracked log of a replica, its disk, and the directory that the metadata assigns. */
+  #placementOf({ nodeId, topicId, name }: ReplicaLocation) {
     const partition = Number(name.slice(name.lastIndexOf('-') + 1))
-    const existing = this.#trackers.get(keyOf(nodeId, topicId, partition))
-    const data = existing?.log && this.#disks.get(existing)
+    const tracker = this.#trackers.get(keyOf(nodeId, topicId, partition))
     const state =
       this.#cluster.committedMetadata.image.topicsById.get(topicId)?.partitions[partition]
     const assignedId = state?.directories[state.replicas.indexOf(nodeId)]
-    return data !== undefined && data !== location.data && data.id === assignedId
+    return { log: tracker?.log, data: tracker && this.#disks.get(tracker), assignedId }
   }
 
   trackerOf(
@@ -242,14 +242,12 @@ export class ReplicaInvariants {
       if (broker.incarnation.process.state === 'dead') this.#watched.delete(broker)
     }
     const { lastIndex, image } = this.#cluster.committedMetadata
-    if (lastIndex === this.#checkedIndex) return
     // A controller can apply entries before it writes them, and before `image` has them.
-    const applied = this.#cluster.brokers.map(({ incarnation }) => incarnation.runtime?.lastIndex)
-    if (applied.some((index = 0n) => index > lastIndex)) return
+    const isAhead = (it: SimulatedBroker) => (it.incarnation.runtime?.lastIndex ?? 0n) > lastIndex
+    if (lastIndex === this.#checkedIndex || this.#cluster.brokers.some(isAhead)) return
     this.#checkedIndex = lastIndex
-    for (const { partitions } of image.topics.values()) {
+    for (const { partitions } of image.topics.values())
       for (const state of partitions) this.#checkState(state)
-    }
   }
 
   /** Yields each tracked replica of the partition with its node id. */
