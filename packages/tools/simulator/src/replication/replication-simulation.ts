@@ -171,7 +171,11 @@ class ReplicationSimulation implements ClusterSimulation {
     const taskIntervalMs = Number(
       brokerSettings?.['remote.log.manager.task.interval.ms'] ?? Number.POSITIVE_INFINITY,
     )
-    const maxEvents = (maxIdleEventRate + (tieringTasks * 1_000) / taskIntervalMs) * nodes
+    const { remoteLogIds, topicsById } = cluster.committedMetadata.image
+    // The leader of each tiered partition has a timer of its own.
+    const tiered = [...remoteLogIds.keys()].flatMap((id) => topicsById.get(id)?.partitions ?? [])
+    const tasks = tieringTasks * nodes + tiered.length
+    const maxEvents = maxIdleEventRate * nodes + (tasks * 1_000) / taskIntervalMs
     // A compaction backlog may take longer to drain, whereas a busy loop never ends.
     const drainDeadlineMs = cluster.clock.monotonic() + recoveryTimeoutMs
     let sample = await this.#sampleIdle()
