@@ -124,8 +124,10 @@ async function reportSharedObjects(
   const corruptKeys = findings.filter(({ kind }) => kind === 'corrupt').map(({ key }) => key)
   const ask = async (nodeId: NodeId): Promise<Finding[]> => {
     const response = await operations.call(nodeId, replaceSharedObjectsOperation, { corruptKeys })
-    const reason = `Broker ${nodeId} uploads its records again`
-    return (response?.missingKeys ?? []).map((key) => ({ kind: 'missing', key, reason }))
+    return (response?.missingKeys ?? []).map((key) => {
+      const reason = `Object ${key} is missing. Broker ${nodeId} uploads its records again`
+      return { kind: 'missing', key, reason }
+    })
   }
   return (await Promise.all(unfencedBrokerIds(metadata.image).map(ask))).flat()
 }
