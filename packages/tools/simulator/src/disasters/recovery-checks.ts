@@ -109,8 +109,8 @@ async function checkPartition(world: World, name: TopicIdPartition): Promise<voi
 
 /**
  * Whether a cluster that still ran has uploaded other records than the disks have, too late for the
- * dry run. The choice of the store applies to those too, and replaces their topic. So it does for the
- * records of a partition that the disks of a compacted topic lack.
+ * dry run. The choice of the store applies to those too, and replaces their topic. The records of a
+ * partition that the disks lack replace a compacted topic in the same way.
  */
 function hasDivergedSinceDryRun({ current, audit }: World, topicId: string): boolean {
   const copied = current.writes.filter(
