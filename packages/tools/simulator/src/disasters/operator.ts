@@ -58,7 +58,8 @@ async function restoreCluster(world: World, { restorer }: SimulatedBroker, statu
   if (!/(with|run) naru cluster restore/i.test(status)) return undefined
   const { audit, current, nowMs: sinceMs } = world
   const dryRun = await restorer?.restore({ isDryRun: true })
-  if (dryRun === undefined || isError(dryRun) || dryRun.report === undefined) return undefined
+  if (isError(dryRun)) return removeLeftover(world, dryRun.message)
+  if (dryRun?.report === undefined) return undefined
   const { conflicts, unknownRemoteLogIds, unknownBackupIds } = dryRun.report
   const isEmptyCluster = status.includes('belongs to cluster')
   if (conflicts.length === 0 && !isEmptyCluster) return undefined
