@@ -219,7 +219,12 @@ export class StoreAudit {
       const existing = known.get(entry.offset)
       return existing?.content === entry.content ? existing : { ...entry, ...origin }
     })
-    const { author, writtenMs } = old?.endOffset === listing.endOffset ? old : origin
+    // A claim voids a run that has landed after the fold, which gives the log no new author.
+    const isCut =
+      listing.endOffset < (old?.endOffset ?? 0n) &&
+      entries.every((it) => known.get(it.offset) === it)
+    const { author, writtenMs } =
+      old && (old.endOffset === listing.endOffset || isCut) ? old : origin
     const trimmed = old && listing.startOffset > old.startOffset ? origin : old?.trimmed
     const log = { ...location, ...listing, entries, author, writtenMs, trimmed }
     this.#logs.set(prefix, log)
