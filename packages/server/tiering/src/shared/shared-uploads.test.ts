@@ -231,9 +231,13 @@ it.each(['missing', 'corrupt'])('leaders replace a %s newest object on request',
 
 it.each([2, 1])('no record of %i partitions waits longer than the interval', async (count) => {
   const { replicas, write, advance } = await setUp(count)
+  // A multiple of the task interval would end exactly at a round.
+  const uploadIntervalMs = intervalMs - settings.taskIntervalMs / 2
+  for (const replica of replicas)
+    replica.config = { ...replica.config, tiering: { ...replica.config.tiering, uploadIntervalMs } }
   for (let delayMs = 0; delayMs < settings.taskIntervalMs; delayMs += 30) {
     await advance(delayMs)
-    await write(1, replicas, intervalMs)
+    await write(1, replicas, uploadIntervalMs)
     for (const { remoteLog, log } of replicas)
       expect((remoteLog as LeaderRemoteLog).uploadedEndOffset).toBe(log.logEndOffset)
   }
