@@ -1,8 +1,10 @@
 import { ObjectStoreError } from '@naru/base'
+import { offsetsTopic } from '@naru/model'
 import { advanceStart, type Extent } from '@naru/remote-log'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { setUp } from '../testing/lost-cluster.ts'
+import { share } from '../testing/source-cluster.ts'
 import { harms, offsetsOf, StoredLog } from '../testing/stored-log.ts'
 import { damagedRanges, intactPrefix } from './intact-prefix.ts'
 
@@ -84,4 +86,19 @@ it('a restore reports a lost tail, also when it is rerun, and moves groups back'
   await restore()
   expect(await restore(true)).toMatchObject(expected)
   expect((await positions()).slice(4)).toEqual(['ahead:0', 'rewound:0', 'gone:undefined'])
+})
+
+it('a restore ends a backup before a lost shared object, and reports that', async () => {
+  const { store, old, newCluster, positions } = await setUp()
+  const { topicId = '' } = old.cluster.image.topics.get(offsetsTopic) ?? {}
+  share(store, topicId, 24n, { partition: 0, isBackup: true })
+  const reportOf = (endOffset: bigint) => {
+    const partitions = [{ endOffset, lostEndOffset: 27n }, {}]
+    return { report: { topics: [{}, {}, { partitions }] } }
+  }
+  const { restore } = newCluster('new')
+  expect(await restore(true)).toMatchObject(reportOf(4n))
+  await restore()
+  expect((await positions()).slice(4)).toEqual(['ahead:3', 'gone:undefined'])
+  expect(await restore(true)).toMatchObject(reportOf(6n))
 })
