@@ -45,6 +45,13 @@ export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
 export {
+  isObsolete,
+  lacksRows,
+  type TableVersion,
+  tableVersionHeader,
+  tableVersionOf,
+} from './capture/table-version.ts'
+export {
   dateType,
   parseTime,
   timestampType,

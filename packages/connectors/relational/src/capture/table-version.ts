@@ -1,0 +1,65 @@
+/** Orders table-wide changes among events that are ordered only by key. See TABLE-VERSIONS.md. */
+import { type ConnectHeader, DataError } from '@naru/connect-api'
+
+/** The state of a source table at one of its events. Each number is a version, or 0 for never. */
+export interface TableVersion {
+  /** The qualified name in the source, which routing does not change. */
+  readonly table: string
+  /** Rises with each table-wide change. It is at least the time of that, in epoch milliseconds. */
+  readonly version: number
+  /** The last version at which all earlier rows ceased to exist, as in a truncation. */
+  readonly cleared: number
+  /** The last version at which rows changed without events. */
+  readonly rewritten: number
+  /** The last version from which the source sends every row again. */
+  readonly reloaded: number
+}
+
+const headerKey = '__naru.table'
+
+/** The value is `vVERSION CLEARED REWRITTEN RELOADED TABLE`, which no converter takes for JSON. */
+export function tableVersionHeader(state: TableVersion): ConnectHeader {
+  const { version, cleared, rewritten, reloaded, table } = state
+  const value = `v${version} ${cleared} ${rewritten} ${reloaded} ${table}`
+  return { key: headerKey, schema: { type: 'string' }, value }
+}
+
+/**
+ * Returns undefined for a record of another source, or one whose header a transform has removed.
+ * @throws DataError if the header is malformed.
+ */
+export function tableVersionOf(
+  headers: readonly ConnectHeader[] | undefined,
+): TableVersion | undefined {
+  const header = headers?.findLast(({ key }) => key === headerKey)
+  if (header === undefined) return undefined
+  const match = /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15}) (.+)$/s.exec(String(header.value))
+  if (match === null) {
+    throw new DataError(`The header ${headerKey} must have four versions and a table name`)
+  }
+  const [, version, cleared, rewritten, reloaded, table = ''] = match
+  return {
+    table,
+    version: Number(version),
+    cleared: Number(cleared),
+    rewritten: Number(rewritten),
+    reloaded: Number(reloaded),
+  }
+}
+
+/** Whether the events of this version cannot make a copy that has earlier rows equal the table. */
+export function lacksRows({ cleared, rewritten, reloaded }: TableVersion): boolean {
+  return rewritten > Math.max(cleared, reloaded)
+}
+
+/**
+ * Whether a copy that has reached `copy` must omit an event, which another partition has overtaken.
+ * A reload replaces earlier writes, but not earlier deletes: it does not name the missing rows.
+ */
+export function isObsolete(
+  event: TableVersion,
+  op: 'write' | 'delete',
+  copy: TableVersion,
+): boolean {
+  return event.version < Math.max(copy.cleared, op === 'write' ? copy.reloaded : 0)
+}
