@@ -73,6 +73,11 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
 /** A connector that reads records from another system. Created by `defineSource`. */
 export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorBase<Keys> {
   readonly type: 'source'
+  /**
+   * Whether the records' schemas are those of tables that others alter. The converters then
+   * register an incompatible schema as a new major version of its subject. Default: false.
+   */
+  readonly followsMigrations?: boolean
   /** Whether resuming from an offset never repeats a record (KIP-618). Default: false. */
   supportsExactlyOnce?(config: ConfigOf<Keys>): boolean
   /**

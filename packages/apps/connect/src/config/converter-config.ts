@@ -25,6 +25,7 @@ export function parseConverter(
   raw: RawConfig,
   worker: WorkerConfig,
   converters: readonly WorkerConverter[],
+  followMigrations: boolean,
 ): ConverterConfig {
   const key = `${part}.converter` as const
   const className = raw[key]?.trim() || worker[key]
@@ -49,6 +50,7 @@ export function parseConverter(
   const create: ConverterConfig['create'] = (host) =>
     plugin.create(entriesUnder(prefix, config), {
       part,
+      followMigrations,
       fetch: isOwnRegistry ? host?.fetch : host?.anonymousFetch,
     })
   const parsed = { className: plugin.aliases?.[0] ?? plugin.name, keys, problems, create }

@@ -97,10 +97,13 @@ export class Planner {
     const { config: resolved, secrets } = resolution
     const loaded = await this.#load(resolved)
     const { connector } = loaded
+    const followsMigrations = connector?.type === 'source' && connector.followsMigrations === true
+    const converterOf = (part: RecordPart) =>
+      parseConverter(part, resolved, this.#worker, this.plugins.converters, followsMigrations)
     const converters = {
-      key: parseConverter('key', resolved, this.#worker, this.plugins.converters),
-      value: parseConverter('value', resolved, this.#worker, this.plugins.converters),
-      header: parseConverter('header', resolved, this.#worker, this.plugins.converters),
+      key: converterOf('key'),
+      value: converterOf('value'),
+      header: converterOf('header'),
     }
     const workerKeys = { ...commonKeys, ...(connector && keysByType[connector.type]) }
     const hasReporter = connector?.type === 'sink' && connector.reportsResults === true

@@ -21,7 +21,10 @@ import {
 /** A converter plugin that may call the schema registry, through `fetch`. */
 export type WorkerConverter<Keys extends ConfigKeys = ConfigKeys> = PluginDefinition<
   data.Converter,
-  ConverterContext & { readonly fetch?: WorkerContext['fetch'] | undefined },
+  ConverterContext & {
+    readonly fetch?: WorkerContext['fetch'] | undefined
+    readonly followMigrations?: boolean | undefined
+  },
   Keys
 >
 
@@ -94,7 +97,7 @@ function registryConverter<const Keys extends ConfigKeys>(
     name: className.slice(className.lastIndexOf('.') + 1),
     aliases: [className],
     keys: { ...registryKeys, ...keys },
-    create(untyped, { part, fetch }) {
+    create(untyped, { part, fetch, followMigrations }) {
       const isKey = part === 'key'
       const config = untyped as ConfigOf<typeof registryKeys>
       const userInfo = Buffer.from(config['basic.auth.user.info']).toString('base64')
@@ -114,6 +117,7 @@ function registryConverter<const Keys extends ConfigKeys>(
         ...mapping(untyped as ConfigOf<Keys>),
         schemaType,
         isKey,
+        followMigrations,
         autoRegisterSchemas: config['auto.register.schemas'] && !config['use.latest.version'],
         scrubInvalidNames: config['scrub.invalid.names'],
         replaceNullWithDefault:
@@ -199,7 +203,7 @@ export const converters: readonly WorkerConverter[] = [
       'avro.schema.registry.url': text('', 'The schema registry, for Avro.'),
       'rule.executors._default_.disabled': registryKeys['rule.executors._default_.disabled'],
     },
-    create(config, { part, fetch }) {
+    create(config, { part, fetch, followMigrations }) {
       const isAvro = config['serializer.type'] === 'avro'
       if (config['data.serializer.type'] === 'json') {
         if (isAvro) throw new OptionError('data.serializer.type', 'must be avro in an Avro event')
@@ -224,6 +228,7 @@ export const converters: readonly WorkerConverter[] = [
         {
           schemaType: 'AVRO',
           isKey: part === 'key',
+          followMigrations,
           replaceNullWithDefault: false,
           // One topic has the schemas of both the event and its data.
           subjectNameStrategy: isAvro ? 'topicRecord' : 'topic',

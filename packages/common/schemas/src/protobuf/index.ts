@@ -1,5 +1,6 @@
 /** The Protobuf type model, for code that reads and writes data. */
 export { camelCase } from './model.ts'
+export { renumber } from './renumber.ts'
 export {
   type EnumType,
   entryOf,

@@ -8,6 +8,7 @@ export const mysqlJdbcSource = defineSource({
   name: 'MySqlJdbcSource',
   aliases: [jdbcSourceClass],
   keys: { ...pollingKeys, 'dialect.name': mysqlSink.keys['dialect.name'] },
+  followsMigrations: true,
   validate: (config) => validatePolling(config, settingsOf),
   supportsExactlyOnce: (config) => config.mode !== 'bulk',
   read: (context) =>

@@ -9,6 +9,7 @@ export const mysqlSource = defineSource({
   aliases: ['io.debezium.connector.mysql.MySqlConnector'],
   keys: sourceKeys,
   maxTasks: 1,
+  followsMigrations: true,
   validate: (config) => validateFilters(config, 'database'),
   supportsExactlyOnce: (config) =>
     isExactlyOnceMode(config) &&

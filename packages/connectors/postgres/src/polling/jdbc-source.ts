@@ -8,6 +8,7 @@ export const postgresJdbcSource = defineSource({
   name: 'PostgresJdbcSource',
   aliases: [jdbcSourceClass],
   keys: { ...pollingKeys, 'dialect.name': postgresSink.keys['dialect.name'] },
+  followsMigrations: true,
   validate: (config) => validatePolling(config, settingsOf),
   supportsExactlyOnce: (config) => config.mode !== 'bulk',
   read: (context) =>

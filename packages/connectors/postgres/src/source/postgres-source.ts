@@ -9,6 +9,7 @@ export const postgresSource = defineSource({
   aliases: ['io.debezium.connector.postgresql.PostgresConnector'],
   keys: sourceKeys,
   maxTasks: 1,
+  followsMigrations: true,
   validate: (config) => validateFilters(config, 'schema'),
   supportsExactlyOnce: (config) => isExactlyOnceMode(config),
   read: (context) =>

@@ -27,6 +27,7 @@ import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { withInferredSchema } from '../values/infer.ts'
 import { reporting } from '../values/paths.ts'
 import { type Converter, nullData, type RawHeaders } from './converter.ts'
+import { registerMigrated } from './migrations.ts'
 
 /** The options of a `RegistryConverter`: the format, the type mapping and the choice of schema. */
 export interface RegistryConverterOptions
@@ -37,8 +38,15 @@ export interface RegistryConverterOptions
   readonly schemaType: SchemaType
   /** Whether keys or values are converted, which selects the subject. */
   readonly isKey: boolean
+  /**
+   * Whether the schemas follow tables that are altered elsewhere. An incompatible schema then
+   * starts a new `compatibilityGroup` of its subject, unless an operator has set a level, and
+   * Protobuf fields keep their numbers. Applies only if schemas are registered automatically.
+   */
+  readonly followMigrations?: boolean | undefined
 }
 
+type SerdeTarget = Parameters<typeof subjectName>[1]
 type RegisteredCodec = DataCodec & { readonly id: number }
 
 interface Writer {
@@ -89,8 +97,8 @@ export class RegistryConverter implements Converter {
     const { source, fingerprint, convert } = this.#writerOf(schema as DataSchema)
     const prepared = convert(value)
     const codec = this.#byTopic.get(`${fingerprint}${topic}`, async () => {
-      const serializer = new SchemaSerializer(this.#registry, { ...this.#options, schema: source })
       const target = { topic, isKey: this.#options.isKey }
+      const serializer = new SchemaSerializer(this.#registry, await this.#select(source, target))
       const { id } = await serializer.codec(target)
       const loaded = await this.#codecOf({ id })
       // Reading the record back then needs no request.
@@ -132,6 +140,17 @@ export class RegistryConverter implements Converter {
    */
   codec(schemaId: number): DataCodec | Promise<DataCodec> {
     return this.#codecOf({ id: schemaId })
+  }
+
+  async #select(schema: Schema, target: SerdeTarget): Promise<SerializerOptions> {
+    const registry = this.#registry
+    const options = this.#options
+    const { autoRegisterSchemas = true, useLatestVersion, useSchemaId } = options
+    const registers = autoRegisterSchemas && !useLatestVersion && useSchemaId === undefined
+    if (!registers || !options.followMigrations) return { ...options, schema }
+    const { name } = await registry.compile(schema)
+    const subject = subjectName(options.subjectNameStrategy ?? 'topic', target, name)
+    return { useSchemaId: await registerMigrated(registry, subject, schema, options) }
   }
 
   #codecOf(locator: SchemaLocator): RegisteredCodec | Promise<RegisteredCodec> {
