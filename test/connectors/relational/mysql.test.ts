@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { faultContracts } from './contracts.ts'
+import { copyScenarios } from './copy-scenarios.ts'
 import { binlogScenarios } from './mysql-binlog.ts'
 import { mysqlDialect, mysqlPolling } from './mysql-polling.ts'
 import { mysqlSignalDialect, mysqlSignals } from './mysql-signals.ts'
@@ -323,6 +324,7 @@ describe('MySqlJdbcSource', () => {
 
 describe('MySqlSink', () => {
   sinkScenarios(createDatabase)
+  copyScenarios(createDatabase)
 
   it('replicates all common types from change events', async () => {
     await using db = await createDatabase()

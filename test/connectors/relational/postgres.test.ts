@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startPostgres } from '../servers/postgres.ts'
 import { faultContracts } from './contracts.ts'
+import { copyScenarios } from './copy-scenarios.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts'
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
@@ -345,6 +346,7 @@ describe('PostgresJdbcSource', () => {
 
 describe('PostgresSink', () => {
   sinkScenarios(createDatabase)
+  copyScenarios(createDatabase)
 
   it('writes only the last state of a row, unless a trigger sees the others', async () => {
     await using db = await createDatabase()

@@ -83,6 +83,12 @@ export {
 export { type ColumnLimits, integerLimits } from './sink/column-limits.ts'
 export { type JdbcUrl, parseJdbcUrl } from './sink/jdbc-url.ts'
 export { jdbcSinkClasses, type SinkConfig, sinkKeys, validateSink } from './sink/sink-config.ts'
-export type { SinkColumn, SinkDatabase, TableName } from './sink/sink-database.ts'
+export {
+  type SinkColumn,
+  type SinkDatabase,
+  type TableName,
+  typeClause,
+} from './sink/sink-database.ts'
 export type { SqlType, SqlValue } from './sink/sql-values.ts'
+export { stateTableName } from './sink/state-table.ts'
 export { TableSink } from './sink/table-sink.ts'

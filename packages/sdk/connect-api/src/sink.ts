@@ -55,6 +55,8 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    * A task that stores offsets needs it, because a recreated topic starts again at offset 0.
    */
   topicId(topic: string): Promise<string | undefined>
+  /** Asks the cluster for the number of a topic's partitions, or 0 if it does not exist. */
+  partitionCount(topic: string): Promise<number>
   /**
    * Checks a stored offset before the task relies on it, and resolves with the history to store
    * with later ones. Each restore of the cluster starts a history, in which new records take the

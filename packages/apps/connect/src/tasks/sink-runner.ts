@@ -102,6 +102,8 @@ class SinkRunner {
       reportDropped: (record, reason) =>
         this.#errors.drop(describeRecord(positionOf(record)), reason),
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,
+      partitionCount: async (topic) =>
+        (await client.admin.findTopic(topic))?.partitions.length ?? 0,
       checkOffset: (stored) => checkStoredOffset(this.#guard, context.connectorName, stored),
     })
     const ended = new AbortController()

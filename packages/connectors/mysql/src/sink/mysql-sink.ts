@@ -1,4 +1,4 @@
-import { abortable, ConnectError, DataError, defineSink } from '@naru/connect-api'
+import { abortable, ConnectError, DataError, defineSink, RetriableError } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
 import {
   type JdbcUrl,
@@ -9,7 +9,9 @@ import {
   type SqlType,
   type SqlValue,
   sinkKeys,
+  type TableName,
   TableSink,
+  typeClause,
   validateSink,
 } from '@naru/relational'
 import type { ResultSetHeader } from 'mysql2'
@@ -108,35 +110,67 @@ function storeOf(parameters: JdbcUrl['parameters'], name: string, pathName?: str
   return { setting, path, password: parameters[`${name}Password`] ?? '' }
 }
 
+const where = 'WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?'
+
+async function describe(query: Session['query'], { schema, name }: TableName) {
+  const columns = await query<{ name: string; type: string }[]>(
+    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type FROM information_schema.COLUMNS ${where}`,
+    [schema ?? null, name],
+  )
+  const keys = await query<{ name: string; names: string }[]>(
+    `SELECT INDEX_NAME AS name, JSON_ARRAYAGG(COLUMN_NAME) AS names
+         FROM information_schema.STATISTICS ${where} AND NON_UNIQUE = 0 GROUP BY INDEX_NAME`,
+    [schema ?? null, name],
+  )
+  return {
+    columns: columns.map((column) => ({ ...column, limits: limitsOf(column.type) })),
+    uniqueKeys: keys.map(({ name, names }) => ({
+      name,
+      columns: JSON.parse(names),
+      isPrimary: name === 'PRIMARY',
+    })),
+  }
+}
+
 function databaseOf(query: Session['query']): SinkDatabase {
   return {
     async execute(sql, parameters = []) {
       return (await query<ResultSetHeader>(sql, parameters.map(scalarOf))).affectedRows
     },
-    async describe({ schema, name }) {
-      const where = 'WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?'
-      const columns = await query<{ name: string; type: string }[]>(
-        `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type FROM information_schema.COLUMNS ${where}`,
-        [schema ?? null, name],
-      )
-      const keys = await query<{ names: string }[]>(
-        `SELECT JSON_ARRAYAGG(COLUMN_NAME) AS names FROM information_schema.STATISTICS ${where}
-         AND NON_UNIQUE = 0 GROUP BY INDEX_NAME`,
-        [schema ?? null, name],
-      )
-      return {
-        columns: columns.map((column) => ({ ...column, limits: limitsOf(column.type) })),
-        uniqueKeys: keys.map(({ names }) => JSON.parse(names)),
-      }
+    describe: (table) => describe(query, table),
+    select: (sql, parameters = []) => query(sql, [...parameters]),
+    async isAccessible({ schema, name }) {
+      const sql = `SELECT 1 FROM information_schema.TABLES ${where}`
+      return (await query(sql, [schema ?? null, name])).length > 0
     },
-    async exclusively(_table, action) {
-      await query("DO GET_LOCK('naru.sink.widening', -1)")
+    async exclusively(lock, action) {
+      const name = `'naru.sink.${lock}'`
+      // The result is null if the wait is killed.
+      const [row] = await query(`SELECT GET_LOCK(${name}, 31536000) AS held`)
+      if (Number(row?.['held']) !== 1) throw new RetriableError(`MySQL refused the lock ${name}`)
       try {
-        await action()
+        return await action()
       } finally {
-        await query("DO RELEASE_LOCK('naru.sink.widening')")
+        await query(`DO RELEASE_LOCK(${name})`)
       }
     },
+    async atomically(action) {
+      await query('BEGIN')
+      const result = await action().catch(async (error) => {
+        await query('ROLLBACK')
+        throw error
+      })
+      await query('COMMIT')
+      return result
+    },
+    begin: async () => void (await query('BEGIN')),
+    shareClause: 'LOCK IN SHARE MODE',
+    retyping(column, values) {
+      const definition = `${quote(column.name)} ${typeClause(column)}`
+      if (values === 'cast' || column.isKey) return [`MODIFY ${definition}`]
+      return [`DROP COLUMN ${quote(column.name)}`, `ADD COLUMN ${definition}`]
+    },
+    keyRemoval: () => 'DROP PRIMARY KEY',
     async widening(table, column, limits) {
       const type = widerType(column, limits)
       if (type === undefined) return undefined
@@ -152,6 +186,7 @@ function databaseOf(query: Session['query']): SinkDatabase {
       if (typeof scalar !== 'string') return String(scalar)
       return `(CONVERT(UNHEX('${Buffer.from(scalar).toString('hex')}') USING utf8mb4))`
     },
+    checksUpsertKey: false,
     upsertsRepeatedKeys: true,
     quote(identifier) {
       // A name from a record must never be mistaken for a parameter marker.

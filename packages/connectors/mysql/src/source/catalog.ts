@@ -1,4 +1,10 @@
-import { CapturedTable, isSignalTable, nameFilter, reportUnmatchedFilters } from '@naru/relational'
+import {
+  CapturedTable,
+  isSignalTable,
+  nameFilter,
+  reportUnmatchedFilters,
+  stateTableName,
+} from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSourceSchema } from './event-source.ts'
@@ -72,7 +78,7 @@ export class Catalog {
     const qualified = `${db}.${name}`
     return (
       isSignalTable(this.#context.config, qualified) ||
-      (this.mayCapture(db) && this.#isTable(qualified))
+      (this.mayCapture(db) && name !== stateTableName && this.#isTable(qualified))
     )
   }
 

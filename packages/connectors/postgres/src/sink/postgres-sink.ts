@@ -7,6 +7,7 @@ import {
   type SqlType,
   type SqlValue,
   sinkKeys,
+  type TableName,
   TableSink,
   validateSink,
 } from '@naru/relational'
@@ -86,33 +87,76 @@ const independenceQuery = `
   FROM pg_class c
   WHERE oid = ANY (to_regclass($1) || ARRAY(SELECT relid FROM pg_partition_tree(to_regclass($1))))`
 
+const uniqueKeysQuery = `
+  SELECT relname AS name, indisprimary AS "isPrimary", ARRAY(
+    SELECT attname::text FROM pg_attribute
+    WHERE attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1])
+  ) AS columns
+  FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass($1) AND indisunique`
+
+/** A statement that follows a lock must see what the lock's previous holder has committed. */
+const beginLocking = 'BEGIN ISOLATION LEVEL READ COMMITTED'
+
+function qualified({ schema, name }: TableName): string {
+  return (schema === undefined ? [name] : [schema, name]).map(pg.escapeIdentifier).join('.')
+}
+
 function databaseOf(
   query: (sql: string, values?: unknown[]) => Promise<pg.QueryResult>,
 ): SinkDatabase {
+  async function enclose<T>(
+    [start, commit, undo]: [string, string, string],
+    action: () => Promise<T>,
+  ) {
+    await query(start)
+    const result = await action().catch(async (error) => {
+      await query(undo)
+      throw error
+    })
+    await query(commit)
+    return result
+  }
   return {
     execute: async (sql, parameters = []) =>
       (await query(sql, parameters.map(withSignedZero))).rowCount ?? 0,
-    async describe({ schema, name }) {
-      const parts = schema === undefined ? [name] : [schema, name]
-      const { rows } = await query(columnsQuery, [parts.map(pg.escapeIdentifier).join('.')])
-      return { columns: rows.map(columnOf) }
+    select: async (sql, parameters = []) => (await query(sql, [...parameters])).rows,
+    describe: async (table) => ({
+      columns: (await query(columnsQuery, [qualified(table)])).rows.map(columnOf),
+      uniqueKeys: (await query(uniqueKeysQuery, [qualified(table)])).rows,
+    }),
+    async isAccessible(table) {
+      const sql = "SELECT has_table_privilege(to_regclass($1), 'UPDATE') AS granted"
+      return (await query(sql, [qualified(table)])).rows[0].granted === true
     },
-    async exclusively(table, action) {
-      await query('BEGIN')
-      try {
-        await query('SELECT pg_advisory_xact_lock(hashtext($1))', [`naru.sink ${table}`])
-        await action()
-      } finally {
-        // After an error, this rolls back.
-        await query('COMMIT')
-      }
+    exclusively: (lock, action) =>
+      enclose(
+        [`${beginLocking}; SELECT pg_advisory_xact_lock(${lock})`, 'COMMIT', 'ROLLBACK'],
+        action,
+      ),
+    atomically: (action) => enclose(['SAVEPOINT step', 'RELEASE step', 'ROLLBACK TO step'], action),
+    async begin(locks) {
+      // Unlike those of rows, these locks write nothing, and do not starve an exclusive request.
+      const shares = locks.map((lock) => `; SELECT pg_advisory_xact_lock_shared(${lock})`)
+      await query(locks.length === 0 ? 'BEGIN' : beginLocking + shares.join(''))
     },
+    shareClause: '',
+    retyping({ name, type, isKey, initial }, values) {
+      const column = pg.escapeIdentifier(name)
+      return [
+        'DROP DEFAULT',
+        ...(isKey ? [] : ['DROP NOT NULL']),
+        `TYPE ${type} USING ${values === 'cast' ? column : 'NULL'}::${type}`,
+        ...(initial === undefined ? [] : [`SET DEFAULT ${initial}`]),
+      ].map((action) => `ALTER ${column} ${action}`)
+    },
+    keyRemoval: ({ name }) => `DROP CONSTRAINT ${pg.escapeIdentifier(name)}`,
     async widening(table, column, limits) {
       const type = widerType(column, limits)
       return type && `ALTER TABLE ${table} ALTER ${pg.escapeIdentifier(column.name)} TYPE ${type}`
     },
     defaultExpression: async (value, type) =>
       (await query(`SELECT quote_literal($1::${type}) AS text`, [value])).rows[0].text,
+    checksUpsertKey: true,
     upsertsRepeatedKeys: false,
     hasIndependentRows: async (table) =>
       (await query(independenceQuery, [table])).rows[0].independent === true,

@@ -1,12 +1,16 @@
-import { DataError, type SinkRecord } from '@naru/connect-api'
+import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
+import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
 import { isPlaceholder, unavailableFields } from '../capture/unavailable.ts'
-import type { SinkConfig } from './sink-config.ts'
+import { policyOf, type SinkConfig } from './sink-config.ts'
 import { type SqlValue, sqlType, sqlValue } from './sql-values.ts'
 
-export interface Cell {
+export interface RecordField {
   readonly name: string
   readonly schema: DataSchema | null
+}
+
+export interface Cell extends RecordField {
   readonly value: SqlValue
   /** The source does not know the value. The column keeps its own. */
   readonly isUnavailable: boolean
@@ -17,6 +21,11 @@ export interface RowChange {
   readonly key: readonly Cell[]
   /** The columns outside the key. */
   readonly cells: readonly Cell[]
+  /** The fields that a row of this version has, besides any in `key`. Undefined if not shown. */
+  readonly fields: readonly RecordField[] | undefined
+  readonly version: TableVersion | undefined
+  /** Whether the record is known to come from the log of a database. */
+  readonly isCaptured: boolean
 }
 
 interface NamedValue extends SchemaAndValue {
@@ -31,27 +40,43 @@ const coordinateColumns = ['__connect_topic', '__connect_partition', '__connect_
  */
 export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | string {
   const { op, row } = unwrap(record.value)
-  if (op === 'truncate')
-    return config['truncate.enabled'] ? { op, key: [], cells: [] } : 'truncate.enabled is false'
+  const version = tableVersionOf(record.headers)
+  const isCaptured = version !== undefined || row !== record.value
+  const isWritten = ({ name }: RecordField) => isSelected(name, record.topic, config)
+  const declared =
+    op !== 'write' && row !== record.value && row.schema?.type === 'struct'
+      ? row.schema.fields.filter(isWritten)
+      : undefined
+  if (op === 'truncate') {
+    if (!policyOf(config).truncates) return 'truncate.enabled is false'
+    return { op, key: [], cells: [], fields: declared, version, isCaptured }
+  }
   if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
-  const fields = op === 'delete' ? [] : fieldsOf(row)
-  if (fields === undefined) throw new DataError('The record value must be a struct or an object')
+  if (version !== undefined && record.key.value === null && policyOf(config).mirrors) {
+    throw new ConnectError(`Table ${version.table} has no primary key, which its copy requires`, {
+      hint: "Set the source's message.key.columns or add a primary key, and take a new snapshot; or remove the topic from this sink.",
+    })
+  }
+  const values = op === 'delete' ? [] : fieldsOf(row)
+  if (values === undefined) throw new DataError('The record value must be a struct or an object')
   const unknown = unknownFields(record)
   const toCell = (field: NamedValue) =>
     cellOf(field, config['unavailable.value.placeholder'], unknown.includes(field.name))
-  const key = keyOf(record, fields, config).map(toCell)
+  const key = keyOf(record, values, config).map(toCell)
   const unknownKey = key.find((cell) => cell.isUnavailable)
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey.name} is unavailable`)
-  const isListed = (list: readonly string[], name: string) =>
-    list.includes(name) || list.includes(`${record.topic}:${name}`)
-  const { 'fields.whitelist': included, 'field.exclude.list': excluded } = config
-  const cells = fields
-    .filter(({ name }) => !key.some((cell) => cell.name === name))
-    .filter(({ name }) => included.length === 0 || isListed(included, name))
-    .filter(({ name }) => excluded.length === 0 || !isListed(excluded, name))
+  const cells = values
+    .filter((field) => !key.some((cell) => cell.name === field.name) && isWritten(field))
     .map(toCell)
   if (key.length + cells.length === 0) throw new DataError('The record has no fields to write')
-  return { op, key, cells }
+  return { op, key, cells, fields: op === 'write' ? cells : declared, version, isCaptured }
+}
+
+/** Whether `fields.whitelist` and `field.exclude.list` let a field of the value through. */
+export function isSelected(name: string, topic: string, config: SinkConfig): boolean {
+  const { 'fields.whitelist': included, 'field.exclude.list': excluded } = config
+  const isIn = (list: readonly string[]) => list.includes(name) || list.includes(`${topic}:${name}`)
+  return (included.length === 0 || isIn(included)) && (excluded.length === 0 || !isIn(excluded))
 }
 
 function unwrap(value: SchemaAndValue): { op: RowChange['op']; row: SchemaAndValue } {

@@ -60,16 +60,19 @@ export const sinkKeys = {
     documentation: 'Whether tombstones and delete events delete rows. Otherwise they are skipped.',
   },
   'truncate.enabled': {
-    type: 'boolean',
-    default: 'false',
+    type: 'string',
+    default: '',
+    oneOf: ['', 'true', 'false'],
+    isCaseInsensitive: true,
     documentation:
-      'Whether truncate events delete all rows. Otherwise they are skipped. With several partitions, this also deletes newer rows.',
+      'Whether a truncation in the source deletes all rows. Default: only if the sink upserts and deletes.',
   },
   'auto.create': { type: 'boolean', default: 'false', documentation: 'Creates missing tables.' },
   'auto.evolve': {
     type: 'boolean',
     default: 'false',
-    documentation: 'Adds missing columns, and widens those that cannot store a value exactly.',
+    documentation:
+      'Adds missing columns, and widens those that cannot store a value exactly. A sink that upserts and deletes also follows dropped and retyped columns, and the primary key.',
   },
   'schema.evolution': {
     type: 'string',
@@ -116,6 +119,26 @@ export const sinkKeys = {
 } as const satisfies ConfigKeys
 
 export type SinkConfig = ConfigOf<typeof sinkKeys>
+
+/** How far a sink follows the changes that concern a whole table. */
+export interface Policy {
+  /** The table is meant to equal the source's. */
+  readonly mirrors: boolean
+  readonly truncates: boolean
+  readonly creates: boolean
+  readonly evolves: boolean
+}
+
+export function policyOf(config: SinkConfig): Policy {
+  const mirrors = config['insert.mode'] === 'upsert' && config['delete.enabled']
+  const isBasic = config['schema.evolution'] === 'basic'
+  return {
+    mirrors,
+    truncates: config['truncate.enabled'] === '' ? mirrors : config['truncate.enabled'] === 'true',
+    creates: config['auto.create'] || isBasic,
+    evolves: config['auto.evolve'] || isBasic,
+  }
+}
 
 /** `parseUrl` throws if the dialect cannot use `connection.url`. */
 export function validateSink(

@@ -15,11 +15,25 @@ export interface SinkColumn {
   readonly limits: ColumnLimits
 }
 
+export interface UniqueKey {
+  readonly name: string
+  readonly columns: readonly string[]
+  readonly isPrimary: boolean
+}
+
 export interface TableDescription {
   /** None if the table does not exist. */
   readonly columns: readonly SinkColumn[]
-  /** The columns of each unique key. Omitted if the database rejects an upsert that lacks one. */
-  readonly uniqueKeys?: readonly (readonly string[])[]
+  readonly uniqueKeys: readonly UniqueKey[]
+}
+
+export interface ColumnDefinition {
+  /** Unquoted. */
+  readonly name: string
+  readonly type: string
+  readonly isKey: boolean
+  /** The expression after `DEFAULT`. */
+  readonly initial?: string | undefined
 }
 
 /**
@@ -30,8 +44,23 @@ export interface SinkDatabase {
   /** Returns the number of matched rows. */
   execute(sql: string, parameters?: readonly SqlValue[]): Promise<number>
   describe(table: TableName): Promise<TableDescription>
-  /** Keeps other tasks from widening the table's columns while `action` runs. */
-  exclusively(table: string, action: () => Promise<void>): Promise<void>
+  select(sql: string, parameters?: readonly SqlValue[]): Promise<Record<string, unknown>[]>
+  /** Whether the table exists, and the user has been granted access to it. */
+  isAccessible(table: TableName): Promise<boolean>
+  /** Runs `action` while no other task does so for this lock. Do not nest it in a transaction. */
+  exclusively<T>(lock: bigint, action: () => Promise<T>): Promise<T>
+  /** Within `exclusively`, undoes the statements of an `action` that fails. */
+  atomically<T>(action: () => Promise<T>): Promise<T>
+  /**
+   * Starts a transaction. Either it shares these locks until it ends, or `shareClause` makes a
+   * SELECT share the locks of its rows.
+   */
+  begin(locks: readonly bigint[]): Promise<void>
+  readonly shareClause: string
+  /** The clauses of ALTER TABLE that give a column a new type, and cast or discard its values. */
+  retyping(column: ColumnDefinition, values: 'cast' | 'discard'): string[]
+  /** The clause of ALTER TABLE that removes a primary key. */
+  keyRemoval(key: UniqueKey): string
   /** The statement that changes only a column's type. Undefined if no type has these limits. */
   widening(table: string, column: SinkColumn, limits: ColumnLimits): Promise<string | undefined>
   /** What follows `DEFAULT` in the definition of a column of `type`. */
@@ -48,6 +77,8 @@ export interface SinkDatabase {
    * conflicts with one that has another key.
    */
   upsertClause(key: readonly string[], others: readonly string[]): string
+  /** Whether the database rejects an upsert if no unique key has its columns. */
+  readonly checksUpsertKey: boolean
   /** Whether one upsert applies several rows with the same key, in order. */
   readonly upsertsRepeatedKeys: boolean
   /**
@@ -56,4 +87,14 @@ export interface SinkDatabase {
    */
   hasIndependentRows?(table: string): Promise<boolean>
   columnType(type: SqlType, isKey: boolean): string
+}
+
+export function quoteTable(database: SinkDatabase, { schema, name }: TableName): string {
+  const parts = schema === undefined ? [name] : [schema, name]
+  return parts.map((part) => database.quote(part)).join('.')
+}
+
+/** The part of a column's definition that follows its name. */
+export function typeClause({ type, initial }: ColumnDefinition): string {
+  return initial === undefined ? type : `${type} DEFAULT ${initial}`
 }

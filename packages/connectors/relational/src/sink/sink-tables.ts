@@ -1,13 +1,23 @@
 import { ConnectError, DataError, type Logger, RetriableError } from '@naru/connect-api'
 import { initialValueOf, unknownValue } from '../capture/initial-value.ts'
 import { fits, widen } from './column-limits.ts'
-import type { Cell, RowChange } from './row-change.ts'
-import type { SinkConfig } from './sink-config.ts'
-import type { SinkColumn, SinkDatabase, TableDescription, TableName } from './sink-database.ts'
+import type { Cell, RecordField, RowChange } from './row-change.ts'
+import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
+import {
+  type ColumnDefinition,
+  quoteTable,
+  type SinkColumn,
+  type SinkDatabase,
+  type TableDescription,
+  type TableName,
+  typeClause,
+} from './sink-database.ts'
 import { type SqlValue, sqlType, sqlValue } from './sql-values.ts'
 
-/** Where a change is written. The names are quoted. */
+/** Where a change is written. The names are quoted, except for `name`. */
 export interface Target {
+  /** The result of `table.name.format`. */
+  readonly name: string
   readonly table: string
   readonly key: readonly string[]
   readonly columns: readonly string[]
@@ -17,7 +27,7 @@ export interface Target {
   readonly canUpsert: boolean
 }
 
-interface Table extends TableDescription {
+export interface Table extends TableDescription {
   readonly name: TableName
 }
 
@@ -33,6 +43,7 @@ interface Binding {
 export class SinkTables {
   readonly #database: SinkDatabase
   readonly #config: SinkConfig
+  readonly #policy: Policy
   readonly #logger: Logger
   /** By table. Consecutive records nearly always have the same fields, and share a target. */
   readonly #bindings = new Map<string, Binding>()
@@ -40,118 +51,141 @@ export class SinkTables {
   constructor(database: SinkDatabase, { config, logger }: { config: SinkConfig; logger: Logger }) {
     this.#database = database
     this.#config = config
+    this.#policy = policyOf(config)
     this.#logger = logger
   }
 
+  /** Returns undefined unless the table is already known to store the change exactly. */
+  knownTarget(name: string, change: RowChange): Target | undefined {
+    const cells = [...change.key, ...change.cells]
+    let binding = this.#bindings.get(name)
+    if (binding === undefined) return undefined
+    if (binding.shape !== shapeOf(change)) {
+      if (missingFields(binding.table, cells).length > 0) return undefined
+      binding = this.#bind(name, binding.table, change)
+    }
+    const { columns, target } = binding
+    const isExact = change.op !== 'write' || cells.every((cell, at) => holds(columns[at], cell))
+    return isExact ? target : undefined
+  }
+
   /**
-   * Returns undefined for a deletion from a table that is yet to be created.
+   * Reads the table, and changes it as necessary. The caller holds the table's lock. Returns
+   * undefined for a deletion from a table that is yet to be created.
    * @throws DataError if the table cannot store the change exactly.
    */
   async targetOf(name: string, change: RowChange): Promise<Target | undefined> {
     const cells = [...change.key, ...change.cells]
-    const shape = `${change.key.length}\0${cells.map((cell) => cell.name).join('\0')}`
-    let binding = this.#bindings.get(name)
-    if (binding?.shape !== shape) {
-      const table = await this.#prepare(name, binding?.table, change)
-      if (table === undefined) return undefined
-      binding = this.#bind(name, table, shape, change)
+    this.forget(name)
+    let table = await this.describe(name)
+    if (table.columns.length === 0 && change.op !== 'write' && this.#policy.creates) return
+    if (table.columns.length === 0 || missingFields(table, cells).length > 0) {
+      if (table.columns.length === 0) await this.create(table, change.key, change.cells)
+      else await this.#addColumns(table, cells)
+      table = await this.describe(name)
     }
-    const { columns, table } = binding
-    if (change.op !== 'write' || cells.every((cell, at) => holds(columns[at], cell))) {
-      return binding.target
+    const isUnfit = (cell: Cell) => !holds(findColumn(table, cell.name), cell)
+    if (change.op === 'write' && this.#policy.evolves && cells.some(isUnfit)) {
+      await this.#widen(name, cells)
+      table = await this.describe(name)
     }
-    if (this.#isEnabled('auto.evolve')) {
-      await this.#database.exclusively(this.#quoteTable(table.name), () => this.#widen(name, cells))
-    }
-    // An operator may have widened the column, too.
-    binding = this.#bind(name, await this.#describe(name), shape, change)
-    for (const [at, cell] of cells.entries()) {
-      const column = binding.columns[at]
-      if (holds(column, cell)) continue
-      const subject = `Column ${column?.name} of ${binding.target.table}`
-      throw new DataError(
-        `${subject} has type ${column?.type}, which cannot store the value exactly`,
-        {
-          hint: `Widen the column${this.#isEnabled('auto.evolve') ? '' : ', set auto.evolve=true'}, or convert the field with a transform.`,
-        },
-      )
-    }
-    return binding.target
+    const unfit = change.op === 'write' ? cells.find(isUnfit) : undefined
+    if (unfit === undefined) return this.#bind(name, table, change).target
+    const { evolves, mirrors } = this.#policy
+    const column = findColumn(table, unfit.name)
+    const subject = `Column ${column?.name} of ${this.#quoteTable(table.name)}`
+    // A source that has widened a column has not sent bad data.
+    const Failure = mirrors && !evolves && change.version !== undefined ? ConnectError : DataError
+    throw new Failure(`${subject} has type ${column?.type}, which cannot store the value exactly`, {
+      hint: `Widen the column${evolves ? '' : ', set auto.evolve=true'}, or convert the field with a transform.`,
+    })
   }
 
-  #bind(name: string, table: Table, shape: string, { key, cells }: RowChange): Binding {
-    const nameOf = (cell: Cell) => findColumn(table, cell.name)?.name ?? cell.name
-    const quote = (cell: Cell) => this.#database.quote(nameOf(cell))
-    const keyNames = key.map(nameOf)
-    const isJson = (cell: Cell) => findColumn(table, cell.name)?.limits.kind === 'json'
-    const target = {
-      table: this.#quoteTable(table.name),
-      key: key.map(quote),
-      columns: cells.map(quote),
-      jsonFields: new Set(cells.filter(isJson).map((cell) => cell.name)),
-      canUpsert:
-        table.uniqueKeys?.some((it) => it.every((name) => keyNames.includes(name))) ?? true,
-    }
-    const columns = [...key, ...cells].map((cell) => findColumn(table, cell.name))
-    const binding = { table, shape, columns, target }
-    this.#bindings.set(name, binding)
-    return binding
-  }
-
-  /** Returns the table once it has a column for each cell. */
-  async #prepare(name: string, known: Table | undefined, change: RowChange) {
-    const cells = [...change.key, ...change.cells]
-    if (known !== undefined && missingCells(known, cells).length === 0) return known
-    const table = await this.#describe(name)
-    const exists = table.columns.length > 0
-    if (exists && missingCells(table, cells).length === 0) return table
-    if (!exists && change.op !== 'write' && this.#isEnabled('auto.create')) return undefined
-    const statement = await (exists
-      ? this.#addColumns(table, cells)
-      : this.#createTable(table, change))
-    const failure = await this.#database.execute(statement).catch((error: Error) => error)
-    // The statement fails if another task has just made the same change.
-    const altered = await this.#describe(name)
-    if (failure instanceof Error && missingCells(altered, cells).length > 0) throw failure
-    return altered
+  /** Discards what is known of a table that may have changed. */
+  forget(name: string): void {
+    this.#bindings.delete(name)
   }
 
   /** Like an unquoted name, the name also matches a table in the database's default case. */
-  async #describe(text: string): Promise<Table> {
+  async describe(text: string): Promise<Table> {
     for (const candidate of new Set([this.#newName(text), this.#database.fold(text)])) {
       const name = parseName(candidate)
       const description = await this.#database.describe(name)
       if (description.columns.length > 0) return { ...description, name }
     }
-    return { name: parseName(this.#newName(text)), columns: [] }
+    return { name: parseName(this.#newName(text)), columns: [], uniqueKeys: [] }
   }
 
-  async #createTable(table: Table, { key, cells }: RowChange): Promise<string> {
+  async create(table: Table, key: readonly RecordField[], others: readonly RecordField[]) {
     const name = this.#quoteTable(table.name)
-    if (!this.#isEnabled('auto.create')) {
+    if (!this.#policy.creates) {
       const hint = 'Create the table, correct table.name.format, or set auto.create=true.'
       throw new ConnectError(`Table ${name} does not exist`, { hint })
     }
     const definitions: string[] = []
-    for (const cell of key) definitions.push(await this.#definition(cell, true))
-    for (const cell of cells) definitions.push(await this.#definition(cell, false))
-    const keyNames = key.map((cell) => this.#database.quote(this.#newName(cell.name)))
+    for (const field of key) definitions.push(await this.#definitionText(field, true))
+    for (const field of others) definitions.push(await this.#definitionText(field, false))
+    const keyNames = key.map((field) => this.#database.quote(this.#newName(field.name)))
     if (key.length > 0) definitions.push(`PRIMARY KEY (${keyNames.join(', ')})`)
-    return `CREATE TABLE ${name} (${definitions.join(', ')})`
+    await this.#database.execute(`CREATE TABLE ${name} (${definitions.join(', ')})`)
   }
 
-  async #addColumns(table: Table, cells: readonly Cell[]): Promise<string> {
+  /**
+   * Columns outside the key are nullable, so that the source can later drop or relax them. The
+   * default serves the rows that are older than the column, whose records may be yet to come.
+   */
+  async definition(field: RecordField, isKey: boolean): Promise<ColumnDefinition> {
+    const { name, schema } = field
+    if (schema === null) {
+      throw new DataError(`Cannot create column ${name}, because the record has no schema`, {
+        hint: 'Create the table and its columns yourself, or use a converter with schemas.',
+      })
+    }
+    const type = this.#database.columnType(sqlType(schema), isKey)
+    const value = isKey ? null : (initialSqlValue(field) ?? null)
+    const initial = value === null ? undefined : await this.#database.defaultExpression(value, type)
+    return { name: this.#newName(name), type, isKey, initial }
+  }
+
+  async #definitionText(field: RecordField, isKey: boolean): Promise<string> {
+    const definition = await this.definition(field, isKey)
+    return `${this.#database.quote(definition.name)} ${typeClause(definition)}`
+  }
+
+  #bind(name: string, table: Table, change: RowChange): Binding {
+    const { key, cells } = change
+    const nameOf = (cell: Cell) => findColumn(table, cell.name)?.name ?? cell.name
+    const quote = (cell: Cell) => this.#database.quote(nameOf(cell))
+    const keyNames = key.map(nameOf)
+    const isJson = (cell: Cell) => findColumn(table, cell.name)?.limits.kind === 'json'
+    const target = {
+      name,
+      table: this.#quoteTable(table.name),
+      key: key.map(quote),
+      columns: cells.map(quote),
+      jsonFields: new Set(cells.filter(isJson).map((cell) => cell.name)),
+      canUpsert:
+        this.#database.checksUpsertKey ||
+        table.uniqueKeys.some(({ columns }) => columns.every((it) => keyNames.includes(it))),
+    }
+    const columns = [...key, ...cells].map((cell) => findColumn(table, cell.name))
+    const binding = { table, shape: shapeOf(change), columns, target }
+    this.#bindings.set(name, binding)
+    return binding
+  }
+
+  async #addColumns(table: Table, cells: readonly Cell[]): Promise<void> {
     const name = this.#quoteTable(table.name)
-    const missing = missingCells(table, cells)
+    const missing = missingFields(table, cells)
     const added = missing.map((cell) => cell.name).join(', ')
-    if (!this.#isEnabled('auto.evolve')) {
+    if (!this.#policy.evolves) {
       throw new DataError(`Table ${name} has no column ${added}`, {
         hint: 'Add the column, omit the field with field.exclude.list, or set auto.evolve=true.',
       })
     }
     const clauses: string[] = []
     for (const cell of missing) {
-      clauses.push(`ADD COLUMN ${await this.#definition(cell, false)}`)
+      clauses.push(`ADD COLUMN ${await this.#definitionText(cell, false)}`)
       if (initialSqlValue(cell) === undefined) {
         this.#logger.warn('column-not-backfilled', { table: name, column: cell.name })
       }
@@ -166,36 +200,18 @@ export class SinkTables {
         unused: unused.join(', '),
       })
     }
-    return `ALTER TABLE ${name} ${clauses.join(', ')}`
-  }
-
-  /**
-   * Columns outside the key are nullable, so that the source can later drop or relax them. The
-   * default serves the rows that are older than the column, whose records may be yet to come.
-   */
-  async #definition(cell: Cell, isKey: boolean): Promise<string> {
-    const { name, schema } = cell
-    if (schema === null) {
-      throw new DataError(`Cannot create column ${name}, because the record has no schema`, {
-        hint: 'Create the table and its columns yourself, or use a converter with schemas.',
-      })
-    }
-    const type = this.#database.columnType(sqlType(schema), isKey)
-    const definition = `${this.#database.quote(this.#newName(name))} ${type}`
-    const initial = isKey ? null : (initialSqlValue(cell) ?? null)
-    if (initial === null) return definition
-    return `${definition} DEFAULT ${await this.#database.defaultExpression(initial, type)}`
+    await this.#database.execute(`ALTER TABLE ${name} ${clauses.join(', ')}`)
   }
 
   /** Reads the table before each change, so that a column never gets narrower. */
   async #widen(name: string, cells: readonly Cell[]): Promise<void> {
-    let table = await this.#describe(name)
+    let table = await this.describe(name)
     for (const cell of cells) {
       let column = findColumn(table, cell.name)
       while (column !== undefined && !holds(column, cell)) {
         const from = column.type
         await this.#widenColumn(this.#quoteTable(table.name), column, cell)
-        table = await this.#describe(name)
+        table = await this.describe(name)
         column = findColumn(table, cell.name)
         if (column?.type === from) return
         this.#logger.info('column-widened', { table: name, column: cell.name, to: column?.type })
@@ -221,27 +237,26 @@ export class SinkTables {
     })
   }
 
-  #isEnabled(key: 'auto.create' | 'auto.evolve'): boolean {
-    return this.#config[key] || this.#config['schema.evolution'] === 'basic'
-  }
-
   #newName(name: string): string {
     const isQuoted = ['always', 'true'].includes(this.#config['quote.sql.identifiers'])
     return isQuoted ? name : this.#database.fold(name)
   }
 
-  #quoteTable({ schema, name }: TableName): string {
-    const parts = schema === undefined ? [name] : [schema, name]
-    return parts.map((part) => this.#database.quote(part)).join('.')
+  #quoteTable(name: TableName): string {
+    return quoteTable(this.#database, name)
   }
+}
+
+function shapeOf({ key, cells }: RowChange): string {
+  return `${key.length}\0${[...key, ...cells].map((cell) => cell.name).join('\0')}`
 }
 
 function holds(column: SinkColumn | undefined, { value, schema, isUnavailable }: Cell): boolean {
   return column === undefined || isUnavailable || fits(column.limits, value, schema)
 }
 
-/** The value of the rows that are older than the cell's column. Undefined if it is unknown. */
-function initialSqlValue({ name, schema }: Cell): SqlValue | undefined {
+/** The value of the rows that are older than the field's column. Undefined if it is unknown. */
+function initialSqlValue({ name, schema }: RecordField): SqlValue | undefined {
   try {
     const initial = schema && initialValueOf(schema)
     return initial === unknownValue ? undefined : sqlValue(schema, initial)
@@ -256,13 +271,13 @@ function parseName(text: string): TableName {
   return { schema, name }
 }
 
-function findColumn({ columns }: Table, name: string): SinkColumn | undefined {
+export function findColumn({ columns }: TableDescription, name: string): SinkColumn | undefined {
   return (
     columns.find((column) => column.name === name) ??
     columns.find((column) => column.name.toLowerCase() === name.toLowerCase())
   )
 }
 
-function missingCells(table: Table, cells: readonly Cell[]): Cell[] {
-  return cells.filter(({ name }) => findColumn(table, name) === undefined)
+function missingFields<T extends RecordField>(table: Table, fields: readonly T[]): T[] {
+  return fields.filter(({ name }) => findColumn(table, name) === undefined)
 }

@@ -1,14 +1,22 @@
-import { DataError, type SinkRecord, type SinkTask, type SinkTaskContext } from '@naru/connect-api'
+import {
+  ConnectError,
+  DataError,
+  type SinkRecord,
+  type SinkTask,
+  type SinkTaskContext,
+} from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
-import { type Cell, rowChange } from './row-change.ts'
+import { type Cell, type RowChange, rowChange } from './row-change.ts'
 import type { sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
 import { SinkTables, type Target } from './sink-tables.ts'
 import type { SqlValue } from './sql-values.ts'
+import { StaleCopy, TableCopies } from './table-copies.ts'
 import { tableNameOf } from './table-name.ts'
 import {
   appendWrite,
   headerOf,
+  isAbandoned,
   isPartial,
   isUpdate,
   keyText,
@@ -20,26 +28,60 @@ import {
 
 type Context = Pick<
   SinkTaskContext<typeof sinkKeys>,
-  'config' | 'logger' | 'reportError' | 'reportDropped'
+  'config' | 'logger' | 'reportError' | 'reportDropped' | 'partitionCount'
 >
+
+/** The changes of a batch that are neither written nor reported yet, in order. */
+type Backlog = Map<SinkRecord, { readonly name: string; readonly change: RowChange }>
 
 /** Applies each batch of records in order, in one transaction. */
 export class TableSink implements SinkTask {
   readonly #context: Context
   readonly #database: SinkDatabase
   readonly #tables: SinkTables
+  readonly #copies: TableCopies
+  readonly #backlog: Backlog = new Map()
 
   constructor(context: Context, database: SinkDatabase) {
     this.#context = context
     this.#database = database
     this.#tables = new SinkTables(database, context)
+    this.#copies = new TableCopies(database, this.#tables, context)
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
-    // DDL would commit a MySQL transaction, so the tables are prepared first.
+    this.#backlog.clear()
+    for (const record of records) await this.#reportingErrors(record, () => this.#parse(record))
+    while (this.#backlog.size > 0) {
+      try {
+        await this.#writeBacklog()
+        this.#backlog.clear()
+      } catch (error) {
+        if (!(error instanceof StaleCopy)) throw error
+      }
+    }
+  }
+
+  #parse(record: SinkRecord): void {
+    const { config, reportDropped } = this.#context
+    const change = rowChange(record, config)
+    const name = typeof change === 'string' ? '' : tableNameOf(config['table.name.format'], record)
+    if (typeof change === 'string') reportDropped(record, change)
+    else if (name === undefined) reportDropped(record, 'a tombstone names no table')
+    else this.#backlog.set(record, { name, change })
+  }
+
+  /** @throws StaleCopy if another task has changed a table. */
+  async #writeBacklog(): Promise<void> {
+    // DDL would commit a MySQL transaction, so the tables are prepared first. A new version then
+    // overtakes the earlier records of the batch, as it does those of other partitions.
+    for (const [record, { name, change }] of this.#backlog) {
+      if (!this.#copies.isReady(name, record, change))
+        await this.#copies.advance(name, record, change)
+    }
     const writes: Write[] = []
-    for (const record of records) {
-      await this.#reportingErrors(record, () => this.#prepare(record, writes))
+    for (const [record, { name, change }] of this.#backlog) {
+      await this.#reportingErrors(record, () => this.#prepare(record, name, change, writes))
     }
     if (writes.length === 0) return
     const { config } = this.#context
@@ -52,20 +94,46 @@ export class TableSink implements SinkTask {
       const updates = ({ op }: Write) => op === 'write' && config['insert.mode'] !== 'insert'
       for (const write of writes) {
         await this.#reportingErrors(write.record, () => this.#transact([[write]], writes, updates))
+        for (const record of this.#backlog.keys()) {
+          if (!this.#backlog.has(write.record)) break
+          this.#backlog.delete(record)
+        }
       }
     }
   }
 
-  async #prepare(record: SinkRecord, writes: Write[]): Promise<void> {
-    const { config } = this.#context
-    const change = rowChange(record, config)
-    if (typeof change === 'string') return this.#context.reportDropped(record, change)
-    const name = tableNameOf(config['table.name.format'], record)
-    if (name === undefined) return this.#context.reportDropped(record, 'a tombstone names no table')
-    const target = await this.#tables.targetOf(name, change)
+  async #prepare(record: SinkRecord, name: string, parsed: RowChange, writes: Write[]) {
+    const change = this.#copies.admit(name, record, parsed)
+    if (typeof change === 'string') return this.#drop(record, change)
+    if (change.op === 'truncate') {
+      // The version has already cleared the table.
+      if (change.version !== undefined) return
+      await this.#requireOnePartition(record.originalTopic)
+    }
+    const target =
+      this.#tables.knownTarget(name, change) ??
+      (await this.#copies.exclusively(name, () => this.#tables.targetOf(name, change)))
     if (target === undefined) return
-    if (config['insert.mode'] === 'upsert') appendWrite(writes, { ...change, record, target })
-    else writes.push({ ...change, record, target })
+    const write = { ...change, record, target }
+    if (this.#context.config['insert.mode'] !== 'upsert') writes.push(write)
+    else if (!isAbandoned(write)) appendWrite(writes, write)
+    else this.#drop(record, 'a later record removes the row')
+  }
+
+  async #requireOnePartition(topic: string): Promise<void> {
+    const count = await this.#context.partitionCount(topic)
+    if (count <= 1) return
+    throw new ConnectError(
+      `A truncation without the header __naru.table cannot be ordered among the ${count} partitions of ${topic}`,
+      {
+        hint: "Set truncate.enabled=false to keep the rows, or copy the table again with Naru's source or through one partition.",
+      },
+    )
+  }
+
+  #drop(record: SinkRecord, reason: string): void {
+    this.#backlog.delete(record)
+    this.#context.reportDropped(record, reason)
   }
 
   /** Omits the intermediate states that nothing depends on. Each could cost a statement. */
@@ -82,11 +150,12 @@ export class TableSink implements SinkTask {
     return writes.filter((write) => !omitted.has(write))
   }
 
-  async #reportingErrors(record: SinkRecord, action: () => Promise<void>): Promise<void> {
+  async #reportingErrors(record: SinkRecord, action: () => Promise<void> | void): Promise<void> {
     try {
       await action()
     } catch (error) {
       if (!(error instanceof DataError)) throw error
+      this.#backlog.delete(record)
       await this.#context.reportError(record, error)
     }
   }
@@ -97,18 +166,13 @@ export class TableSink implements SinkTask {
     updates: (write: Write) => boolean,
   ): Promise<void> {
     const unmatched: Write[] = []
-    await this.#database.execute('BEGIN')
-    try {
+    await this.#copies.transaction(new Set(runs.map(([{ target }]) => target.name)), async () => {
       for (const run of runs) {
         const [first] = run
         if (!updates(first)) await this.#apply(run)
         else if (!(await this.#updateOrInsert(first, batch))) unmatched.push(first)
       }
-      await this.#database.execute('COMMIT')
-    } catch (error) {
-      if (error instanceof DataError) await this.#database.execute('ROLLBACK')
-      throw error
-    }
+    })
     for (const { record } of unmatched) this.#context.reportDropped(record, 'no row to update')
   }
 

@@ -27,8 +27,16 @@ export function headerOf({ record }: Write, name: 'oldkey' | 'newkey'): SchemaAn
 }
 
 /**
- * A change of the key is a delete, a tombstone and a create. If the create lacks values that only
- * the old row has, the three become one write.
+ * A source with table versions reads the values that a change of the key lacks from the table. It
+ * finds none only if the row has since been deleted or has moved again.
+ */
+export function isAbandoned(write: Write): boolean {
+  return write.version !== undefined && headerOf(write, 'oldkey') !== undefined && isPartial(write)
+}
+
+/**
+ * A change of the key is a delete, a tombstone and a create. If Debezium's create lacks values that
+ * only the old row has, the three become one write.
  */
 export function appendWrite(writes: Write[], write: Write): void {
   const header = headerOf(write, 'oldkey')

@@ -116,6 +116,10 @@ export class SinkDriver<Keys extends ConfigKeys = ConfigKeys> implements AsyncDi
         : undefined,
       reportDropped: (record, reason) => void this.dropped.push({ record, reason }),
       topicId: async (topic) => `id-of-${topic}`,
+      partitionCount: async (topic) =>
+        [...this.#logs.values()]
+          .filter((log) => log.topic === topic)
+          .reduce((count, log) => Math.max(count, log.partition + 1), 0),
       checkOffset: async () => 0,
     })
     return { task, positions: new Map() }

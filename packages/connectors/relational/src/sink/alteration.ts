@@ -1,0 +1,179 @@
+/** Gives a copy the columns and the primary key of a transition. */
+import { ConnectError, RetriableError } from '@naru/connect-api'
+import { columnOf, rebuildHint, type Transition } from './copy-state.ts'
+import type { RowChange } from './row-change.ts'
+import type { Policy } from './sink-config.ts'
+import {
+  type ColumnDefinition,
+  quoteTable,
+  type SinkDatabase,
+  type TableDescription,
+  typeClause,
+} from './sink-database.ts'
+import { findColumn, type SinkTables, type Table } from './sink-tables.ts'
+
+/** One ALTER TABLE, which can be repeated until rows are written. The names are of columns. */
+export interface Alteration {
+  readonly dropped: readonly string[]
+  readonly retyped: readonly ColumnDefinition[]
+  readonly added: readonly ColumnDefinition[]
+  readonly key?: readonly string[] | undefined
+}
+
+interface Context {
+  readonly database: SinkDatabase
+  readonly tables: Pick<SinkTables, 'definition'>
+  readonly policy: Policy
+}
+
+/**
+ * Returns undefined if the table already agrees, as it does once its owner has altered it.
+ * @throws ConnectError if the sink may not make the change.
+ */
+export async function planAlteration(
+  table: Table,
+  step: Transition,
+  change: RowChange,
+  { database, tables, policy }: Context,
+): Promise<Alteration | undefined> {
+  const { state } = step
+  const shown = new Map([...(change.fields ?? []), ...change.key].map((it) => [it.name, it]))
+  const dropped = droppedColumns(table, step)
+  const kept = { ...table, columns: table.columns.filter(({ name }) => !dropped.includes(name)) }
+  const added: ColumnDefinition[] = []
+  for (const field of shown.values()) {
+    const column = columnOf(state, field.name)
+    if (column === undefined || findColumn(kept, field.name) !== undefined) continue
+    added.push(await tables.definition(field, column.isKey))
+  }
+  const newKey = state.key.fields.map(({ name }) => name)
+  const unique = uniqueKeyOf(kept, newKey)
+  const hasNewKey =
+    step.oldKey !== undefined &&
+    !unique?.isPrimary &&
+    (unique === undefined || uniqueKeyOf(table, step.oldKey.names)?.isPrimary)
+  const mayRetype = policy.evolves && !step.isShared
+  const retyped: ColumnDefinition[] = []
+  for (const name of step.retyped) {
+    const [column, wanted, field] = [findColumn(kept, name), columnOf(state, name), shown.get(name)]
+    if (column === undefined || wanted?.type == null) continue
+    const type = database.columnType(wanted.type, wanted.isKey)
+    if (!mayRetype && familyOf(column.type) === familyOf(type)) continue
+    const initial = field?.schema
+      ? (await tables.definition(field, wanted.isKey)).initial
+      : undefined
+    retyped.push({ name: column.name, type, isKey: wanted.isKey, initial })
+  }
+  const nameOf = (name: string) => findColumn(kept, name)?.name
+  const addedName = (name: string) =>
+    added.find((it) => it.name.toLowerCase() === name.toLowerCase())
+  const key = hasNewKey ? newKey.map((it) => nameOf(it) ?? addedName(it)?.name ?? it) : undefined
+  if (dropped.length + retyped.length + added.length === 0 && key === undefined) return undefined
+  const alteration = { dropped, retyped, added, key }
+  const obstacle = obstacleTo(alteration, table, step, policy)
+  if (obstacle === undefined) return alteration
+  const statement = statementOf(database, table, alteration, 'cast')
+  throw new ConnectError(`${state.table} has changed, and its copy needs ${statement}`, {
+    hint: obstacle,
+  })
+}
+
+/** Names match regardless of case, so another field may write to the column of a dropped one. */
+function droppedColumns(table: Table, { dropped, state }: Transition): string[] {
+  const isWritten = (column: string) => columnOf(state, column) !== undefined
+  return dropped.flatMap((name) => {
+    const column = findColumn(table, name)?.name
+    return column === undefined || (column !== name && isWritten(column)) ? [] : column
+  })
+}
+
+/** The remedy, if the sink must leave the alteration to the table's owner. */
+function obstacleTo(alteration: Alteration, table: Table, step: Transition, policy: Policy) {
+  const yourself = 'Alter the table yourself and restart the task'
+  if (!policy.evolves) return `${yourself}, or set auto.evolve=true.`
+  if (step.isShared && (alteration.retyped.length > 0 || alteration.key !== undefined)) {
+    return `Other source tables or topics write to it too. ${yourself}.`
+  }
+  if (alteration.key === undefined || step.oldKey === undefined) return undefined
+  if (!step.oldKey.isEmpty) return `Its rows have the old key. ${rebuildHint}`
+  const isOwnKey = uniqueKeyOf(table, step.oldKey.names)?.isPrimary
+  const hasSchema = step.state.key.fields.every(({ type }) => type !== null)
+  return isOwnKey && hasSchema ? undefined : `${yourself}.`
+}
+
+/**
+ * Casts the values of retyped columns, so that they stay readable until the source has sent them
+ * again. If the database cannot, discards them, unless the copy keeps rows that the source lacks.
+ */
+export async function alter(
+  table: Table,
+  alteration: Alteration,
+  { database, policy }: Context,
+): Promise<void> {
+  let failure: ConnectError | undefined
+  const mayDiscard = alteration.retyped.length > 0 && policy.truncates
+  for (const values of mayDiscard ? (['cast', 'discard'] as const) : (['cast'] as const)) {
+    const statement = statementOf(database, table, alteration, values)
+    try {
+      if (statement !== undefined) await database.atomically(() => database.execute(statement))
+      return
+    } catch (cause) {
+      if (!(cause instanceof ConnectError) || cause instanceof RetriableError) throw cause
+      failure = new ConnectError(`Cannot run ${statement}: ${cause.message}`, {
+        cause,
+        hint: `Remove what prevents it and restart the task. ${rebuildHint}`,
+      })
+    }
+  }
+  throw failure
+}
+
+function statementOf(
+  database: SinkDatabase,
+  table: Table,
+  { dropped, retyped, added, key }: Alteration,
+  values: 'cast' | 'discard',
+): string | undefined {
+  const { quote } = database
+  // Only a repetition finds an added column, which is still without values.
+  const removed = new Set(
+    [...dropped, ...added.map(({ name }) => name)].flatMap(
+      (it) => findColumn(table, it)?.name ?? [],
+    ),
+  )
+  const oldKey = key && table.uniqueKeys.find(({ isPrimary }) => isPrimary)
+  const clauses = [
+    ...(oldKey ? [database.keyRemoval(oldKey)] : []),
+    ...[...removed].map((name) => `DROP COLUMN ${quote(name)}`),
+    ...retyped.flatMap((column) => database.retyping(column, values)),
+    ...added.map((column) => `ADD COLUMN ${quote(column.name)} ${typeClause(column)}`),
+    ...(key ? [`ADD PRIMARY KEY (${key.map((name) => quote(name)).join(', ')})`] : []),
+  ]
+  if (clauses.length === 0) return undefined
+  return `ALTER TABLE ${quoteTable(database, table.name)} ${clauses.join(', ')}`
+}
+
+function uniqueKeyOf(table: TableDescription, fields: readonly string[]) {
+  const names = fields.map((name) => findColumn(table, name)?.name)
+  return table.uniqueKeys
+    .filter(({ columns }) => columns.length === names.length)
+    .filter(({ columns }) => columns.every((column) => names.includes(column)))
+    .toSorted((a, b) => Number(b.isPrimary) - Number(a.isPrimary))[0]
+}
+
+const families = [
+  /^(bool|tinyint\(1\))/,
+  /^(\w*int(eger)?|numeric|decimal|real|double|float)\b/,
+  /^(\w*char(acter)?|\w*text|enum)\b/,
+  /^(bytea|\w*blob|\w*binary)\b/,
+  /^(timestamp|datetime)/,
+  /^time/,
+  /^json/,
+]
+
+/** Within a family of types, a column either stores a value exactly or is known not to. */
+function familyOf(type: string): string {
+  const name = type.toLowerCase()
+  const family = families.find((pattern) => pattern.test(name))?.source ?? /^\w*/.exec(name)?.[0]
+  return `${family}${name.endsWith('[]') ? '[]' : ''}`
+}

@@ -1,0 +1,255 @@
+/** Decides what the table version of a record means for a copy. See TABLE-VERSIONS.md. */
+import { isDeepStrictEqual } from 'node:util'
+import { ConnectError, type SinkRecord } from '@naru/connect-api'
+import { isObsolete, lacksRows, type TableVersion } from '../capture/table-version.ts'
+import type { RecordField, RowChange } from './row-change.ts'
+import type { Policy } from './sink-config.ts'
+import { type SqlType, sqlType } from './sql-values.ts'
+
+export interface SourceField {
+  readonly name: string
+  /** Null if the records have no schema. */
+  readonly type: SqlType | null
+}
+
+/** The fields at the highest version whose records have shown them. */
+interface Fields {
+  readonly version: number
+  readonly fields: readonly SourceField[]
+}
+
+/**
+ * What a table has applied from one source table through one topic. `table` is empty for the
+ * records without a version. A tombstone shows only the key, and a truncation only the columns.
+ */
+export interface CopyState extends TableVersion {
+  readonly topic: string
+  readonly key: Fields
+  readonly columns: Fields
+}
+
+export type Origin = Pick<SinkRecord, 'originalTopic' | 'timestamp'>
+
+export interface Transition {
+  readonly state: CopyState
+  /** Whether all rows are deleted first. */
+  readonly clears: boolean
+  readonly dropped: readonly string[]
+  /** The fields with another type, or that enter or leave the key. The source sends them again. */
+  readonly retyped: readonly string[]
+  /** Set if the key has changed. `isEmpty` if no row has the old one. */
+  readonly oldKey?: { readonly names: readonly string[]; readonly isEmpty: boolean } | undefined
+  /** Whether other source tables or topics write to the table. */
+  readonly isShared: boolean
+}
+
+export const rebuildHint =
+  "To copy the table again, stop the sink, drop the table, reset the sink's offsets and resume it."
+
+const unseen: Fields = { version: -1, fields: [] }
+
+function stateOf(states: readonly CopyState[], origin: Origin, { version }: RowChange) {
+  const table = version?.table ?? ''
+  return states.find((state) => state.topic === origin.originalTopic && state.table === table)
+}
+
+const namesByState = new WeakMap<CopyState, ReadonlySet<string>>()
+
+function namesOf(state: CopyState): ReadonlySet<string> {
+  let names = namesByState.get(state)
+  if (names === undefined) {
+    names = new Set([...state.key.fields, ...state.columns.fields].map(({ name }) => name))
+    namesByState.set(state, names)
+  }
+  return names
+}
+
+function isOvertaken(state: CopyState, version: number, change: RowChange, policy: Policy) {
+  if (version >= state.version) return false
+  // ExtractNewRecordState can rewrite a delete as a row, which no reload sends again.
+  const isDelete =
+    change.op !== 'write' ||
+    change.cells.some(({ name, value }) => name === '__deleted' && value === 'true')
+  return isObsolete({ ...state, version }, isDelete ? 'delete' : 'write', {
+    ...state,
+    cleared: policy.truncates ? state.cleared : 0,
+    reloaded: policy.mirrors ? state.reloaded : 0,
+  })
+}
+
+/** Whether `admit` can decide on the change without a `transition`. */
+export function isReady(
+  states: readonly CopyState[],
+  origin: Origin,
+  change: RowChange,
+  policy: Policy,
+): boolean {
+  const state = stateOf(states, origin, change)
+  if (state === undefined || change.version === undefined) return state !== undefined
+  const { version } = change.version
+  if (version > state.version) return false
+  if (!policy.mirrors || isOvertaken(state, version, change, policy)) return true
+  if (change.key.length > 0 && version > state.key.version) return false
+  if (change.fields === undefined || version < state.columns.version) return true
+  // Within a version, only another config adds fields.
+  const names = namesOf(state)
+  return version === state.columns.version && change.fields.every(({ name }) => names.has(name))
+}
+
+/**
+ * Returns the change without the columns that were dropped after it, or the reason to omit it.
+ * @throws ConnectError if it would make the copy wrong.
+ */
+export function admit(
+  states: readonly CopyState[],
+  origin: Origin,
+  change: RowChange,
+  policy: Policy,
+): RowChange | string {
+  let state = stateOf(states, origin, change)
+  if (change.version === undefined) {
+    const versioned = states.filter((it) => it.topic === origin.originalTopic && it.table !== '')
+    state = versioned.length === 1 ? versioned[0] : undefined
+  }
+  // A version is at least its time. That places the records from before the source had versions,
+  // and never omits those of a source that has replaced it.
+  const timestamp = origin.timestamp ?? -1
+  const version = change.version?.version ?? (timestamp < 0 ? Infinity : timestamp)
+  if (state !== undefined && isOvertaken(state, version, change, policy)) {
+    return 'the table was since truncated or reloaded'
+  }
+  if (change.op === 'truncate' && change.version === undefined) {
+    requireSoleWriter(othersOf(states, origin, state?.table ?? ''), origin.originalTopic)
+  }
+  if (state === undefined || !policy.mirrors || change.op !== 'write') return change
+  if (version < state.rewritten && lacksRows(state)) throw notReloaded(state)
+  if (version >= state.columns.version) return change
+  const names = namesOf(state)
+  return { ...change, cells: change.cells.filter(({ name }) => names.has(name)) }
+}
+
+/**
+ * Brings the copy to the version of a change that is not `isReady`.
+ * @throws ConnectError if that cannot be done safely.
+ */
+export function transition(
+  states: readonly CopyState[],
+  origin: Origin,
+  change: RowChange,
+  { policy, hasRows }: { readonly policy: Policy; readonly hasRows: boolean },
+): Transition {
+  const zero = {
+    table: change.version?.table ?? '',
+    version: 0,
+    cleared: 0,
+    rewritten: 0,
+    reloaded: 0,
+  }
+  const event = change.version ?? zero
+  const stored = stateOf(states, origin, change)
+  const old = stored ?? { ...zero, topic: origin.originalTopic, key: unseen, columns: unseen }
+  const others = othersOf(states, origin, event.table)
+  const clears = policy.truncates && event.cleared > old.version && hasRows
+  if (clears) requireSoleWriter(others, event.table)
+  if (clears && stored === undefined && change.op !== 'truncate') {
+    throw new ConnectError(
+      `${event.table} was truncated or replaced, and the copy has rows of unknown age`,
+      { hint: rebuildHint },
+    )
+  }
+  const isRewritten = event.rewritten > old.version && lacksRows(event)
+  if (policy.mirrors && isRewritten && hasRows && !clears) throw notReloaded(event)
+  // The numbers start again at 0 when the source's offsets are reset.
+  const advanced = {
+    ...old,
+    version: Math.max(old.version, event.version),
+    cleared: Math.max(old.cleared, event.cleared),
+    rewritten: Math.max(old.rewritten, event.rewritten),
+    reloaded: Math.max(old.reloaded, event.reloaded),
+  }
+  const isShared = others.length > 0
+  if (!policy.mirrors || change.version === undefined) {
+    return { state: advanced, clears, dropped: [], retyped: [], isShared }
+  }
+  const cleared = policy.truncates ? event.cleared : 0
+  const refilled = Math.max(cleared, event.reloaded)
+  const key = change.key.length > 0 ? change.key : undefined
+  const columns = change.fields && [...change.key, ...change.fields]
+  const state = {
+    ...advanced,
+    key: follow(old.key, key, event.version, cleared),
+    columns: follow(old.columns, columns, event.version, refilled),
+  }
+  const isUsed = (name: string) => others.some((it) => it.table === '' || namesOf(it).has(name))
+  const dropped = [...namesOf(old)].filter((name) => !namesOf(state).has(name) && !isUsed(name))
+  const names = old.key.fields.map(({ name }) => name)
+  const hasNewKey = names.length > 0 && !haveSameNames(old.key.fields, state.key.fields)
+  const oldKey = hasNewKey ? { names, isEmpty: cleared > old.key.version } : undefined
+  return { state, clears, dropped, retyped: retypedFields(old, state), oldKey, isShared }
+}
+
+/** A field's type, and whether it is in the key. Undefined if the source has no such field. */
+export function columnOf({ key, columns }: CopyState, name: string) {
+  const inKey = key.fields.find((field) => field.name === name)
+  const field = inKey ?? columns.fields.find((candidate) => candidate.name === name)
+  return field && { type: field.type, isKey: inKey !== undefined }
+}
+
+/**
+ * A field takes another type only if its values are sent again after `refilled`, because a cast
+ * could change them. Until then, a column widens when a value needs it.
+ */
+function follow(
+  old: Fields,
+  shown: readonly RecordField[] | undefined,
+  version: number,
+  refilled: number,
+): Fields {
+  if (shown === undefined || version < old.version) return old
+  const known = new Map(old.fields.map(({ name, type }) => [name, type]))
+  const types = new Map(version === old.version ? known : [])
+  for (const { name, schema } of shown) {
+    // As it would be read back, without undefined properties.
+    const type: SqlType | null = schema && JSON.parse(JSON.stringify(sqlType(schema)))
+    types.set(name, refilled > old.version ? type : (known.get(name) ?? type))
+  }
+  return { version, fields: [...types].map(([name, type]) => ({ name, type })) }
+}
+
+function retypedFields(old: CopyState, state: CopyState): string[] {
+  return [...namesOf(state)].filter((name) => {
+    const [from, to] = [columnOf(old, name), columnOf(state, name)]
+    if (from?.type == null || to?.type == null) return false
+    const isMoved = from.isKey !== to.isKey && old.key.fields.length > 0
+    return isMoved || !isDeepStrictEqual(from.type, to.type)
+  })
+}
+
+function haveSameNames(a: readonly SourceField[], b: readonly SourceField[]): boolean {
+  return a.length === b.length && a.every(({ name }) => b.some((field) => field.name === name))
+}
+
+/** The records of a topic without a version are taken for earlier ones of the same source table. */
+function othersOf(states: readonly CopyState[], origin: Origin, table: string): CopyState[] {
+  return states.filter((it) => it.topic !== origin.originalTopic || ![table, ''].includes(it.table))
+}
+
+function requireSoleWriter(others: readonly CopyState[], source: string): void {
+  if (others.length === 0) return
+  const writers = others.map(({ topic, table }) => (table ? `${table} in ${topic}` : topic))
+  throw new ConnectError(
+    `${source} was truncated or replaced, but the copy also has the rows of ${writers.join(', ')}`,
+    {
+      hint: 'Delete its old rows yourself and set truncate.enabled=false, or give each source table its own copy. If the others no longer write, delete their rows from naru_table_versions.',
+    },
+  )
+}
+
+function notReloaded({ table }: TableVersion): ConnectError {
+  return new ConnectError(
+    `DDL changed the rows of ${table}, and the source did not read them again`,
+    {
+      hint: `The source's log says why. Stop the source, delete the table's topic, reset the source's offsets and resume it. ${rebuildHint}`,
+    },
+  )
+}

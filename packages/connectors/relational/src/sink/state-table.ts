@@ -1,0 +1,94 @@
+/** Stores the state of each copy in a table beside it, so that it commits with the rows. */
+import { ConnectError, RetriableError } from '@naru/connect-api'
+import type { Alteration } from './alteration.ts'
+import type { CopyState } from './copy-state.ts'
+import { quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
+
+/** Sources do not capture it, because a copy of it would overwrite the state of the next sink. */
+export const stateTableName = 'naru_table_versions'
+
+export interface StoredState extends CopyState {
+  /** DDL that may not have run, because MySQL commits it separately. It blocks all writes. */
+  readonly pending?: Alteration | undefined
+}
+
+/** The state table of one schema. */
+export class StateTable {
+  readonly #database: SinkDatabase
+  readonly #name: TableName
+  readonly #quoted: string
+  #isUsable = false
+  /** Why the task could not create the table. */
+  #failure: ConnectError | undefined
+
+  constructor(database: SinkDatabase, schema: string | undefined) {
+    this.#database = database
+    this.#name = { schema, name: stateTableName }
+    this.#quoted = quoteTable(database, this.#name)
+  }
+
+  get isRefused(): boolean {
+    return this.#failure !== undefined
+  }
+
+  async isUsable(): Promise<boolean> {
+    this.#isUsable ||= await this.#database.isAccessible(this.#name)
+    return this.#isUsable
+  }
+
+  /** Tries once. The statement also fails if another task runs it at the same time. */
+  async create(): Promise<void> {
+    if (this.isRefused || (await this.isUsable())) return
+    try {
+      await this.#database.execute(this.#definition())
+    } catch (error) {
+      if (!(error instanceof ConnectError) || error instanceof RetriableError) throw error
+      this.#failure = error
+    }
+  }
+
+  /** The error for a change that cannot be followed without the table. */
+  missing(source: string): ConnectError {
+    return new ConnectError(
+      `Following a table-wide change of ${source} requires the table ${this.#quoted}: ${this.#failure?.message}`,
+      {
+        hint: `Run ${this.#definition()}, and grant the connector's user SELECT, INSERT, UPDATE and DELETE on it.`,
+      },
+    )
+  }
+
+  /** Returns the states of each table as a JSON array, whose text changes only with them. */
+  async read(tables: readonly string[], lockClause = ''): Promise<string[]> {
+    const markers = tables.map((_, at) => this.#database.parameter(at + 1)).join(', ')
+    const rows = await this.#database.select(
+      `SELECT table_name AS name, state FROM ${this.#quoted} WHERE table_name IN (${markers})
+       ORDER BY table_name, topic, source_table ${lockClause}`,
+      tables,
+    )
+    const byTable = Map.groupBy(rows, (row) => row['name'])
+    return tables.map((table) => `[${byTable.get(table)?.map((row) => row['state']) ?? ''}]`)
+  }
+
+  async write(table: string, state: StoredState): Promise<void> {
+    const markers = [1, 2, 3, 4].map((position) => this.#database.parameter(position)).join(', ')
+    const key = ['table_name', 'topic', 'source_table']
+    await this.#database.execute(
+      `INSERT INTO ${this.#quoted} (${key.join(', ')}, state) VALUES (${markers})
+       ${this.#database.upsertClause(key, ['state'])}`,
+      [table, state.topic, state.table, JSON.stringify(state)],
+    )
+  }
+
+  async delete(table: string): Promise<void> {
+    const sql = `DELETE FROM ${this.#quoted} WHERE table_name = ${this.#database.parameter(1)}`
+    await this.#database.execute(sql, [table])
+  }
+
+  #definition(): string {
+    const [name, text] = [true, false].map((it) =>
+      this.#database.columnType({ kind: 'string' }, it),
+    )
+    const columns = `table_name ${name}, topic ${name}, source_table ${name}, state ${text} NOT NULL`
+    return `CREATE TABLE ${this.#quoted} (${columns}, PRIMARY KEY (table_name, topic, source_table))`
+  }
+}

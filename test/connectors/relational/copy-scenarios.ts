@@ -1,0 +1,143 @@
+/** How the PostgreSQL and MySQL sinks follow table-wide changes. Each driver is one task. */
+import type { SinkInput } from '@naru/connect-api/testing'
+import type { DataSchema } from '@naru/data'
+import { type TableVersion, tableVersionHeader } from '@naru/relational'
+import { expect, it } from 'vitest'
+import type { Struct, TestDatabase } from './test-database.ts'
+
+const mirror = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'delete.enabled': 'true' }
+const evolving = { ...mirror, 'schema.evolution': 'basic' }
+const tolerant = { tolerance: 'all' } as const
+const rows = 'SELECT * FROM test ORDER BY 1'
+
+function schemaOf(row: Struct): DataSchema {
+  const fields = Object.entries(row).map(([name, value]) => ({
+    name,
+    schema: { type: typeof value === 'number' ? 'int32' : 'string', optional: true } as const,
+  }))
+  return { type: 'struct', optional: true, fields }
+}
+
+/** Returns a builder of a version's events. Their `row` gives the schema even if they have none. */
+function at(version: number, state: Partial<TableVersion> = {}, keyField = 'id') {
+  const never = { cleared: 0, rewritten: 0, reloaded: 0 }
+  const headers = [tableVersionHeader({ table: 's.t', version, ...never, ...state })]
+  return (op: 'c' | 'd' | 't', row: Struct): SinkInput => {
+    const key = { [keyField]: row[keyField] ?? null }
+    const fields = Object.entries({
+      op: { type: 'string' } as const,
+      source: schemaOf({}),
+      after: schemaOf(row),
+    }).map(([name, schema]) => ({ name, schema }))
+    return {
+      key: op === 't' ? { schema: null, value: null } : { schema: schemaOf(key), value: key },
+      value: {
+        schema: { type: 'struct', fields },
+        value: { op, source: {}, after: op === 'c' ? row : null },
+      },
+      headers,
+    }
+  }
+}
+
+const reload = (version: number) => ({ rewritten: version, reloaded: version })
+const stopped = (text: string) => ({ name: 'ConnectError', message: expect.stringContaining(text) })
+
+export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('follows truncations, columns and keys while another task lags', async () => {
+    await using db = await createDatabase()
+    const [first, lagging] = [db.sink(evolving), db.sink(evolving)]
+    await first.put([at(1)('c', { id: 1, a: 'x', b: 1 })])
+    await lagging.put([at(1)('c', { id: 2, a: 'x', b: 2 })])
+    const state = { cleared: 2 }
+    await first.put([at(2, state)('c', { id: 3, a: 'x', b: 3 })])
+    await lagging.put([at(1)('c', { id: 4, a: 'x', b: 4 }), at(2, state)('t', { id: 0 })])
+    expect(await db.sql(rows)).toEqual([{ id: 3, a: 'x', b: 3 }])
+
+    await db.sql('ALTER TABLE test ADD own int')
+    await first.put([at(3, state)('d', { id: 9, a: '' })])
+    await lagging.put([at(2, state)('c', { id: 5, a: '7', b: 5 })])
+    expect(await db.sql(rows)).toEqual([
+      { id: 3, a: 'x', own: null },
+      { id: 5, a: '7', own: null },
+    ])
+
+    const retyped = at(4, { ...state, ...reload(4) })
+    await first.put([retyped('c', { id: 3, a: 1 })])
+    await lagging.put([at(3, state)('c', { id: 3, a: 'x' }), at(3, state)('d', { id: 5, a: '' })])
+    expect(await db.sql(rows)).toEqual([{ id: 3, a: 1, own: null }])
+
+    const rekeyed = at(5, { cleared: 5, ...reload(5) }, 'k')
+    await first.put([rekeyed('t', { id: 0, k: '' })])
+    await lagging.put([retyped('d', { id: 3, a: 1 })])
+    const keys = ['a', 'A', 'a ']
+    await lagging.put(keys.map((k) => rekeyed('c', { id: 3, k })))
+    await first.put([rekeyed('d', { id: 3, k: 'a' })])
+    const expected = ['A', 'a '].map((k) => ({ id: 3, k, own: null }))
+    expect(await db.sql('SELECT * FROM test ORDER BY length(k)')).toEqual(expected)
+
+    await db.sql('DROP TABLE test')
+    await lagging.stop()
+    await lagging.put([rekeyed('d', { id: 3, k: 'a' })])
+    expect(await db.sql('SELECT * FROM test ORDER BY length(k)')).toEqual(
+      expected.map(({ id, k }) => ({ id, k })),
+    )
+  })
+
+  it('loses no row to a truncation while tasks write concurrently', async () => {
+    await using db = await createDatabase()
+    const versions = [1, 2, 3, 4, 5]
+    const tasks = [1, 2, 3].map(async (task) => {
+      const sink = db.sink(evolving)
+      for (const version of versions) {
+        const row = { id: 10 * version + task, [`v${version}`]: version }
+        await sink.put([at(version, { cleared: version })('c', row)])
+      }
+    })
+    await Promise.all(tasks)
+    expect(await db.sql(rows)).toEqual([51, 52, 53].map((id) => ({ id, v5: 5 })))
+  })
+
+  it('stops before a change that it cannot follow, and continues after the remedy', async () => {
+    await using db = await createDatabase()
+    const put = (config: Record<string, string>, ...records: SinkInput[]) =>
+      db.sink(config, tolerant).put(records)
+    await put(evolving, at(1)('c', { id: 1, a: 1, b: 1 }))
+    const row = { id: 2, a: 2, b: 2 }
+    await expect(put(evolving, at(2, { rewritten: 2 })('c', row))).rejects.toMatchObject(
+      stopped('did not read them again'),
+    )
+    await expect(put(mirror, at(2, { cleared: 2 })('c', { id: 2, a: 2 }))).rejects.toMatchObject(
+      stopped('DROP COLUMN'),
+    )
+    const { headers, ...truncation } = at(1)('t', row)
+    await expect(put(mirror, { ...truncation, partition: 1 })).rejects.toMatchObject(
+      stopped('2 partitions'),
+    )
+    expect(await db.sql(rows)).toEqual([{ id: 1, a: 1, b: 1 }])
+
+    await db.sql('ALTER TABLE test ADD c int GENERATED ALWAYS AS (b) STORED')
+    const dropped = at(2)('c', { id: 2, a: 2 })
+    await expect(put(evolving, dropped)).rejects.toMatchObject(stopped('depend'))
+    await db.sql('ALTER TABLE test DROP c')
+    await put(evolving, at(1)('d', { ...row, id: 9 }), dropped)
+    expect(await db.sql(rows)).toEqual([1, 2].map((id) => ({ id, a: id })))
+  })
+
+  it('needs no table for its state until a table-wide change', async () => {
+    await using db = await createDatabase()
+    const user = `${db.name}_user`
+    const isPostgres = db.dialect.namespace === 'public'
+    await db.sql(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret';
+      CREATE TABLE test (id int PRIMARY KEY); GRANT ALL ON test TO ${user}`)
+    const sink = db.sink({ ...mirror, 'connection.user': user, 'connection.password': 'secret' })
+    await sink.put([at(1)('c', { id: 1 })])
+    const truncated = at(2, { cleared: 2 })
+    const records = [truncated('t', { id: 0 }), truncated('c', { id: 2 })]
+    const { hint } = await sink.put(records).catch((error) => error)
+    await db.sql(`${/CREATE TABLE.*\)/.exec(hint)}; GRANT ALL ON naru_table_versions TO ${user}`)
+    await sink.stop()
+    await sink.put()
+    expect(await db.sql(rows)).toEqual([{ id: 2 }])
+  })
+}
