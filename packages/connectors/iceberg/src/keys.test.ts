@@ -29,10 +29,7 @@ it("accepts a config of the Java sink, and passes on the catalog's properties", 
 })
 
 it.each([
-  ['iceberg.tables.upsert-mode-enabled', 'true'],
-  ['iceberg.tables.default-id-columns', 'id'],
-  ['iceberg.tables.cdc-field', '_cdc.op'],
-  ['iceberg.table.db.t.id-columns', 'id'],
+  ['iceberg.table.db.typo.id-columns', 'id'],
   ['iceberg.catalog.type', 'hive'],
   ['iceberg.catalog.catalog-impl', 'org.apache.iceberg.aws.glue.GlueCatalog'],
   ['iceberg.catalog.io-impl', 'org.apache.iceberg.gcp.gcs.GCSFileIO'],

@@ -11,8 +11,6 @@ const exactly = (value: string, documentation: string) =>
   ({ ...text(documentation), oneOf: ['', value] }) as const
 const url = { pattern: /^(https?:\/\/[^\s@?#]+)?$/, description: 'an HTTP URL without credentials' }
 
-const appendsOnly = 'the sink only appends'
-
 const tableKeys = {
   'iceberg.tables': {
     type: 'list',
@@ -24,7 +22,7 @@ const tableKeys = {
     'Whether the route field, in lower case, names the table.',
   ),
   'iceberg.table.*': text(
-    'For one table: `TABLE.route-regex`, `TABLE.partition-by` or `TABLE.commit-branch`.',
+    'For one table: `TABLE.route-regex`, `TABLE.partition-by`, `TABLE.id-columns` or `TABLE.commit-branch`.',
   ),
   'iceberg.tables.default-commit-branch': text('The branch to append to. Default: `main`.'),
   'iceberg.tables.auto-create-enabled': flag('Whether a missing table is created.'),
@@ -55,11 +53,18 @@ const tableKeys = {
     type: 'long',
     default: String(64 << 20),
     min: 1 << 20,
-    documentation: "The memory for a task's open files.",
+    documentation:
+      "The memory for a task's open files, or for the uncommitted changes of its mirrors.",
   },
-  'iceberg.tables.upsert-mode-enabled': flag(`Must be false: ${appendsOnly}.`),
-  'iceberg.tables.default-id-columns': text(`Must be empty: ${appendsOnly}.`),
-  'iceberg.tables.cdc-field': text(`Must be empty: ${appendsOnly}.`),
+  'iceberg.tables.upsert-mode-enabled': flag(
+    'Whether each table mirrors its source, with one row for each key.',
+  ),
+  'iceberg.tables.default-id-columns': text(
+    "The key columns of a mirror. Default: the fields of the record's key, or else the table's identifier fields.",
+  ),
+  'iceberg.tables.cdc-field': text(
+    'The field, or dotted path, of a flat record that is `I`, `U` or `D`. Implies upsert mode.',
+  ),
   ...ignoredKeys(
     'Tasks commit without a coordinator or a control topic.',
     'iceberg.control.topic',
@@ -157,10 +162,17 @@ export function catalogProperties(config: IcebergConfig): Properties {
   ])
 }
 
+/** Whether the tables keep one row for each key. Otherwise every record is appended. */
+export function isMirror(config: IcebergConfig): boolean {
+  return config['iceberg.tables.upsert-mode-enabled'] || config['iceberg.tables.cdc-field'] !== ''
+}
+
 /** What `iceberg.table.TABLE.*` or the defaults say about one table. */
 export function tableSettings(config: IcebergConfig, table: string) {
   const own = config['iceberg.table.*']
+  const idColumns = own[`${table}.id-columns`] || config['iceberg.tables.default-id-columns']
   return {
+    idColumns: idColumns.split(',').flatMap((name) => name.trim() || []),
     routeRegex: own[`${table}.route-regex`],
     partitionBy: own[`${table}.partition-by`] ?? config['iceberg.tables.default-partition-by'],
     branch:
@@ -180,10 +192,6 @@ export function validateConfig(config: IcebergConfig): ConfigProblem[] {
   }
   checkTables(config, expect)
   checkTableSettings(config, expect)
-  for (const name of ['upsert-mode-enabled', 'default-id-columns', 'cdc-field'] as const) {
-    const key = `iceberg.tables.${name}` as const
-    expect(!config[key], key, `is not supported: ${appendsOnly}`)
-  }
   for (const [name, value] of Object.entries(config['iceberg.tables.write-props.*'])) {
     const isDefault = name === 'write.format.default' && value.toLowerCase() === 'parquet'
     const key = `iceberg.tables.write-props.${name}`
@@ -226,7 +234,6 @@ function checkTableSettings(config: IcebergConfig, expect: Expect): void {
     const key = `iceberg.table.${name}`
     const [, table = '', setting] = tableSetting.exec(name) ?? []
     if (setting === undefined) expect(false, key, 'is not a supported option')
-    else if (setting === 'id-columns') expect(value === '', key, `is not supported: ${appendsOnly}`)
     else if (config['iceberg.tables.dynamic-enabled'])
       expect(setting !== 'route-regex', key, 'does not apply to dynamic tables')
     else expect(config['iceberg.tables'].includes(table), key, 'must name one of iceberg.tables')

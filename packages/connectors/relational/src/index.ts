@@ -38,7 +38,7 @@ export {
   reportUnmatchedFilters,
   splitPatterns,
 } from './capture/filters.ts'
-export { type InitialValue, unknownValue } from './capture/initial-value.ts'
+export { type InitialValue, initialValueOf, unknownValue } from './capture/initial-value.ts'
 export type { LogCursor } from './capture/log-cursor.ts'
 export { adjustName } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
@@ -58,7 +58,7 @@ export {
   timeType,
 } from './capture/temporal-types.ts'
 export type { TransactionMetadata } from './capture/transaction-metadata.ts'
-export { unavailableValue } from './capture/unavailable.ts'
+export { isPlaceholder, unavailableFields, unavailableValue } from './capture/unavailable.ts'
 export type * from './incremental/chunk-session.ts'
 export {
   checkedInt64,

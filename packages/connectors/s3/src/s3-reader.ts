@@ -17,9 +17,11 @@ export class S3Reader implements FileSource, Disposable {
     this.#bucket = config['s3.bucket.name']
   }
 
-  read(path: string): Promise<Buffer | undefined> {
+  /** @param range The start and the exclusive end. Default: the whole object. */
+  read(path: string, range?: readonly [number, number]): Promise<Buffer | undefined> {
     return this.attempt('Reading', path, async (object) => {
-      const response = await unless([404], this.client.getObject(object, this.options))
+      const request = { ...object, Range: range && `bytes=${range[0]}-${range[1] - 1}` }
+      const response = await unless([404], this.client.getObject(request, this.options))
       return response?.Body && Buffer.from(await response.Body.transformToByteArray())
     })
   }

@@ -1,8 +1,10 @@
 /**
- * Expires a connector's own snapshots (table spec, "Snapshot Retention Policy"). Only manifests and
- * manifest lists are ever deleted: an append makes no data file obsolete.
+ * Expires a connector's own snapshots (table spec, "Snapshot Retention Policy"). Only files that
+ * the sink has written are ever deleted.
  */
 import { isAssertionFailure } from '@naru/base'
+import { readAvro } from '../spec/avro.ts'
+import { entryStatus, type ManifestEntry } from '../spec/manifest.ts'
 import {
   directoryOf,
   integerProperty,
@@ -12,7 +14,7 @@ import {
   type TableChange,
   type TableMetadata,
 } from '../spec/metadata.ts'
-import { isOwnMetadataFile } from './file-names.ts'
+import { isOwnFile } from './file-names.ts'
 import { connectorKey } from './snapshots.ts'
 import type { Table } from './table.ts'
 
@@ -81,8 +83,8 @@ export function expiryChange(table: TableMetadata, expired: readonly Snapshot[])
 }
 
 /**
- * The sink's own files that only `expired` snapshots reference. The proof rests on the table's
- * current metadata alone, so it holds whatever the outcome of the removal was.
+ * The sink's own metadata files that only `expired` snapshots reference. The proof rests on the
+ * table's current metadata alone, so it holds whatever the outcome of the removal was.
  *
  * @throws MissingFileError if another task is expiring snapshots too.
  */
@@ -98,7 +100,7 @@ export async function unreferencedFiles(
   const manifests = new Set<string>()
   for (const snapshot of removed) {
     for (const { manifest_path: location } of await table.manifestsOf(snapshot))
-      if (isOwnMetadataFile(location, directory)) manifests.add(location)
+      if (isOwnFile(location, directory)) manifests.add(location)
   }
   // The next snapshot has all of the manifests unless it merged some, so one read is typical.
   const newest = removed.at(-1)
@@ -110,7 +112,38 @@ export async function unreferencedFiles(
       manifests.delete(manifest.manifest_path)
   }
   const lists = removed.map((snapshot) => snapshot['manifest-list'] ?? '')
-  return [...manifests, ...lists.filter((location) => isOwnMetadataFile(location, directory))]
+  return [...manifests, ...lists.filter((location) => isOwnFile(location, directory))]
+}
+
+/**
+ * The sink's own data and delete files that `expired` snapshots have removed from the table. A
+ * snapshot that does not descend from the removal, as on another branch, may still have them.
+ *
+ * @throws MissingFileError if another task is expiring snapshots too.
+ */
+export async function removedFiles(
+  table: Pick<Table, 'metadata' | 'manifestsOf' | 'read'>,
+  expired: readonly Snapshot[],
+): Promise<string[]> {
+  const { metadata } = table
+  if (!isEnabled(metadata.properties, 'gc.enabled')) return []
+  const history = [...expired, ...metadata.snapshots].sort(bySequence)
+  const files: string[] = []
+  for (const snapshot of expired) {
+    if (snapshot.summary?.['operation'] !== 'overwrite') continue
+    const descendants = new Set<SnapshotId | undefined>()
+    for (const { 'snapshot-id': id, 'parent-snapshot-id': parent } of history)
+      if (parent === snapshot['snapshot-id'] || descendants.has(parent)) descendants.add(id)
+    if (!metadata.snapshots.every((each) => descendants.has(each['snapshot-id']))) continue
+    for (const manifest of await table.manifestsOf(snapshot)) {
+      const isNew = manifest.added_snapshot_id === BigInt(snapshot['snapshot-id'])
+      if (!isNew || manifest.deleted_files_count === 0) continue
+      const { items } = await readAvro<ManifestEntry>(await table.read(manifest.manifest_path))
+      for await (const { status, data_file } of items)
+        if (status === entryStatus.deleted) files.push(data_file.file_path)
+    }
+  }
+  return files.filter((location) => isOwnFile(location, directoryOf(metadata, 'data')))
 }
 
 function bySequence(a: Snapshot, b: Snapshot): number {
@@ -125,7 +158,8 @@ export async function expireSnapshots(table: Table): Promise<void> {
     if (expired.length === 0) return
     if ((await table.commit(expiryChange(table.metadata, expired))) === 'conflict') return
     await table.refresh()
-    await table.discard(await unreferencedFiles(table, expired))
+    const removed = await removedFiles(table, expired)
+    await table.discard([...removed, ...(await unreferencedFiles(table, expired))])
   } catch (err) {
     if (isAssertionFailure(err)) throw err
     logger.warn('iceberg-expiry-failed', { table: table.name, err })

@@ -8,6 +8,7 @@ import type { SnapshotId } from '../spec/metadata.ts'
 
 const mark = Buffer.from('naru').toString('hex')
 const uuidPattern = `${mark}-[\\da-f]{4}-8[\\da-f-]{21}`
+const dataPattern = new RegExp(`/${uuidPattern}\\.parquet$`)
 const manifestPattern = new RegExp(`/${uuidPattern}-m(\\d+)\\.avro$`)
 const manifestListPattern = new RegExp(`/snap-\\d+-\\d+-${uuidPattern}\\.avro$`)
 
@@ -35,8 +36,8 @@ export function fingerprintOf(location: string): number | undefined {
   return fingerprint === undefined ? undefined : Number(fingerprint)
 }
 
-/** Whether the sink wrote a manifest or manifest list, in this table's metadata directory. */
-export function isOwnMetadataFile(location: string, directory: string): boolean {
-  const isOwn = manifestPattern.test(location) || manifestListPattern.test(location)
+/** Whether the sink wrote a file, in this directory of a table. */
+export function isOwnFile(location: string, directory: string): boolean {
+  const isOwn = [dataPattern, manifestPattern, manifestListPattern].some((it) => it.test(location))
   return isOwn && location.slice(0, location.lastIndexOf('/')) === directory
 }

@@ -1,6 +1,6 @@
-/** The decisions of an append: its snapshot, its change to the table, and what it merges. */
+/** The decisions of a commit: its snapshot, its change to the table, and what it merges. */
 import type { Random } from '@naru/base'
-import type { DataFile, ManifestFormat } from '../spec/manifest.ts'
+import { type DataFile, fileContent, type ManifestFormat } from '../spec/manifest.ts'
 import type { ManifestFile } from '../spec/manifest-list.ts'
 import {
   headOf,
@@ -21,12 +21,15 @@ export const connectorKey = 'naru.connector'
 /** A merge holds its inputs and its output in memory, compressed. */
 const maxManifestBytes = 32 << 20
 
+export type FileSize = Pick<DataFile, 'content' | 'record_count' | 'file_size_in_bytes'>
+
 export interface SnapshotContent {
   readonly id: SnapshotId
   readonly connector: string
   readonly branch: string
   readonly schemaId: number
-  readonly files: readonly DataFile[]
+  readonly added: readonly FileSize[]
+  readonly removed: readonly FileSize[]
 }
 
 /** A positive int64 that is too large for a number, so that `parseJson` returns a bigint. */
@@ -53,20 +56,32 @@ export function nextSnapshot(
   }
 }
 
-function summaryOf({ connector, files }: SnapshotContent, parent: Snapshot | undefined) {
-  const added: Readonly<Record<string, bigint>> = {
-    'data-files': BigInt(files.length),
-    records: files.reduce((sum, file) => sum + file.record_count, 0n),
-    'files-size': files.reduce((sum, file) => sum + file.file_size_in_bytes, 0n),
-  }
-  const summary: Record<string, string> = { operation: 'append', [connectorKey]: connector }
-  for (const [name, count] of Object.entries(added)) summary[`added-${name}`] = String(count)
-  const totals = [...Object.keys(added), 'delete-files', 'position-deletes', 'equality-deletes']
-  for (const name of totals) {
+const isData = (file: FileSize) => file.content === fileContent.data
+const rowsOf = (content: number) => (file: FileSize) =>
+  file.content === content ? file.record_count : 0n
+
+/** The name of each count in a summary, the verb for its decrease, and what a file adds to it. */
+const counts: readonly (readonly [string, string, (file: FileSize) => bigint])[] = [
+  ['data-files', 'deleted', (file) => BigInt(isData(file))],
+  ['records', 'deleted', rowsOf(fileContent.data)],
+  ['files-size', 'removed', (file) => file.file_size_in_bytes],
+  ['delete-files', 'removed', (file) => BigInt(!isData(file))],
+  ['position-deletes', 'removed', rowsOf(fileContent.positionDeletes)],
+  ['equality-deletes', 'removed', rowsOf(fileContent.equalityDeletes)],
+]
+
+function summaryOf({ connector, added, removed }: SnapshotContent, parent: Snapshot | undefined) {
+  // A compaction in Iceberg's Java library looks for conflicting deletes in no append or replace.
+  const operation = removed.length === 0 && added.every(isData) ? 'append' : 'overwrite'
+  const summary: Record<string, string> = { operation, [connectorKey]: connector }
+  for (const [name, verb, countOf] of counts) {
+    const sum = (files: readonly FileSize[]) => files.reduce((n, file) => n + countOf(file), 0n)
+    const [more, fewer] = [sum(added), sum(removed)]
+    if (more > 0n) summary[`added-${name}`] = String(more)
+    if (fewer > 0n) summary[`${verb}-${name}`] = String(fewer)
     // A total that the parent does not state stays unknown.
     const before = parent === undefined ? '0' : (parent.summary?.[`total-${name}`] ?? '')
-    if (/^\d+$/.test(before))
-      summary[`total-${name}`] = String(BigInt(before) + (added[name] ?? 0n))
+    if (/^\d+$/.test(before)) summary[`total-${name}`] = String(BigInt(before) + more - fewer)
   }
   return summary
 }
@@ -99,6 +114,11 @@ export function appendChange(
   }
 }
 
+export function targetManifestBytes(properties: Properties): number {
+  const configured = integerProperty(properties, 'commit.manifest.target-size-bytes', 8 << 20)
+  return Math.min(configured, maxManifestBytes)
+}
+
 /**
  * The manifests to rewrite as one, or none. Only the sink's own small manifests of the current
  * format qualify: those of other writers may have fields that a rewrite would lose.
@@ -110,8 +130,7 @@ export function manifestsToMerge(
 ): ManifestFile[] {
   if (!isEnabled(properties, 'commit.manifest-merge.enabled')) return []
   const minCount = integerProperty(properties, 'commit.manifest.min-count-to-merge', 100)
-  const configured = integerProperty(properties, 'commit.manifest.target-size-bytes', 8 << 20)
-  const targetBytes = Math.min(configured, maxManifestBytes)
+  const targetBytes = targetManifestBytes(properties)
   const candidates = manifests.filter(
     (manifest) =>
       fingerprintOf(manifest.manifest_path) === format.fingerprint &&

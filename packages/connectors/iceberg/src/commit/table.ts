@@ -2,7 +2,7 @@
 import { Backoff } from '@naru/async'
 import type { Random } from '@naru/base'
 import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
-import type { Catalog, CommitOutcome, FileIo } from '../io/catalog.ts'
+import type { ByteRange, Catalog, CommitOutcome, FileIo } from '../io/catalog.ts'
 import { decodeManifestList, type ManifestFile } from '../spec/manifest-list.ts'
 import type { Snapshot, TableChange, TableMetadata } from '../spec/metadata.ts'
 
@@ -74,8 +74,8 @@ export class Table {
   }
 
   /** @throws MissingFileError */
-  async read(location: string): Promise<Buffer> {
-    const bytes = await this.files.read(location)
+  async read(location: string, range?: ByteRange): Promise<Buffer> {
+    const bytes = await this.files.read(location, range)
     if (bytes !== undefined) return bytes
     throw new MissingFileError(`The file ${location} of table ${this.name} does not exist`)
   }
@@ -85,6 +85,11 @@ export class Table {
     const { 'manifest-list': location, 'snapshot-id': id } = snapshot
     if (location !== undefined) return decodeManifestList(await this.read(location))
     throw new ConnectError(`The snapshot ${id} of table ${this.name} has no manifest list`)
+  }
+
+  /** Lets the worker's other tasks and its heartbeats run. */
+  pause(): Promise<void> {
+    return new Promise((resolve) => this.context.clock.setImmediate(resolve))
   }
 
   /** Deletes files that nothing references. A failure only leaves an orphan, and is logged. */

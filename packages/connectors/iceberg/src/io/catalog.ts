@@ -23,12 +23,15 @@ export interface Catalog {
   filesOf(table: string): FileIo
 }
 
+/** The end is exclusive. */
+export type ByteRange = readonly [start: number, end: number]
+
 /** Locations are URLs, such as `s3://bucket/key`. */
 export interface FileIo extends Disposable {
   /** The minimum size of each part of an upload, except the last. */
   readonly partBytes: number
   /** Returns undefined if the file does not exist. */
-  read(location: string): Promise<Buffer | undefined>
+  read(location: string, range?: ByteRange): Promise<Buffer | undefined>
   write(location: string, content: Buffer): Promise<void>
   /** Starts a file that is written in parts. */
   upload(location: string): Promise<FileUpload>

@@ -4,7 +4,7 @@ import { parseConfig } from '@naru/connect-api/internal'
 import { type CredentialsProvider, S3Store, s3Keys } from '@naru/connector-s3/store'
 import { dateOf } from '@naru/platform'
 import type { Properties } from '../spec/metadata.ts'
-import type { FileIo, FileUpload } from './catalog.ts'
+import type { ByteRange, FileIo, FileUpload } from './catalog.ts'
 
 type Context = Pick<TaskContext<unknown>, 'clock' | 'signal'>
 
@@ -29,8 +29,8 @@ export class S3Files implements FileIo {
     this.#context = context
   }
 
-  read(location: string): Promise<Buffer | undefined> {
-    return this.#call(location, (store, path) => store.read(path))
+  read(location: string, range?: ByteRange): Promise<Buffer | undefined> {
+    return this.#call(location, (store, path) => store.read(path, range))
   }
 
   write(location: string, content: Buffer): Promise<void> {

@@ -1,8 +1,15 @@
 /** Decides on the schema of a new table, and on the changes that a record needs in one. */
+import { isDeepStrictEqual } from 'node:util'
 import { DataError } from '@naru/connect-api'
 import { isStruct, type SchemaAndValue } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
-import { currentSchema, type TableChange, type TableMetadata } from '../spec/metadata.ts'
+import {
+  currentSchema,
+  type Requirement,
+  type TableChange,
+  type TableMetadata,
+  type Update,
+} from '../spec/metadata.ts'
 import {
   childrenOf,
   type Field,
@@ -73,35 +80,47 @@ export function checkPartitionField({ schema, value }: SchemaAndValue, column: s
 /**
  * Adds the fields that have no column, promotes types, and makes columns optional that the record
  * or its schema lets be null. Returns undefined if there is no such change to make.
+ *
+ * @param base The schema to extend, which may lack columns of the current one.
  */
 export function evolveSchema(
   table: TableMetadata,
   data: SchemaAndValue,
   options: EvolutionOptions,
+  base = currentSchema(table),
 ): Evolution | undefined {
-  const current = currentSchema(table)
-  const merger = new SchemaMerger(data, options, current['identifier-field-ids'] ?? [])
-  const merged = merger.extend(current, true)
-  if (hasSameColumns(merged, current)) return undefined
+  const identifiersOf = (schema: Schema) => schema['identifier-field-ids'] ?? []
+  const merged = new SchemaMerger(data, options, identifiersOf(base)).extend(base, true)
+  const isSame = (other: Schema) =>
+    hasSameColumns(merged, other) &&
+    isDeepStrictEqual(new Set(identifiersOf(merged)), new Set(identifiersOf(other)))
+  if (isSame(currentSchema(table))) return undefined
+  const requirements = schemaRequirements(table)
+  // A catalog gives a schema that the table had earlier its old id, which a snapshot must name.
+  const earlier = table.schemas.find(isSame)
+  if (earlier !== undefined) {
+    const update = { action: 'set-current-schema', 'schema-id': earlier['schema-id'] } as const
+    return { schema: earlier, change: { requirements, updates: [update] } }
+  }
   const id = table.schemas.reduce((max, each) => Math.max(max, each['schema-id']), 0) + 1
   const { schema, lastId } = assignIds({ ...merged, 'schema-id': id }, table['last-column-id'])
   const mapping = extendMapping(table.properties, schema)
-  const change: TableChange = {
-    requirements: [
-      { type: 'assert-table-uuid', uuid: table['table-uuid'] },
-      { type: 'assert-current-schema-id', 'current-schema-id': current['schema-id'] },
-      { type: 'assert-last-assigned-field-id', 'last-assigned-field-id': table['last-column-id'] },
-    ],
-    updates: [
-      { action: 'add-schema', schema, 'last-column-id': lastId },
-      // The id -1 denotes the schema that was added last.
-      { action: 'set-current-schema', 'schema-id': -1 },
-      ...(Object.keys(mapping).length > 0
-        ? [{ action: 'set-properties', updates: mapping } as const]
-        : []),
-    ],
-  }
-  return { schema, change }
+  const updates: Update[] = [
+    { action: 'add-schema', schema, 'last-column-id': lastId },
+    // The id -1 denotes the schema that was added last.
+    { action: 'set-current-schema', 'schema-id': -1 },
+  ]
+  if (Object.keys(mapping).length > 0) updates.push({ action: 'set-properties', updates: mapping })
+  return { schema, change: { requirements, updates } }
+}
+
+/** These hold until a writer changes the table's schema. */
+export function schemaRequirements(table: TableMetadata): Requirement[] {
+  return [
+    { type: 'assert-table-uuid', uuid: table['table-uuid'] },
+    { type: 'assert-current-schema-id', 'current-schema-id': table['current-schema-id'] },
+    { type: 'assert-last-assigned-field-id', 'last-assigned-field-id': table['last-column-id'] },
+  ]
 }
 
 class SchemaMerger {
@@ -191,7 +210,8 @@ class SchemaMerger {
   }
 }
 
-function promote(column: string, needed: string): string {
+/** Returns `needed` if a column can be promoted to it, and otherwise the column's type. */
+export function promote(column: string, needed: string): string {
   if (widerTypes[column] === needed) return needed
   const [from, to] = [parsePrimitive(column), parsePrimitive(needed)]
   const isWiderDecimal =

@@ -17,9 +17,7 @@ export type NameMatcher = (columns: readonly Field[]) => (name: string) => numbe
 
 /** A column's own name takes precedence over the other names that the name mapping gives. */
 export function nameMatcher(properties: Properties, isCaseInsensitive: boolean): NameMatcher {
-  const flatten = (fields: readonly MappedField[]): MappedField[] =>
-    fields.flatMap((field) => [field, ...flatten(field.fields ?? [])])
-  const aliases = new Map(flatten(mappingOf(properties)).map((f) => [f['field-id'], f.names]))
+  const aliases = mappedNames(properties)
   return (columns) => {
     const entries = [
       ...columns.flatMap(({ id }, index) => aliases.get(id)?.map((n) => [n, index] as const) ?? []),
@@ -30,6 +28,13 @@ export function nameMatcher(properties: Properties, isCaseInsensitive: boolean):
     const folded = new Map(entries.map(([name, index]) => [name.toLowerCase(), index]))
     return (name) => exact.get(name) ?? folded.get(name.toLowerCase())
   }
+}
+
+/** The names that the name mapping gives each column id. */
+export function mappedNames(properties: Properties): Map<number | undefined, readonly string[]> {
+  const flatten = (fields: readonly MappedField[]): MappedField[] =>
+    fields.flatMap((field) => [field, ...flatten(field.fields ?? [])])
+  return new Map(flatten(mappingOf(properties)).map((field) => [field['field-id'], field.names]))
 }
 
 /** The properties to set so that a name mapping, if there is one, covers the added columns. */

@@ -35,6 +35,14 @@ type Struct = Record<string, Value>
 const bytesPerValue = 32
 const bytesPerBuffer = 96
 
+/** The memory of a stored value, as a `Meter` would count it. */
+export function memoryOf(value: unknown): number {
+  if (typeof value === 'string') return bytesPerValue + value.length
+  if (value instanceof Buffer) return bytesPerValue + bytesPerBuffer + value.length
+  if (typeof value !== 'object' || value === null) return bytesPerValue
+  return Object.values(value).reduce<number>((sum, each) => sum + memoryOf(each), bytesPerValue)
+}
+
 export function rowConverter(schema: StructType, options: RowOptions): RowConverter {
   const compile = (source?: DataSchema) => structConverter(schema, source, '', options)
   const schemaless = compile()

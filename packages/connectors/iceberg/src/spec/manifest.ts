@@ -1,4 +1,4 @@
-/** Manifests of data files (table spec, "Manifests"). The members have the spec's names. */
+/** Manifests (table spec, "Manifests"). The members have the spec's names. */
 import { crc32 } from 'node:zlib'
 import {
   type AvroRecordSchema,
@@ -32,18 +32,25 @@ export interface ColumnMetrics {
   readonly upper_bounds: ByColumn<Buffer>
 }
 
+export const fileContent = { data: 0, positionDeletes: 1, equalityDeletes: 2 } as const
+
+/** A data file or a delete file. The metrics of another writer's file may be null. */
 export interface DataFile extends ColumnMetrics {
+  readonly content: number
+  readonly file_format: string
   readonly file_path: string
   readonly partition: Partition
   readonly record_count: bigint
   readonly file_size_in_bytes: bigint
   readonly split_offsets: readonly bigint[]
+  /** The one data file to which a delete file applies, if its writer says so. */
+  readonly referenced_data_file?: string | null
 }
 
-export const entryStatus = { existing: 0, added: 1 } as const
+export const entryStatus = { existing: 0, added: 1, deleted: 2 } as const
 
 export interface ManifestEntry {
-  readonly status: number
+  readonly status: 0 | 1 | 2
   readonly snapshot_id: bigint
   /** Null for an added file, which inherits the number of the snapshot that commits it. */
   readonly sequence_number: bigint | null
@@ -53,8 +60,11 @@ export interface ManifestEntry {
 
 export interface EncodedManifest {
   readonly bytes: Buffer
-  readonly files: number
-  readonly rows: bigint
+  /** By the status of the entries. */
+  readonly files: readonly [number, number, number]
+  readonly rows: readonly [bigint, bigint, bigint]
+  /** The least sequence number that a live entry states. */
+  readonly minSequenceNumber: bigint | undefined
   readonly partitions: readonly FieldSummary[]
 }
 
@@ -63,19 +73,22 @@ export class ManifestFormat {
   /** Equal for formats whose entries have the same Avro schema. */
   readonly fingerprint: number
   readonly specId: number
+  /** 0 for data files, and 1 for delete files. */
+  readonly content: number
   readonly #types: readonly Primitive[]
   readonly #names: readonly string[]
   readonly #avroSchema: AvroRecordSchema
   readonly #metadata: Readonly<Record<string, string>>
 
-  constructor(schema: Schema, { spec, resultTypes }: Partitioning) {
+  constructor(schema: Schema, { spec, resultTypes }: Partitioning, content = 0) {
     this.specId = spec['spec-id']
+    this.content = content
     this.#types = resultTypes
     this.#names = fileNamesOf(spec.fields)
     const partitionFields = spec.fields.map(({ 'field-id': id }, index) =>
       optional(id, this.#names[index] as string, avroTypeOf(resultTypes[index] as Primitive, id)),
     )
-    this.#avroSchema = entrySchema(record('r102', partitionFields))
+    this.#avroSchema = entrySchema(record('r102', partitionFields), content)
     this.fingerprint = crc32(JSON.stringify(this.#avroSchema)) >>> 1
     this.#metadata = {
       schema: JSON.stringify(schema),
@@ -83,7 +96,7 @@ export class ManifestFormat {
       'partition-spec': JSON.stringify(spec.fields),
       'partition-spec-id': String(this.specId),
       'format-version': '2',
-      content: 'data',
+      content: content === 0 ? 'data' : 'deletes',
     }
   }
 
@@ -94,8 +107,9 @@ export class ManifestFormat {
   ): Promise<EncodedManifest> {
     const writer = new AvroWriter(this.#avroSchema, this.#metadata, sync)
     const fields = this.#types.map((type) => ({ type, range: new Range() }))
-    let files = 0
-    let rows = 0n
+    const files: [number, number, number] = [0, 0, 0]
+    const rows: [bigint, bigint, bigint] = [0n, 0n, 0n]
+    const sequenceNumbers = new Range()
     for await (const entry of entries) {
       const file = entry.data_file
       const partition: Record<string, Literal | null> = {}
@@ -107,10 +121,10 @@ export class ManifestFormat {
             ? twosComplement(value as bigint, decimalBytes(type.precision))
             : value
       }
-      const data_file = { ...file, content: 0, file_format: 'PARQUET', partition }
-      writer.add({ ...entry, data_file })
-      files++
-      rows += file.record_count
+      writer.add({ ...entry, data_file: { ...file, partition } })
+      files[entry.status]++
+      rows[entry.status] += file.record_count
+      if (entry.status !== entryStatus.deleted) sequenceNumbers.add(entry.sequence_number)
     }
     const partitions = fields.map(({ type, range: { min, max, hasNull, hasNaN } }) => ({
       contains_null: hasNull,
@@ -118,24 +132,33 @@ export class ManifestFormat {
       lower_bound: min === undefined ? null : serializeLiteral(type, min),
       upper_bound: max === undefined ? null : serializeLiteral(type, max),
     }))
-    return { bytes: writer.finish(), files, rows, partitions }
+    const minSequenceNumber = sequenceNumbers.min as bigint | undefined
+    return { bytes: writer.finish(), files, rows, minSequenceNumber, partitions }
   }
 
-  /** Reads a manifest that a format with the same fingerprint wrote. */
+  /** Reads a manifest of this spec from any writer. Format version 1 has no `content`. */
   async *decode(bytes: Buffer): AsyncGenerator<ManifestEntry> {
     for await (const entry of (await readAvro<ManifestEntry>(bytes)).items) {
-      const stored = entry.data_file.partition as unknown as Record<string, Literal | null>
-      const partition = this.#names.map((name, index) => {
-        const value = stored[name] ?? null
-        const isDecimal = this.#types[index]?.kind === 'decimal' && value !== null
-        return isDecimal ? fromTwosComplement(value as Buffer) : value
+      const file = entry.data_file
+      const stored = Object.values(file.partition)
+      const partition = this.#types.map((type, index) => {
+        const value = stored[index] ?? null
+        return value === null ? null : literalOf(type, value)
       })
-      yield { ...entry, data_file: { ...entry.data_file, partition } }
+      yield { ...entry, data_file: { ...file, content: file.content ?? 0, partition } }
     }
   }
 }
 
-function entrySchema(partition: AvroRecordSchema): AvroRecordSchema {
+/** A partition value as Avro has decoded it, perhaps from before its column was promoted. */
+function literalOf({ kind }: Primitive, value: Literal): Literal {
+  if (kind === 'decimal') return fromTwosComplement(value as Buffer)
+  if (kind === 'uuid' && typeof value === 'string')
+    return Buffer.from(value.replaceAll('-', ''), 'hex')
+  return kind === 'long' ? BigInt(value as number | bigint) : value
+}
+
+function entrySchema(partition: AvroRecordSchema, content: number): AvroRecordSchema {
   const byColumn = (id: number, name: string, keyId: number, type: string) => {
     const pair = [required(keyId, 'key', 'int'), required(keyId + 1, 'value', type)]
     const items = record(`k${keyId}_v${keyId + 1}`, pair)
@@ -158,6 +181,7 @@ function entrySchema(partition: AvroRecordSchema): AvroRecordSchema {
     optional(132, 'split_offsets', list(133, 'long')),
     optional(135, 'equality_ids', list(136, 'int')),
     optional(140, 'sort_order_id', 'int'),
+    ...(content === 0 ? [] : [optional(143, 'referenced_data_file', 'string')]),
   ])
   return record('manifest_entry', [
     required(0, 'status', 'int'),

@@ -39,6 +39,7 @@ export interface TableMetadata {
   readonly schemas: readonly Schema[]
   readonly 'default-spec-id': number
   readonly 'partition-specs': readonly PartitionSpec[]
+  readonly 'sort-orders'?: readonly { readonly fields: readonly { 'source-id': number }[] }[]
   readonly properties: Properties
   readonly snapshots: readonly Snapshot[]
   readonly refs: Readonly<Record<string, SnapshotRef>>

@@ -152,11 +152,13 @@ describe('manifests', () => {
   it('keep partitions and 64-bit ids exact, and summarize the partitions', async () => {
     const property = fc.asyncProperty(int64, fc.array(partition), async (id, partitions) => {
       const entries = partitions.map((partition) => ({
-        status: 0,
+        status: 0 as const,
         snapshot_id: id,
         sequence_number: id,
         file_sequence_number: null,
         data_file: {
+          content: 0,
+          file_format: 'PARQUET',
           file_path: 'a',
           partition,
           record_count: 2n,
@@ -165,7 +167,7 @@ describe('manifests', () => {
       }))
       const { bytes, rows, partitions: summaries } = await format.encode(entries, sync)
       expect(await Array.fromAsync(format.decode(bytes))).toMatchObject(entries)
-      expect(rows).toBe(BigInt(2 * entries.length))
+      expect(rows[0]).toBe(BigInt(2 * entries.length))
       const longs = partitions.flatMap(([value]) => value ?? []).sort((a, b) => Number(a - b))
       expect(summaries[0]?.contains_null).toBe(longs.length < partitions.length)
       expect(summaries[0]?.lower_bound?.readBigInt64LE()).toBe(longs[0])

@@ -1,6 +1,6 @@
 import { ParquetFile } from '@naru/storage-sink/containers'
 import type { FileIo, FileUpload } from '../io/catalog.ts'
-import type { DataFile } from '../spec/manifest.ts'
+import { type DataFile, fileContent } from '../spec/manifest.ts'
 import type { Partition, Row } from '../spec/partitioning.ts'
 import type { Layout, PreparedRow } from './layout.ts'
 
@@ -90,6 +90,8 @@ export class DataFileWriter {
     this.#charge()
     const { rowGroups } = parquet
     return {
+      content: fileContent.data,
+      file_format: 'PARQUET',
       file_path: this.#location,
       partition: this.#partition,
       record_count: rowGroups.reduce((sum, group) => sum + group.num_rows, 0n),

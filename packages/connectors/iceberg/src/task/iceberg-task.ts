@@ -12,16 +12,21 @@ import {
 import { expireSnapshots } from '../commit/expiry.ts'
 import type { SourcePartition } from '../commit/offsets.ts'
 import type { TableContext } from '../commit/table.ts'
-import type { icebergKeys } from '../keys.ts'
-import type { PreparedRow } from './layout.ts'
+import { type icebergKeys, isMirror } from '../keys.ts'
 import { OpenTables } from './open-tables.ts'
 import { type Router, routerOf } from './routing.ts'
-import type { TableWriter } from './table-writer.ts'
+import type { PreparedWrite, TableWriter } from './table-writer.ts'
 
 export type IcebergContext = TableContext &
   Pick<
     SinkTaskContext<typeof icebergKeys>,
-    'config' | 'resources' | 'reportError' | 'reportDropped' | 'topicId' | 'checkOffset'
+    | 'config'
+    | 'resources'
+    | 'reportError'
+    | 'reportDropped'
+    | 'topicId'
+    | 'checkOffset'
+    | 'partitionCount'
   >
 
 interface Assignment extends SourcePartition {
@@ -165,34 +170,36 @@ export class IcebergTask implements SinkTask {
   /** A record that does not fit one of its tables is written to none. */
   async #write(record: SinkRecord, source: Assignment, batch: unknown): Promise<void> {
     const { value: data, offset } = record
-    if (data.value === null) return this.#context.reportDropped(record, 'it is a tombstone')
-    const rows: [TableWriter, PreparedRow][] = []
+    if (data.value === null && !isMirror(this.#context.config))
+      return this.#context.reportDropped(record, 'it is a tombstone')
+    const writes: [TableWriter, PreparedWrite][] = []
     try {
       const names = this.#route(data.value)
       if (names.length === 0) this.#context.reportDropped(record, 'it is routed to no table')
       for (const name of names) {
-        const writer = this.#tables.get(name) ?? (await this.#tables.loadOrCreate(name, data))
+        const writer = this.#tables.get(name) ?? (await this.#tables.loadOrCreate(name, record))
+        if (writer === undefined) continue
         if (!writer.knows(source)) await writer.check(source, this.#context)
         if (offset >= (writer.storedOffset(source) ?? 0n))
-          rows.push([writer, await writer.prepare(data, batch)])
+          writes.push([writer, await writer.prepare(record, batch)])
       }
     } catch (error) {
       if (!(error instanceof DataError)) throw error
       return this.#context.reportError(record, error)
     }
-    for (const [writer, row] of rows) await writer.add(row, source, offset)
+    for (const [writer, write] of writes) await writer.add(write, source, offset)
   }
 
   async #spill(maxBytes: number): Promise<void> {
     for (const writer of this.#tables.writers) await writer.spill(maxBytes / 2)
-    // Only a commit frees the metadata of the finished files.
+    // Only a commit frees the metadata of the finished files, and the changes of a mirror.
     if (this.#tables.usage.bytes > maxBytes * 0.75) await this.#commit()
   }
 
   async #commit(): Promise<void> {
     if (this.#commitAtMs === Infinity) return
     await this.#checkTopicIds()
-    for (const writer of this.#tables.writers) if (writer.hasPendingFiles) await writer.commit()
+    for (const writer of this.#tables.writers) if (writer.hasPendingRecords) await writer.commit()
     const timeMs = this.#context.clock.monotonic()
     const last = new Map(this.#sources.map((source) => [source, source.last]))
     this.#checkpoints.push({ timeMs, last })
@@ -212,7 +219,7 @@ export class IcebergTask implements SinkTask {
     this.#checkpoints = this.#checkpoints.filter(({ timeMs }) => timeMs > untilMs)
     for (const writer of this.#tables.writers) {
       if (config['naru.iceberg.expire-snapshots']) await expireSnapshots(writer.table)
-      const isIdle = !writer.hasPendingFiles && this.#checkpoints.length === 0
+      const isIdle = !writer.hasPendingRecords && this.#checkpoints.length === 0
       if (isIdle && config['iceberg.tables.dynamic-enabled']) await this.#tables.close(writer)
     }
     const isDone = this.#checkpoints.length === 0

@@ -6,7 +6,7 @@ import type { TableDefinition } from '../io/catalog.ts'
 import type { IcebergConfig } from '../keys.ts'
 import { checkPartitionField, type EvolutionOptions, initialSchema } from '../records/evolution.ts'
 import { nameMatcher } from '../records/names.ts'
-import { type RowConverter, rowConverter } from '../records/rows.ts'
+import { type RowConverter, type RowOptions, rowConverter } from '../records/rows.ts'
 import { ManifestFormat } from '../spec/manifest.ts'
 import { integerProperty, type Properties } from '../spec/metadata.ts'
 import { metricsOf, parquetSchemaOf } from '../spec/parquet.ts'
@@ -46,6 +46,7 @@ export class Layout {
   readonly codec: ParquetCodec
   readonly targetFileBytes: number
   readonly evolutionOptions: EvolutionOptions
+  readonly rowOptions: RowOptions
   readonly #convert: RowConverter
   readonly #partitioning: Partitioning
 
@@ -55,13 +56,14 @@ export class Layout {
     const properties = { ...definition.properties, ...config['iceberg.tables.write-props.*'] }
     this.definition = definition
     this.evolutionOptions = evolutionOptions(properties, config)
-    this.#convert = rowConverter(schema, {
+    this.rowOptions = {
       matcher: this.evolutionOptions.matcher,
       ignoresUnknownFields:
         config['naru.iceberg.ignore-unknown-fields'] &&
         !config['iceberg.tables.evolve-schema-enabled'],
       replacesNullWithDefault: config['iceberg.tables.replace-null-with-default'],
-    })
+    }
+    this.#convert = rowConverter(schema, this.rowOptions)
     this.#partitioning = bindSpec(spec, schema)
     this.manifestFormat = new ManifestFormat(schema, this.#partitioning)
     this.parquetSchema = parquetSchemaOf(schema)
@@ -75,7 +77,12 @@ export class Layout {
   prepare(data: SchemaAndValue): PreparedRow {
     const meter = { bytes: 0 }
     const row = this.#convert(data, meter)
-    return { row, partition: this.#partitioning.partitionOf(row), bytes: meter.bytes }
+    return { row, partition: this.partitionOf(row), bytes: meter.bytes }
+  }
+
+  /** @throws DataError if a partition value is out of range. */
+  partitionOf(row: Row): Partition {
+    return this.#partitioning.partitionOf(row)
   }
 }
 
@@ -88,18 +95,27 @@ export function defineTable(
   partitionBy: string,
   config: IcebergConfig,
 ): TableDefinition {
+  const definition = inferTable(data, partitionBy, config)
+  new Layout(definition, config).prepare(data)
+  return definition
+}
+
+/** @throws DataError if the record yields no column. */
+export function inferTable(
+  data: SchemaAndValue,
+  partitionBy: string,
+  config: IcebergConfig,
+): TableDefinition {
   const properties = config['iceberg.tables.auto-create-props.*']
   const terms = parsePartitionTerms(partitionBy) ?? []
   for (const { column } of terms) checkPartitionField(data, column)
   const timeTerms = terms.filter(({ transform }) => /^(year|month|day|hour)$/.test(transform))
   const timeColumns = timeTerms.map(({ column }) => column)
   const schema = initialSchema(data, evolutionOptions(properties, config), timeColumns)
-  const definition = { schema, spec: specOf(terms, schema), properties }
-  new Layout(definition, config).prepare(data)
-  return definition
+  return { schema, spec: specOf(terms, schema), properties }
 }
 
-function evolutionOptions(properties: Properties, config: IcebergConfig): EvolutionOptions {
+export function evolutionOptions(properties: Properties, config: IcebergConfig): EvolutionOptions {
   return {
     matcher: nameMatcher(properties, config['iceberg.tables.schema-case-insensitive']),
     forcesOptional: config['iceberg.tables.schema-force-optional'],

@@ -1,21 +1,24 @@
-import { ConnectError, DataError, RetriableError } from '@naru/connect-api'
-import type { SchemaAndValue } from '@naru/data'
+import { ConnectError, DataError, RetriableError, type SinkRecord } from '@naru/connect-api'
 import { Table, type TableContext } from '../commit/table.ts'
-import { type IcebergConfig, tableSettings } from '../keys.ts'
+import { isMirror, tableSettings } from '../keys.ts'
+import { AppendWriter } from './append-writer.ts'
 import type { MemoryUsage } from './data-file-writer.ts'
 import { defineTable } from './layout.ts'
-import { TableWriter } from './table-writer.ts'
+import { defineMirror } from './mirror-table.ts'
+import { MirrorWriter } from './mirror-writer.ts'
+import type { TableWriter, WriterContext } from './table-writer.ts'
 
-type Context = TableContext & { readonly config: IcebergConfig }
+type Context = TableContext & Omit<WriterContext, 'usage' | 'indexBudget'>
 
 /** The writers of the tables that a task has loaded or created. */
 export class OpenTables implements AsyncDisposable {
   readonly usage: MemoryUsage = { bytes: 0 }
-  readonly #context: Context
+  readonly #context: Context & WriterContext
   readonly #writers = new Map<string, TableWriter>()
 
   constructor(context: Context) {
-    this.#context = context
+    const indexBudget = { bytes: context.config['buffer.max.bytes'] / 2 }
+    this.#context = { ...context, usage: this.usage, indexBudget }
   }
 
   get writers(): TableWriter[] {
@@ -43,7 +46,8 @@ export class OpenTables implements AsyncDisposable {
     }
     const metadata = await catalog.load(name)
     if (metadata !== undefined) {
-      const writer = new TableWriter(new Table(name, metadata, this.#context), config, this.usage)
+      const Writer = isMirror(config) ? MirrorWriter : AppendWriter
+      const writer = new Writer(new Table(name, metadata, this.#context), this.#context)
       this.#writers.set(name, writer)
       return writer
     }
@@ -54,12 +58,18 @@ export class OpenTables implements AsyncDisposable {
     })
   }
 
-  /** @throws DataError if the table is missing, and cannot be created from this record. */
-  async loadOrCreate(name: string, data: SchemaAndValue): Promise<TableWriter> {
+  /**
+   * Returns undefined if the table is missing, and the record only deletes from it.
+   * @throws DataError if the table is missing, and cannot be created from this record.
+   */
+  async loadOrCreate(name: string, record: SinkRecord): Promise<TableWriter | undefined> {
     const { catalog, config, logger } = this.#context
     const existing = await this.load(name)
     if (existing !== undefined) return existing
-    const definition = defineTable(data, tableSettings(config, name).partitionBy, config)
+    const definition = isMirror(config)
+      ? await defineMirror(name, record, this.#context)
+      : defineTable(record.value, tableSettings(config, name).partitionBy, config)
+    if (definition === undefined) return undefined
     logger.info('iceberg-table-creating', { table: name })
     await catalog.create(name, definition)
     // Another task may have created the table first, with other columns.

@@ -1,15 +1,19 @@
-import { DataError, RetriableError, type SinkTaskContext } from '@naru/connect-api'
-import type { DataSchema, SchemaAndValue } from '@naru/data'
-import { Append } from '../commit/append.ts'
+import { RetriableError, type SinkRecord, type SinkTaskContext } from '@naru/connect-api'
 import { type OffsetRange, type SourcePartition, TableOffsets } from '../commit/offsets.ts'
 import type { Table } from '../commit/table.ts'
-import { type IcebergConfig, tableSettings } from '../keys.ts'
-import { evolveSchema } from '../records/evolution.ts'
-import { currentSchema, defaultSpec } from '../spec/metadata.ts'
-import { hasSameColumns } from '../spec/schema.ts'
+import type { icebergKeys } from '../keys.ts'
+import type { IndexBudget } from '../mirror/key-index.ts'
 import type { MemoryUsage } from './data-file-writer.ts'
-import { Layout, type PreparedRow } from './layout.ts'
-import { PendingFiles } from './pending-files.ts'
+
+/** What the writers of a task share. */
+export interface WriterContext
+  extends Pick<SinkTaskContext<typeof icebergKeys>, 'config' | 'reportDropped' | 'partitionCount'> {
+  readonly usage: MemoryUsage
+  readonly indexBudget: IndexBudget
+}
+
+/** Adds a record that is known to fit to the next commit. */
+export type PreparedWrite = () => Promise<void> | void
 
 interface Progress {
   /** The offset that the table stores, as far as this writer knows. */
@@ -18,31 +22,23 @@ interface Progress {
   last: bigint | undefined
 }
 
-/** Writes the records of one task to one table. */
-export class TableWriter implements AsyncDisposable {
+/** Writes the records of one task to one table, and tracks their offsets. */
+export abstract class TableWriter implements AsyncDisposable {
   readonly table: Table
-  readonly #config: IcebergConfig
-  readonly #usage: MemoryUsage
-  readonly #offsets: TableOffsets
+  protected readonly context: WriterContext
+  protected readonly offsets: TableOffsets
   readonly #progress = new Map<SourcePartition, Progress>()
-  /** The record schemas that need no change to the layout's schema. */
-  #evolvedFor = new WeakSet<DataSchema>()
-  /** Changes only while there are no pending files. */
-  #layout: Layout
-  #pending: PendingFiles | undefined
   /** The batch for which the metadata was last loaded. */
   #freshFor: unknown
 
-  constructor(table: Table, config: IcebergConfig, usage: MemoryUsage) {
+  constructor(table: Table, context: WriterContext) {
     this.table = table
-    this.#config = config
-    this.#usage = usage
-    this.#offsets = new TableOffsets(table.context.connectorName)
-    this.#layout = this.#currentLayout()
+    this.context = context
+    this.offsets = new TableOffsets(table.context.connectorName)
   }
 
-  get hasPendingFiles(): boolean {
-    return this.#pending !== undefined
+  get hasPendingRecords(): boolean {
+    return this.#progress.values().some(({ last }) => last !== undefined)
   }
 
   /** The offset of the first record of a partition that the table lacks, if it has any. */
@@ -58,7 +54,7 @@ export class TableWriter implements AsyncDisposable {
   async check(source: SourcePartition, context: Pick<SinkTaskContext<unknown>, 'checkOffset'>) {
     const { topic, partition } = source
     const offset = this.storedOffset(source) ?? 0n
-    const history = this.#offsets.readHistory(this.table.metadata.properties, source)
+    const history = this.offsets.readHistory(this.table.metadata.properties, source)
     await context.checkOffset({ topic, partition, offset, history })
   }
 
@@ -72,61 +68,31 @@ export class TableWriter implements AsyncDisposable {
    *   reload between them, which finds the columns that another writer has added.
    * @throws DataError, and then the record has not changed the table.
    */
-  async prepare(data: SchemaAndValue, batch: unknown): Promise<PreparedRow> {
-    const evolves = this.#config['iceberg.tables.evolve-schema-enabled']
-    try {
-      if (!evolves || data.schema === null || this.#evolvedFor.has(data.schema))
-        return this.#layout.prepare(data)
-    } catch (error) {
-      if (!(error instanceof DataError)) throw error
-    }
-    if (this.#freshFor !== batch) await this.table.refresh()
-    this.#freshFor = batch
-    if (evolves) await this.#evolve(data)
-    if (!hasSameColumns(currentSchema(this.table.metadata), this.#layout.definition.schema))
-      await this.commit()
-    if (data.schema !== null) this.#evolvedFor.add(data.schema)
-    return this.#layout.prepare(data)
-  }
+  abstract prepare(record: SinkRecord, batch: unknown): Promise<PreparedWrite>
 
-  add(row: PreparedRow, source: SourcePartition, offset: bigint): Promise<void> {
+  async add(write: PreparedWrite, source: SourcePartition, offset: bigint): Promise<void> {
     this.#progressOf(source).last = offset
-    this.#pending ??= new PendingFiles(this.table, this.#layout, this.#usage)
-    return this.#pending.add(row)
+    await write()
   }
 
-  /** Frees memory until the task's usage is at most `bytes`, or this table holds no rows. */
-  async spill(bytes: number): Promise<void> {
-    await this.#pending?.spill(bytes)
-  }
+  /**
+   * Frees memory without a commit, if that is possible, until the task's usage is at most `bytes`.
+   */
+  async spill(_bytes: number): Promise<void> {}
 
-  /** Commits the pending files, and adopts the table's current schema and spec. */
   async commit(): Promise<void> {
-    if (this.#pending !== undefined) {
-      const ranges: OffsetRange[] = [...this.#progress].flatMap(([source, { stored, last }]) =>
-        last === undefined ? [] : { source, from: stored, to: last + 1n },
-      )
-      await new Append(this.table, {
-        branch: tableSettings(this.#config, this.table.name).branch,
-        schema: this.#layout.definition.schema,
-        format: this.#layout.manifestFormat,
-        files: await this.#pending.finish(),
-        ranges,
-      }).commit()
-      for (const { source, to } of ranges)
-        this.#progress.set(source, { stored: to, last: undefined })
-      await this.#pending.release()
-      this.#pending = undefined
-    }
-    this.#layout = this.#currentLayout()
-    this.#evolvedFor = new WeakSet()
+    const ranges: OffsetRange[] = [...this.#progress].flatMap(([source, { stored, last }]) =>
+      last === undefined ? [] : { source, from: stored, to: last + 1n },
+    )
+    if (ranges.length > 0) await this.commitRecords(ranges)
+    for (const { source, to } of ranges) this.#progress.set(source, { stored: to, last: undefined })
   }
 
   /** @throws RetriableError unless the table still stores the offsets that this writer knows. */
   async verify(): Promise<void> {
     const { properties } = await this.table.refresh()
     for (const [source, { stored }] of this.#progress) {
-      const actual = this.#offsets.read(properties, source)
+      const actual = this.offsets.read(properties, source)
       if (actual === stored) continue
       const subject = `The offset of ${source.topic}-${source.partition} in ${this.table.name}`
       throw new RetriableError(`${subject} changed from ${stored ?? 'none'} to ${actual ?? 'none'}`)
@@ -134,43 +100,21 @@ export class TableWriter implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pending?.release()
-    this.#pending = undefined
     this.table.files[Symbol.dispose]()
   }
 
-  async #evolve(data: SchemaAndValue): Promise<void> {
-    const nextChange = () => {
-      const { metadata } = this.table
-      const evolution = evolveSchema(metadata, data, this.#layout.evolutionOptions)
-      if (evolution === undefined) return undefined
-      const { schema, change } = evolution
-      const definition = { schema, spec: defaultSpec(metadata), properties: metadata.properties }
-      // A record that is invalid for another reason must not leave columns behind.
-      new Layout(definition, this.#config).prepare(data)
-      return change
-    }
-    if (nextChange() === undefined) return
-    await this.commit()
-    // Whatever the outcome of a commit, the next attempt finds out whether the change is there.
-    await this.table.update(async () => {
-      const change = nextChange()
-      if (change !== undefined) await this.table.commit(change)
-      return change === undefined
-    })
-  }
+  /** Commits the pending records together with their offsets. */
+  protected abstract commitRecords(ranges: readonly OffsetRange[]): Promise<void>
 
-  #currentLayout(): Layout {
-    const { metadata } = this.table
-    const { properties } = metadata
-    const definition = { schema: currentSchema(metadata), spec: defaultSpec(metadata), properties }
-    return new Layout(definition, this.#config)
+  protected async refreshOnce(batch: unknown): Promise<void> {
+    if (this.#freshFor !== batch) await this.table.refresh()
+    this.#freshFor = batch
   }
 
   #progressOf(source: SourcePartition): Progress {
     let progress = this.#progress.get(source)
     if (progress === undefined) {
-      const stored = this.#offsets.read(this.table.metadata.properties, source)
+      const stored = this.offsets.read(this.table.metadata.properties, source)
       progress = { stored, last: undefined }
       this.#progress.set(source, progress)
     }

@@ -49,14 +49,16 @@ export class Harness {
   }
 
   produce(values: readonly Value[], partition = 0, schema: DataSchema | null = null): void {
-    const log = this.logs[partition] as SinkRecord[]
-    for (const value of values) {
-      const position = { topic, originalTopic: topic, partition, offset: BigInt(log.length) }
-      log.push({ ...position, key: nullData, value: { schema, value } })
-    }
+    for (const value of values) this.send({ value: { schema, value } }, partition)
   }
 
-  async start(partitions = [0, 1], connectorName = 'sink') {
+  send(record: Partial<SinkRecord>, partition = 0): void {
+    const log = this.logs[partition] as SinkRecord[]
+    const position = { topic, originalTopic: topic, partition, offset: BigInt(log.length) }
+    log.push({ ...position, key: nullData, value: nullData, ...record })
+  }
+
+  async start(partitions = [...this.logs.keys()], connectorName = 'sink') {
     const { catalog, clock, random, logs, committed } = this
     const task = await IcebergTask.start({
       config: configure(icebergSink, this.#config),
@@ -69,6 +71,7 @@ export class Harness {
       resources: new AsyncDisposableStack(),
       reportError: async (_, error) => void this.errors.push(error),
       reportDropped: (_, reason) => void this.dropped.push(reason),
+      partitionCount: async () => logs.length,
       topicId: async () => this.topicId,
       checkOffset: async ({ offset, history = this.history }) => {
         if (offset > 0n && history < this.history) throw new Error(`Offset ${offset} was lost`)

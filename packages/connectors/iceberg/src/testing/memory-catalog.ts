@@ -5,7 +5,7 @@ import { parseJson, stringifyJson } from '@naru/data'
 import { parquetReadObjects } from 'hyparquet'
 import type { Catalog, CommitOutcome, FileIo, TableDefinition } from '../io/catalog.ts'
 import { readAvro } from '../spec/avro.ts'
-import type { ManifestEntry } from '../spec/manifest.ts'
+import { entryStatus, type ManifestEntry } from '../spec/manifest.ts'
 import { decodeManifestList } from '../spec/manifest-list.ts'
 import {
   checkMetadata,
@@ -103,7 +103,7 @@ export class MemoryCatalog implements Catalog {
       call(() => void this.objects.set(location, content))
     return {
       partBytes: 64 << 10,
-      read: (location) => call(() => this.objects.get(location)),
+      read: (location, range) => call(() => this.objects.get(location)?.subarray(...(range ?? []))),
       write,
       delete: (location) => call(() => void this.objects.delete(location)),
       upload: async (location) => {
@@ -125,15 +125,17 @@ export class MemoryCatalog implements Catalog {
     return Array.fromAsync(manifests, async (manifest) => {
       const { items } = await readAvro<ManifestEntry>(this.#read(manifest.manifest_path))
       const entries = await Array.fromAsync(items)
-      for (const { data_file } of entries) this.#read(data_file.file_path)
+      for (const { data_file } of entries.filter(isLive)) this.#read(data_file.file_path)
       return { ...manifest, entries }
     })
   }
 
+  /** The live data and delete files. */
   async dataFilesOf(table: string, branch = 'main') {
     const metadata = this.tables.get(table)
     const manifests = await this.manifestsOf(metadata && headOf(metadata, branch))
-    return manifests.flatMap(({ entries }) => entries.map((entry) => entry.data_file))
+    const entries = manifests.flatMap(({ entries }) => entries).filter(isLive)
+    return entries.map((entry) => entry.data_file)
   }
 
   /** Each row has the columns of its own file. */
@@ -151,6 +153,8 @@ export class MemoryCatalog implements Catalog {
     return bytes
   }
 }
+
+const isLive = ({ status }: ManifestEntry) => status !== entryStatus.deleted
 
 function holds(requirement: Requirement, table: TableMetadata): boolean {
   switch (requirement.type) {
@@ -190,7 +194,10 @@ function applyUpdate(table: TableMetadata, update: Update): TableMetadata {
       const schemas = [...table.schemas, update.schema]
       return { ...table, schemas, 'last-column-id': update['last-column-id'] }
     }
-    case 'set-current-schema':
-      return { ...table, 'current-schema-id': Number(table.schemas.at(-1)?.['schema-id']) }
+    case 'set-current-schema': {
+      const { 'schema-id': id } =
+        update['schema-id'] < 0 ? (table.schemas.at(-1) ?? update) : update
+      return { ...table, 'current-schema-id': id }
+    }
   }
 }

@@ -21,7 +21,7 @@ const maxRowGroupBytes = 256 << 20
 const maxRowGroupValues = 20_000_000
 
 const limit = { maxOutputLength: maxBlockBytes }
-const compressors: Compressors = {
+export const parquetDecompressors: Compressors = {
   GZIP: (page) => gunzipSync(page, limit),
   ZSTD: (page) => zstdDecompressSync(page, limit),
   BROTLI: (page) => brotliDecompressSync(page, limit),
@@ -58,8 +58,9 @@ export async function* readParquet(
     checkSize('a row group', 'values', Math.max(values, Number(num_rows)), maxRowGroupValues)
     onBlock(Number(total_byte_size))
     const rowEnd = rowStart + Number(num_rows)
-    const options = { file, metadata, rowStart, rowEnd, compressors, parsers, utf8: false }
-    for (const row of await parquetReadObjects(options)) yield { schema, value: convert(row) }
+    const options = { file, metadata, rowStart, rowEnd, parsers, utf8: false }
+    const rows = await parquetReadObjects({ ...options, compressors: parquetDecompressors })
+    for (const row of rows) yield { schema, value: convert(row) }
     rowStart = rowEnd
   }
 }

@@ -1,0 +1,315 @@
+/** Decides on the table-wide change that must precede an event (TABLE-VERSIONS.md, "In a sink"). */
+import { isDeepStrictEqual } from 'node:util'
+import { ConnectError } from '@naru/connect-api'
+import { isStruct, type SchemaAndValue } from '@naru/data'
+import { lacksRows } from '@naru/relational'
+import { type Evolution, type EvolutionOptions, evolveSchema } from '../records/evolution.ts'
+import { currentSchema, headOf, type TableMetadata } from '../spec/metadata.ts'
+import { columnsOf, type Field, type Schema } from '../spec/schema.ts'
+import { type Backfill, type ColumnChanges, compareColumns } from './columns.ts'
+import { fieldsOf, type NamedSchema, type RowEvent, type Struct } from './events.ts'
+import {
+  isOvertaken,
+  type MirrorState,
+  readState,
+  type SourceState,
+  sourceOf,
+  survives,
+  unknownInitial,
+  versionOf,
+} from './state.ts'
+
+export interface Transition {
+  readonly state: MirrorState
+  readonly evolution: Evolution | undefined
+  /** Whether all rows are deleted. */
+  readonly clears: boolean
+  readonly backfills: readonly Backfill[]
+}
+
+export interface TransitionOptions extends EvolutionOptions {
+  readonly name: string
+  readonly branch: string
+  readonly evolves: boolean
+  readonly ignoresUnknownFields: boolean
+  /** Whether the config names the key, which then need not be the source's. */
+  readonly hasIdColumns: boolean
+}
+
+/** The version up to which an operator has agreed to repair the rows afterward. */
+const acceptedProperty = 'naru.accepted-version'
+
+const unseen = { table: '', version: 0, cleared: 0, rewritten: 0, reloaded: 0, described: -1 }
+
+/**
+ * Returns undefined if the table is ready for the event.
+ * @throws ConnectError, which is no `DataError`, if the table cannot follow its source exactly.
+ */
+export function planTransition(
+  table: TableMetadata,
+  event: RowEvent,
+  options: TransitionOptions,
+): Transition | undefined {
+  const state = readState(table.properties, options.branch)
+  if (isOvertaken(event, sourceOf(state, event))) return undefined
+  const transition = new Planner(table, state, event, options).plan()
+  const isSame = isDeepStrictEqual(JSON.parse(JSON.stringify(transition.state)), state)
+  return isSame && transition.evolution === undefined ? undefined : transition
+}
+
+/** The fields of an event's row and of its key, which the row may lack, as one struct. */
+export function fullRowOf(event: RowEvent, isKept = (_: string) => true): SchemaAndValue {
+  const { row, key, keyNames, unavailable } = event
+  const own = (fieldsOf(row) ?? []).filter(({ name }) => isKept(name))
+  const extra = (fieldsOf(key) ?? []).filter(
+    ({ name }) => keyNames.includes(name) && !own.some((field) => field.name === name),
+  )
+  const entriesOf = (fields: readonly NamedSchema[], { value }: SchemaAndValue) =>
+    fields.map(({ name }) => {
+      const isKnown = isStruct(value) && !unavailable.includes(name)
+      return [name, isKnown ? ((value as Struct)[name] ?? null) : null] as const
+    })
+  const value = Object.fromEntries([...entriesOf(own, row), ...entriesOf(extra, key)])
+  if (row.schema?.type !== 'struct') return { schema: null, value }
+  const fields = [...own, ...extra].flatMap(({ name, schema }) => (schema ? { name, schema } : []))
+  return { schema: { type: 'struct', fields }, value }
+}
+
+/** The identifier fields for a key, if the spec allows its columns to be. */
+export function identifierIdsOf(columns: readonly (Field | undefined)[]): number[] {
+  const isValid = (column: Field | undefined): column is Field =>
+    column?.required === true &&
+    typeof column.type === 'string' &&
+    !/float|double/.test(column.type)
+  return columns.every(isValid) ? columns.map(({ id }) => id) : []
+}
+
+class Planner {
+  readonly #table: TableMetadata
+  readonly #state: MirrorState
+  readonly #event: RowEvent
+  readonly #options: TransitionOptions
+  readonly #schema: Schema
+  readonly #known: SourceState | undefined
+  readonly #before: SourceState
+  readonly #others: readonly SourceState[]
+  readonly #columnOf: (name: string) => Field | undefined
+  readonly #version: number
+  /** Whether the source sends all rows again, for a change that the columns do not have yet. */
+  readonly #isResent: boolean
+
+  constructor(
+    table: TableMetadata,
+    state: MirrorState,
+    event: RowEvent,
+    options: TransitionOptions,
+  ) {
+    this.#table = table
+    this.#state = state
+    this.#event = event
+    this.#options = options
+    this.#schema = currentSchema(table)
+    this.#known = sourceOf(state, event)
+    this.#before = this.#known ?? { ...unseen, topic: event.topic, columns: [], dropped: [] }
+    this.#others = state.sources.filter((source) => source !== this.#known)
+    this.#columnOf = columnFinder(this.#schema, options)
+    this.#version = versionOf(event, this.#before)
+    const { cleared = 0, reloaded = 0 } = event.version ?? {}
+    const isNew = Math.max(cleared, reloaded) > Math.max(this.#before.described, 0)
+    this.#isResent = isNew && (this.#known !== undefined || this.#others.length === 0)
+  }
+
+  plan(): Transition {
+    const before = this.#before
+    const changes = this.#compareColumns()
+    const versions = this.#nextVersions(changes)
+    const isCleared = versions.cleared > before.cleared
+    const clears = isCleared && this.#hasOlderRows(versions.cleared)
+    const key = this.#nextKey(isCleared ? [] : this.#state.key, versions.cleared)
+    const evolution = this.#evolve(changes, key, isCleared)
+    const columnOf = columnFinder(evolution?.schema ?? this.#schema, this.#options)
+    // A field without a column stays new, so that it is backfilled once it has one.
+    const columns = changes?.columns.filter(({ name, type }) => !type || columnOf(name))
+    const isLive = ([, at]: readonly [string, number]) =>
+      at > Math.max(versions.cleared, versions.reloaded)
+    const dropped = (changes?.dropped ?? []).map((name) => [name, this.#version] as const)
+    const source: SourceState = {
+      ...versions,
+      described: changes === undefined ? before.described : this.#describedVersion,
+      columns: columns ?? before.columns,
+      dropped: [...new Map([...before.dropped, ...dropped])].filter(isLive),
+    }
+    const sources = this.#state.sources.map((each) => (each === this.#known ? source : each))
+    if (this.#known === undefined) sources.push(source)
+    const backfills = clears ? [] : (changes?.backfills ?? []).filter(({ name }) => columnOf(name))
+    return { state: { key, sources }, evolution, clears, backfills }
+  }
+
+  get #describedVersion(): number {
+    const { version, op } = this.#event
+    if (version === undefined) return Math.max(this.#before.described, 0)
+    return op === 'truncate' ? version.version - 1 : version.version
+  }
+
+  /**
+   * The schema of a truncation may be that of a later version. It serves only for a new table, as
+   * the columns of the rows that are gone, which the next event may change freely.
+   */
+  get #fields(): readonly NamedSchema[] | undefined {
+    const { op, row } = this.#event
+    return op === 'truncate' && this.#state.sources.length > 0 ? undefined : fieldsOf(row)
+  }
+
+  get #isLate(): boolean {
+    return this.#version < this.#before.described
+  }
+
+  /** Returns undefined if the event tells nothing new about the columns. */
+  #compareColumns(): ColumnChanges | undefined {
+    const { row, version, op } = this.#event
+    const source = this.#before
+    const fields = this.#fields
+    if (fields === undefined) return undefined
+    if (this.#isLate) {
+      const lacking = source.columns.find(
+        ({ name, initial }) => initial === unknownInitial && !fields.some((it) => it.name === name),
+      )
+      if (op === 'write' && lacking)
+        this.#doubt(`an older row has an unknown value in the new column ${lacking.name}`)
+      return undefined
+    }
+    if (version === undefined ? row.schema === null : this.#version === source.described)
+      return undefined
+    const isEmpty = this.#state.sources.length === 0 && !headOf(this.#table, this.#options.branch)
+    const changes = compareColumns(fields, {
+      source,
+      others: this.#others,
+      columnOf: this.#columnOf,
+      isVersioned: version !== undefined,
+      isReplaced: this.#isResent || isEmpty,
+    })
+    for (const doubt of changes.doubts) this.#doubt(doubt)
+    return changes
+  }
+
+  #nextVersions(changes: ColumnChanges | undefined): SourceState {
+    const before = this.#before
+    const { version: header, keyNames } = this.#event
+    if (header === undefined) return before
+    if (this.#known && header.rewritten > before.rewritten && lacksRows(header))
+      this.#doubt('rows have changed without events, and the source cannot reload them')
+    const { key } = this.#state
+    const hasOtherKey = keyNames.length > 0 && key.length > 0 && !isDeepStrictEqual(key, keyNames)
+    const isKey = (column: Field) => key.some((name) => this.#columnOf(name) === column)
+    // Rows that lose their key can never be replaced, so the reload starts from an empty table.
+    const losesKey = this.#isResent && (hasOtherKey || changes?.removed.some(isKey))
+    return {
+      ...before,
+      table: header.table,
+      topic: header.version > before.version ? this.#event.topic : before.topic,
+      version: Math.max(before.version, header.version),
+      cleared: Math.max(before.cleared, header.cleared, losesKey ? header.reloaded : 0),
+      rewritten: Math.max(before.rewritten, header.rewritten),
+      reloaded: Math.max(before.reloaded, header.reloaded),
+    }
+  }
+
+  /** Whether the rows of the table are those that a clear of the source has deleted. */
+  #hasOlderRows(cleared: number): boolean {
+    if (this.#others.length > 0) {
+      if (this.#known) this.#doubt('its rows are gone, but other tables have rows in the same copy')
+      return false
+    }
+    if (this.#known !== undefined || this.#event.op === 'truncate') return true
+    // The first version that a table sees may name a clear from before someone loaded the table.
+    return (headOf(this.#table, this.#options.branch)?.['timestamp-ms'] ?? Infinity) < cleared
+  }
+
+  #nextKey(stored: readonly string[], cleared: number): readonly string[] {
+    const { keyNames } = this.#event
+    if (keyNames.length === 0) return stored
+    if (this.#options.hasIdColumns) return keyNames
+    const identifiers = cleared > 0 ? [] : identifiersOf(this.#schema)
+    const expected = stored.length > 0 ? stored : identifiers
+    const columnsOfKey = (names: readonly string[]) =>
+      new Set(names.map((name) => this.#columnOf(name) ?? name))
+    if (expected.length === 0 || isDeepStrictEqual(columnsOfKey(expected), columnsOfKey(keyNames)))
+      return keyNames
+    const { name } = this.#options
+    throw new ConnectError(`The key of ${name} must be (${expected}), got (${keyNames})`, {
+      hint: `Set iceberg.table.${name}.id-columns to the columns that identify the rows.`,
+    })
+  }
+
+  #evolve(changes: ColumnChanges | undefined, key: readonly string[], isCleared: boolean) {
+    const { name, evolves, ignoresUnknownFields } = this.#options
+    const removed = changes?.removed ?? []
+    for (const column of removed) this.#checkRemovable(column)
+    const ids = this.#schema['identifier-field-ids'] ?? []
+    const fields = this.#schema.fields.filter((field) => !removed.includes(field))
+    const keyColumns = key.map((each) => fields.find((field) => field === this.#columnOf(each)))
+    const isNewKey = key.length > 0 && (isCleared || this.#state.key.length === 0)
+    const isStale =
+      removed.some(({ id }) => ids.includes(id)) ||
+      (isNewKey && ids.length > 0 && !isDeepStrictEqual(new Set(ids), idsOf(keyColumns)))
+    if (evolves) {
+      const identifiers = isStale && { 'identifier-field-ids': identifierIdsOf(keyColumns) }
+      const base = { ...this.#schema, fields, ...identifiers }
+      return evolveSchema(this.#table, this.#neededColumns(), this.#options, base)
+    }
+    const mustHaveColumns = this.#event.version !== undefined && !ignoresUnknownFields
+    const added = changes?.columns.find((it) => it.type && !this.#columnOf(it.name))
+    const change = removed[0] ?? (mustHaveColumns ? added : undefined)
+    if (change === undefined && !(isStale && !this.#options.hasIdColumns)) return undefined
+    const subject = change === undefined ? 'key' : `column ${change.name}`
+    throw new ConnectError(`The ${subject} of ${name} has changed in its source`, {
+      hint: 'Set iceberg.tables.evolve-schema-enabled, or make the same change in the table.',
+    })
+  }
+
+  /** Only a schemaless event of an earlier version can have the first value of a column. */
+  #neededColumns(): SchemaAndValue {
+    const { row } = this.#event
+    if (this.#fields === undefined || (this.#isLate && row.schema !== null))
+      return { schema: null, value: null }
+    const isKept = (name: string) => survives(name, this.#version, this.#before)
+    return fullRowOf(this.#event, this.#isLate ? isKept : undefined)
+  }
+
+  /**
+   * Other engines cannot read a table whose partition specs or sort orders name a missing column.
+   */
+  #checkRemovable(column: Field): void {
+    const ids = [column, ...columnsOf(column.type)].map(({ id }) => id)
+    const layouts = [...this.#table['partition-specs'], ...(this.#table['sort-orders'] ?? [])]
+    if (!layouts.some(({ fields }) => fields.some((each) => ids.includes(each['source-id']))))
+      return
+    const subject = `The column ${column.name}, by which ${this.#options.name} is partitioned or sorted,`
+    throw new ConnectError(`${subject} was dropped or retyped in its source`, {
+      hint: 'Copy the source into a new table with another partition-by.',
+    })
+  }
+
+  #doubt(reason: string): void {
+    const version = this.#event.version?.version ?? this.#before.version
+    if (Number(this.#table.properties[acceptedProperty]) >= version) return
+    const source = this.#event.version?.table ?? this.#event.topic
+    throw new ConnectError(`The table ${this.#options.name} cannot follow ${source}: ${reason}`, {
+      hint: `Set the table property ${acceptedProperty}=${version}, restart the task, and copy the rows again.`,
+    })
+  }
+}
+
+export function columnFinder({ fields }: Schema, { matcher }: Pick<EvolutionOptions, 'matcher'>) {
+  const indexOf = matcher(fields)
+  return (name: string): Field | undefined => fields[indexOf(name) ?? -1]
+}
+
+export function identifiersOf(schema: Schema): string[] {
+  const ids = schema['identifier-field-ids'] ?? []
+  return columnsOf(schema).flatMap(({ id, path }) => (ids.includes(id) ? path : []))
+}
+
+function idsOf(columns: readonly (Field | undefined)[]): Set<number | undefined> {
+  return new Set(columns.map((column) => column?.id))
+}

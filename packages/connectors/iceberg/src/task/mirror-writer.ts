@@ -1,0 +1,254 @@
+import { hash } from 'node:crypto'
+import { ConnectError, DataError, RetriableError, type SinkRecord } from '@naru/connect-api'
+import type { DataSchema } from '@naru/data'
+import type { OffsetRange } from '../commit/offsets.ts'
+import type { Table } from '../commit/table.ts'
+import { tableSettings } from '../keys.ts'
+import { type Change, collapse, type NetChanges } from '../mirror/changes.ts'
+import { type EventOptions, eventOf, type RowEvent } from '../mirror/events.ts'
+import { KeyIndex } from '../mirror/key-index.ts'
+import { type DeltaContext, RowDelta } from '../mirror/row-delta.ts'
+import { RowShaper } from '../mirror/row-shaper.ts'
+import { readState, stateProperty } from '../mirror/state.ts'
+import { identifiersOf, planTransition, type Transition } from '../mirror/transition.ts'
+import { FileLister } from '../read/live-files.ts'
+import { schemaRequirements } from '../records/evolution.ts'
+import { currentSchema, defaultSpec, type TableMetadata } from '../spec/metadata.ts'
+import { Layout } from './layout.ts'
+import { eventOptionsOf, transitionOptionsOf } from './mirror-table.ts'
+import { TableWriter, type WriterContext } from './table-writer.ts'
+
+/** What the writer derives from one state of the table. */
+interface View {
+  /** Equal for metadata that yields the same view. */
+  readonly id: string
+  readonly shaper: RowShaper
+  readonly eventOptions: EventOptions
+  /** The kinds of events that need no transition, by their schemas. */
+  readonly ready: WeakMap<DataSchema | typeof schemaless, Set<string>>
+}
+
+/** The event stays, because another task may change the table's version before the commit. */
+interface Buffered {
+  readonly event: RowEvent
+  change: Change
+  view: View
+}
+
+const schemaless = {}
+const bytesPerEvent = 512
+
+/** Keeps one row for each key. The changes are held in memory until they are committed. */
+export class MirrorWriter extends TableWriter {
+  readonly #delta: DeltaContext
+  #view: View
+  #buffer: Buffered[] = []
+  #bufferedBytes = 0
+
+  constructor(table: Table, context: WriterContext) {
+    super(table, context)
+    const { config, indexBudget } = context
+    const { branch } = tableSettings(config, table.name)
+    const index = new KeyIndex(table, indexBudget)
+    this.#delta = { table, branch, config, lister: new FileLister(table), index }
+    this.#view = this.#viewOf(table.metadata)
+  }
+
+  async prepare(record: SinkRecord, batch: unknown): Promise<() => void> {
+    const event = eventOf(record, this.#view.eventOptions)
+    if (typeof event === 'string') return () => this.context.reportDropped(record, event)
+    if (!this.#isReady(event)) await this.#follow(event, batch)
+    if (event.op === 'truncate' && event.version === undefined) await this.#checkTruncation(event)
+    const meter = { bytes: 0 }
+    let change: Change
+    try {
+      change = this.#view.shaper.shape(event, meter)
+    } catch (error) {
+      if (!(error instanceof DataError)) throw error
+      await this.#follow(event, batch)
+      change = this.#view.shaper.shape(event, meter)
+    }
+    const buffered = { event, change, view: this.#view }
+    return () => {
+      const bytes = bytesPerEvent + 2 * meter.bytes
+      this.#buffer.push(buffered)
+      this.#bufferedBytes += bytes
+      this.context.usage.bytes += bytes
+    }
+  }
+
+  protected async commitRecords(ranges: readonly OffsetRange[]): Promise<void> {
+    const { table } = this
+    const delta = new RowDelta(this.#delta)
+    let net: { view: View; changes: NetChanges } | undefined
+    await table.update(async (metadata) => {
+      const state = this.offsets.stateOf(metadata.properties, ranges)
+      if (state !== 'pending') {
+        await delta.writer.abandon()
+        if (state === 'applied') return true
+        throw new RetriableError(`Another writer has changed the offsets of ${table.name}`)
+      }
+      const view = this.#refreshView()
+      if (net?.view !== view) net = { view, changes: collapse(this.#currentChanges()) }
+      const properties = this.offsets.advance(metadata.properties, ranges)
+      const change = { requirements: schemaRequirements(metadata), updates: [] }
+      const content = { ...net, shaper: view.shaper, backfills: [], properties, change }
+      return delta.attempt(metadata, content, view.id).catch(asFailure)
+    })
+    this.#release()
+  }
+
+  override async [Symbol.asyncDispose](): Promise<void> {
+    this.#release()
+    this.#delta.index[Symbol.dispose]()
+    await super[Symbol.asyncDispose]()
+  }
+
+  /** The buffered changes, as of the table's current version. */
+  *#currentChanges(): Generator<Change> {
+    const view = this.#view
+    const { name } = this.table
+    for (const buffered of this.#buffer) {
+      const { event } = buffered
+      if (buffered.view !== view) {
+        // The restart repeats a transition that the catalog has lost, or reports the record.
+        const changed = (cause?: unknown) =>
+          new RetriableError(`Another writer has changed the columns of ${name}`, { cause })
+        if (!this.#isReady(event) && this.#plan(event) !== undefined) throw changed()
+        this.#markReady(event)
+        try {
+          buffered.change = view.shaper.shape(event, { bytes: 0 })
+        } catch (error) {
+          throw error instanceof DataError ? changed(error) : error
+        }
+        buffered.view = view
+      }
+      if (buffered.change.op === 'truncate') this.#checkSoleSource(event)
+      yield buffered.change
+    }
+  }
+
+  /** Applies the table-wide change that an event needs, in a snapshot of its own. */
+  async #follow(event: RowEvent, batch: unknown): Promise<void> {
+    await this.refreshOnce(batch)
+    if (this.#plan(event) !== undefined) {
+      let delta = new RowDelta(this.#delta)
+      // Whatever the outcome of a commit, the next attempt finds out whether the change is there.
+      await this.table.update(async (metadata) => {
+        // A snapshot that is in the table must keep its files, even if another one is needed.
+        if (delta.writer.isIn(metadata)) delta = new RowDelta(this.#delta)
+        const transition = this.#plan(event)
+        if (transition === undefined) await delta.writer.abandon()
+        else if (await this.#apply(delta, metadata, transition, event))
+          delta = new RowDelta(this.#delta)
+        return transition === undefined
+      })
+    }
+    this.#refreshView()
+    this.#markReady(event)
+  }
+
+  async #apply(delta: RowDelta, metadata: TableMetadata, transition: Transition, event: RowEvent) {
+    const { state, evolution, clears, backfills } = transition
+    const schema = evolution?.schema ?? currentSchema(metadata)
+    const definition = { schema, spec: defaultSpec(metadata), properties: metadata.properties }
+    const shaper = new RowShaper(new Layout(definition, this.context.config), state)
+    // An invalid record must not leave columns behind, unless its version vouches for them.
+    if (event.version === undefined) shaper.shape(event, { bytes: 0 })
+    const properties = { [stateProperty(this.#delta.branch)]: JSON.stringify(state) }
+    const change = evolution?.change ?? { requirements: schemaRequirements(metadata), updates: [] }
+    const content = { shaper, changes: { clears, byKey: new Map() }, backfills, properties, change }
+    const scope = hash('sha256', JSON.stringify([schema, definition.spec, backfills]))
+    if (clears || backfills.length > 0) {
+      const { name: table, context } = this.table
+      const columns = backfills.map(({ name }) => name).join()
+      context.logger.info(clears ? 'iceberg-table-clearing' : 'iceberg-backfilling', {
+        table,
+        columns,
+      })
+    }
+    return delta.attempt(metadata, content, scope).catch(asFailure)
+  }
+
+  #plan(event: RowEvent): Transition | undefined {
+    const { name, metadata } = this.table
+    const options = transitionOptionsOf(name, metadata.properties, this.context.config)
+    return planTransition(metadata, event, options)
+  }
+
+  /** Without a version, only the order of a single partition says which rows are older. */
+  async #checkTruncation(event: RowEvent): Promise<void> {
+    if (this.#view.shaper.shape(event, { bytes: 0 }).op === 'none') return
+    this.#checkSoleSource(event)
+    const count = await this.context.partitionCount(event.topic)
+    if (count === 1) return
+    throw new ConnectError(
+      `A truncation without a table version needs a topic with 1 partition, but ${event.topic} has ${count}`,
+      {
+        hint: 'Keep the header __naru.table, or drop truncations with a Filter and copy the table again.',
+      },
+    )
+  }
+
+  #checkSoleSource({ topic }: RowEvent): void {
+    const { name, metadata } = this.table
+    if (readState(metadata.properties, this.#delta.branch).sources.length <= 1) return
+    throw new ConnectError(`${topic} was truncated, but other topics have rows in ${name}`, {
+      hint: 'Drop truncations with a Filter, and delete the rows yourself.',
+    })
+  }
+
+  #isReady(event: RowEvent): boolean {
+    return this.#view.ready.get(event.row.schema ?? schemaless)?.has(this.#kindOf(event)) === true
+  }
+
+  #markReady(event: RowEvent): void {
+    const { ready } = this.#view
+    const schema = event.row.schema ?? schemaless
+    ready.set(schema, (ready.get(schema) ?? new Set<string>()).add(this.#kindOf(event)))
+  }
+
+  #kindOf(event: RowEvent): string {
+    const { topic, version, op, keyNames } = event
+    const age = version?.version ?? this.#view.shaper.ageOf(event)
+    return `${topic}\0${version?.table}\0${age}\0${op}\0${keyNames.join('\0')}`
+  }
+
+  #refreshView(): View {
+    const { metadata } = this.table
+    if (this.#viewId(metadata) !== this.#view.id) this.#view = this.#viewOf(metadata)
+    return this.#view
+  }
+
+  #viewId(metadata: TableMetadata): string {
+    const properties = Object.entries(metadata.properties).filter(
+      ([name]) => !/^naru\.(offsets|history)\./.test(name),
+    )
+    const parts = [currentSchema(metadata), metadata['default-spec-id'], properties.sort()]
+    return hash('sha256', JSON.stringify(parts))
+  }
+
+  #viewOf(metadata: TableMetadata): View {
+    const { config } = this.context
+    const { properties } = metadata
+    const schema = currentSchema(metadata)
+    const layout = new Layout({ schema, spec: defaultSpec(metadata), properties }, config)
+    return {
+      id: this.#viewId(metadata),
+      shaper: new RowShaper(layout, readState(properties, this.#delta.branch)),
+      eventOptions: eventOptionsOf(this.table.name, config, identifiersOf(schema)),
+      ready: new WeakMap(),
+    }
+  }
+
+  #release(): void {
+    this.context.usage.bytes -= this.#bufferedBytes
+    this.#buffer = []
+    this.#bufferedBytes = 0
+  }
+}
+
+/** A row of the table is at fault, and skipping the current record would not help. */
+function asFailure(error: unknown): never {
+  throw error instanceof DataError ? new ConnectError(error.message, { cause: error }) : error
+}
