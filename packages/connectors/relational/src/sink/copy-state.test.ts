@@ -72,7 +72,7 @@ class Source {
       op,
       key: op === 'truncate' ? [] : [cell(this.key, 'int32', id)],
       cells: op === 'write' ? fields : [],
-      fields: isTombstone ? undefined : fields,
+      fields: isTombstone || op === 'truncate' ? undefined : fields,
       version: this.#state,
       isCaptured: true,
       originalTopic: 'topic',
@@ -181,6 +181,8 @@ describe('a copy', () => {
         const valuesOf = (rows: Map<unknown, Row>) =>
           new Map([...rows].map(([id, row]) => [id, names.map((name) => row[name] ?? null)]))
         expect(valuesOf(copy.rows)).toEqual(valuesOf(source.rows))
+        // After a truncation, the columns follow with the next row.
+        if (source.rows.size === 0) return
         const withoutKeys = [...copy.columns].filter(([name]) => name.startsWith('c'))
         expect(new Map(withoutKeys)).toEqual(source.columns)
       },

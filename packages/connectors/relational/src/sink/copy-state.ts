@@ -20,7 +20,7 @@ interface Fields {
 
 /**
  * What a table has applied from one source table through one topic. `table` is empty for the
- * records without a version. A tombstone shows only the key, and a truncation only the columns.
+ * records without a version. The key has a version of its own, because a tombstone has no columns.
  */
 export interface CopyState extends TableVersion {
   readonly topic: string

@@ -43,13 +43,10 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   const version = tableVersionOf(record.headers)
   const isCaptured = version !== undefined || row !== record.value
   const isWritten = ({ name }: RecordField) => isSelected(name, record.topic, config)
-  const declared =
-    op !== 'write' && row !== record.value && row.schema?.type === 'struct'
-      ? row.schema.fields.filter(isWritten)
-      : undefined
   if (op === 'truncate') {
     if (!policyOf(config).truncates) return 'truncate.enabled is false'
-    return { op, key: [], cells: [], fields: declared, version, isCaptured }
+    // The schema of a truncate event can be that of a later version.
+    return { op, key: [], cells: [], fields: undefined, version, isCaptured }
   }
   if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
   if (version !== undefined && record.key.value === null && policyOf(config).mirrors) {
@@ -69,7 +66,9 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
     .filter((field) => !key.some((cell) => cell.name === field.name) && isWritten(field))
     .map(toCell)
   if (key.length + cells.length === 0) throw new DataError('The record has no fields to write')
-  return { op, key, cells, fields: op === 'write' ? cells : declared, version, isCaptured }
+  const declared = row !== record.value && row.schema?.type === 'struct' ? row.schema : undefined
+  const fields = op === 'write' ? cells : declared?.fields.filter(isWritten)
+  return { op, key, cells, fields, version, isCaptured }
 }
 
 /** Whether `fields.whitelist` and `field.exclude.list` let a field of the value through. */

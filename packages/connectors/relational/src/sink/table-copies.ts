@@ -179,21 +179,19 @@ export class TableCopies {
   }
 
   /** Stores the next state, atomically with the deletion of the rows. Its DDL is left pending. */
-  async #transit(name: string, copy: Copy, record: SinkRecord, parsed: RowChange): Promise<void> {
-    const follows = this.#policy.mirrors && parsed.version !== undefined
+  async #transit(name: string, copy: Copy, record: SinkRecord, change: RowChange): Promise<void> {
+    const follows = this.#policy.mirrors && change.version !== undefined
     let table = await this.#tables.describe(name)
-    if (follows && table.columns.length === 0 && parsed.fields && parsed.key.length > 0) {
-      const isKey = (field: string) => parsed.key.some((cell) => cell.name === field)
+    if (follows && table.columns.length === 0 && change.fields) {
+      const isKey = (field: string) => change.key.some((cell) => cell.name === field)
       await this.#tables.create(
         table,
-        parsed.key,
-        parsed.fields.filter((it) => !isKey(it.name)),
+        change.key,
+        change.fields.filter((it) => !isKey(it.name)),
       )
       table = await this.#tables.describe(name)
     }
     const exists = table.columns.length > 0
-    // A state has columns only while its table exists.
-    const change = exists ? parsed : { ...parsed, fields: undefined }
     await this.#database.atomically(async () => {
       // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
       if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
