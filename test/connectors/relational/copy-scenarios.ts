@@ -5,7 +5,7 @@ import { type TableVersion, tableVersionHeader } from '@naru/relational'
 import { expect, it } from 'vitest'
 import type { Struct, TestDatabase } from './test-database.ts'
 
-const mirror = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'delete.enabled': 'true' }
+const mirror = { 'insert.mode': 'upsert', 'delete.enabled': 'true' }
 const evolving = { ...mirror, 'schema.evolution': 'basic' }
 const tolerant = { tolerance: 'all' } as const
 const rows = 'SELECT * FROM test ORDER BY 1'

@@ -200,7 +200,7 @@ export function sinkScenarios(createDatabase: () => Promise<TestDatabase>): void
     await using db = await createDatabase()
     const url = db.dialect.sinkConfig['connection.url']
     expect(() => db.sink({ 'table.types': 'VIEW' })).toThrow('table.types')
-    expect(() => db.sink({ 'insert.mode': 'upsert' })).toThrow('pk.mode')
+    expect(() => db.sink({ 'insert.mode': 'upsert', 'pk.mode': 'none' })).toThrow('pk.mode')
     expect(() => db.sink({ 'connection.url': `${url}?socketFactory=x` })).toThrow('socketFactory')
     expect(() => db.sink({ 'connection.url': `${url}?password=x;y` })).toThrow('percent-encode')
   })

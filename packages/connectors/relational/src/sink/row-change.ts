@@ -2,7 +2,7 @@ import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
 import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
 import { isPlaceholder, unavailableFields } from '../capture/unavailable.ts'
-import { policyOf, type SinkConfig } from './sink-config.ts'
+import { keyModeOf, policyOf, type SinkConfig } from './sink-config.ts'
 import { type SqlValue, sqlType, sqlValue } from './sql-values.ts'
 
 export interface RecordField {
@@ -99,7 +99,7 @@ function fieldsOf({ schema, value }: SchemaAndValue): NamedValue[] | undefined {
 }
 
 function keyOf(record: SinkRecord, valueFields: NamedValue[], config: SinkConfig): NamedValue[] {
-  const { 'pk.mode': mode, 'pk.fields': names } = config
+  const [mode, names] = [keyModeOf(config), config['pk.fields']]
   if (mode === 'none') return []
   if (mode === 'kafka') {
     const [topic = '', partition = '', offset = ''] = names.length > 0 ? names : coordinateColumns

@@ -31,11 +31,12 @@ export const sinkKeys = {
   },
   'pk.mode': {
     type: 'string',
-    default: 'none',
+    default: '',
     aliases: ['primary.key.mode'],
-    oneOf: ['none', 'kafka', 'record_key', 'record_value'],
+    oneOf: ['', 'none', 'kafka', 'record_key', 'record_value'],
     isCaseInsensitive: true,
-    documentation: 'The origin of the primary key. `kafka` is the topic, partition and offset.',
+    documentation:
+      'The origin of the primary key. `kafka` is the topic, partition and offset. Default: `none` if the sink only inserts, and otherwise `record_key`.',
   },
   'pk.fields': {
     type: 'list',
@@ -120,6 +121,11 @@ export const sinkKeys = {
 
 export type SinkConfig = ConfigOf<typeof sinkKeys>
 
+export function keyModeOf(config: SinkConfig): string {
+  const needsKey = config['insert.mode'] !== 'insert' || config['delete.enabled']
+  return config['pk.mode'] || (needsKey ? 'record_key' : 'none')
+}
+
 /** How far a sink follows the changes that concern a whole table. */
 export interface Policy {
   /** The table is meant to equal the source's. */
@@ -152,7 +158,8 @@ export function validateSink(
   } catch (error) {
     reject('connection.url', (error as Error).message)
   }
-  const { 'pk.mode': mode, 'pk.fields': fields, 'table.name.format': format } = config
+  const { 'pk.fields': fields, 'table.name.format': format } = config
+  const mode = keyModeOf(config)
   if (config['insert.mode'] !== 'insert' && mode === 'none') {
     reject('pk.mode', `insert.mode=${config['insert.mode']} requires a pk.mode other than none`)
   }

@@ -2,6 +2,7 @@
 import { DataError, type SinkRecord } from '@naru/connect-api'
 import type { Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
+import { tableVersionOf } from '../capture/table-version.ts'
 
 const placeholder = /\$\{(?:topic|source\.(\w+))\}/g
 
@@ -11,13 +12,21 @@ export function isTableNameFormat(format: string): boolean {
 }
 
 /**
- * Returns `[SCHEMA.]TABLE`, or undefined for a tombstone if the name depends on an event's source.
+ * Returns `[SCHEMA.]TABLE`, or undefined for a tombstone that does not tell the name.
  * @throws DataError
  */
-export function tableNameOf(format: string, { topic, value }: SinkRecord): string | undefined {
-  if (value.value === null && format.includes('${source.')) return undefined
+export function tableNameOf(format: string, record: SinkRecord): string | undefined {
+  const { topic, value } = record
+  let source = fieldOf(value.value, 'source')
+  if (value.value === null && format.includes('${source.')) {
+    // After compaction, the tombstone is all that remains of a delete.
+    const [schema, table, ...rest] = tableVersionOf(record.headers)?.table.split('.') ?? []
+    const isTold = table !== undefined && rest.length === 0
+    if (!isTold || /\$\{source\.(?!(schema|table)\})/.test(format)) return undefined
+    source = { schema, table }
+  }
   return format.replace(placeholder, (text, field: string | undefined) => {
-    const part = field === undefined ? topic : fieldOf(fieldOf(value.value, 'source'), field)
+    const part = field === undefined ? topic : fieldOf(source, field)
     if (typeof part === 'string' && part !== '') return part.replaceAll('.', '_')
     throw new DataError(`The record has no value for ${text} in table.name.format`, {
       hint: 'Only change events have a source. Do not flatten them.',

@@ -1,0 +1,15 @@
+import type { SinkRecord } from '@naru/connect-api'
+import { nullData } from '@naru/data'
+import { expect, it } from 'vitest'
+import { tableVersionHeader } from '../capture/table-version.ts'
+import { tableNameOf } from './table-name.ts'
+
+it.each([
+  ['sales.orders', `\${source.schema}.copy_\${source.table}`, 'sales.copy_orders'],
+  ['sales.orders', `\${source.db}_\${source.table}`, undefined],
+  ['sales.eu.orders', `\${source.table}`, undefined],
+])('a tombstone of %s fills %s as %s', (table, format, name) => {
+  const header = tableVersionHeader({ table, version: 1, cleared: 0, rewritten: 0, reloaded: 0 })
+  const record = { topic: 't', value: nullData, headers: [header] } as unknown as SinkRecord
+  expect(tableNameOf(format, record)).toBe(name)
+})
