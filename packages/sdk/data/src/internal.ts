@@ -24,24 +24,28 @@ export {
 export { rawHeaderSchema } from './converters/header-converter.ts'
 export {
   aliasesOf,
-  convertTime,
   isOneof,
   isUnion,
   logicalTypeNameOf,
   membersOf,
-  type TimeUnit,
-  timeUnitOf,
   traceField,
 } from './formats/evolution.ts'
 export { fromEnvelopeSchema, toEnvelopeSchema } from './json/envelope-schema.ts'
 export { compileTimePattern, type TimePattern } from './time-patterns/patterns.ts'
 export { type TimeZone, timeZoneOf } from './time-patterns/zones.ts'
-export {
-  type DebeziumTime,
-  debeziumTimeOf,
-  epochNanosOf,
-  nanosPerUnit,
-} from './values/debezium-time.ts'
 export { displayText } from './values/display.ts'
 export { formatDecimal, formatFloat32, formatFloat64, shortestFloat32 } from './values/numbers.ts'
 export { civilDateOf, timeCounts } from './values/time.ts'
+export {
+  convertTime,
+  countUnitOf,
+  floorDivide,
+  nanosOf,
+  nanosPerUnit,
+  plainTimeAt,
+  semanticTimeOf,
+  type TimeUnit,
+  temporalNanosOf,
+  timeUnitOf,
+} from './values/time-units.ts'
+export { formatVariableDecimal, isVariableDecimal } from './values/variable-decimal.ts'

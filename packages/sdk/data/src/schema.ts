@@ -48,6 +48,11 @@ export type PrimitiveType =
 /** The schema of a boolean, number, string, byte array, date or time. */
 export interface PrimitiveSchema extends SchemaAttributes {
   readonly type: PrimitiveType
+  /**
+   * Whether a `time` or `timestamp` can be finer than Connect's milliseconds. Avro then has
+   * microseconds and Protobuf nanoseconds; JSON always has milliseconds.
+   */
+  readonly subMillis?: boolean | undefined
 }
 
 /** The schema of a `Decimal` with `scale` fraction digits. */

@@ -277,6 +277,7 @@ export const converters: readonly WorkerConverter[] = [
       return {
         enhancedSchemaSupport: config['enhanced.protobuf.schema.support'],
         nullables: config['wrapper.for.nullables'] ? 'wrapper' : keyword,
+        exactTypes: true,
         unwrapPrimitives: config['wrapper.for.raw.primitives'],
       }
     },

@@ -7,7 +7,7 @@ import {
   simpleHeaderConverter,
   type Value,
 } from '@naru/data'
-import { timeCounts } from '@naru/data/internal'
+import { formatVariableDecimal, isVariableDecimal, timeCounts } from '@naru/data/internal'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema, retyped } from './structs.ts'
@@ -60,6 +60,10 @@ export const cast = dataVariants(
 
 /** As in Java, fractions are cut off. A number that Java would wrap or saturate is an error. */
 export function castValue(schema: DataSchema | null, value: Value, target: Target): Value {
+  if (isVariableDecimal(schema)) {
+    const text = formatVariableDecimal(value)
+    return target === 'string' ? text : castValue(null, new Decimal(text), target)
+  }
   const isComposite = Array.isArray(value) || isStruct(value)
   if (isComposite || (Buffer.isBuffer(value) && target !== 'string')) {
     throw new DataError(`Cannot cast ${isComposite ? 'a composite value' : 'bytes'} to ${target}`)

@@ -15,7 +15,10 @@ function evaluating<A extends unknown[], R>(action: (...args: A) => R): (...args
 export const timeZoneOf = evaluating(data.timeZoneOf)
 
 /** Compiles a pattern. With `only`, rejects one that has other fields. */
-export function compileTimePattern(pattern: string, only?: 'date' | 'time'): data.TimePattern {
+export function compileTimePattern(
+  pattern: string,
+  only?: 'date' | 'time',
+): Pick<data.TimePattern, 'format' | 'parse'> {
   const { format, parse } = evaluating(data.compileTimePattern)(pattern, only)
   return { format: evaluating(format), parse: evaluating(parse) }
 }

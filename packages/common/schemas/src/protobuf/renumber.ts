@@ -1,6 +1,6 @@
 /** Gives a file whose fields are numbered by position the numbers of its predecessor. */
 import { Budget } from '../limits.ts'
-import { type Field, fieldsOf, type Message } from './model.ts'
+import { type Field, fieldsOf, type Message, type Value } from './model.ts'
 import { parseProto } from './parser.ts'
 import { printProto } from './printer.ts'
 
@@ -58,6 +58,19 @@ function continues(field: Field, old: Field): boolean {
   const [from, to] = [old, field].map(({ type }) => type.slice(type.lastIndexOf('.') + 1))
   return (
     (field.label === 'repeated') === (old.label === 'repeated') &&
-    (from === to || (from === 'int32' && to === 'int64'))
+    (from === to || (from === 'int32' && to === 'int64')) &&
+    // An earlier version may not name the semantic type that its values have.
+    [undefined, semanticTypeOf(field)].includes(semanticTypeOf(old))
   )
+}
+
+/** The parameter `connect.name` of `confluent.field_meta`, which can hold the unit of a time. */
+function semanticTypeOf({ options }: Field): string | undefined {
+  const find = (value: Value): string[] => {
+    if (Array.isArray(value)) return value.flatMap(find)
+    if (!(value instanceof Map)) return []
+    const isName = String(value.get('key')) === 'connect.name'
+    return isName ? [String(value.get('value'))] : find([...value.values()])
+  }
+  return find(options.map(({ value }) => value))[0]
 }

@@ -1,6 +1,7 @@
 /** The column types that a record needs. Their fields have no ids yet. */
 import { DataError } from '@naru/connect-api'
 import { type DataSchema, Decimal, isStruct, Temporal, type Value } from '@naru/data'
+import { isVariableDecimal, semanticTimeOf } from '@naru/data/internal'
 import { type Field, maxDecimalPrecision, type Type, withChildren } from '../spec/schema.ts'
 import { toDecimal, toDouble, toFloat, toInt, toLong } from './scalars.ts'
 
@@ -25,15 +26,14 @@ const primitiveTypes = {
   timestamp: 'timestamptz',
 } as const
 
-/** Debezium's nanoseconds remain a `long`, because format version 2 has only microseconds. */
-const semanticTypes = new Map<string | undefined, string>([
-  ['io.debezium.time.Date', 'date'],
-  ['io.debezium.time.Time', 'time'],
-  ['io.debezium.time.MicroTime', 'time'],
-  ['io.debezium.time.Timestamp', 'timestamp'],
-  ['io.debezium.time.MicroTimestamp', 'timestamp'],
-  ['io.debezium.time.ZonedTimestamp', 'timestamptz'],
-])
+/** Nanoseconds remain a `long`, because format version 2 has only microseconds. */
+function timeTypeOf(schema: DataSchema): string | undefined {
+  const time = semanticTimeOf(schema)
+  if (time === undefined || time.unit === 'nanos') return undefined
+  if (time.unit === 'days') return 'date'
+  if (time.isTimeOfDay) return 'time'
+  return time.isInstant ? 'timestamptz' : 'timestamp'
+}
 
 /**
  * Returns undefined for a struct without fields, which Parquet cannot store.
@@ -46,6 +46,8 @@ export function typeOfSchema(schema: DataSchema, forcesOptional: boolean): Type 
     if (type === undefined) return []
     return [{ id: unassignedId, name, required, type, ...(child.doc && { doc: child.doc }) }]
   }
+  // No decimal column holds every `numeric`, which has any number of digits.
+  if (isVariableDecimal(schema)) return 'string'
   switch (schema.type) {
     case 'struct':
       return structOf(schema.fields.flatMap(({ name, schema }) => fieldOf(name, schema)))
@@ -58,7 +60,7 @@ export function typeOfSchema(schema: DataSchema, forcesOptional: boolean): Type 
     case 'decimal':
       return decimalOf(schema.scale)
     default:
-      return semanticTypes.get(schema.name) ?? primitiveTypes[schema.type]
+      return timeTypeOf(schema) ?? primitiveTypes[schema.type]
   }
 }
 

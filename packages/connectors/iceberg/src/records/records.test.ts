@@ -31,7 +31,6 @@ describe('a column', () => {
     ['time', '00:00:01.000002000', 1_000_002n],
     ['timestamp', '1970-01-01 00:00:01Z', 1_000_000n],
     ['timestamptz', '1970-01-01T00:00:00.5+01:30', -5_399_500_000n],
-    ['timestamptz', -1, -1000n],
   ])('of type %s holds %s', (type, value, expected) => {
     expect(convert(type, value)).toEqual(expected)
   })
@@ -76,6 +75,10 @@ describe('a column', () => {
     expect(timestamp(5000n, 'NanoTimestamp')).toBe(5n)
     expect(timestamp(5001n, 'NanoTimestamp')).toBeUndefined()
     expect(timestamp(5n, 'Date')).toBeUndefined()
+  })
+
+  it.each(['time', 'timestamp', 'timestamptz'])('of type %s guesses no unit', (type) => {
+    expect(() => convert(type, 30_000_000)).toThrow('has no unit')
   })
 
   it('parses timestamps as Temporal does', () => {

@@ -1,6 +1,6 @@
 /** Converts the values of records to the primitive types of columns, exactly or not at all. */
 import { type DataSchema, Decimal, isStruct, stringifyJson, type Value } from '@naru/data'
-import { formatFloat32 } from '@naru/data/internal'
+import { formatFloat32, formatVariableDecimal, isVariableDecimal } from '@naru/data/internal'
 import type { DecimalType, Literal, Primitive } from '../spec/schema.ts'
 import { toDays, toMicrosOfDay, toTimestamp } from './times.ts'
 
@@ -13,6 +13,7 @@ const uuidPattern = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
 
 /** @param source The schema of the values, if they have one. */
 export function scalarConverter(type: Primitive, source: DataSchema | undefined): ScalarConverter {
+  if (isVariableDecimal(source)) return fromVariableDecimal(type)
   switch (type.kind) {
     case 'boolean':
       return toBoolean
@@ -41,6 +42,21 @@ export function scalarConverter(type: Primitive, source: DataSchema | undefined)
       return (value) => ofLength(toBytes(value), type.length)
     case 'binary':
       return toBytes
+  }
+}
+
+function fromVariableDecimal(type: Primitive): ScalarConverter {
+  const convert = scalarConverter(type, undefined)
+  // Digits can look like base64.
+  if (type.kind === 'binary' || type.kind === 'fixed') return () => undefined
+  return (struct) => {
+    let text: string
+    try {
+      text = formatVariableDecimal(struct)
+    } catch {
+      return undefined
+    }
+    return convert(text)
   }
 }
 

@@ -1,30 +1,20 @@
 /** Converts dates and times. Each function returns undefined unless its result is exact. */
+import { ConnectError } from '@naru/connect-api'
 import { type DataSchema, Temporal, toEpochDays, toMillisOfDay, type Value } from '@naru/data'
-import { civilDateOf } from '@naru/data/internal'
+import { civilDateOf, countUnitOf, nanosOf } from '@naru/data/internal'
 
 const microsPerDay = 86_400_000_000n
-/** The end of the year 9999. A larger count is more likely to be in a smaller unit. */
+/** The end of the year 9999. */
 const maxEpochMs = 253_402_300_799_999
 const datePattern = /^(\d{4})-(\d\d)-(\d\d)$/
 const timePattern = /^([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,6})0*)?)?$/
 const timestampPattern = /^(.{10})[T ]([\d:.]+)(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)?$/
 
-/** The nanoseconds in one unit of Debezium's semantic types, and what they count from. */
-const semanticTypes = new Map<string, readonly ['date' | 'time' | 'timestamp', bigint]>([
-  ['io.debezium.time.Date', ['date', 0n]],
-  ['io.debezium.time.Time', ['time', 1_000_000n]],
-  ['io.debezium.time.MicroTime', ['time', 1000n]],
-  ['io.debezium.time.NanoTime', ['time', 1n]],
-  ['io.debezium.time.Timestamp', ['timestamp', 1_000_000n]],
-  ['io.debezium.time.MicroTimestamp', ['timestamp', 1000n]],
-  ['io.debezium.time.NanoTimestamp', ['timestamp', 1n]],
-])
-
 /** An integer counts days. */
 export function toDays(value: Value, source?: DataSchema): number | undefined {
   if (value instanceof Temporal.PlainDate) return toEpochDays(value)
   if (typeof value === 'string') return parseDate(value)
-  if (!isInteger(value) || (semanticTypes.get(source?.name ?? '')?.[0] ?? 'date') !== 'date')
+  if (!isInteger(value) || ((source && countUnitOf(source))?.unit ?? 'days') !== 'days')
     return undefined
   return (Number(value) | 0) === Number(value) ? Number(value) | 0 : undefined
 }
@@ -59,12 +49,22 @@ export function toTimestamp(
   return BigInt(days) * microsPerDay + micros - BigInt(offsetMinutes * 60_000_000)
 }
 
-/** As in Kafka Connect, an integer counts milliseconds, unless its schema names another unit. */
-function countToMicros(value: Value, kind: string, source: DataSchema | undefined) {
-  const [counted, unitNanos] = semanticTypes.get(source?.name ?? '') ?? [kind, 1_000_000n]
-  if (!isInteger(value) || counted !== kind) return undefined
-  const isAmbiguous = !semanticTypes.has(source?.name ?? '') && Math.abs(Number(value)) > maxEpochMs
-  return isAmbiguous ? undefined : nanosToMicros(BigInt(value) * unitNanos)
+/**
+ * @throws ConnectError for an integer without a unit that Kafka Connect would take for
+ *   milliseconds. Its neighbors are likely to be the same, so they must not be skipped.
+ */
+function countToMicros(value: Value, kind: 'time' | 'timestamp', source: DataSchema | undefined) {
+  if (!isInteger(value)) return undefined
+  const time = source && countUnitOf(source)
+  if (time !== undefined) {
+    const fits = time.unit !== 'days' && time.isTimeOfDay === (kind === 'time')
+    return fits ? nanosToMicros(nanosOf(time, value)) : undefined
+  }
+  const ms = Number(value)
+  if (kind === 'time' ? ms < 0 || ms >= 86_400_000 : Math.abs(ms) > maxEpochMs) return undefined
+  throw new ConnectError(`An integer for a ${kind} column has no unit`, {
+    hint: 'Convert the field with TimestampConverter, whose unix.precision names the unit, or use a converter with schemas.',
+  })
 }
 
 function nanosToMicros(nanos: bigint): bigint | undefined {

@@ -1,6 +1,7 @@
 /** Converts SQL's text formats by arithmetic, which is much faster than parsing with `Temporal`. */
 import { DataError } from '@naru/connect-api'
-import { fromEpochDays, fromMillisOfDay, Temporal, toEpochDays, type Value } from '@naru/data'
+import { fromEpochDays, fromMillisOfDay, Temporal, toEpochDays } from '@naru/data'
+import { countUnitOf } from '@naru/data/internal'
 import type { CaptureConfig } from './capture-config.ts'
 import type { ColumnType } from './column-types.ts'
 
@@ -41,13 +42,6 @@ export function epochMicros(text: string): bigint {
   return BigInt(days) * 86_400_000_000n + BigInt(micros)
 }
 
-/** What stands for PostgreSQL's infinity and -infinity in Debezium's events, by semantic type. */
-export const infinities: Readonly<Record<string, readonly [Value, Value]>> = {
-  Date: [2_146_033_979, -2_147_472_691],
-  Timestamp: [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n],
-  MicroTimestamp: [2n ** 63n - 1n, -(2n ** 63n)],
-}
-
 /** The ends of the range of Connect's types stand for the infinities in `connect` mode. */
 export const maxEpochDays = 100_000_000
 
@@ -60,9 +54,10 @@ function countOf(text: string, limit: number, parse: (text: string) => number): 
 }
 
 function semantic(type: 'int32' | 'int64', name: string, parse: ColumnType['convert']): ColumnType {
-  const [positive = null, negative = null] = infinities[name] ?? []
+  const schema = { type, name: `io.debezium.time.${name}`, version: 1 }
+  const [positive = null, negative = null] = countUnitOf(schema)?.infinities ?? []
   return {
-    schema: { type, name: `io.debezium.time.${name}`, version: 1 },
+    schema,
     convert: (text) =>
       text === 'infinity' ? positive : text === '-infinity' ? negative : parse(text),
   }

@@ -1,5 +1,6 @@
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
+import { countUnitOf } from '@naru/data/internal'
 import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
 import { isPlaceholder, unavailableFields } from '../capture/unavailable.ts'
 import { keyModeOf, policyOf, type SinkConfig } from './sink-config.ts'
@@ -12,6 +13,8 @@ export interface RecordField {
 
 export interface Cell extends RecordField {
   readonly value: SqlValue
+  /** A time as the integer that its record has. */
+  readonly count?: SqlValue | undefined
   /** The source does not know the value. The column keeps its own. */
   readonly isUnavailable: boolean
 }
@@ -76,6 +79,14 @@ export function isSelected(name: string, topic: string, config: SinkConfig): boo
   const { 'fields.whitelist': included, 'field.exclude.list': excluded } = config
   const isIn = (list: readonly string[]) => list.includes(name) || list.includes(`${topic}:${name}`)
   return (included.length === 0 || isIn(included)) && (excluded.length === 0 || !isIn(excluded))
+}
+
+/** A sink that did not know the unit of a time has created an integer column for it. */
+export function withCounts(change: RowChange, integerFields: ReadonlySet<string>): RowChange {
+  const isCounted = ({ name, count }: Cell) => count !== undefined && integerFields.has(name)
+  if (!change.key.some(isCounted) && !change.cells.some(isCounted)) return change
+  const convert = (cell: Cell) => (isCounted(cell) ? { ...cell, value: cell.count ?? null } : cell)
+  return { ...change, key: change.key.map(convert), cells: change.cells.map(convert) }
 }
 
 function unwrap(value: SchemaAndValue): { op: RowChange['op']; row: SchemaAndValue } {
@@ -151,7 +162,8 @@ function cellOf(
     }
   }
   try {
-    return { name, schema, value: sqlValue(schema, value), isUnavailable: false }
+    const count = schema && countUnitOf(schema) ? (value as SqlValue) : undefined
+    return { name, schema, value: sqlValue(schema, value), count, isUnavailable: false }
   } catch (cause) {
     throw new DataError(`Cannot convert field ${name}: ${(cause as Error).message}`, { cause })
   }

@@ -23,6 +23,7 @@ export interface Target {
   readonly columns: readonly string[]
   /** The names of the cells whose columns parse JSON numbers. */
   readonly jsonFields: ReadonlySet<string>
+  readonly integerFields: ReadonlySet<string>
   /** Whether a unique key lets an upsert find the row. */
   readonly canUpsert: boolean
 }
@@ -157,13 +158,17 @@ export class SinkTables {
     const nameOf = (cell: Cell) => findColumn(table, cell.name)?.name ?? cell.name
     const quote = (cell: Cell) => this.#database.quote(nameOf(cell))
     const keyNames = key.map(nameOf)
-    const isJson = (cell: Cell) => findColumn(table, cell.name)?.limits.kind === 'json'
+    const fieldsOf = (kind: string, candidates: readonly Cell[]) => {
+      const hasKind = (cell: Cell) => findColumn(table, cell.name)?.limits.kind === kind
+      return new Set(candidates.filter(hasKind).map((cell) => cell.name))
+    }
     const target = {
       name,
       table: this.#quoteTable(table.name),
       key: key.map(quote),
       columns: cells.map(quote),
-      jsonFields: new Set(cells.filter(isJson).map((cell) => cell.name)),
+      jsonFields: fieldsOf('json', cells),
+      integerFields: fieldsOf('integer', [...key, ...cells]),
       canUpsert:
         this.#database.checksUpsertKey ||
         table.uniqueKeys.some(({ columns }) => columns.every((it) => keyNames.includes(it))),

@@ -2,15 +2,21 @@
 import {
   type DataSchema,
   Decimal,
-  fromUnscaledBytes,
   type PrimitiveType,
   stringifyJson,
   Temporal,
   toEpochDays,
   type Value,
 } from '@naru/data'
-import { formatDecimal } from '@naru/data/internal'
-import { infinities, maxEpochDays } from '../capture/temporal-types.ts'
+import {
+  countUnitOf,
+  formatVariableDecimal,
+  memoize,
+  nanosOf,
+  nanosPerUnit,
+  type TimeUnit,
+} from '@naru/data/internal'
+import { maxEpochDays } from '../capture/temporal-types.ts'
 
 /** Dates, times and decimals are text. An instant is in UTC and has no zone suffix. */
 export type SqlValue = null | boolean | number | bigint | string | Buffer | SqlValue[]
@@ -26,20 +32,6 @@ interface SemanticType {
   readonly type: SqlType
   format(value: Value): SqlValue
 }
-
-/** PostgreSQL's limit, which also bounds the padding. */
-const maxScale = 16_383
-const nanosPerDay = 86_400_000_000_000n
-
-const infinityNames = new Map(
-  Object.values(infinities).flatMap(
-    ([positive, negative]) =>
-      [
-        [positive, 'infinity'],
-        [negative, '-infinity'],
-      ] as const,
-  ),
-)
 
 /** Converts ISO 8601's years, in which 0 is 1 BC. */
 function formatYear(text: string): string {
@@ -70,16 +62,25 @@ function formatTime(nanos: bigint): string {
   return `${nanos < 0n ? '-' : ''}${time}.${fraction}`
 }
 
-function counted(kind: Kind, nanosPerUnit: bigint): SemanticType {
+function counted(time: TimeUnit): SemanticType {
+  const isDate = time.unit === 'days'
   const format = (value: Value) => {
-    const infinity = infinityNames.get(value)
-    if (infinity !== undefined && kind !== 'time' && kind !== 'interval') return infinity
-    const nanos = BigInt(value as bigint) * nanosPerUnit
-    if (kind === 'time' || kind === 'interval') return formatTime(nanos)
+    const infinity = ['infinity', '-infinity'][time.infinities?.indexOf(value) ?? -1]
+    if (infinity !== undefined) return infinity
+    const nanos = nanosOf(time, value)
+    if (time.isTimeOfDay) return formatTime(nanos)
     const text = formatInstant(new Temporal.Instant(nanos))
-    return kind === 'date' ? text.replace(' 00:00:00', '') : text
+    return isDate ? text.replace(' 00:00:00', '') : text
   }
-  return { type: { kind }, format }
+  const timestamp = time.isInstant ? 'timestamptz' : 'timestamp'
+  return { type: { kind: time.isTimeOfDay ? 'time' : isDate ? 'date' : timestamp }, format }
+}
+
+const countedType = memoize(counted)
+
+function semanticTypeOf(schema: DataSchema | null): SemanticType | undefined {
+  const time = schema && countUnitOf(schema)
+  return time ? countedType(time) : semanticTypes.get(schema?.name)
 }
 
 /** Java gives a signed year only the digits that it needs. */
@@ -90,14 +91,10 @@ const text = (kind: Kind): SemanticType => ({ type: { kind }, format: String })
 
 const semanticTypes = new Map<string | undefined, SemanticType>(
   Object.entries({
-    'io.debezium.time.Date': counted('date', nanosPerDay),
-    'io.debezium.time.Time': counted('time', 1_000_000n),
-    'io.debezium.time.MicroTime': counted('time', 1000n),
-    'io.debezium.time.NanoTime': counted('time', 1n),
-    'io.debezium.time.Timestamp': counted('timestamp', 1_000_000n),
-    'io.debezium.time.MicroTimestamp': counted('timestamp', 1000n),
-    'io.debezium.time.NanoTimestamp': counted('timestamp', 1n),
-    'io.debezium.time.MicroDuration': counted('interval', 1000n),
+    'io.debezium.time.MicroDuration': {
+      type: { kind: 'interval' },
+      format: (micros) => formatTime(BigInt(micros as bigint) * nanosPerUnit.micros),
+    },
     'io.debezium.time.Interval': text('interval'),
     'io.debezium.time.ZonedTime': text('timetz'),
     'io.debezium.time.ZonedTimestamp': {
@@ -116,16 +113,13 @@ const semanticTypes = new Map<string | undefined, SemanticType>(
     'io.debezium.data.Xml': text('xml'),
     'io.debezium.data.VariableScaleDecimal': {
       type: { kind: 'decimal' },
-      format(struct) {
-        const { scale, value } = struct as { scale: number; value: Buffer }
-        return formatDecimal(fromUnscaledBytes(value, scale), Math.min(scale, maxScale))
-      },
+      format: formatVariableDecimal,
     },
   } satisfies Record<string, SemanticType>),
 )
 
 export function sqlType(schema: DataSchema): SqlType {
-  const semantic = semanticTypes.get(schema.name)
+  const semantic = semanticTypeOf(schema)
   if (semantic !== undefined) return semantic.type
   if (schema.type === 'struct' || schema.type === 'map') return { kind: 'json' }
   if (schema.type === 'array') return { kind: 'array', items: sqlType(schema.items) }
@@ -143,7 +137,7 @@ export function sqlValue(schema: DataSchema | null, value: Value): SqlValue {
   if (schema?.type === 'float32' && Math.abs(value as number) > 3.4e38) {
     return Math.fround(value as number)
   }
-  const semantic = semanticTypes.get(schema?.name)
+  const semantic = semanticTypeOf(schema)
   if (semantic !== undefined) return semantic.format(value)
   if (typeof value !== 'object' || Buffer.isBuffer(value)) return value
   if (schema?.type === 'array')

@@ -6,7 +6,7 @@ import {
   type SinkTaskContext,
 } from '@naru/connect-api'
 import { stringifyJson } from '@naru/data'
-import { type Cell, type RowChange, rowChange } from './row-change.ts'
+import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
 import type { sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
 import { SinkTables, type Target } from './sink-tables.ts'
@@ -114,7 +114,7 @@ export class TableSink implements SinkTask {
       this.#tables.knownTarget(name, change) ??
       (await this.#copies.exclusively(name, () => this.#tables.targetOf(name, change)))
     if (target === undefined) return
-    const write = { ...change, record, target }
+    const write = { ...withCounts(change, target.integerFields), record, target }
     if (this.#context.config['insert.mode'] !== 'upsert') writes.push(write)
     else if (!isAbandoned(write)) appendWrite(writes, write)
     else this.#drop(record, 'a later record removes the row')

@@ -1,9 +1,9 @@
 /** Maps schemas and values to Parquet's logical types (parquet-format, LogicalTypes.md). */
 import { DataError } from '@naru/connect-api'
 import { type DataSchema, type Decimal, type DecimalSchema, hasType, type Value } from '@naru/data'
-import { debeziumTimeOf, timeCounts } from '@naru/data/internal'
+import { timeCounts } from '@naru/data/internal'
 import type { SchemaElement } from 'hyparquet-writer'
-import { timeElementOf, toTimeCount } from './parquet-time.ts'
+import { semanticColumnOf, subMillisColumnOf, timeElementOf, toTimeCount } from './parquet-time.ts'
 
 /** Counts the memory of converted values. */
 export interface Meter {
@@ -18,7 +18,7 @@ export interface Column {
 }
 
 export interface ColumnOptions {
-  /** Whether Debezium's dates and timestamps become Parquet's, instead of integers and text. */
+  /** Whether Debezium's and Avro's times become Parquet's, instead of integers and text. */
   readonly mapsDebeziumTime: boolean
 }
 
@@ -92,7 +92,8 @@ export function columnOf(
 }
 
 function mappingOf(schema: DataSchema, options: ColumnOptions, path: string): Mapping {
-  const time = options.mapsDebeziumTime ? debeziumTimeOf(schema) : undefined
+  const time =
+    subMillisColumnOf(schema) ?? (options.mapsDebeziumTime ? semanticColumnOf(schema) : undefined)
   if (time !== undefined)
     return { element: timeElementOf(time), convert: (value) => toTimeCount(time, value, path) }
   switch (schema.type) {

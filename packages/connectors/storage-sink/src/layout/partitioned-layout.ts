@@ -2,7 +2,7 @@
 import type { Clock } from '@naru/base'
 import { DataError, type SinkRecord } from '@naru/connect-api'
 import { type DataSchema, Decimal, type SchemaAndValue, Temporal, type Value } from '@naru/data'
-import { debeziumTimeOf, epochNanosOf, nanosPerUnit } from '@naru/data/internal'
+import { countUnitOf, floorDivide, nanosOf, nanosPerUnit } from '@naru/data/internal'
 import { choiceOf, partitioners, type StorageConfig } from '../keys.ts'
 import { escapeSegment, joinPath, type Layout } from './layout.ts'
 import { timeWindows } from './time.ts'
@@ -95,12 +95,11 @@ function timestampExtractor(config: StorageConfig, clock: Clock): (record: SinkR
   }
 }
 
-/** Converts Debezium's integers, which may count days, microseconds or nanoseconds. */
+/** Converts the integers whose schema names a unit. A time of day is no timestamp. */
 function inEpochMs({ schema, value }: SchemaAndValue): Value {
-  const time = schema === null ? undefined : debeziumTimeOf(schema)
-  if (time === undefined || value === null || typeof value === 'string') return value
-  const nanos = epochNanosOf(time, value)
-  return nanos / nanosPerUnit.millis - (nanos % nanosPerUnit.millis < 0n ? 1n : 0n)
+  const time = schema === null ? undefined : countUnitOf(schema)
+  if (time === undefined || value === null) return value
+  return time.isTimeOfDay ? null : floorDivide(nanosOf(time, value), nanosPerUnit.millis)
 }
 
 /** @throws DataError unless `value` is a timestamp, epoch milliseconds or ISO 8601 text. */

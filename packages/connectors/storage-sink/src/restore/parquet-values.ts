@@ -1,6 +1,6 @@
 /** Maps Parquet's types and unannotated values to Connect's (parquet-format, LogicalTypes.md). */
-import { type DataSchema, Decimal, fromUnscaledBytes, type Value } from '@naru/data'
-import { debeziumTimeOf, timeCounts } from '@naru/data/internal'
+import { type DataSchema, Decimal, fromUnscaledBytes, Temporal, type Value } from '@naru/data'
+import { nanosPerUnit, plainTimeAt, semanticTimeOf, timeCounts } from '@naru/data/internal'
 import type { SchemaElement, SchemaTree } from 'hyparquet'
 import { fromTimeCount } from '../formats/parquet-time.ts'
 
@@ -95,10 +95,15 @@ export function converterOf(schema: DataSchema, node: SchemaTree): (raw: unknown
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 function requiredConverterOf(schema: DataSchema, node: SchemaTree): Converter {
-  const time = debeziumTimeOf(schema)
-  if (time !== undefined && /^(DATE|TIMESTAMP)/.test(typeNameOf(node.element) ?? ''))
-    return (count) => fromTimeCount(time, count)
-  if (typeNameOf(node.element) === 'UINT_32') return (bits: number) => BigInt(bits >>> 0)
+  const time = semanticTimeOf(schema)
+  const typeName = typeNameOf(node.element) ?? ''
+  if (time !== undefined && /^(DATE|TIMESTAMP)/.test(typeName))
+    return (count) => fromTimeCount(time, count, schema.type === 'string')
+  if (typeName === 'TIMESTAMP_MICROS' && schema.type === 'timestamp')
+    return (micros: bigint) => new Temporal.Instant(micros * nanosPerUnit.micros)
+  if (typeName === 'TIME_MICROS' && schema.type === 'time')
+    return (micros: bigint) => plainTimeAt(micros * nanosPerUnit.micros)
+  if (typeName === 'UINT_32') return (bits: number) => BigInt(bits >>> 0)
   switch (schema.type) {
     case 'string':
       return (bytes: Uint8Array) => utf8.decode(bytes)

@@ -5,6 +5,7 @@ import { jsonWriter } from '../json/writer.ts'
 import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { displayText } from '../values/display.ts'
 import { reporting } from '../values/paths.ts'
+import { nanosPerUnit, temporalNanosOf } from '../values/time-units.ts'
 import { hasType } from '../values/validate.ts'
 import { nullData, type SyncConverter } from './converter.ts'
 
@@ -43,12 +44,16 @@ const schemas = {
   timestamp: { type: 'timestamp' },
 } as const
 
-const milliseconds = { fractionalSecondDigits: 3 } as const
+/** Java's three digits, unless the time has more. */
+const digitsOf = (time: Temporal.Instant | Temporal.PlainTime) =>
+  (temporalNanosOf(time) as bigint) % nanosPerUnit.millis === 0n
+    ? ({ fractionalSecondDigits: 3 } as const)
+    : {}
 
 const format = reporting((data: SchemaAndValue): string => {
   const { schema, value } = data
-  if (value instanceof Temporal.Instant) return value.toString(milliseconds)
-  if (value instanceof Temporal.PlainTime) return `${value.toString(milliseconds)}Z`
+  if (value instanceof Temporal.Instant) return value.toString(digitsOf(value))
+  if (value instanceof Temporal.PlainTime) return `${value.toString(digitsOf(value))}Z`
   if (!Array.isArray(value) && !isStruct(value)) return displayText(data)
   return jsonWriter(schema, { decimalFormat: 'numeric', replaceNullWithDefault: false })(value)
 })

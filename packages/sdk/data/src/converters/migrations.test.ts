@@ -104,3 +104,18 @@ it('never shows a compiled Protobuf consumer one column in place of another', as
   expect(await read({ d: text('d'), b: text('b') })).toEqual({ a: '', b: 'b', c: '' })
   expect(await read({ b: [{ type: 'bytes' }, Buffer.from('x')] })).toEqual({ a: '', b: '', c: '' })
 })
+
+it('gives a Protobuf field a new number when its unit changes', async () => {
+  const { client, versions } = new FakeRegistry()
+  const options = { schemaType: 'PROTOBUF', followMigrations: true, exactTypes: true } as const
+  const write = (name?: string, isKey = false) =>
+    new RegistryConverter(client, { ...options, isKey }).serialize(
+      't',
+      row({ at: [{ type: 'int64', name: name && `io.debezium.time.${name}` }, 1n] }),
+    )
+  const withoutUnit = await write()
+  expect(await write('Timestamp', true)).toEqual(withoutUnit)
+  await write('Timestamp')
+  await write('MicroTimestamp')
+  expect(versions.map(({ schema }) => /at = (\d)/.exec(schema)?.[1])).toEqual(['1', '1', '2'])
+})

@@ -27,7 +27,7 @@ import type { DataSchema, SchemaAndValue } from '../schema.ts'
 import { withInferredSchema } from '../values/infer.ts'
 import { reporting } from '../values/paths.ts'
 import { type Converter, nullData, type RawHeaders } from './converter.ts'
-import { registerMigrated } from './migrations.ts'
+import { registerMigrated, unlessMissing } from './migrations.ts'
 
 /** The options of a `RegistryConverter`: the format, the type mapping and the choice of schema. */
 export interface RegistryConverterOptions
@@ -51,6 +51,8 @@ type RegisteredCodec = DataCodec & { readonly id: number }
 
 interface Writer {
   readonly source: Schema
+  /** The schema as Confluent's converter has it, if `exactTypes` makes a difference. */
+  readonly plain: Schema | undefined
   readonly fingerprint: string
   readonly convert: (value: Value) => Value
 }
@@ -94,11 +96,11 @@ export class RegistryConverter implements Converter {
   serialize(topic: string, data: SchemaAndValue): Buffer | null | Promise<Buffer> {
     if (data.value === null) return null
     const { schema, value } = data.schema === null ? withInferredSchema(data.value) : data
-    const { source, fingerprint, convert } = this.#writerOf(schema as DataSchema)
-    const prepared = convert(value)
-    const codec = this.#byTopic.get(`${fingerprint}${topic}`, async () => {
+    const writer = this.#writerOf(schema as DataSchema)
+    const prepared = writer.convert(value)
+    const codec = this.#byTopic.get(`${writer.fingerprint}${topic}`, async () => {
       const target = { topic, isKey: this.#options.isKey }
-      const serializer = new SchemaSerializer(this.#registry, await this.#select(source, target))
+      const serializer = new SchemaSerializer(this.#registry, await this.#select(writer, target))
       const { id } = await serializer.codec(target)
       const loaded = await this.#codecOf({ id })
       // Reading the record back then needs no request.
@@ -142,14 +144,23 @@ export class RegistryConverter implements Converter {
     return this.#codecOf({ id: schemaId })
   }
 
-  async #select(schema: Schema, target: SerdeTarget): Promise<SerializerOptions> {
+  async #select(writer: Writer, target: SerdeTarget): Promise<SerializerOptions> {
+    const { source: schema, plain } = writer
     const registry = this.#registry
     const options = this.#options
     const { autoRegisterSchemas = true, useLatestVersion, useSchemaId } = options
-    const registers = autoRegisterSchemas && !useLatestVersion && useSchemaId === undefined
-    if (!registers || !options.followMigrations) return { ...options, schema }
+    const follows = autoRegisterSchemas && options.followMigrations
+    if (useLatestVersion || useSchemaId !== undefined || !(follows || plain)) {
+      return { ...options, schema }
+    }
     const { name } = await registry.compile(schema)
     const subject = subjectName(options.subjectNameStrategy ?? 'topic', target, name)
+    // Another id would move a key to another partition.
+    if (plain !== undefined && (target.isKey || !autoRegisterSchemas)) {
+      const known = await unlessMissing(registry.lookup(subject, plain, options))
+      if (known !== undefined) return { useSchemaId: known.id }
+    }
+    if (!follows) return { ...options, schema }
     return { useSchemaId: await registerMigrated(registry, subject, schema, options) }
   }
 
@@ -165,9 +176,14 @@ export class RegistryConverter implements Converter {
 
   readonly #writerOf = memoize((original: DataSchema): Writer => {
     const { schema, write = (value) => value } = prepare(original, this.#options)
-    const source = toFormatSchema(this.#options.schemaType, schema, this.#options)
+    const { schemaType, exactTypes } = this.#options
+    const source = toFormatSchema(schemaType, schema, this.#options)
+    const plain = exactTypes
+      ? toFormatSchema(schemaType, schema, { ...this.#options, exactTypes: false })
+      : source
     return {
       source,
+      plain: plain.schema === source.schema ? undefined : plain,
       fingerprint: hash('sha256', source.schema, 'base64'),
       convert: reporting(write),
     }

@@ -1,6 +1,5 @@
 /** What the versions of a schema say about each other. They must have been read as `lossless`. */
 import type { DataSchema, Field, StructSchema } from '../schema.ts'
-import { nanosPerUnit } from '../values/debezium-time.ts'
 import { avroNames, jsonSchemaNames, losslessNames, protobufNames } from './names.ts'
 
 export const aliasesOf = ({ schema }: Field) =>
@@ -58,48 +57,4 @@ export function traceField(
     }
   }
   return found
-}
-
-/** What the count of a date or time means. */
-export interface TimeUnit {
-  /** Whether it starts at midnight, rather than at the epoch. */
-  readonly isTimeOfDay: boolean
-  readonly unit: keyof typeof nanosPerUnit
-}
-
-const sinceEpoch = (unit: TimeUnit['unit']) => ({ isTimeOfDay: false, unit })
-const ofDay = (unit: TimeUnit['unit']) => ({ isTimeOfDay: true, unit })
-
-/** By type of the data model, by Avro logical type, and by Debezium's semantic type. */
-const timeUnits = new Map<string | undefined, TimeUnit>([
-  ['date', sinceEpoch('days')],
-  ['time', ofDay('millis')],
-  ['timestamp', sinceEpoch('millis')],
-  ['time-micros', ofDay('micros')],
-  ['timestamp-micros', sinceEpoch('micros')],
-  ['timestamp-nanos', sinceEpoch('nanos')],
-  ['local-timestamp-millis', sinceEpoch('millis')],
-  ['local-timestamp-micros', sinceEpoch('micros')],
-  ['local-timestamp-nanos', sinceEpoch('nanos')],
-  ['io.debezium.time.Date', sinceEpoch('days')],
-  ['io.debezium.time.Time', ofDay('millis')],
-  ['io.debezium.time.MicroTime', ofDay('micros')],
-  ['io.debezium.time.NanoTime', ofDay('nanos')],
-  ['io.debezium.time.Timestamp', sinceEpoch('millis')],
-  ['io.debezium.time.MicroTimestamp', sinceEpoch('micros')],
-  ['io.debezium.time.NanoTimestamp', sinceEpoch('nanos')],
-])
-
-export function timeUnitOf(schema: DataSchema): TimeUnit | undefined {
-  const { type, name } = schema
-  if (type !== 'int32' && type !== 'int64') return timeUnits.get(type)
-  const semanticType = name?.startsWith('io.debezium.') ? name : undefined
-  return timeUnits.get(logicalTypeNameOf(schema) ?? semanticType)
-}
-
-/** Undefined unless the count is a whole number of the other unit. */
-export function convertTime(count: bigint, from: TimeUnit, to: TimeUnit): bigint | undefined {
-  const nanos = count * nanosPerUnit[from.unit]
-  const isExact = from.isTimeOfDay === to.isTimeOfDay && nanos % nanosPerUnit[to.unit] === 0n
-  return isExact ? nanos / nanosPerUnit[to.unit] : undefined
 }

@@ -34,7 +34,10 @@ export const protobufNames = {
   union: 'io.confluent.connect.protobuf.Union',
   enum: 'io.confluent.connect.protobuf.Enum',
   tag: 'io.confluent.connect.protobuf.Tag',
+  name: 'connect.name',
+  default: 'connect.default',
+  initialValue: 'naru.initial.value',
 } as const
 
-/** The parameters of the option `lossless`. */
+/** The parameters of the option `lossless`. A time has its `logicalType` in any case. */
 export const losslessNames = { aliases: 'naru.aliases', logicalType: 'naru.logicalType' } as const

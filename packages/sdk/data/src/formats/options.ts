@@ -12,6 +12,11 @@ export interface MappingOptions {
   /** Protobuf: whether a wrapper message is a scalar rather than a struct. Defaults to true. */
   readonly unwrapPrimitives?: boolean | undefined
   /**
+   * Protobuf: keeps what Confluent's converter drops. Times are read with all their digits, and
+   * fields are written with their units, semantic types and defaults as options. Defaults to false.
+   */
+  readonly exactTypes?: boolean | undefined
+  /**
    * Reads what Connect's types would lose. A `uint64` does not wrap around, and a JSON number that
    * a double would round is a bigint or a `Decimal`. Avro aliases and other logical types are in
    * the parameters `naru.aliases` and `naru.logicalType`. Defaults to false.

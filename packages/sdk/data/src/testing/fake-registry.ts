@@ -12,14 +12,13 @@ export class FakeRegistry {
   /** `denied` forbids changes of the config, and `ignored` accepts them without effect. */
   groups: 'supported' | 'denied' | 'ignored' = 'supported'
 
-  readonly client = new SchemaRegistryClient({
-    urls: 'http://registry',
-    fetch: async (url, { method, body }) => {
-      const path = new URL(url).pathname.replace(/^\/(subjects|config)\/[^/]+/, '/$1/S')
-      const result = this.#handle(`${method} ${path}`, JSON.parse((body as string) ?? '{}'))
-      return result instanceof Response ? result : Response.json(result)
-    },
-  })
+  readonly fetch = async (url: string, { method, body }: RequestInit) => {
+    const path = new URL(url).pathname.replace(/^\/(subjects|config)\/[^/]+/, '/$1/S')
+    const result = this.#handle(`${method} ${path}`, JSON.parse((body as string) ?? '{}'))
+    return result instanceof Response ? result : Response.json(result)
+  }
+
+  readonly client = new SchemaRegistryClient({ urls: 'http://registry', fetch: this.fetch })
 
   #handle(route: string, body: Schema & RegistryConfig): object {
     switch (route) {

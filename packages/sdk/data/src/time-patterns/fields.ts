@@ -10,6 +10,7 @@ interface LocalTime extends CivilDate {
   /** The day of the week; Sunday is 0. */
   readonly weekday: number
   readonly msOfDay: number
+  readonly nanoOfSecond: number
 }
 
 export interface Moment {
@@ -53,15 +54,17 @@ const time = (min: number, max: number, of: Quantity['of']): Quantity => ({
   of,
 })
 
-export function localTimeOf(localMs: number): LocalTime {
+export function localTimeOf(localMs: number, nanoOfMs = 0): LocalTime {
   const days = Math.floor(localMs / millisPerDay)
   const weekday = (((days + 4) % 7) + 7) % 7
+  const msOfDay = localMs - days * millisPerDay
   return {
     ...civilDateOf(days),
     ms: localMs,
     days,
     weekday,
-    msOfDay: localMs - days * millisPerDay,
+    msOfDay,
+    nanoOfSecond: (msOfDay % 1000) * 1e6 + nanoOfMs,
   }
 }
 
@@ -89,7 +92,7 @@ const quantities: Readonly<Record<string, Quantity>> = {
   h: time(1, 12, (local) => hourOf(local) % 12 || 12),
   m: time(0, 59, (local) => Math.floor(local.msOfDay / 60_000) % 60),
   s: time(0, 59, (local) => Math.floor(local.msOfDay / 1000) % 60),
-  n: time(0, 999_999_999, (local) => (local.msOfDay % 1000) * 1e6),
+  n: time(0, 999_999_999, (local) => local.nanoOfSecond),
   A: time(0, millisPerDay - 1, (local) => local.msOfDay),
 }
 
@@ -157,10 +160,7 @@ function textField(letter: string, names: readonly string[]): PatternField {
 function fractionField(width: number): PatternField {
   return {
     part: 'time',
-    format: ({ local }) =>
-      pad(local.msOfDay % 1000, 3)
-        .padEnd(width, '0')
-        .slice(0, width),
+    format: ({ local }) => pad(local.nanoOfSecond, 9).slice(0, width),
     syntax: new RegExp(`\\d{${width}}`, 'y'),
     read(text, { numbers }) {
       numbers['n'] = Number(text.padEnd(9, '0'))

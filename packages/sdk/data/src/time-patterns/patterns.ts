@@ -1,5 +1,6 @@
 /** Formats and parses with the patterns of java.time, such as `yyyy-MM-dd'T'HH:mm:ss[.SSS]X`. */
 import { millisPerDay, toEpochDays } from '../values/time.ts'
+import { floorDivide, nanosPerUnit } from '../values/time-units.ts'
 import {
   fieldOf,
   literalField,
@@ -20,6 +21,10 @@ export interface TimePattern {
    * `zone`, which defaults to UTC. Throws a `RangeError` unless the whole text matches.
    */
   parse(text: string, zone?: TimeZone): number
+  /** Like `format` in UTC, for epoch nanoseconds. */
+  formatNanos(epochNanos: bigint): string
+  /** Like `parse` in UTC, for epoch nanoseconds. */
+  parseNanos(text: string): bigint
 }
 
 /** A nested list is an optional section. */
@@ -36,18 +41,28 @@ const maxEpochMs = 100_000_000 * millisPerDay
  */
 export function compileTimePattern(pattern: string, only?: 'date' | 'time'): TimePattern {
   const section = parsePattern(pattern, only)
-  return {
-    format(epochMs, zone = utc) {
-      if (!(Math.abs(epochMs) <= maxEpochMs))
-        throw new RangeError(`Time ${epochMs} is out of range`)
-      const local = localTimeOf(epochMs + zone.offsetAt(epochMs))
-      return format(section, { epochMs, zone, local })
-    },
-    parse(text, zone = utc) {
-      const fields: ParsedFields = { numbers: {} }
-      if (read(section, text, 0, fields) === text.length)
-        return (fields.zone ?? zone).instantOf(resolve(fields))
+  const formatAt = (epochMs: number, zone: TimeZone, nanoOfMs: number) => {
+    if (!(Math.abs(epochMs) <= maxEpochMs)) throw new RangeError(`Time ${epochMs} is out of range`)
+    const local = localTimeOf(epochMs + zone.offsetAt(epochMs), nanoOfMs)
+    return format(section, { epochMs, zone, local })
+  }
+  const parseAt = (text: string, zone: TimeZone) => {
+    const fields: ParsedFields = { numbers: {} }
+    if (read(section, text, 0, fields) !== text.length)
       throw new RangeError(`'${text.slice(0, 100)}' does not match the pattern ${pattern}`)
+    const epochMs = (fields.zone ?? zone).instantOf(resolve(fields))
+    return { epochMs, nanoOfMs: (fields.numbers['n'] ?? 0) % 1e6 }
+  }
+  return {
+    format: (epochMs, zone = utc) => formatAt(epochMs, zone, 0),
+    parse: (text, zone = utc) => parseAt(text, zone).epochMs,
+    formatNanos(nanos) {
+      const ms = floorDivide(nanos, nanosPerUnit.millis)
+      return formatAt(Number(ms), utc, Number(nanos - ms * nanosPerUnit.millis))
+    },
+    parseNanos(text) {
+      const { epochMs, nanoOfMs } = parseAt(text, utc)
+      return BigInt(epochMs) * nanosPerUnit.millis + BigInt(nanoOfMs)
     },
   }
 }

@@ -8,7 +8,14 @@ import {
   Temporal,
   withInferredSchema,
 } from '@naru/data'
-import { displayText, memoize } from '@naru/data/internal'
+import {
+  countUnitOf,
+  displayText,
+  floorDivide,
+  memoize,
+  nanosOf,
+  nanosPerUnit,
+} from '@naru/data/internal'
 import { transformation } from '../plugin.ts'
 import { compileRegex, compileRewrite } from '../regex.ts'
 import { schemaAt, valueAt } from '../structs.ts'
@@ -158,14 +165,10 @@ function expand(payload: SchemaAndValue): SchemaAndValue {
   }
 }
 
-const unitsPerMs = new Map<string | undefined, bigint>([
-  ['io.debezium.time.MicroTimestamp', 1000n],
-  ['io.debezium.time.NanoTimestamp', 1_000_000n],
-])
-
 function epochMsOf({ schema, value }: SchemaAndValue): number | undefined {
   if (value === null) return undefined
-  if (typeof value === 'number') return value
-  if (typeof value === 'bigint') return Number(value / (unitsPerMs.get(schema?.name) ?? 1n))
+  const time = schema && countUnitOf(schema)
+  if (time) return Number(floorDivide(nanosOf(time, value), nanosPerUnit.millis))
+  if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
   return Temporal.Instant.from(String(value)).epochMilliseconds
 }

@@ -2,9 +2,9 @@
 import { DataError } from '@naru/connect-api'
 import { type DataSchema, Temporal, type Value } from '@naru/data'
 import {
-  debeziumTimeOf,
-  epochNanosOf,
+  nanosOf,
   nanosPerUnit,
+  semanticTimeOf,
   setOwn,
   type TimeZone,
   timeZoneOf,
@@ -93,13 +93,13 @@ export const timezoneConverter = transformation(
 function convert(value: Value, schema: DataSchema, zone: TimeZone): Value {
   if (schema.type === 'timestamp') {
     const localMs = (value as Temporal.Instant).epochMilliseconds
-    return Temporal.Instant.fromEpochMilliseconds(zone.instantOf(localMs))
+    return (value as Temporal.Instant).add({ milliseconds: zone.instantOf(localMs) - localMs })
   }
-  const time = debeziumTimeOf(schema)
+  const time = semanticTimeOf(schema)
   if (time !== undefined) {
-    if (time.unit === 'days' || time.infinities?.includes(value)) return value
-    if (time.isInstant) return atZone(value as string, zone)
-    const localMs = new Temporal.Instant(epochNanosOf(time, value)).epochMilliseconds
+    if (time.unit === 'days' || time.isTimeOfDay || time.infinities?.includes(value)) return value
+    if (time.isInstant) return typeof value === 'string' ? atZone(value, zone) : value
+    const localMs = new Temporal.Instant(nanosOf(time, value)).epochMilliseconds
     const shiftNanos = BigInt(zone.instantOf(localMs) - localMs) * nanosPerUnit.millis
     return (value as bigint) + shiftNanos / nanosPerUnit[time.unit]
   }

@@ -8,6 +8,7 @@ import {
   logicalTypeOf,
 } from '@naru/serdes/internal/avro'
 import { SchemaWalk } from '../../schema-walk.ts'
+import { avroUnits } from '../../values/time-units.ts'
 import {
   annotated,
   applyAt,
@@ -44,8 +45,9 @@ class AvroBinder {
       const attributes = attributesOf(type)
       if (type.kind === 'record') return annotated(structOf(this.#fields(type)), attributes)
       if (!('element' in type)) {
-        if (!this.#options.lossless || logicalTypeOf(type) === undefined) return bindScalar(type)
         const name = String(type.properties.get('logicalType'))
+        const isKept = this.#options.lossless || avroUnits.has(name)
+        if (!isKept || logicalTypeOf(type) === undefined) return bindScalar(type)
         return withParameter(bindScalar(type), losslessNames.logicalType, name)
       }
       if (type.kind === 'map') return annotated(objectMapOf(this.bind(type.element)), attributes)

@@ -7,6 +7,7 @@ import type { PrimitiveType, SchemaAttributes } from '../../schema.ts'
 import { attributesFrom, logicalTypes, scalarSchema } from '../../schemas.ts'
 import { toUnscaledBytes } from '../../values/numbers.ts'
 import { timeCounts } from '../../values/time.ts'
+import { temporalNanosOf } from '../../values/time-units.ts'
 import { type Binding, bind, enumParameters } from '../binding.ts'
 import { avroNames } from '../names.ts'
 
@@ -61,7 +62,10 @@ export const bindScalar = memoize((type: Annotated): Binding => {
   if (shared !== undefined) return { schema }
   // Other logical types, such as timestamp-micros, keep their underlying type.
   if (logical !== undefined) {
-    return bind(schema, logical.encode as (value: Value) => Value, logical.decode as () => Value)
+    // A `subMillis` time is written as it is.
+    const write = (value: Value) =>
+      temporalNanosOf(value) === undefined ? (logical.decode(value) as Value) : value
+    return bind(schema, logical.encode as (value: Value) => Value, write)
   }
   // Early versions of Confluent's converter wrote only `connect.name`.
   const read = jsonReader(schema)

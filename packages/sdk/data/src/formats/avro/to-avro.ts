@@ -3,8 +3,9 @@ import type { DataSchema, Field, MapSchema, StructSchema } from '../../schema.ts
 import { defaultOf, defined, physicalOf, schemasEqual } from '../../schemas.ts'
 import { toUnscaledBytes } from '../../values/numbers.ts'
 import { timeCounts } from '../../values/time.ts'
+import { avroUnits, nanosPerUnit, temporalNanosOf } from '../../values/time-units.ts'
 import { enumSymbols, type Struct } from '../binding.ts'
-import { avroNames, checkIdentifier, splitName } from '../names.ts'
+import { avroNames, checkIdentifier, losslessNames, splitName } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
 
 type AvroObject = { readonly type: unknown } & Record<string, unknown>
@@ -54,7 +55,8 @@ class AvroGenerator {
   #required(schema: DataSchema): unknown {
     const content = this.#content(schema)
     if (typeof content === 'string') return content
-    const { name, version, doc, parameters } = physicalOf(schema)
+    // Connect's name for the type would announce milliseconds.
+    const { name, version, doc, parameters } = isSubMillis(schema) ? schema : physicalOf(schema)
     const annotations = (this.#options.connectMetaData ?? true) && {
       'connect.doc': doc,
       'connect.version': version,
@@ -89,6 +91,9 @@ class AvroGenerator {
     if (schema.type === 'bytes' && size !== undefined && schema.name !== undefined) {
       return this.#named('fixed', schema.name, schema, () => ({ size: Number(size) }))
     }
+    if (isSubMillis(schema)) return { type: 'long', logicalType: `${schema.type}-micros` }
+    const logicalType = schema.parameters?.[losslessNames.logicalType]
+    if (schema.type === 'int64' && avroUnits.has(logicalType)) return { type: 'long', logicalType }
     return scalarTypes[schema.type]
   }
 
@@ -133,6 +138,8 @@ class AvroGenerator {
   }
 }
 
+const isSubMillis = (schema: DataSchema) => 'subMillis' in schema && schema.subMillis === true
+
 function isUnion(schema: DataSchema): schema is StructSchema {
   return schema.type === 'struct' && schema.name === avroNames.union
 }
@@ -156,6 +163,7 @@ function toAvroJson(schema: DataSchema, value: Value): unknown {
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value)
   const { type } = schema
   if (type === 'decimal') return toUnscaledBytes(value as Decimal, schema.scale).toString('latin1')
+  if (isSubMillis(schema)) return (temporalNanosOf(value) as bigint) / nanosPerUnit.micros
   if (type === 'date' || type === 'time' || type === 'timestamp') {
     return timeCounts[type].toCount(value)
   }

@@ -24,6 +24,7 @@ import {
 } from '../binding.ts'
 import { protobufNames } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
+import { withDefault, withSemanticType } from './annotations.ts'
 import { bindEnum, bindScalar, bindWellKnown } from './scalars.ts'
 
 export function bindMessage(type: MessageType, options: MappingOptions): Binding {
@@ -64,7 +65,7 @@ class ProtobufBinder {
 
   #field(field: MessageField, owner: string): Member {
     return this.#walk.enter(field, `${owner}.${field.name}`, () => {
-      const binding = this.#container(field)
+      const binding = withDefault(this.#container(field), field)
       const parameters = { ...binding.schema.parameters, [protobufNames.tag]: `${field.number}` }
       return { ...annotated(nullable(binding), { parameters }), name: field.name }
     })
@@ -85,9 +86,12 @@ class ProtobufBinder {
   /** The options of a map's values are those of the `declared` field. */
   #element(field: MessageField, declared = field): Binding {
     const { type } = field
-    if (typeof type === 'string') return bindScalar(type, this.#options, declared)
-    if (type.kind === 'enum') return bindEnum(type)
-    return bindWellKnown(type, declared, this.#options) ?? this.message(type)
+    if (typeof type !== 'string' && type.kind === 'enum') return bindEnum(type)
+    const binding =
+      typeof type === 'string'
+        ? bindScalar(type, this.#options, declared)
+        : (bindWellKnown(type, declared, this.#options) ?? this.message(type))
+    return withSemanticType(binding, declared)
   }
 }
 

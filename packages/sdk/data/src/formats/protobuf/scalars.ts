@@ -65,7 +65,7 @@ export function bindWellKnown(
   const name = type.wellKnownName ?? ''
   if (name === 'confluent.type.Decimal') return bindDecimal(field)
   if (!/^google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/.test(name)) {
-    return wellKnownTypes.get(name)
+    return (options.exactTypes ? exactTimes.get(name) : undefined) ?? wellKnownTypes.get(name)
   }
   const scalar = bindScalar(String(type.fields[0]?.type), options, field)
   if (options.unwrapPrimitives ?? true) return scalar
@@ -94,6 +94,16 @@ function bindDecimal(field: MessageField): Binding {
 const nanosPerSecond = 1_000_000_000n
 const toMillisecond = { smallestUnit: 'millisecond', roundingMode: 'floor' } as const
 
+function toTimeOfDay(value: Value): Temporal.PlainTime {
+  if (value instanceof Temporal.PlainTime) return value
+  throw mismatch('a time of day before 24:00', value)
+}
+
+const exactTimes = new Map<string, Binding>([
+  ['google.protobuf.Timestamp', { schema: { type: 'timestamp', subMillis: true } }],
+  ['google.type.TimeOfDay', bind({ type: 'time', subMillis: true }, toTimeOfDay, undefined)],
+])
+
 const wellKnownTypes = new Map<string, Binding>(
   Object.entries({
     'google.protobuf.Timestamp': bind(
@@ -103,10 +113,7 @@ const wellKnownTypes = new Map<string, Binding>(
     ),
     'google.type.TimeOfDay': bind(
       { type: 'time' },
-      (value: Value) => {
-        if (value instanceof Temporal.PlainTime) return value.round(toMillisecond)
-        throw mismatch('a time of day before 24:00', value)
-      },
+      (value: Value) => toTimeOfDay(value).round(toMillisecond),
       undefined,
     ),
     'google.type.Date': bind(

@@ -1,7 +1,9 @@
 import { SchemaError } from '@naru/serdes'
+import { jsonWriter } from '../../json/writer.ts'
 import type { DataSchema, Field, StructSchema } from '../../schema.ts'
+import { defaultOf } from '../../schemas.ts'
 import { enumSymbols } from '../binding.ts'
-import { checkIdentifier, protobufNames, splitName } from '../names.ts'
+import { checkIdentifier, losslessNames, protobufNames, splitName } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
 
 /** The type of each scalar, and its well-known wrapper. */
@@ -57,13 +59,14 @@ class ProtobufGenerator {
     return `ConnectDefault${++this.#generatedNames}`
   }
 
-  body(fields: readonly Field[]): string[] {
+  /** @param isRow False for Debezium's own structs, which need no annotations. */
+  body(fields: readonly Field[], isRow = true): string[] {
     const scope: Scope = new Map()
     const oneofs = oneofsOf(fields)
     const numbers = numbersOf(fields.flatMap((field) => oneofs.get(field)?.fields ?? field))
     const declare = (field: Field, isInOneof: boolean) =>
       `${this.#fieldType(field, scope, isInOneof)} ${checkIdentifier(field.name)} = ` +
-      `${numbers.get(field)}${this.#fieldMeta(field.schema)};`
+      `${numbers.get(field)}${this.#fieldMeta(field.schema, isRow)};`
     const lines = fields.flatMap((field) => {
       const oneof = oneofs.get(field)
       if (oneof === undefined) return declare(field, false)
@@ -96,7 +99,8 @@ class ProtobufGenerator {
     }
     if (type === 'struct') {
       const { name } = splitName(schema.name ?? this.generateName())
-      return declareType(scope, 'message', name, this.body(schema.fields))
+      const isRow = !schema.name?.startsWith('io.debezium.')
+      return declareType(scope, 'message', name, this.body(schema.fields, isRow))
     }
     if (type === 'decimal' || type === 'date' || type === 'time' || type === 'timestamp') {
       this.imports.add(`${messageTypes[type].toLowerCase().replaceAll('.', '/')}.proto`)
@@ -118,19 +122,37 @@ class ProtobufGenerator {
   }
 
   /** Confluent's field option for what the Protobuf type does not say. */
-  #fieldMeta(field: DataSchema): string {
+  #fieldMeta(field: DataSchema, isRow: boolean): string {
     const schema = field.type === 'array' ? field.items : field
     const params = Object.entries({
       'connect.type': schema.type === 'int8' || schema.type === 'int16' ? schema.type : undefined,
       precision: schema.type === 'decimal' ? schema.precision : undefined,
       scale: schema.type === 'decimal' ? schema.scale : undefined,
+      ...(isRow && this.#options.exactTypes && annotationsOf(field, schema)),
     }).flatMap(([key, value]) =>
-      value === undefined ? [] : `{ key: "${key}", value: "${value}" }`,
+      value === undefined ? [] : `{ key: "${key}", value: "${escapeText(`${value}`)}" }`,
     )
     if (params.length === 0) return ''
     this.imports.add('confluent/meta.proto')
     return ` [(confluent.field_meta) = { params: [${params.join(', ')}] }]`
   }
+}
+
+/** The inverse is in annotations.ts. `element` is the field's schema, or that of its items. */
+function annotationsOf(field: DataSchema, element: DataSchema): Record<string, string | undefined> {
+  const isSemantic = /^io\.debezium\.(time|data)\.(?!Enum)/.test(element.name ?? '')
+  const fallback = defaultOf(field)
+  return {
+    [protobufNames.name]: isSemantic ? element.name : undefined,
+    [losslessNames.logicalType]: element.parameters?.[losslessNames.logicalType],
+    [protobufNames.default]: fallback === null ? undefined : jsonWriter(field)(fallback),
+    [protobufNames.initialValue]: field.parameters?.[protobufNames.initialValue],
+  }
+}
+
+function escapeText(text: string): string {
+  const octal = (byte: number) => `\\${byte.toString(8).padStart(3, '0')}`
+  return text.replace(/[^ -~]+|["\\]/g, (match) => Array.from(Buffer.from(match), octal).join(''))
 }
 
 /** Returns the name under which the type is declared, numbered if another type has `name`. */
