@@ -122,6 +122,19 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     await db.sql('ALTER TABLE test DROP c')
     await put(evolving, at(1)('d', { ...row, id: 9 }), dropped)
     expect(await db.sql(rows)).toEqual([1, 2].map((id) => ({ id, a: id })))
+
+    const renamed = at(3, reload(3))('c', { id: 1, z: 5 })
+    await expect(put(mirror, renamed)).rejects.toMatchObject(stopped('ADD COLUMN'))
+    await db.sql('ALTER TABLE test RENAME COLUMN a TO z')
+    await db.sink(mirror).put([dropped])
+    await put(mirror, renamed)
+    expect(await db.sql(rows)).toEqual([
+      { id: 1, z: 5 },
+      { id: 2, z: 2 },
+    ])
+    await expect(put({ ...mirror, 'pk.fields': 'k' }, renamed)).rejects.toMatchObject(
+      stopped('Cannot find the key'),
+    )
   })
 
   it('needs no table for its state until a table-wide change', async () => {

@@ -42,6 +42,12 @@ export const mysqlSink = defineSink({
     const query: Session['query'] = (sql, values) => run(session.query(sql, values))
     // Invalid values must fail instead of being truncated, and the driver escapes with backslashes.
     await query("SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'")
+    // Gap locks would deadlock tasks that delete absent keys and then insert beside them. A binlog
+    // of statements requires those locks.
+    const [binlog] = await query('SELECT @@binlog_format AS format')
+    if (binlog?.['format'] !== 'STATEMENT') {
+      await query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
+    }
     return new TableSink(context, databaseOf(query))
   },
 })

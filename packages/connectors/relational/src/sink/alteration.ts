@@ -26,16 +26,22 @@ interface Context {
   readonly policy: Policy
 }
 
-/**
- * Returns undefined if the table already agrees, as it does once its owner has altered it.
- * @throws ConnectError if the sink may not make the change.
- */
+interface Plan {
+  readonly alteration: Alteration
+  /** Set if the sink must leave the alteration to the table's owner. */
+  readonly rejection?: ConnectError
+}
+
+/** Stands for the type of a field without a schema, which only the table's owner knows. */
+const unknownType = 'TYPE'
+
+/** Returns undefined if the table already agrees. */
 export async function planAlteration(
   table: Table,
   step: Transition,
   change: RowChange,
   { database, tables, policy }: Context,
-): Promise<Alteration | undefined> {
+): Promise<Plan | undefined> {
   const { state } = step
   const shown = new Map([...(change.fields ?? []), ...change.key].map((it) => [it.name, it]))
   const dropped = droppedColumns(table, step)
@@ -44,7 +50,9 @@ export async function planAlteration(
   for (const field of shown.values()) {
     const column = columnOf(state, field.name)
     if (column === undefined || findColumn(kept, field.name) !== undefined) continue
-    added.push(await tables.definition(field, column.isKey))
+    const { isKey } = column
+    const untyped = { name: field.name, type: unknownType, isKey }
+    added.push(field.schema === null ? untyped : await tables.definition(field, isKey))
   }
   const newKey = state.key.fields.map(({ name }) => name)
   const unique = uniqueKeyOf(kept, newKey)
@@ -70,12 +78,23 @@ export async function planAlteration(
   const key = hasNewKey ? newKey.map((it) => nameOf(it) ?? addedName(it)?.name ?? it) : undefined
   if (dropped.length + retyped.length + added.length === 0 && key === undefined) return undefined
   const alteration = { dropped, retyped, added, key }
-  const obstacle = obstacleTo(alteration, table, step, policy)
-  if (obstacle === undefined) return alteration
+  const hint = obstacleTo(alteration, table, step, policy)
+  if (hint === undefined) return { alteration }
   const statement = statementOf(database, table, alteration, 'cast')
-  throw new ConnectError(`${state.table} has changed, and its copy needs ${statement}`, {
-    hint: obstacle,
-  })
+  const message = `${state.table} has changed, and its copy needs ${statement}`
+  return { alteration, rejection: new ConnectError(message, { hint }) }
+}
+
+/** Whether the table's owner has made the alteration, possibly with types of their own choice. */
+export function isApplied(table: Table, { dropped, retyped, added, key }: Alteration): boolean {
+  const hasFamily = ({ name, type }: ColumnDefinition) =>
+    familyOf(findColumn(table, name)?.type ?? '') === familyOf(type)
+  return (
+    table.columns.every(({ name }) => !dropped.includes(name)) &&
+    added.every(({ name }) => findColumn(table, name) !== undefined) &&
+    retyped.every(hasFamily) &&
+    (key === undefined || uniqueKeyOf(table, key) !== undefined)
+  )
 }
 
 /** Names match regardless of case, so another field may write to the column of a dropped one. */
@@ -89,7 +108,10 @@ function droppedColumns(table: Table, { dropped, state }: Transition): string[] 
 
 /** The remedy, if the sink must leave the alteration to the table's owner. */
 function obstacleTo(alteration: Alteration, table: Table, step: Transition, policy: Policy) {
-  const yourself = 'Alter the table yourself and restart the task'
+  const yourself = 'Alter the table yourself and restart the tasks'
+  if (alteration.added.some(({ type }) => type === unknownType)) {
+    return `${yourself}, or use a converter with schemas.`
+  }
   if (!policy.evolves) return `${yourself}, or set auto.evolve=true.`
   if (step.isShared && (alteration.retyped.length > 0 || alteration.key !== undefined)) {
     return `Other source tables or topics write to it too. ${yourself}.`

@@ -119,7 +119,10 @@ export function admit(
     return 'the table was since truncated or reloaded'
   }
   if (change.op === 'truncate' && change.version === undefined) {
-    requireSoleWriter(othersOf(states, origin, state?.table ?? ''), origin.originalTopic)
+    requireSoleWriter(
+      othersOf(states, origin.originalTopic, state?.table ?? ''),
+      origin.originalTopic,
+    )
   }
   if (state === undefined || !policy.mirrors || change.op !== 'write') return change
   if (version < state.rewritten && lacksRows(state)) throw notReloaded(state)
@@ -148,7 +151,7 @@ export function transition(
   const event = change.version ?? zero
   const stored = stateOf(states, origin, change)
   const old = stored ?? { ...zero, topic: origin.originalTopic, key: unseen, columns: unseen }
-  const others = othersOf(states, origin, event.table)
+  const others = othersOf(states, origin.originalTopic, event.table)
   const clears = policy.truncates && event.cleared > old.version && hasRows
   if (clears) requireSoleWriter(others, event.table)
   if (clears && stored === undefined && change.op !== 'truncate') {
@@ -161,7 +164,10 @@ export function transition(
   if (policy.mirrors && isRewritten && hasRows && !clears) throw notReloaded(event)
   // The numbers start again at 0 when the source's offsets are reset.
   const advanced = {
-    ...old,
+    table: old.table,
+    topic: old.topic,
+    key: old.key,
+    columns: old.columns,
     version: Math.max(old.version, event.version),
     cleared: Math.max(old.cleared, event.cleared),
     rewritten: Math.max(old.rewritten, event.rewritten),
@@ -230,8 +236,8 @@ function haveSameNames(a: readonly SourceField[], b: readonly SourceField[]): bo
 }
 
 /** The records of a topic without a version are taken for earlier ones of the same source table. */
-function othersOf(states: readonly CopyState[], origin: Origin, table: string): CopyState[] {
-  return states.filter((it) => it.topic !== origin.originalTopic || ![table, ''].includes(it.table))
+export function othersOf(states: readonly CopyState[], topic: string, table: string): CopyState[] {
+  return states.filter((it) => it.topic !== topic || ![table, ''].includes(it.table))
 }
 
 function requireSoleWriter(others: readonly CopyState[], source: string): void {

@@ -52,17 +52,12 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
     return { op, key: [], cells: [], fields: undefined, version, isCaptured }
   }
   if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
-  if (version !== undefined && record.key.value === null && policyOf(config).mirrors) {
-    throw new ConnectError(`Table ${version.table} has no primary key, which its copy requires`, {
-      hint: "Set the source's message.key.columns or add a primary key, and take a new snapshot; or remove the topic from this sink.",
-    })
-  }
   const values = op === 'delete' ? [] : fieldsOf(row)
   if (values === undefined) throw new DataError('The record value must be a struct or an object')
   const unknown = unknownFields(record)
   const toCell = (field: NamedValue) =>
     cellOf(field, config['unavailable.value.placeholder'], unknown.includes(field.name))
-  const key = keyOf(record, values, config).map(toCell)
+  const key = requireKey(version, config, () => keyOf(record, values, config)).map(toCell)
   const unknownKey = key.find((cell) => cell.isUnavailable)
   if (unknownKey) throw new DataError(`The value of key field ${unknownKey.name} is unavailable`)
   const cells = values
@@ -72,6 +67,18 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   const declared = row !== record.value && row.schema?.type === 'struct' ? row.schema : undefined
   const fields = op === 'write' ? cells : declared?.fields.filter(isWritten)
   return { op, key, cells, fields, version, isCaptured }
+}
+
+/** If one record of a version lacks the key, all do, and skipping them would abandon the copy. */
+function requireKey<T>(version: TableVersion | undefined, config: SinkConfig, read: () => T): T {
+  try {
+    return read()
+  } catch (cause) {
+    if (!(cause instanceof DataError) || !version || !policyOf(config).mirrors) throw cause
+    throw new ConnectError(`Cannot find the key of ${version.table}: ${cause.message}`, {
+      hint: "Correct pk.fields, or remove the topic from this sink. A source table without a primary key needs one, or the source's message.key.columns, and then a new snapshot.",
+    })
+  }
 }
 
 /** Whether `fields.whitelist` and `field.exclude.list` let a field of the value through. */

@@ -10,6 +10,11 @@ export const stateTableName = 'naru_table_versions'
 export interface StoredState extends CopyState {
   /** DDL that may not have run, because MySQL commits it separately. It blocks all writes. */
   readonly pending?: Alteration | undefined
+  /**
+   * The state that takes effect once the table's owner has made an alteration. It cannot wait for
+   * its record, because the earlier ones that a restart delivers first no longer fit the table.
+   */
+  readonly awaited?: { readonly state: CopyState; readonly alteration: Alteration } | undefined
 }
 
 /** The state table of one schema. */

@@ -4,8 +4,9 @@
  */
 import { hash } from 'node:crypto'
 import { ConnectError, DataError, type Logger, type SinkRecord } from '@naru/connect-api'
-import { alter, planAlteration } from './alteration.ts'
-import { admit, isReady, transition } from './copy-state.ts'
+import { lacksRows } from '../capture/table-version.ts'
+import { type Alteration, alter, isApplied, planAlteration } from './alteration.ts'
+import { admit, type CopyState, isReady, othersOf, transition } from './copy-state.ts'
 import { isSelected, type RowChange } from './row-change.ts'
 import { type Policy, policyOf, type SinkConfig } from './sink-config.ts'
 import { quoteTable, type SinkDatabase } from './sink-database.ts'
@@ -72,9 +73,11 @@ export class TableCopies {
       const copy = await this.#database.exclusively(lockOf(name), async () => {
         const current = await this.#recover(name, await readCopy(store, table))
         if (isReady(current.states, record, change, this.#policy)) return current
-        await this.#transit(name, current, record, change)
-        return this.#recover(name, await readCopy(store, table))
+        const rejection = await this.#transit(name, current, record, change)
+        return rejection ?? this.#recover(name, await readCopy(store, table))
       })
+      // Thrown under the lock, a rejection would roll back the state that it awaits.
+      if (copy instanceof ConnectError) throw copy
       this.#copies.set(name, copy)
     } catch (cause) {
       if (!(cause instanceof DataError)) throw cause
@@ -159,27 +162,43 @@ export class TableCopies {
     return (truncates && version.cleared > 0) || (mirrors && version.rewritten > 0)
   }
 
-  /** Completes pending DDL, and discards the state of a table that its owner has dropped. */
+  /** Completes a transition, and discards the state of a table that its owner has dropped. */
   async #recover(name: string, copy: Copy): Promise<Copy> {
     const table = await this.#tables.describe(name)
-    const state = copy.states.find(({ pending }) => pending !== undefined)
     if (table.columns.length === 0) {
-      if (!copy.states.some(({ columns }) => columns.fields.length > 0)) return copy
-      await copy.store.delete(copy.table)
-    } else {
-      if (state?.pending === undefined) return copy
-      await alter(table, state.pending, this.#context)
-      await copy.store.write(copy.table, { ...state, pending: undefined })
-      const { dropped, retyped, added, key } = state.pending
-      const [types, columns] = [retyped, added].map((list) => list.map((it) => it.name).join())
-      const details = { dropped: dropped.join(), retyped: types, added: columns, key: key?.join() }
-      this.#logger.info('table-altered', { table: name, ...details })
+      if (copy.states.some(({ columns }) => columns.fields.length > 0)) {
+        await copy.store.delete(copy.table)
+      }
+      return readCopy(copy.store, copy.table)
+    }
+    for (const { pending, awaited, ...state } of copy.states) {
+      if (pending !== undefined) {
+        await alter(table, pending, this.#context)
+        await copy.store.write(copy.table, state)
+        this.#logger.info('table-altered', { table: name, ...summaryOf(pending) })
+      } else if (awaited !== undefined && isApplied(table, awaited.alteration)) {
+        await this.#adopt(copy, table, state, awaited.state)
+      }
     }
     return readCopy(copy.store, copy.table)
   }
 
-  /** Stores the next state, atomically with the deletion of the rows. Its DDL is left pending. */
-  async #transit(name: string, copy: Copy, record: SinkRecord, change: RowChange): Promise<void> {
+  async #adopt(copy: Copy, table: Table, old: CopyState, state: CopyState): Promise<void> {
+    const clears = this.#policy.truncates && state.cleared > old.version
+    const isShared = othersOf(copy.states, old.topic, old.table).length > 0
+    // Whether these are safe depends on the rows, which the transition of the record checks.
+    if ((clears && isShared) || (lacksRows(state) && state.rewritten > old.version)) return
+    await this.#database.atomically(async () => {
+      await copy.store.write(copy.table, state)
+      if (clears) await this.#clear(table)
+    })
+  }
+
+  /**
+   * Stores the next state, atomically with the deletion of the rows, and leaves its DDL pending.
+   * Returns the error instead if the DDL is left to the table's owner.
+   */
+  async #transit(name: string, copy: Copy, record: SinkRecord, change: RowChange) {
     const follows = this.#policy.mirrors && change.version !== undefined
     let table = await this.#tables.describe(name)
     if (follows && table.columns.length === 0 && change.fields) {
@@ -192,23 +211,33 @@ export class TableCopies {
       table = await this.#tables.describe(name)
     }
     const exists = table.columns.length > 0
-    await this.#database.atomically(async () => {
+    return this.#database.atomically(async () => {
       // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
       if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
       const hasRows = exists && this.#needsState(change) && (await this.#hasRows(table))
       const step = transition(copy.states, record, change, { policy: this.#policy, hasRows })
       // The source may still have a field that the sink now omits.
       const dropped = step.dropped.filter((it) => isSelected(it, record.topic, this.#config))
-      const pending =
+      const plan =
         follows && exists
           ? await planAlteration(table, { ...step, dropped }, change, this.#context)
           : undefined
-      if (step.clears) {
-        const rows = await this.#database.execute(`DELETE FROM ${this.#quote(table)}`)
-        this.#logger.info('table-cleared', { table: name, rows })
+      const { state } = step
+      if (plan?.rejection === undefined) {
+        if (step.clears) await this.#clear(table)
+        await copy.store.write(copy.table, { ...state, pending: plan?.alteration })
+        return undefined
       }
-      await copy.store.write(copy.table, { ...step.state, pending })
+      const old = copy.states.find((it) => it.topic === state.topic && it.table === state.table)
+      const awaited = { state, alteration: plan.alteration }
+      if (old !== undefined) await copy.store.write(copy.table, { ...old, awaited })
+      return plan.rejection
     })
+  }
+
+  async #clear(table: Table): Promise<void> {
+    const rows = await this.#database.execute(`DELETE FROM ${this.#quote(table)}`)
+    this.#logger.info('table-cleared', { table: this.#quote(table), rows })
   }
 
   async #hasRows(table: Table): Promise<boolean> {
@@ -222,6 +251,16 @@ export class TableCopies {
 
   get #context() {
     return { database: this.#database, tables: this.#tables, policy: this.#policy }
+  }
+}
+
+function summaryOf({ dropped, retyped, added, key }: Alteration) {
+  const namesOf = (columns: Alteration['added']) => columns.map(({ name }) => name).join()
+  return {
+    dropped: dropped.join(),
+    retyped: namesOf(retyped),
+    added: namesOf(added),
+    key: key?.join(),
   }
 }
 

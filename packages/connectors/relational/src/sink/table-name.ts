@@ -21,8 +21,8 @@ export function tableNameOf(format: string, record: SinkRecord): string | undefi
   if (value.value === null && format.includes('${source.')) {
     // After compaction, the tombstone is all that remains of a delete.
     const [schema, table, ...rest] = tableVersionOf(record.headers)?.table.split('.') ?? []
-    const isTold = table !== undefined && rest.length === 0
-    if (!isTold || /\$\{source\.(?!(schema|table)\})/.test(format)) return undefined
+    const isUnambiguous = table !== undefined && rest.length === 0
+    if (!isUnambiguous || /\$\{source\.(?!(schema|table)\})/.test(format)) return undefined
     source = { schema, table }
   }
   return format.replace(placeholder, (text, field: string | undefined) => {
