@@ -50,6 +50,10 @@ const finalCounts = (
 const batchCounts = (from: string) =>
   `SELECT A AS C0, TS - TS % 2000 AS C1, COUNT(*) AS C2 FROM ${from} GROUP BY ALL`
 const selfJoin = '(SELECT L.ID AS ID, R.D AS D FROM T1 L LEFT JOIN T1 R ON L.A = R.ID)'
+const outerJoin = `CREATE STREAM JOINED AS SELECT L.ID AS ID, L.A AS A FROM S1 L LEFT JOIN S2 R
+  WITHIN 5 SECONDS GRACE PERIOD 0 SECONDS ON L.ID = R.B;`
+const batchOuterJoin = `(SELECT L.A, GREATEST(L.TS, R.TS) AS TS FROM S1 L LEFT JOIN S2 R
+  ON L.ID = R.B AND ABS(L.TS - R.TS) <= 5000)`
 
 const sessions = regression('sessions', {
   hasSnapshots: false,
@@ -126,12 +130,14 @@ export const regressions = [
   }),
   regression('a window stays open for the unmatched rows of an outer join in another query', {
     hasSnapshots: false,
-    chain: [
-      `CREATE STREAM JOINED AS SELECT L.ID AS ID, L.A AS A FROM S1 L LEFT JOIN S2 R
-        WITHIN 5 SECONDS GRACE PERIOD 0 SECONDS ON L.ID = R.B;`,
-    ],
+    chain: [outerJoin],
     naru: finalCounts('JOINED'),
-    batch: batchCounts(`(SELECT L.A, GREATEST(L.TS, R.TS) AS TS FROM S1 L LEFT JOIN S2 R
-      ON L.ID = R.B AND ABS(L.TS - R.TS) <= 5000)`),
+    batch: batchCounts(batchOuterJoin),
+  }),
+  regression('the delay of an outer join passes through a query without state', {
+    hasSnapshots: false,
+    chain: [outerJoin, 'CREATE STREAM COPY AS SELECT * FROM JOINED;'],
+    naru: finalCounts('COPY'),
+    batch: batchCounts(batchOuterJoin),
   }),
 ]

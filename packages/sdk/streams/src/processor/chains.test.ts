@@ -98,6 +98,11 @@ describe('an ordered output', () => {
   })
 })
 
+it('an application without state passes on the delay of its input', () => {
+  const copy = topologyOf('in', (input) => byParity(input).repartition().to('out'), 500)
+  expect(copy.outputDelayMs('out')).toBe(500)
+})
+
 it.each([1, 2, 3])('a join never takes a skipped version for absent (seed %i)', async (seed) => {
   const counts = (options: Pick<Produced<string, number>, 'ordering'>) =>
     topologyOf('in', (input) =>

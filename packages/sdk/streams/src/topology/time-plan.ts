@@ -129,6 +129,18 @@ class Dataflow {
   }
 }
 
+/** The longest delay of a record of `topic`, whether or not its writer follows event time. */
+export function delayBefore(
+  topic: string,
+  nodes: Nodes,
+  repartitionTopics: ReadonlySet<string>,
+): number {
+  const flow = new Dataflow(nodes, repartitionTopics)
+  if (flow.isCyclic) return 0
+  const sinks = nodes.filter((node) => node.kind === 'sink' && node.topic === topic)
+  return Math.max(0, ...sinks.map((sink) => flow.delayOf(sink)))
+}
+
 function tableTopicsOf(flow: Dataflow): Set<string> {
   const lookups = flow.nodes.filter((node) => timingOf(node).order === 'lookup')
   const tables = new Set(lookups.flatMap(storesOf))

@@ -14,6 +14,7 @@ import {
 } from './graph.ts'
 import { planOf, type TopologyPlan } from './plan.ts'
 import type { ProcessorSupplier } from './processor-api.ts'
+import { delayBefore } from './time-plan.ts'
 
 /** The options of `Topology.addProcessor`. */
 export interface ProcessorOptions {
@@ -213,13 +214,8 @@ export class Topology {
    * `topic`, in milliseconds. An application that reads the topic declares this as its `delayMs`.
    */
   outputDelayMs(topic: string): number {
-    const { subtopologies } = this.plan('any', { watermarks: true })
-    const delays = subtopologies.flatMap(({ nodes, time }) =>
-      nodes
-        .filter((node) => node.kind === 'sink' && node.topic === topic)
-        .map(({ name }) => time?.nodes.get(name)?.delayMs ?? 0),
-    )
-    return Math.max(0, ...delays)
+    const { nodes, repartitionTopics } = this.#graph
+    return delayBefore(topic, [...nodes.values()], new Set(repartitionTopics.keys()))
   }
 
   /** Describes the nodes and their connections, as text or as a Mermaid diagram. */
