@@ -115,8 +115,10 @@ export async function runStreaming(
     produce(false)
     await simulator.advanceWallClockTime(phaseMs, true)
   }
-  if (closing && !followsClock) {
-    simulator.reconfigure(closing)
+  // A fast clock's record that is read once its time has come is a gap in the data, not an anomaly.
+  // So a backlog that waits for the wall clock must be read before that has moved far.
+  if (closing && (!followsClock || events.some(({ anomaly }) => anomaly === 'fast clock'))) {
+    simulator.reconfigure({ idleWatermarkLagMs: spanMs })
     await simulator.run()
   }
   // The results of one query end the idleness of the next.
