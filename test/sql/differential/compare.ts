@@ -9,6 +9,8 @@ export interface Case {
   readonly seed: number
   readonly query: Query
   readonly workload: Workload
+  /** Whether event time must follow the wall clock from the start. Default: the seed decides. */
+  readonly followsClock?: boolean
 }
 
 export interface Outcome extends Case {
@@ -18,10 +20,10 @@ export interface Outcome extends Case {
   readonly reported: number
   /**
    * Set if, without an idle watermark lag, an idle input has kept its results until they were
-   * reported as late by the next operator (docs/reference/STREAMS-DSL.md#watermarks). The result is
-   * then not compared.
+   * reported as late by the next operator (docs/reference/STREAMS-DSL.md#watermarks). The outcome
+   * is then that of a second run, with the lag.
    */
-  readonly isHeldTooLong?: boolean
+  readonly needsIdleLag?: boolean
   /** What the input had, and what has happened to the tasks. */
   readonly conditions: readonly string[]
   /** Undefined if the results agree. */
@@ -85,13 +87,15 @@ function isDecidable(
 /** @param complete DuckDB's result for all events that can be read, if it is known. */
 export async function compare(
   batch: BatchEngine,
-  { seed, query, workload }: Case,
+  { seed, query, workload, followsClock }: Case,
   complete?: unknown[][],
 ): Promise<Outcome> {
   const { events } = workload
   const conditions = conditionsOf(query, workload)
   const outcome = { seed, query, workload, conditions, rows: complete?.length ?? 0, reported: 0 }
-  const result = await runStreaming(query, workload, seed).catch((error: Error) => error)
+  const result = await runStreaming(query, workload, seed, followsClock).catch(
+    (error: Error) => error,
+  )
   if (result instanceof Error) return { ...outcome, problem: `${result}` }
   const reported = new Set(result.reports.map(({ event }) => event))
   const accepted = events.filter((event) => !reported.has(event))
@@ -102,8 +106,11 @@ export async function compare(
   )
   conditions.push(...result.conditions)
   const mayHold = query.waitsForWindows && query.deadlines > 1 && !result.followsClock
-  if (wrong?.kind === 'late' && mayHold)
-    return { ...outcome, isHeldTooLong: true, problem: undefined }
+  if (wrong?.kind === 'late' && mayHold) {
+    const kept = { ...workload, events: events.filter(({ anomaly }) => anomaly !== 'deleted') }
+    const second = await compare(batch, { seed, query, workload: kept, followsClock: true })
+    return { ...second, workload, needsIdleLag: true }
+  }
   const problems = [
     wrong && `a row within the bounds is ${wrong.kind}: ${wrong.text}`,
     accepted.every(canBeRead) ? undefined : 'a record that cannot be read is not reported',

@@ -48,6 +48,7 @@ export async function runStreaming(
   query: Query,
   workload: Workload,
   seed: number,
+  mustFollowClock = false,
 ): Promise<StreamingResult> {
   const { partitions, phases, events } = workload
   const random = new SeededRandom(~seed)
@@ -85,7 +86,8 @@ export async function runStreaming(
   const closing = query.waitsForWindows ? { idleWatermarkLagMs: dayMs / 2 } : undefined
   const deleted = events.filter(({ anomaly }) => anomaly === 'deleted')
   // Tasks that wait for the clock can have a backlog between phases, which must not be deleted.
-  const followsClock = closing !== undefined && deleted.length === 0 && random.chance(0.7)
+  const followsClock =
+    closing !== undefined && deleted.length === 0 && (random.chance(0.7) || mustFollowClock)
   const phaseMs = spanMs / phases
   using simulator = new TaskSimulator(
     compiled.map(({ topology }) => topology),
