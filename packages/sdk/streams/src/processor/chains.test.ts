@@ -98,6 +98,26 @@ describe('an ordered output', () => {
   })
 })
 
+it.each([1, 2, 3])('the clock of a reader waits for an early result (seed %i)', async (seed) => {
+  const final = { ...tumbling, emit: 'onWindowClose' } as const
+  const count = (to: string) => (input: Stream) =>
+    input
+      .groupByKey()
+      .windowedBy(final)
+      .count()
+      .toStream()
+      .selectKey(({ key }) => key)
+      .to(to, { valueSerde: serdes.json(), ordering: 'inPlace' })
+  const first = topologyOf('in', count('counts'))
+  const second = topologyOf('counts', count('out'), first.outputDelayMs('counts'))
+  const options = { seed, partitions: 1, idleWatermarkLagMs: 1000, maxFutureMs: 3_600_000 }
+  using simulator = new TaskSimulator([first, second], options)
+  simulator.produce(history(2).map((it, index) => ({ ...it, timestamp: 3_000_000 + index * 100 })))
+  await simulator.run()
+  for (let round = 0; round < 3; round++) await simulator.advanceWallClockTime(7_200_000)
+  expect([simulator.records('out').length, simulator.metrics.lateRecords]).toEqual([2, 0])
+})
+
 it('an application without state passes on the delay of its input', () => {
   const copy = topologyOf('in', (input) => byParity(input).repartition().to('out'), 500)
   expect(copy.outputDelayMs('out')).toBe(500)

@@ -234,8 +234,8 @@ describe('a repartition topic', () => {
 
   it('is rejected if the offsets of its upstream tasks cannot be committed', () => {
     const create = (count: number) => new Pipeline({ partitionCountOf: () => count })
-    expect(() => create(496)).not.toThrow()
-    expect(() => create(497)).toThrow('at most 496 upstream tasks, got 497')
+    expect(() => create(490)).not.toThrow()
+    expect(() => create(491)).toThrow('at most 490 upstream tasks, got 491')
   })
 })
 

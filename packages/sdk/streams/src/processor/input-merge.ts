@@ -1,3 +1,4 @@
+import type { AwaitedResults } from './awaited-results.ts'
 import type { ChannelRecord } from './channel.ts'
 import { type Head, Idleness, type Input } from './input.ts'
 import { InputQueue, type Source } from './input-queue.ts'
@@ -50,12 +51,18 @@ export class InputMerge {
   readonly #entries: readonly Entry[]
   readonly #idleness: Idleness
   readonly #options: TaskOptions
+  readonly #results: AwaitedResults | undefined
   /** Since when no input has had a record, on the monotonic clock. */
   #emptySince: number | undefined
   /** The entry of the last record. */
   #taken: Entry | undefined
 
-  constructor(scope: TaskScope, allSources: readonly Source[], prefilter: Prefilter) {
+  constructor(
+    scope: TaskScope,
+    allSources: readonly Source[],
+    prefilter: Prefilter,
+    results: AwaitedResults | undefined,
+  ) {
     const { options, runner: journal, wake, futureLimit: limit } = scope
     const { subtopology, partition, topics = subtopology.sourceTopics, maxTaskIdleMs = 0 } = options
     const { idleTimeoutMs = defaultIdleTimeoutMs, readAheadBytes = defaultReadAheadBytes } = options
@@ -124,6 +131,7 @@ export class InputMerge {
     this.#entries = entries
     this.#idleness = idleness
     this.#options = options
+    this.#results = results
   }
 
   /** Until an idle timeout ends that the last `next` waited for. */
@@ -171,7 +179,8 @@ export class InputMerge {
       if (this.#mayTake(entry, entry.head)) chosen = entry
     }
     if (chosen === undefined) return hasWatermarks && this.#advance() ? progressStep : undefined
-    const { time } = chosen.head as Head
+    const { time, timestamp = -1, isUntimed } = chosen.head as Head
+    if (timestamp > time && !isUntimed && !chosen.isDetached) this.#results?.add(timestamp)
     for (let index = 0; hasWatermarks && index < chosen.waitsFor.length; index++) {
       const entry = chosen.waitsFor[index] as Entry
       const { input } = entry

@@ -58,6 +58,8 @@ export interface Lookup {
   readonly wallClockTime: number
   /** The event time at which an upstream application holds results for the wall clock. */
   readonly heldTime?: number
+  /** The same for the results of records that were ahead of the clock, for which none waits. */
+  readonly clockLimit?: number
   /** The event time before which an upstream application may have skipped versions of a table. */
   readonly versionsSince?: number
   /** Whether a later lookup is waiting for upstream applications. */

@@ -141,7 +141,8 @@ export class SourceInput implements Input {
     const lookup = ends?.lookups?.get(this.topic) ?? ends
     if (ends === undefined || lookup === undefined || lookup.requestedAt < idleAt) return
     if (this.position < ends.endOf(this.topic, this.#queue.partition)) return
-    const time = Math.min(lookup.wallClockTime - lagMs, lookup.heldTime ?? Infinity)
+    const { wallClockTime, heldTime = Infinity, clockLimit = Infinity } = lookup
+    const time = Math.min(wallClockTime - lagMs, heldTime, clockLimit)
     this.#clockTime = Math.max(this.#clockTime, time)
   }
 }

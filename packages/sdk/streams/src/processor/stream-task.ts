@@ -15,7 +15,13 @@ import type {
 import { checkSynchronous, type Step } from './step-runner.ts'
 import { TaskGraph } from './task-graph.ts'
 import { type AsyncStage, TaskScope } from './task-scope.ts'
-import { encodeHeldTime, encodeVersionsSince, versionsSinceOf, watermarksIn } from './watermarks.ts'
+import {
+  encodeClockLimit,
+  encodeHeldTime,
+  encodeVersionsSince,
+  versionsSinceOf,
+  watermarksIn,
+} from './watermarks.ts'
 
 /**
  * Runs one partition of a sub-topology, without I/O. The caller repeats:
@@ -227,7 +233,8 @@ export class StreamTask {
     this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
-    const fields = this.#constantFields + encodeHeldTime(this.#graph.heldTime)
+    const { heldTime, clockLimit } = this.#graph
+    const fields = this.#constantFields + encodeHeldTime(heldTime) + encodeClockLimit(clockLimit)
     return this.#graph.merge.inputs.flatMap((input) => {
       const { topic, nextOffset: offset } = input
       const metadata = watermarks.encode(input.partitionTime) + input.metadata + fields

@@ -1,5 +1,6 @@
 import type { SinkNode, TopologyNode } from '../topology/graph.ts'
 import type { Processor } from '../topology/processor-api.ts'
+import { AwaitedResults } from './awaited-results.ts'
 import { TimeGate } from './future-limit.ts'
 import type { Input } from './input.ts'
 import { InputMerge } from './input-merge.ts'
@@ -21,6 +22,7 @@ export class TaskGraph {
   readonly hasBypass: boolean
   readonly #scope: TaskScope
   readonly #prefilter: Prefilter
+  readonly #awaited: AwaitedResults | undefined
   readonly #contexts: ReadonlyMap<string, NodeContext>
 
   constructor(scope: TaskScope) {
@@ -34,7 +36,8 @@ export class TaskGraph {
       return node.kind === 'source' ? { node, forward } : []
     })
     this.#prefilter = new Prefilter(options.subtopology.time ? nodes : [], runner)
-    this.merge = new InputMerge(scope, sources, this.#prefilter)
+    this.#awaited = AwaitedResults.of(scope)
+    this.merge = new InputMerge(scope, sources, this.#prefilter, this.#awaited)
     for (const node of nodes) this.#instantiate(node)
     this.hasBypass = this.#contexts.values().some(({ time }) => time?.bypassesHold)
     this.merge.advancesIdleInputs = this.hasBypass
@@ -46,13 +49,17 @@ export class TaskGraph {
   /** The lowest time of the sinks whose results await the wall clock or writers. -1 in a job. */
   get heldTime(): number {
     if (this.#scope.pendingWork.size > 0) return -1
-    const sinks = this.#scope.options.subtopology.nodes.filter(({ kind }) => kind === 'sink')
-    const times = sinks.flatMap(({ name }) => this.#context(name).time ?? [])
     const { writerHold } = this.merge
     return Math.min(
       writerHold?.isHolding ? writerHold.limit() : Infinity,
-      ...times.filter((node) => this.#awaitsClock(node)).map(({ time }) => time),
+      ...this.#sinkTimes.filter((node) => this.#awaited?.hasAny(node)).map(({ time }) => time),
     )
+  }
+
+  /** The lowest time of the sinks that have yet to get the result of an early record. */
+  get clockLimit(): number {
+    const sinks = this.#sinkTimes.filter((node) => this.#awaited?.hasEarly(node))
+    return Math.min(...sinks.map(({ time }) => time))
   }
 
   #instantiate(node: TopologyNode): void {
@@ -95,7 +102,7 @@ export class TaskGraph {
       time: (timestamp) => time?.time ?? highest.advance(timeOf(timestamp)),
       removedTime: () => Math.max(-1, ...inputs.map(({ removedTime }) => removedTime)),
       position: () =>
-        pendingWork.size > 0 || this.#awaitsClock(time)
+        pendingWork.size > 0 || this.#awaited?.hasAny(time)
           ? undefined
           : inputs.reduce(
               (sum, it) => sum + (this.merge.writerHold?.positionOf(it) ?? it.position),
@@ -106,17 +113,9 @@ export class TaskGraph {
     return writer
   }
 
-  /**
-   * Whether the wall clock is going to release results at a node. They would be late downstream if
-   * the task counted as idle until then.
-   */
-  #awaitsClock(node: NodeTime | undefined): boolean {
-    const { idleWatermarkLagMs, subtopology } = this.#scope.options
-    if (idleWatermarkLagMs === undefined || node === undefined || node.delayMs === 0) return false
-    if (!subtopology.time?.reachesAllWriters) return false
-    return node.inputs.some(
-      ({ partitionTime }) => partitionTime >= 0 && partitionTime + node.leadMs > node.watermark,
-    )
+  get #sinkTimes(): NodeTime[] {
+    const sinks = this.#scope.options.subtopology.nodes.filter(({ kind }) => kind === 'sink')
+    return sinks.flatMap(({ name }) => this.#context(name).time ?? [])
   }
 
   #context(name: string): NodeContext {

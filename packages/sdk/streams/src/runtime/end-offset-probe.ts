@@ -85,8 +85,8 @@ export class EndOffsetProbe {
       const startOf = await this.#endsOf(this.#topics)
       const heldTime = await input.upstream.drain(signal)
       if (signal.aborted) return
-      const { versionsSince } = input.upstream
-      input.lookup = { requestedAt, wallClockTime, heldTime, versionsSince, startOf }
+      const { versionsSince, clockLimit } = input.upstream
+      input.lookup = { requestedAt, wallClockTime, heldTime, clockLimit, versionsSince, startOf }
     } catch (error) {
       await this.#backOff(error)
       input.lookup = previous

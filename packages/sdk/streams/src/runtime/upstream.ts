@@ -3,7 +3,7 @@ import { sleep } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import type { UpstreamApplication } from '../processor/ports.ts'
-import { heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
+import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import { readManifest, repartitionContent } from './manifest.ts'
@@ -43,6 +43,8 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
 export class Upstream {
   /** The `versionsSince` of a `Lookup`, as of the last `drain`. */
   versionsSince = -1
+  /** Likewise its `clockLimit`. */
+  clockLimit = Infinity
   readonly #probe: ApplicationProbe
   readonly #applications: () => readonly UpstreamApplication[]
   readonly #config: Pick<StreamsConfig, 'clock' | 'logger'>
@@ -68,11 +70,14 @@ export class Upstream {
   async drain(signal: AbortSignal): Promise<number> {
     const { clock, logger } = this.#config
     let heldTime = Infinity
+    this.clockLimit = Infinity
     let warnAt = clock.monotonic() + warningIntervalMs
     const readCommits = async () => {
       const commits = await this.#commits()
-      for (const { metadata } of [...commits.values()].flat())
+      for (const { metadata } of [...commits.values()].flat()) {
         heldTime = Math.min(heldTime, heldTimeOf(metadata ?? ''))
+        this.clockLimit = Math.min(this.clockLimit, clockLimitOf(metadata ?? ''))
+      }
       for (const { applicationId } of this.#applications().filter((it) => it.writesVersions)) {
         for (const { metadata } of commits.get(applicationId) ?? [])
           this.versionsSince = Math.max(this.versionsSince, versionsSinceOf(metadata ?? ''))

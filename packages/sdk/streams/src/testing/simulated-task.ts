@@ -1,6 +1,6 @@
 import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
-import { heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
+import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
@@ -77,6 +77,7 @@ export class SimulatedTask {
         this.#lookups.set(topic, {
           ...now,
           heldTime,
+          clockLimit: Math.min(...commits.map(({ metadata }) => clockLimitOf(metadata))),
           versionsSince: Math.max(-1, ...versions),
           startOf,
         })
