@@ -5,6 +5,7 @@ export {
   type OrderedSupplier,
   processWithTimers,
   retime,
+  sortedByTime,
   type TimerContext,
   type TimerProcessor,
   type TimerSupplier,

@@ -1,7 +1,7 @@
 import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
-import { withVersionWriters } from './lineage.ts'
+import { withDisorder, withVersionWriters } from './lineage.ts'
 import type { Source } from './source.ts'
 
 /** Configuration such as `ksql.persistence.default.format.value`. */
@@ -88,10 +88,12 @@ export const emptyCatalog: Catalog = {
 /** A command is valid for the version of the catalog that it was planned against. */
 export function applyCommand(catalog: Catalog, command: Command): Catalog {
   const created = command.queries?.filter(([id]) => !catalog.queries.has(id)) ?? []
+  const sources = updated(catalog.sources, command.sources)
+  const queries = withVersionWriters(updated(catalog.queries, command.queries), catalog.queries)
   return {
-    sources: updated(catalog.sources, command.sources),
+    sources: withDisorder({ sources, queries }, catalog.sources),
     types: updated(catalog.types, command.types),
-    queries: withVersionWriters(updated(catalog.queries, command.queries), catalog.queries),
+    queries,
     version: catalog.version + 1,
     queryCount: catalog.queryCount + created.length,
   }

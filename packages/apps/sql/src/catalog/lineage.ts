@@ -15,6 +15,10 @@ interface Queries<Q> {
   readonly queries: ReadonlyMap<string, Q>
 }
 
+interface Streams extends Queries<Linked> {
+  readonly sources: ReadonlyMap<string, Source>
+}
+
 export const writersOf = <Q extends Linked>({ queries }: Queries<Q>, topic: string) =>
   [...queries.values()].filter(({ sink }) => sink?.topic === topic)
 
@@ -72,11 +76,35 @@ export function withVersionWriters<Q extends Linked>(
   ])
 }
 
-/** Whether a backlog of a query upstream can put `topic` out of the order of event time. */
-export function isUnordered(catalog: Queries<Linked>, topic: string): boolean {
-  const writers = [...queriesBefore(catalog, [topic], 'STREAM')]
-  const topics = new Set(writers.map(({ sink }) => sink?.topic))
-  return topics.size < writers.length || writers.some(({ ordering }) => ordering === undefined)
+/** The topics that the backlog of a query upstream can put out of the order of event time. */
+export function unorderedTopicsOf({ sources, queries }: Streams): Set<string> {
+  const flagged = sources.values().filter(({ isUnordered }) => isUnordered)
+  const topics = new Set(flagged.map(({ topic }) => topic))
+  const written = new Set<string>()
+  const copies = new Map<string, string[]>()
+  for (const { sources: inputs, sink, ordering } of queries.values()) {
+    if (sink === undefined) continue
+    if (ordering === undefined || written.has(sink.topic)) topics.add(sink.topic)
+    written.add(sink.topic)
+    for (const { topic } of inputs.filter(({ kind }) => kind === 'STREAM'))
+      copies.set(topic, [...(copies.get(topic) ?? []), sink.topic])
+  }
+  for (const topic of topics) for (const copy of copies.get(topic) ?? []) topics.add(copy)
+  return topics
+}
+
+/** Marks the streams of unordered topics. That is never undone, because their rows stay. */
+export function withDisorder(next: Streams, previous: Streams['sources']): Streams['sources'] {
+  const topics = unorderedTopicsOf(next)
+  const changed = [...next.sources].filter(
+    ([name, { kind, topic, isUnordered }]) =>
+      kind === 'STREAM' && !isUnordered && (topics.has(topic) || previous.get(name)?.isUnordered),
+  )
+  if (changed.length === 0) return next.sources
+  return new Map([
+    ...next.sources,
+    ...changed.map(([name, source]) => [name, { ...source, isUnordered: true }] as const),
+  ])
 }
 
 /** The queries that the query `id` waits for in `topic`. In a cycle, it would wait for itself. */

@@ -77,6 +77,8 @@ export interface Source {
   readonly partitioner?: 'CUSTOM' | 'MIXED' | undefined
   /** How much event time the queries that write it can hold a row back, as an outer join does. */
   readonly delayMs?: number | undefined
+  /** Whether a query has ever written the topic of this stream out of order. Derived. */
+  readonly isUnordered?: boolean | undefined
   /** Created with `CREATE SOURCE`. */
   readonly isReadOnly: boolean
   /** Created with `CREATE SINK TABLE`, so that one query can insert into it. */

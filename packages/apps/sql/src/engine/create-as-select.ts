@@ -80,7 +80,7 @@ export async function planCreateAsSelect(
     sink,
     ordering: running
       ? keptOrdering(running, clause)
-      : await chooseOrdering(plan, sink, partitions, clause, environment),
+      : await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),
     isDefining: true,
     isPaused: running?.isPaused ?? false,

@@ -4,16 +4,15 @@ import { queriesBefore, tableWritersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
+import { orderedStepsOf, versionedStepsOf } from '../plan/row-order.ts'
 import { allSteps, type Step } from '../plan/steps.ts'
 import { replan } from './compile-query.ts'
 
 /** The topics of the tables that `root` joins by event time, if any. */
 export function versionedTopicsOf(root: Step): string[] | undefined {
-  const topics = allSteps(root)
-    .flatMap((it) =>
-      it.kind === 'join' && it.lookup?.asOf === 'eventTime' ? allSteps(it.right) : [],
-    )
-    .flatMap((step) => (step.kind === 'source' && step.isTable ? step.source.topic : []))
+  const topics = versionedStepsOf(root).flatMap((step) =>
+    step.kind === 'source' && step.isTable ? step.source.topic : [],
+  )
   return topics.length > 0 ? [...new Set(topics)] : undefined
 }
 
@@ -36,16 +35,38 @@ export function checkDelay(
 ): void {
   const sharing = [...catalog.sources.values()].filter(({ topic }) => topic === sink.topic)
   if (delayMs <= Math.max(0, ...sharing.map((source) => source.delayMs ?? 0))) return
-  const isAffected = (query: PersistentQuery) => {
-    const topics = planOf(query, functions).flatMap(timedTopicsOf)
-    const before = [...queriesBefore(catalog, topics)].flatMap(({ sources }) => sources)
-    return topics.includes(sink.topic) || before.some(({ topic }) => topic === sink.topic)
-  }
-  const readers = [...catalog.queries.values()].filter(isAffected).map(({ id }) => id)
+  const readers = readersOf(sink, catalog, (query) =>
+    planOf(query, functions).flatMap(timedTopicsOf),
+  )
   if (readers.length === 0) return
   const message = `The query can delay rows by ${delayMs} ms of event time, so ${readers.join(', ')} would drop them as late`
   const hint = `Create the queries that read ${sink.name} after those that write it.`
   throw new SqlError('IN_USE', message, { hint })
+}
+
+/** Whether a running query needs the rows of `sink` in order, and was not planned to sort them. */
+export function hasOrderedReaders(sink: Source, catalog: Catalog, functions: FunctionRegistry) {
+  const topicsOf = (query: PersistentQuery) =>
+    planOf(query, functions)
+      .flatMap((root) => orderedStepsOf(root, writesVersions(query)))
+      .flatMap(allSteps)
+      .flatMap((it) => (it.kind === 'source' && !it.source.isUnordered ? it.source.topic : []))
+  return readersOf(sink, catalog, topicsOf).length > 0
+}
+
+const writesVersions = (query: PersistentQuery) =>
+  query.sink?.kind === 'TABLE' && (query.ordering !== undefined || query.writesVersions === true)
+
+/** The ids of the queries for which `sink` reaches one of `topicsOf`, also through others. */
+function readersOf(sink: Source, catalog: Catalog, topicsOf: (query: PersistentQuery) => string[]) {
+  const reads = ({ sources }: PersistentQuery) => sources.some(({ topic }) => topic === sink.topic)
+  const queries = [...catalog.queries.values()]
+  if (!queries.some(reads)) return []
+  const isAffected = (query: PersistentQuery) => {
+    const topics = topicsOf(query)
+    return topics.includes(sink.topic) || [...queriesBefore(catalog, topics)].some(reads)
+  }
+  return queries.filter(isAffected).map(({ id }) => id)
 }
 
 /** Nothing if this server cannot plan the query, as when it lacks a user-defined function. */

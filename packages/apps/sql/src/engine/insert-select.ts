@@ -77,7 +77,7 @@ export async function planInsertSelect(
     stateTtlMs: plan.stateTtlMs,
     stateVersion: latestStateVersion,
     sink,
-    ordering: await chooseOrdering(plan, sink, partitions, clause, environment),
+    ordering: await chooseOrdering(plan, sink, partitions, clause, catalog, environment),
     versionedTopics: versionedTopicsOf(plan.root),
     isDefining: false,
     isPaused: false,

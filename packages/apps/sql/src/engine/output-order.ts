@@ -1,9 +1,10 @@
 /** How a query keeps its topic in the order of event time, for the queries that read it. */
-import type { PersistentQuery } from '../catalog/catalog.ts'
+import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { keyColumns, type Source } from '../catalog/source.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
-import { allSteps } from '../plan/steps.ts'
+import { allSteps, type Step } from '../plan/steps.ts'
+import { hasOrderedReaders } from './input-order.ts'
 import type { Environment } from './plan.ts'
 import type { WithClause } from './with-clause.ts'
 
@@ -11,13 +12,34 @@ type Ordering = PersistentQuery['ordering']
 
 /** @param partitions The partition count of the sink's topic. */
 export async function chooseOrdering(
-  { root, sources }: QueryPlan,
+  plan: QueryPlan,
   sink: Source,
   partitions: number,
   clause: WithClause,
+  catalog: Catalog,
   environment: Environment,
 ): Promise<Ordering> {
   const requested = requestedIn(clause)
+  const ordering = await orderingOf(plan, sink, partitions, requested, environment)
+  const steps = allSteps(plan.root)
+  if (requested !== undefined || steps.some(hasState)) return ordering
+  // A query without state keeps the order only where no row has to wait for another partition.
+  const merges = ordering === 'repartition' || new Set(plan.sources.map((it) => it.topic)).size > 1
+  return merges && !hasOrderedReaders(sink, catalog, environment.functions) ? undefined : ordering
+}
+
+function hasState(step: Step): boolean {
+  if (step.kind === 'window') return step.type === 'SESSION'
+  return step.isTable || ['aggregate', 'join', 'over', 'rank'].includes(step.kind)
+}
+
+async function orderingOf(
+  { root, sources }: QueryPlan,
+  sink: Source,
+  partitions: number,
+  requested: boolean | undefined,
+  environment: Environment,
+): Promise<Ordering> {
   // An ordered table must write every update, where it would otherwise cache them. Final results
   // have no updates.
   const isFinal = allSteps(root).some((step) => step.kind === 'aggregate' && step.emitsFinal)

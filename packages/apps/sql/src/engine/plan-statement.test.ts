@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { isUnordered } from '../catalog/lineage.ts'
 import { formatColumns } from '../catalog/source.ts'
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
@@ -55,7 +54,33 @@ describe('planning', () => {
     ['AS SELECT * FROM orders o JOIN totals t ON o.customer = t.customer', false],
   ])('knows which topics a backlog puts out of order: %s', async (query, expected) => {
     await engine.execute(`CREATE STREAM a ${query}; CREATE STREAM b AS SELECT * FROM a`)
-    expect(isUnordered(engine.catalog, 'B')).toBe(expected)
+    expect(engine.catalog.sources.get('B')?.isUnordered ?? false).toBe(expected)
+  })
+
+  it('remembers that a topic is out of order after its writer has gone', async () => {
+    engine.topics.set('orders', { partitions: 4, replicas: 1 })
+    const declare = (name: string) =>
+      `CREATE OR REPLACE STREAM ${name} (customer STRING KEY, id INT) WITH (KAFKA_TOPIC = 'a');`
+    await engine.execute(`${declare('a')}
+      INSERT INTO a WITH (QUERY_ID = 'mover') SELECT customer, id FROM orders PARTITION BY customer;
+      TERMINATE mover; ${declare('a')} ${declare('b')}`)
+    expect(['A', 'B'].map((it) => engine.catalog.sources.get(it)?.isUnordered)).toEqual([
+      true,
+      true,
+    ])
+  })
+
+  it.each([
+    ['TABLE c AS SELECT id, COUNT(*) FROM b WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY id', undefined],
+    ["TABLE c WITH (STATE_TTL = '1 DAY') AS SELECT id, COUNT(*) FROM b GROUP BY id", 'repartition'],
+  ])('orders a new writer only for a reader that relies on it: %s', async (reader, ordering) => {
+    engine.topics.set('orders', { partitions: 4, replicas: 1 })
+    const { queryId } = (await engine.execute(`
+      CREATE STREAM a (customer STRING KEY, id INT) WITH (KAFKA_TOPIC = 'a');
+      CREATE STREAM b AS SELECT * FROM a;
+      CREATE ${reader};
+      INSERT INTO a SELECT customer, id FROM orders PARTITION BY customer`))!
+    expect(engine.catalog.queries.get(queryId!)!.ordering).toBe(ordering)
   })
 
   it('makes the queries behind a joined table write every update, for good', async () => {
@@ -83,9 +108,14 @@ describe('planning', () => {
     ['STREAM a AS SELECT * FROM orders WHERE amount > 1', 'inPlace'],
     ['STREAM a AS SELECT * FROM orders PARTITION BY NULL', 'inPlace'],
     ['STREAM a AS SELECT * FROM orders JOIN customers c ON customer = c.id', 'inPlace'],
-    ['STREAM a AS SELECT * FROM orders PARTITION BY customer', 'repartition'],
-    ['STREAM a WITH (PARTITIONS = 2) AS SELECT * FROM orders', 'repartition'],
-    ["STREAM a WITH (KEY_FORMAT = 'KAFKA') AS SELECT * FROM orders", 'repartition'],
+    ['STREAM a AS SELECT * FROM orders PARTITION BY customer', undefined],
+    ['STREAM a WITH (PARTITIONS = 2) AS SELECT * FROM orders', undefined],
+    ["STREAM a WITH (KEY_FORMAT = 'KAFKA') AS SELECT * FROM orders", undefined],
+    ['STREAM a AS SELECT customer FROM orders UNION ALL SELECT customer FROM returns', undefined],
+    [
+      'STREAM a WITH (PARTITIONS = 2) AS SELECT * FROM orders JOIN customers c ON customer = c.id',
+      'repartition',
+    ],
     ['STREAM a WITH (ORDERED = TRUE) AS SELECT * FROM orders', 'repartition'],
     ['TABLE a AS SELECT * FROM customers', undefined],
     [
@@ -93,10 +123,11 @@ describe('planning', () => {
       'repartition',
     ],
   ])(
-    'merges the output of its tasks only if they share partitions: %s',
+    'merges the output of its tasks only if they have state and share partitions: %s',
     async (query, ordering) => {
       const topic = { partitions: 4, replicas: 1 }
       engine.topics.set('orders', topic).set('customers', topic).set('A', undefined)
+      await engine.execute("CREATE STREAM returns (customer STRING) WITH (KAFKA_TOPIC = 'returns')")
       const { queryId } = (await engine.execute(`CREATE ${query}`))!
       expect(engine.catalog.queries.get(queryId!)!.ordering).toBe(ordering)
     },

@@ -1,5 +1,6 @@
 import type { Serde } from '@naru/client'
 import type { KStream, KTable, ProcessorSupplier, WindowOptions } from '@naru/streams'
+import { sortedByTime } from '@naru/streams/internal'
 import { type TypedCall, textOf } from '../analyzer/typed.ts'
 import { predatesVersion3 } from '../catalog/catalog.ts'
 import { locate, SqlError } from '../errors.ts'
@@ -106,7 +107,8 @@ export function buildAggregate(
   const windows = windowsOf(step, context)
   const options = { ...stored, merger: fold.merge }
   const hasSets = step.calls.some(isDistinct)
-  const groups = (hasSets ? withSets(step, keyed, grouped, windows) : keyed).groupByKey(grouped)
+  const local = localRows(step, keyed, grouped, context)
+  const groups = (hasSets ? withSets(step, local, windows) : local).groupByKey(grouped)
   const addWithSets = (key: Key, value: Row | null, state: Row) => {
     const [values, sets] = value as unknown as [Row, DistinctSets]
     return fold.add(key, values, state, sets)
@@ -119,14 +121,29 @@ export function buildAggregate(
   return (states as KTable<Key, Row>).mapValues(fold.rowOf)
 }
 
+/** Brings the rows to the task of their group, if an operator precedes the aggregator there. */
+function localRows(
+  step: AggregateStep,
+  rows: KStream<Key | null, Row>,
+  serdes: { keySerde: Serde<Key>; valueSerde: Serde<Row> },
+  { sortedSteps, versionedSteps }: BuildContext,
+): typeof rows {
+  const { name, needsRepartition, calls } = step
+  const isSorted = sortedSteps.has(step)
+  if (!isSorted && !calls.some(isDistinct)) return rows
+  // The task of a join holds no time for the writers of its table, so another task must.
+  const moves = needsRepartition || (isSorted && versionedSteps.has(step))
+  const local = moves ? rows.repartition({ ...serdes, name }) : rows
+  return isSorted ? sortedByTime(local, { ...serdes, name: `${name}-sort` }) : local
+}
+
 /**
  * Pairs the arguments of each row with the distinct sets of its task, since an aggregator has no
  * stores of its own. The pairs go straight to the aggregator, and are never serialized.
  */
 function withSets(
-  { name, needsRepartition }: AggregateStep,
+  { name }: AggregateStep,
   rows: KStream<Key | null, Row>,
-  serdes: { keySerde: Serde<Key>; valueSerde: Serde<Row> },
   windows: WindowOptions | undefined,
 ): typeof rows {
   const { store, open } = distinctSetsOf(name, windows && lifetimeOf(windows))
@@ -140,8 +157,7 @@ function withSets(
       },
     }
   }
-  const local = needsRepartition ? rows.repartition({ ...serdes, name }) : rows
-  return local.processValues(pair, { ...inTime, stores: [store] }) as typeof rows
+  return rows.processValues(pair, { ...inTime, stores: [store] }) as typeof rows
 }
 
 /** A row can extend a closed session while that is retained, if the result is still open. */

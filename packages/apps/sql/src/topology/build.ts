@@ -111,6 +111,7 @@ function buildSource(step: SourceStep, context: BuildContext): Stream | Table {
       ...sourceSerdes(source, context.registry),
       timestampExtractor: timestamp && timestampReader(columns, timestamp),
       delayMs: source.delayMs,
+      isUnordered: source.isUnordered,
       hasPriority: isTable,
       isComputed: isTable && isComputed(source),
       estimatesDeletions: isTable && source.estimatesDeletions,

@@ -18,7 +18,8 @@ export function buildGroupAggregate(
 ): Table {
   const { name, keys, ttlMs } = step
   const { values, ...operator } = (step.input.isTable ? ofTable : ofExpiringStream)(step, context)
-  const grouping = { name, input: step.input, keys, values, keepsNullKeys: false, ttlMs }
+  const isSorted = context.sortedSteps.has(step)
+  const grouping = { name, input: step.input, keys, values, keepsNullKeys: false, ttlMs, isSorted }
   return buildGrouped(step, groupChanges(grouping, input, context), operator) as Table
 }
 

@@ -1,5 +1,6 @@
 /** Moves rows to the task of their group, for the operators that keep the rows of each group. */
 import type { KStream, ProcessorSupplier, StoreDefinition } from '@naru/streams'
+import { sortedByTime } from '@naru/streams/internal'
 import type { Typed } from '../analyzer/typed.ts'
 import { compileRow, type EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
@@ -28,6 +29,8 @@ export interface Grouping {
   readonly keepsNullKeys: boolean
   /** How long the row of a table stays in its group without an update. */
   readonly ttlMs: number | undefined
+  /** Whether the changes are put in the order of event time. */
+  readonly isSorted?: boolean
 }
 
 /** Turns the changes of each group, keyed by the group, into the records of a step. */
@@ -67,12 +70,12 @@ export function groupChanges(
         return group === null ? [] : [[group, [null, evaluate(row as Row)]]]
       })
   const valueSerde = internalSerde([STRING, rowType(typesOf(values))])
-  return changes.repartition({
-    name,
+  const serdes = {
     keySerde: internalSerde(typesOf(keys)),
     valueSerde: valueSerde as typeof valueSerde & { deserialize: () => Change },
-    hasPriority: true,
-  })
+  }
+  const moved = changes.repartition({ ...serdes, name, hasPriority: true })
+  return grouping.isSorted ? sortedByTime(moved, { ...serdes, name: `${name}-sort` }) : moved
 }
 
 /** Remembers the group of each row, which an expression such as RANDOM() could not tell again. */

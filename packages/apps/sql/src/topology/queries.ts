@@ -16,6 +16,7 @@ import {
   windowOf,
 } from '../formats/row-serde.ts'
 import type { QueryPlan } from '../plan/query-planner.ts'
+import { sortedStepsOf, versionedStepsOf } from '../plan/row-order.ts'
 import { isFold, type ProjectStep } from '../plan/steps.ts'
 import type { Row } from '../types/value.ts'
 import { foldOf } from './aggregate.ts'
@@ -59,7 +60,7 @@ export interface Materialization {
 
 const resultStore = 'result'
 
-function contextOf(runtime: Runtime): BuildContext {
+function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): BuildContext {
   const tasks: BuildContext['tasks'] = new Set()
   const { registry } = runtime
   const warn = (message: string) =>
@@ -69,6 +70,8 @@ function contextOf(runtime: Runtime): BuildContext {
     registry,
     tasks,
     sortedSources: new Set(),
+    sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
+    versionedSteps: new Set(versionedStepsOf(root)),
     warn,
     builder: new StreamsBuilder(),
   }
@@ -82,7 +85,7 @@ export function persistentTopology(
   runtime: Runtime,
 ): QueryTopology {
   const emitsVersions = root.isTable && output?.ordering !== undefined
-  const context = { ...contextOf(runtime), emitsVersions }
+  const context = { ...contextOf(root, runtime, output?.ordering !== undefined), emitsVersions }
   const materialization = root.isTable ? materializationOf(root, target, runtime) : undefined
   const store = materialization?.store === resultStore ? resultStore : undefined
   const built = buildStep(root, context, store)
@@ -152,7 +155,7 @@ export function transientTopology(
   onRow: RowListener,
 ): QueryTopology {
   const { root, valueColumns, keyPositions } = plan
-  const context = contextOf(runtime)
+  const context = contextOf(root, runtime)
   const tombstoneOf = (key: Key): Row =>
     valueColumns.map(({ expression: { syntax } }, index) => {
       const window = windowOf(key)

@@ -38,7 +38,11 @@ export function buildRank(
   const sortKeys = isSorted ? orderBy.map(({ expression }) => expression) : []
   const values = [...columns, ...sortKeys]
   const grouping = { name, input: step.input, keys, values, keepsNullKeys: true, ttlMs }
-  const changes = groupChanges(grouping, input, context)
+  const changes = groupChanges(
+    { ...grouping, isSorted: context.sortedSteps.has(step) },
+    input,
+    context,
+  )
   if (step.resultTimeMs !== undefined) return rankWindows(step, changes, step.resultTimeMs)
   if (step.emitsEveryRow) return buildGrouped(step, changes, everyRow(step))
   if (step.isTable) return buildGrouped(step, changes, sortedRows(step, context))

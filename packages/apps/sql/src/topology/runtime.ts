@@ -49,6 +49,10 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly tasks: Set<TaskContext>
   /** The sources that must be sorted by time for a join to be exact. */
   readonly sortedSources: Set<Step>
+  /** The steps that sort their input, because a stream before them is unordered. */
+  readonly sortedSteps: ReadonlySet<Step>
+  /** The steps that compute a table that the query itself joins by event time. */
+  readonly versionedSteps: ReadonlySet<Step>
   /** Whether the query writes every update of its table, for the joins of other queries. */
   readonly emitsVersions?: boolean
   warn(message: string): void

@@ -47,6 +47,12 @@ export interface Consumed<K, V> extends Named, Serdes<K, V> {
    */
   readonly hasMixedPartitioners?: boolean | undefined
   /**
+   * Like `UpstreamApplication.isUnordered`, but also for the records of writers that are gone.
+   *
+   * @internal
+   */
+  readonly isUnordered?: boolean | undefined
+  /**
    * Whether the topic has the updates of an aggregate or a join, each of which includes all before.
    *
    * @internal

@@ -92,6 +92,7 @@ export class StreamsBuilder {
       hasPriority,
       hasCustomPartitioner,
       hasMixedPartitioners,
+      isUnordered: options.isUnordered,
       isComputed: options.isComputed,
       estimatesDeletions: options.estimatesDeletions,
     })

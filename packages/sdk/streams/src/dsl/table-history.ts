@@ -77,7 +77,10 @@ export class TaskHistory {
 
   /** Measured from the stream, so that it does not matter how far ahead the table is. */
   get #horizon(): number {
-    return this.#joinedBefore.time - 1 - (this.#node?.delayMs ?? 0) - this.#retentionMs
+    const { time = Infinity, delayMs = 0 } = this.#node ?? {}
+    // After a later record, an unordered stream can still deliver any that its writers have.
+    const reached = Math.min(this.#joinedBefore.time - 1, time, this.#task.writersTime())
+    return reached - delayMs - this.#retentionMs
   }
 
   /** Runs in the `init` of the join. */

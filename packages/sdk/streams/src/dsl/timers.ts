@@ -28,6 +28,10 @@ export interface TimerContext<K, V>
    */
   postpone(record: StreamRecord): void
   countLate(timestamp: number): void
+  /** Whether a timestamp is ahead of the clock, so that it does not advance time. */
+  isEarly(timestamp: number): boolean
+  /** For a timestamp that time has reached, although it had not when its record was read. */
+  advanceStreamTime(timestamp: number): void
   /** Forwards a record in a step of its own, so that its failure leaves the state as it is. */
   release(record: StreamRecord<K, V>): void
 }
@@ -54,6 +58,8 @@ export interface TimerOptions<K, V> {
   readonly name: string
   readonly stores: readonly StoreDefinition[]
   readonly graceMs: number
+  /** Whether timers fire without waiting for the records that operators upstream delay. */
+  readonly ignoresDelay?: boolean
   /** How much later than its timer the timestamp of a result is. Undefined without timers. */
   readonly resultTimeMs: number | undefined
   /**
@@ -105,7 +111,8 @@ function withTimers<K, V, K2, V2, Cursor>(
   options: TimerOptions<K2, V2>,
   input: Record<keyof Serdes, Serde<unknown>>,
 ): Processor<K, V> {
-  const { name, graceMs } = options
+  const { name } = options
+  const graceMs = options.graceMs - (options.ignoresDelay ? (context.time?.delayMs ?? 0) : 0)
   const { runner } = context.task
   const store = context.typedStore<Binary, Binary>(`${name}-timers`)
   const timers = new TimerQueue(store, context)
@@ -120,6 +127,10 @@ function withTimers<K, V, K2, V2, Cursor>(
     schedule: (schedule, punctuator) => context.schedule(schedule, punctuator),
     get watermark() {
       return context.watermark
+    },
+    isEarly: (timestamp) => context.task.futureLimit.isEarly(timestamp),
+    advanceStreamTime(timestamp) {
+      context.task.streamTime = Math.max(context.task.streamTime, timestamp)
     },
     get closeTime() {
       return time.now - graceMs
@@ -216,6 +227,33 @@ export function inTimeOrder<K, V, K2, V2>(
       onPostponed: (record) => processor.process(record),
     }
   }
+}
+
+/**
+ * Restores the order of a stream from an unordered input: a record waits until the time that is
+ * held for the writers reaches it. No record is late, and none waits for a later one.
+ */
+export function sortedByTime<K, V>(
+  stream: KStream<K, V>,
+  options: Pick<TimerOptions<K, V>, 'name' | 'keySerde' | 'valueSerde'>,
+): KStream<K, V> {
+  const supplier: TimerSupplier<K, V, K, V> = (context) => {
+    const onPostponed = (record: StreamRecord<K, V>) => {
+      context.advanceStreamTime(record.timestamp)
+      context.forward(record)
+    }
+    return {
+      process(record) {
+        if (record.timestamp < context.closeTime) onPostponed(record)
+        else if (context.isEarly(record.timestamp)) context.forward(record)
+        else context.postpone(record)
+        return undefined
+      },
+      onPostponed,
+    }
+  }
+  const timing = { graceMs: -1, resultTimeMs: 0, ignoresDelay: true }
+  return processWithTimers(stream, supplier, { ...options, ...timing, stores: [], input: options })
 }
 
 type Clock = Pick<OperatorTime, 'now' | 'observe' | 'holdResults' | 'markReleased'>

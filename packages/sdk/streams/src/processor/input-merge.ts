@@ -1,3 +1,4 @@
+import type { TimePlan } from '../topology/time-plan.ts'
 import type { AwaitedResults } from './awaited-results.ts'
 import type { ChannelRecord } from './channel.ts'
 import { type Head, Idleness, type Input } from './input.ts'
@@ -51,6 +52,8 @@ export class InputMerge {
   readonly #entries: readonly Entry[]
   readonly #idleness: Idleness
   readonly #options: TaskOptions
+  /** `writerHold`, or one that holds only the histories of joins, so that no record waits. */
+  readonly #hold: WriterHold | undefined
   readonly #results: AwaitedResults | undefined
   /** Since when no input has had a record, on the monotonic clock. */
   #emptySince: number | undefined
@@ -119,15 +122,17 @@ export class InputMerge {
       )
       for (const table of plan?.awaitedTables.get(entry.input.topic) ?? []) {
         const other = entries.find(({ input }) => input.topic === table.topic)
-        const followsClock = options.idleWatermarkLagMs !== undefined
-        if (other !== undefined) entry.gates.push(new TableGate(other, table, followsClock))
+        const isHeld = this.#isHeld(entry.input.topic, plan)
+        if (other !== undefined) entry.gates.push(new TableGate(other, table, scope, isHeld))
       }
     }
     this.inputs = entries.map(({ input }) => input)
-    this.writerHold =
-      plan?.closesWindows && options.upstream
-        ? new WriterHold(this.inputs, idleness, options)
-        : undefined
+    const needsHold = plan?.usesWatermarks || entries.some(({ gates }) => gates.length > 0)
+    if (needsHold && options.upstream) {
+      this.#hold = new WriterHold(this.inputs, this.layout, idleness, options)
+      scope.writersTime = this.#hold.limit
+    }
+    this.writerHold = plan?.usesWatermarks ? this.#hold : undefined
     this.#entries = entries
     this.#idleness = idleness
     this.#options = options
@@ -162,7 +167,7 @@ export class InputMerge {
   /** Takes the earliest record, unless an earlier one may still arrive. */
   next(): Step | undefined {
     this.#idleness.wakeAt = Infinity
-    if (this.writerHold?.update()) return progressStep
+    if (this.#hold?.update()) return progressStep
     let isEmpty = true
     for (const entry of this.#entries) {
       const head = entry.input.peek()
@@ -202,6 +207,12 @@ export class InputMerge {
     if (!(input instanceof SourceInput)) return
     input.revertTime()
     for (const entry of waitsFor) entry.input.time = entry.timeBefore
+  }
+
+  /** Whether the channels of a topic have the time of a `WriterHold`. */
+  #isHeld(topic: string, plan: TimePlan | undefined): boolean {
+    const inputs = plan?.usesWatermarks ? this.layout.inputsBefore(topic) : []
+    return inputs.some((input) => input !== topic && plan?.unorderedTopics.has(input))
   }
 
   #mayTake(entry: Entry, head: Head): boolean {

@@ -50,6 +50,14 @@ export interface FetchProgress {
   readonly isCaughtUp: boolean
 }
 
+/** A partition that an upstream application reads. */
+export interface WriterInput {
+  /** The event time that the application has processed in it. */
+  readonly time: number
+  /** When that time was last found to have risen, on the monotonic clock. */
+  readonly advancedAt: number
+}
+
 /** The moment as of which the end offsets of a topic are complete. */
 export interface Lookup {
   /** On the monotonic clock. Every record that was written earlier is below the offsets. */
@@ -60,6 +68,7 @@ export interface Lookup {
   readonly heldTime?: number
   /** The same for the results of records that were ahead of the clock, for which none waits. */
   readonly clockLimit?: number
+  readonly writerInputs?: readonly WriterInput[]
   /** The event time before which an upstream application may have skipped versions of a table. */
   readonly versionsSince?: number
   /** Whether a later lookup is waiting for upstream applications. */
@@ -86,6 +95,13 @@ export interface UpstreamApplication {
    * or one without `ordering`. Windows then stay open until all writers have caught up.
    */
   readonly isUnordered?: boolean | undefined
+  /**
+   * The input topics whose event time its output has. If that is unordered, windows also wait for
+   * each of their partitions that is still advancing.
+   *
+   * @internal
+   */
+  readonly streamTopics?: readonly string[] | undefined
   /**
    * Whether it computes the versions of a table that is joined by event time. For as long as it had
    * no `ordering`, it has skipped some, so a record of that time joins only the latest or is late.

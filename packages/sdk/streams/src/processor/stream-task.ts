@@ -373,6 +373,9 @@ export class StreamTask {
     const { streamTime, wallClock } = scope.punctuations
     const punctuation = streamTime.takeDue(scope.streamTime) ?? wallClock.takeDue(now)
     if (punctuation !== undefined) return punctuation
+    // A join waits only until the input of its table has been taken.
+    const tick = this.#graph.hasTimedTable ? this.#nextTick() : undefined
+    if (tick !== undefined) return tick
     const step = this.#graph.merge.next()
     if (step === undefined || step === progressStep) return step
     if (!this.#graph.hasBypass) return this.#begin(step)

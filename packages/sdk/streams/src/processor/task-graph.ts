@@ -20,6 +20,8 @@ export class TaskGraph {
   readonly progressWriters: ProgressWriter[] = []
   /** Whether some records go around an operator that holds time, and then meet its results. */
   readonly hasBypass: boolean
+  /** Whether time releases the updates of a table that runs ahead of the streams. */
+  readonly hasTimedTable: boolean
   readonly #scope: TaskScope
   readonly #prefilter: Prefilter
   readonly #awaited: AwaitedResults | undefined
@@ -40,6 +42,10 @@ export class TaskGraph {
     this.merge = new InputMerge(scope, sources, this.#prefilter, this.#awaited)
     for (const node of nodes) this.#instantiate(node)
     this.hasBypass = this.#contexts.values().some(({ time }) => time?.bypassesHold)
+    this.hasTimedTable = nodes.some(
+      (node) =>
+        node.kind === 'processor' && node.timing.order === 'events' && this.#isDetached(node),
+    )
     this.merge.advancesIdleInputs = this.hasBypass
     for (const { topic } of this.merge.inputs) {
       watermarks.checkChannels(topic, this.merge.layout.countOf(topic))
@@ -71,7 +77,8 @@ export class TaskGraph {
       context.time = new NodeTime(inputs, parents, timing)
     }
     const { writerHold } = this.merge
-    if (node.kind === 'source' && writerHold) context.time?.holdForJobs(writerHold.limit)
+    if (node.kind === 'source' && writerHold && !this.#isDetached(node))
+      context.time?.holdForJobs(writerHold.limit)
     if (node.kind === 'source') return
     let receive: Receiver
     if (node.kind === 'sink') {
@@ -111,6 +118,11 @@ export class TaskGraph {
     })
     if (writer !== undefined) this.progressWriters.push(writer)
     return writer
+  }
+
+  #isDetached({ name }: TopologyNode): boolean {
+    const { time } = this.#scope.options.subtopology
+    return time?.nodes.get(name)?.topics.some((topic) => time.detachedTopics.has(topic)) === true
   }
 
   get #sinkTimes(): NodeTime[] {

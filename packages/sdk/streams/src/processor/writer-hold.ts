@@ -1,5 +1,6 @@
 import type { Idleness, Input } from './input.ts'
 import type { TaskOptions } from './ports.ts'
+import type { ChannelLayout } from './progress.ts'
 
 const minIntervalMs = 100
 
@@ -11,9 +12,9 @@ interface Sample {
 
 interface Round extends Sample {
   /** From when on a lookup counts, on the monotonic clock. */
-  readonly dueAt: number
+  dueAt: number
   /** What the task must read, once the writers have caught up, and the time that it then has. */
-  goal?: { readonly offsets: ReadonlyMap<Input, bigint>; readonly time: number }
+  goal?: { readonly offsets: ReadonlyMap<Input, bigint>; readonly time: number } | undefined
 }
 
 /**
@@ -23,6 +24,9 @@ interface Round extends Sample {
  */
 export class WriterHold {
   readonly #inputs: readonly Input[]
+  /** The inputs that are not detached. The time of a table says nothing about that of a stream. */
+  readonly #streams: readonly Input[]
+  readonly #layout: ChannelLayout
   readonly #idleness: Idleness
   readonly #options: TaskOptions
   /** The inputs that have an unordered writer. They change when applications come and go. */
@@ -31,14 +35,23 @@ export class WriterHold {
   #released: Sample = { time: -1, positions: new Map() }
   #round: Round | undefined
 
-  constructor(inputs: readonly Input[], idleness: Idleness, options: TaskOptions) {
+  constructor(
+    inputs: readonly Input[],
+    layout: ChannelLayout,
+    idleness: Idleness,
+    options: TaskOptions,
+  ) {
     this.#inputs = inputs
+    this.#streams = inputs.filter(
+      ({ topic }) => !options.subtopology.time?.detachedTopics.has(topic),
+    )
+    this.#layout = layout
     this.#idleness = idleness
     this.#options = options
     this.#findUnordered(options.clock.monotonic())
   }
 
-  /** The time that no node of the task may exceed. */
+  /** The time up to which the task has read what the writers are going to write. */
   readonly limit = (): number => (this.#unordered.length === 0 ? Infinity : this.#released.time)
 
   get isHolding(): boolean {
@@ -57,37 +70,46 @@ export class WriterHold {
     if (now >= this.#checkedAt + minIntervalMs) this.#findUnordered(now)
     if (!this.isHolding) return this.limit() > before
     // The sources of the writers get as long to deliver as an idle partition does.
+    const dueAt = now + Math.max(timeoutMs, minIntervalMs)
     this.#round ??= {
       time: this.#mergedTime,
       positions: new Map(this.#inputs.map((input) => [input, input.position])),
-      dueAt: now + Math.max(timeoutMs, minIntervalMs),
+      dueAt,
     }
     const round = this.#round
     const goal = round.goal ?? this.#findGoal(round, now)
     if (goal === undefined) return false
     round.goal = goal
     for (const [input, offset] of goal.offsets) if (input.position < offset) return false
-    const positions = goal.time < round.time ? this.#released.positions : round.positions
+    const isComplete = goal.time >= round.time
+    const { positions } = isComplete ? round : this.#released
     this.#released = { time: Math.max(goal.time, this.#released.time), positions }
-    this.#round = undefined
+    // A busy task would never complete a round whose time keeps moving.
+    this.#round = isComplete ? undefined : { ...round, dueAt, goal: undefined }
     return this.limit() > before || this.update()
   }
 
   get #mergedTime(): number {
     let time = -1
-    for (const input of this.#inputs) time = Math.max(time, input.time)
+    for (const input of this.#streams) time = Math.max(time, input.time)
     return time
   }
 
   /** The order of a table does not matter: a join waits for its backlog. */
   #findUnordered(now: number): void {
     const { subtopology, upstream } = this.#options
+    const { time: plan } = subtopology
+    const isUnordered = (topic: string) =>
+      plan?.unorderedTopics.has(topic) || upstream?.(topic).some((it) => it.isUnordered)
+    // Where operators are held, the channels of a repartition topic have the held time already.
+    const isHeld = (topic: string) =>
+      plan?.usesWatermarks && subtopology.repartitionTopics.includes(topic)
     this.#checkedAt = now
-    this.#unordered = this.#inputs.filter(
+    this.#unordered = this.#streams.filter(
       ({ topic }) =>
-        !subtopology.repartitionTopics.includes(topic) &&
-        !subtopology.time?.tableTopics.has(topic) &&
-        upstream?.(topic).some(({ isUnordered }) => isUnordered),
+        !isHeld(topic) &&
+        !plan?.tableTopics.has(topic) &&
+        this.#layout.inputsBefore(topic).some(isUnordered),
     )
   }
 
@@ -104,10 +126,19 @@ export class WriterHold {
       idleness.needsEndOffsets ||= ends === undefined || stale.some(({ isPending }) => !isPending)
       return undefined
     }
-    const { partition } = this.#options
+    const { partition, subtopology } = this.#options
+    const endOf = ({ topic }: Input) =>
+      subtopology.repartitionTopics.includes(topic)
+        ? ends.positionsOf(topic).reduce((a, b) => a + b, 0n)
+        : ends.endOf(topic, partition)
+    // The writers do not merge their inputs, so one that is still advancing can be far behind.
+    const active = lookups
+      .flatMap(({ writerInputs = [] }) => writerInputs)
+      .filter(({ advancedAt }) => advancedAt > dueAt - idleness.timeoutMs)
+    const limits = [...lookups.map((it) => it.heldTime ?? Infinity), ...active.map((it) => it.time)]
     return {
-      offsets: new Map(this.#unordered.map((it) => [it, ends.endOf(it.topic, partition)])),
-      time: Math.min(time, ...lookups.map(({ heldTime = Infinity }) => heldTime)),
+      offsets: new Map(this.#unordered.map((input) => [input, endOf(input)])),
+      time: limits.reduce((a, b) => Math.min(a, b), time),
     }
   }
 }

@@ -85,8 +85,9 @@ export class EndOffsetProbe {
       const startOf = await this.#endsOf(this.#topics)
       const heldTime = await input.upstream.drain(signal)
       if (signal.aborted) return
-      const { versionsSince, clockLimit } = input.upstream
-      input.lookup = { requestedAt, wallClockTime, heldTime, clockLimit, versionsSince, startOf }
+      const { versionsSince, clockLimit, writerInputs } = input.upstream
+      const found = { heldTime, clockLimit, versionsSince, writerInputs }
+      input.lookup = { requestedAt, wallClockTime, startOf, ...found }
     } catch (error) {
       await this.#backOff(error)
       input.lookup = previous

@@ -2,8 +2,9 @@
 import { sleep } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import type { UpstreamApplication } from '../processor/ports.ts'
+import type { UpstreamApplication, WriterInput } from '../processor/ports.ts'
 import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
+import { WriterInputs } from '../processor/writer-inputs.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import { readManifest, repartitionContent } from './manifest.ts'
@@ -43,8 +44,10 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
 export class Upstream {
   /** The `versionsSince` of a `Lookup`, as of the last `drain`. */
   versionsSince = -1
-  /** Likewise its `clockLimit`. */
+  /** Likewise its `clockLimit` and `writerInputs`. */
   clockLimit = Infinity
+  writerInputs: readonly WriterInput[] = []
+  readonly #inputs = new WriterInputs()
   readonly #probe: ApplicationProbe
   readonly #applications: () => readonly UpstreamApplication[]
   readonly #config: Pick<StreamsConfig, 'clock' | 'logger'>
@@ -84,12 +87,13 @@ export class Upstream {
       }
       return commits
     }
-    let commits = await readCommits()
+    const first = await readCommits()
+    let commits = first
     for (let round = 0; ; round++) {
       // The ends are read after the commits, so that equal offsets prove that nothing is in flight.
       const { ends, depth } = await this.#ends(commits)
       let behind = laggards(commits, ends)
-      if (behind.length === 0 || round >= depth) return heldTime
+      if (behind.length === 0 || round >= depth) break
       while (behind.length > 0) {
         await sleep(clock, pollIntervalMs, signal)
         if (signal.aborted) return heldTime
@@ -100,6 +104,12 @@ export class Upstream {
         logger.warn('streams-waiting-for-upstream', { applicationIds: behind })
       }
     }
+    this.writerInputs = this.#inputs.update(
+      this.#applications(),
+      [first, commits],
+      clock.monotonic(),
+    )
+    return heldTime
   }
 
   async #commits(): Promise<Map<string, readonly CommittedOffset[]>> {

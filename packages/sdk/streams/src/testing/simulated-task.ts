@@ -1,6 +1,7 @@
 import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
+import { WriterInputs } from '../processor/writer-inputs.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
@@ -28,6 +29,7 @@ export class SimulatedTask {
   #committedMetrics: Partial<TaskMetrics> = {}
   #transaction = new Transaction()
   readonly #lookups = new Map<string, Lookup>()
+  readonly #writerInputs = new Map<string, WriterInputs>()
 
   constructor(topics: SimulatedTopics, options: SimulatedTaskOptions) {
     this.#topics = topics
@@ -78,6 +80,7 @@ export class SimulatedTask {
           ...now,
           heldTime,
           clockLimit: Math.min(...commits.map(({ metadata }) => clockLimitOf(metadata))),
+          writerInputs: this.#writerInputsOf(topic, feeders),
           versionsSince: Math.max(-1, ...versions),
           startOf,
         })
@@ -150,6 +153,15 @@ export class SimulatedTask {
     for (const topic of topics) {
       this.#fetch(topic, this.#committed.find((at) => at.topic === topic)?.offset ?? 0n, 0)
     }
+  }
+
+  #writerInputsOf(topic: string, feeders: readonly SimulatedTask[]) {
+    const { upstream, clock } = this.options
+    const inputs = this.#writerInputs.get(topic) ?? new WriterInputs()
+    this.#writerInputs.set(topic, inputs)
+    const byId = Map.groupBy(feeders, ({ options }) => options.subtopology.applicationId)
+    const commits = new Map([...byId].map(([id, all]) => [id, all.flatMap((it) => it.#committed)]))
+    return inputs.update(upstream?.(topic) ?? [], [commits, commits], clock.monotonic())
   }
 
   #fetch(topic: string, from: bigint, maxRecords: number): boolean {

@@ -105,6 +105,11 @@ export class TaskSimulator implements Disposable {
     this.#deploy()
   }
 
+  /** The wall clock, in epoch milliseconds. */
+  get now(): number {
+    return this.#now
+  }
+
   /** The totals of the committed work of all tasks. */
   get metrics(): TaskMetrics {
     const totals: Record<string, number> = {}
@@ -179,7 +184,8 @@ export class TaskSimulator implements Disposable {
       if (await this.#runFairly()) continue
       const waiting = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
       // Time that follows the wall clock is always held a little.
-      if (waiting.length > 0 || holds++ < 4 * this.#plans.length)
+      const { idleWatermarkLagMs: lagMs } = this.#options
+      if (waiting.length > 0 || lagMs === undefined || holds++ < 4 * this.#plans.length)
         waiting.push(...this.#tasks.filter(({ task }) => task.awaitsWriters))
       if (waiting.length === 0) return
       if (++stalls > maxStalls) {
@@ -190,7 +196,6 @@ export class TaskSimulator implements Disposable {
       repeats = work === lastWork ? repeats + (delayMs < Infinity ? 1 : 4) : 0
       lastWork = work
       const isStuck = repeats > maxRepeats
-      const { idleWatermarkLagMs: lagMs } = this.#options
       if (maySuspend && isStuck && lagMs !== undefined) return
       await tick()
       const awaitsClock = !maySuspend && (isStuck || delayMs === Infinity)
@@ -309,7 +314,11 @@ export class TaskSimulator implements Disposable {
       const own = all.filter((it) => it.applicationId === applicationId)
       const writesVersions =
         own.some((it) => it.sinkTopics.includes(topic)) && own.some((it) => it.stores.length > 0)
-      return { applicationId, inputTopics, isUnordered, writesVersions }
+      const streamTopics = own
+        .flatMap(({ nodes }) => nodes)
+        .flatMap((it) => (it.kind === 'source' && !it.hasPriority ? it.topics : []))
+        .filter((name) => inputTopics.includes(name))
+      return { applicationId, inputTopics, streamTopics, isUnordered, writesVersions }
     })
   }
 

@@ -38,6 +38,8 @@ export interface SourceOptions<K = unknown, V = unknown> {
   readonly isComputed?: boolean | undefined
   /** @internal */
   readonly estimatesDeletions?: boolean | undefined
+  /** @internal */
+  readonly isUnordered?: boolean | undefined
 }
 
 /** Returns the partition of a record, from 0 to `partitionCount - 1`. */

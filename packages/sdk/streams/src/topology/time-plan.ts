@@ -50,6 +50,10 @@ export interface TimePlan {
   readonly reachesAllWriters: boolean
   /** Whether the application has an operator for which a small disorder can make a record late. */
   readonly closesWindows: boolean
+  /** Whether the application has an operator that acts on its watermark, or a delayed source. */
+  readonly usesWatermarks: boolean
+  /** The topics whose sources declare that they are unordered. */
+  readonly unorderedTopics: ReadonlySet<string>
 }
 
 type Nodes = readonly TopologyNode[]
@@ -212,6 +216,17 @@ function lookupWaitsOf(
   return { waitsFor, awaitedTables, detachedTopics: new Set(peers.keys()) }
 }
 
+function needsOf(nodes: Nodes) {
+  const unordered = nodes.filter((node) => node.kind === 'source' && node.isUnordered)
+  return {
+    closesWindows: nodes.some(
+      (node) => node.kind === 'processor' && needsOrder(node) && node.timing.order !== 'lookup',
+    ),
+    usesWatermarks: nodes.some((node) => timingOf(node).order === 'events' || ownDelayOf(node) > 0),
+    unorderedTopics: new Set(unordered.flatMap(topicsOf)),
+  }
+}
+
 /** Returns a plan for each sub-topology that has an order-sensitive operator, or that feeds one. */
 export function planTime(
   subtopologies: readonly Nodes[],
@@ -270,12 +285,10 @@ export function planTime(
       .map(timingAt)
       .every((sink) => sink.hasWatermark || sink.followsInputs),
   )
-  const closesWindows = flow.nodes.some(
-    (node) => node.kind === 'processor' && needsOrder(node) && node.timing.order !== 'lookup',
-  )
+  const needs = needsOf(flow.nodes)
   return subtopologies.map((group) => {
     if (!ordered.has(group)) return undefined
     const nodes = new Map(group.map((node) => [node.name, timingAt(node)]))
-    return { ...waits, nodes, tableTopics, writers, reachesAllWriters, closesWindows }
+    return { ...waits, ...needs, nodes, tableTopics, writers, reachesAllWriters }
   })
 }

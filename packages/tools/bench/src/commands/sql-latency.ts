@@ -30,7 +30,10 @@ const queries = {
   join,
   repartition: 'SELECT * FROM orders PARTITION BY item',
   both: `${join} PARTITION BY o.item`,
+  chain: join.replace('orders', 'moved'),
 }
+/** The first query of the chain. */
+const mover = `CREATE STREAM moved AS ${queries.repartition};`
 const keyCount = 8
 /** Longer than the idle timeout, so that each row follows a lull. */
 const pauseMs = 1500
@@ -54,6 +57,7 @@ command.action(async (options) => {
       server,
       `CREATE STREAM orders (customer STRING KEY, item STRING) ${declare(orders)};
       CREATE TABLE customers (id STRING PRIMARY KEY, name STRING) ${declare(customers)};
+      ${query === 'chain' ? mover : ''}
       CREATE STREAM results ${declare(query)} AS ${select};`,
     )
     for (let id = 0; id < keyCount; id++)
@@ -71,7 +75,10 @@ command.action(async (options) => {
     await results.return(undefined)
     // The first row also waits for the query to start.
     rows.push({ query, samples: samples.slice(1) })
-    await executeSql(server, 'DROP STREAM results; DROP STREAM orders; DROP TABLE customers;')
+    await executeSql(
+      server,
+      'DROP STREAM results; DROP STREAM IF EXISTS moved; DROP STREAM orders; DROP TABLE customers;',
+    )
   }
   await printRows(view, rows, options)
 })

@@ -1,5 +1,10 @@
 import type { PersistentQuery } from '../../catalog/catalog.ts'
-import { isUnordered, tableWritersOf, upstreamOf } from '../../catalog/lineage.ts'
+import {
+  queriesBefore,
+  tableWritersOf,
+  unorderedTopicsOf,
+  upstreamOf,
+} from '../../catalog/lineage.ts'
 import type { CommandLog } from './command-log.ts'
 import type { Upstream } from './hosted-queries.ts'
 import { QueryRunner, type RunnerDependencies } from './query-runner.ts'
@@ -30,10 +35,14 @@ export class PersistentQueries implements AsyncDisposable {
   upstreamOf(query: Pick<PersistentQuery, 'id' | 'sources' | 'versionedTopics'>): Upstream {
     const { catalog, applications } = this.#log
     const versionWriters = tableWritersOf(catalog, query.versionedTopics)
-    return query.sources.map(({ topic }) => {
-      const order = { isUnordered: isUnordered(catalog, topic) }
+    const unordered = unorderedTopicsOf(catalog)
+    return query.sources.map(({ topic, kind }) => {
+      const timed = queriesBefore(catalog, kind === 'STREAM' ? [topic] : [], 'STREAM')
       const writers = upstreamOf(catalog, query.id, topic).map((other) => ({
-        ...order,
+        isUnordered: unordered.has(topic),
+        streamTopics: other.sources.flatMap((it) =>
+          timed.has(other) && it.kind === 'STREAM' ? it.topic : [],
+        ),
         applicationId: applications.get(other.id) as string,
         inputTopics: other.sources.map((source) => source.topic),
         writesVersions: versionWriters.has(other),
