@@ -9,12 +9,14 @@ import { SerialQueue } from '@naru/async'
 import type { RawConfig } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-iceberg'
-import { parseJson, type Value } from '@naru/data'
+import { type DataSchema, parseJson, type Value } from '@naru/data'
+import { tableVersionHeader } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { isExtended } from '../support/run-length.ts'
 import { checkSinkContract } from './contract.ts'
-import { fromPyPi } from './servers/install.ts'
+import { fromMaven, fromPyPi } from './servers/install.ts'
 import { startSeaweedFs } from './servers/seaweedfs.ts'
+import { smallJvm } from './servers/server.ts'
 
 const [icebergSink] = connectors
 const resources = new AsyncDisposableStack()
@@ -22,14 +24,17 @@ const createProps = 'iceberg.tables.auto-create-props.'
 
 let server: Awaited<ReturnType<typeof startSeaweedFs>>
 let config: RawConfig
-let pyiceberg: (...call: unknown[]) => Promise<ReturnType<typeof JSON.parse>>
+let properties: Record<string, string>
+let pyiceberg: Peer
+
+type Peer = (...call: unknown[]) => Promise<ReturnType<typeof JSON.parse>>
 
 beforeAll(async () => {
   const installing = fromPyPi('pyiceberg==0.12.0', 'pyiceberg-core==0.11.0', 'pyarrow==27.0.0')
   installing.catch(() => {})
   server = resources.use(await startSeaweedFs())
   await server.createBuckets()
-  const properties = {
+  properties = {
     uri: await startGateway(server.catalogUrl),
     prefix: 'lake',
     's3.endpoint': server.url,
@@ -40,7 +45,7 @@ beforeAll(async () => {
   config = Object.fromEntries(
     Object.entries(properties).map(([name, value]) => [`iceberg.catalog.${name}`, value]),
   )
-  pyiceberg = startPyIceberg(await installing, properties)
+  pyiceberg = startPeer(await installing, [join(import.meta.dirname, 'pyiceberg-peer.py')])
 })
 
 afterAll(() => resources.disposeAsync())
@@ -75,9 +80,20 @@ async function startGateway(target: string): Promise<string> {
   return `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`
 }
 
-function startPyIceberg(python: string, properties: object): typeof pyiceberg {
-  const script = join(import.meta.dirname, 'pyiceberg-peer.py')
-  const child = spawn(python, [script, JSON.stringify(properties)], {
+async function startJava(): Promise<Peer> {
+  const jars = await fromMaven(
+    ...['core', 'data', 'parquet', 'aws', 'aws-bundle'].map(
+      (name) => `org.apache.iceberg:iceberg-${name}:1.9.2`,
+    ),
+    'org.apache.parquet:parquet-avro:1.15.2',
+    ...['api', 'runtime'].map((name) => `org.apache.hadoop:hadoop-client-${name}:3.4.1`),
+  )
+  const source = join(import.meta.dirname, 'IcebergPeer.java')
+  return startPeer('java', [...smallJvm, '-cp', `${jars}/*`, source])
+}
+
+function startPeer(command: string, args: readonly string[]): Peer {
+  const child = spawn(command, [...args, JSON.stringify(properties)], {
     stdio: ['pipe', 'pipe', 'inherit'],
     env: { ...process.env, no_proxy: '*', AWS_EC2_METADATA_DISABLED: 'true' },
   })
@@ -272,3 +288,84 @@ it("keeps another engine's imported files, deletes and specs through merges and 
   await put([11, 12], { n: 2 ** 40 })
   expect(idsOf(await pyiceberg('scan', table, 'id > 7'))).toEqual([9, 10, 11, 12])
 })
+
+/** Changes a table in every way. All peers read each step, and the first compacts it. */
+async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
+  const sink = resources.use(
+    new SinkDriver(icebergSink, {
+      ...config,
+      'iceberg.tables': table,
+      'iceberg.tables.upsert-mode-enabled': 'true',
+      'iceberg.tables.auto-create-enabled': 'true',
+      'iceberg.tables.evolve-schema-enabled': 'true',
+      'iceberg.tables.default-partition-by': 'region',
+      'iceberg.control.commit.interval-ms': '0',
+    }),
+  )
+  const [int, string] = [{ type: 'int32' }, { type: 'string' }] as const
+  const columns: Record<string, DataSchema> = {
+    id: int,
+    region: string,
+    tags: { type: 'array', items: string },
+  }
+  const version = { table: 't', version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
+  const model = new Map<number, Record<string, Value>>()
+  /** A number deletes its row. A row that lacks `tags` has them as unchanged TOAST values. */
+  async function change(...changes: (number | ({ id: number } & Record<string, Value>))[]) {
+    const fields = Object.entries(columns).map(([name, schema]) => ({ name, schema }))
+    const records = changes.map((row) => {
+      const id = typeof row === 'number' ? row : row.id
+      const key = { schema: null, value: { id } }
+      const headers = [tableVersionHeader(version)]
+      if (typeof row === 'number') model.delete(id)
+      else model.set(id, { ...model.get(id), ...row })
+      const toast = { tags: ['__debezium_unavailable_value'] }
+      const schema = { type: 'struct', fields } as const
+      const value = typeof row === 'number' ? null : { ...toast, ...row }
+      return { topic: table, key, value: { schema: value && schema, value }, headers }
+    })
+    await sink.put(records)
+    const expected = [...model].sort(([a], [b]) => a - b).map(([, row]) => row)
+    for (const peer of peers) expect((await peer('scan', table)).rows.sort(byId)).toEqual(expected)
+  }
+  const rowOf = (id: number) => ({ id, region: `r${id % 2}`, tags: [`t${id}`] })
+  await change(...range(0, 20).map(rowOf))
+  await change(0, { id: 1, region: 'moved' })
+  await change(2, { id: 3, region: 'r1' })
+  await peers[0]('maintain', table)
+  await change(4, { id: 5, region: 'r0' })
+  version.version++
+  columns['added'] = { ...int, default: 7 }
+  for (const row of model.values()) row['added'] = 7
+  await change({ id: 6, region: 'r0', added: 8 })
+  version.version++
+  delete columns['added']
+  for (const row of model.values()) delete row['added']
+  await change(7, rowOf(8))
+  version.cleared = ++version.version
+  model.clear()
+  await change(...range(10, 30).map(rowOf))
+  await change(10)
+  return change
+}
+
+it('PyIceberg reads a mirror after upserts, deletes, DDL and its own compaction', async () => {
+  await checkMirror('db.mirror', [pyiceberg])
+})
+
+it.runIf(isExtended)(
+  "Iceberg's Java library reads a mirror, and its compaction cannot undo a delete",
+  async () => {
+    const table = 'db.java'
+    const java = await startJava()
+    const change = await checkMirror(table, [java, pyiceberg])
+    await java('start_compaction', table)
+    await change(11)
+    expect(await java('commit_compaction', table)).toBe(false)
+    await java('start_compaction', table)
+    await change({ id: 99, region: 'r0', tags: [] })
+    expect(await java('commit_compaction', table)).toBe(true)
+    await java('maintain', table)
+    await change(12, { id: 13, region: 'r0' })
+  },
+)

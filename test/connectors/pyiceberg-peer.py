@@ -51,6 +51,14 @@ def delete(name, row_filter):
     catalog.load_table(name).delete(row_filter)
 
 
+def maintain(name):
+    """Rewrites all rows, and expires the earlier snapshots."""
+    table = catalog.load_table(name)
+    table.overwrite(table.scan().to_arrow())
+    earlier = [each.snapshot_id for each in table.snapshots() if each != table.current_snapshot()]
+    table.maintenance.expire_snapshots().by_ids(earlier).commit()
+
+
 class DeleteManifestWriter(m.ManifestWriterV2):
     def content(self):
         return m.ManifestContent.DELETES
