@@ -33,8 +33,8 @@ export interface ReadOptions {
 const smallFileBytes = 1 << 20
 const footerBytes = 64 << 10
 /** What is decoded at once. The row groups of other engines are far larger. */
-const maxBatchBytes = 16 << 20
-const maxBatchValues = 600_000
+const maxBatchBytes = 8 << 20
+const maxBatchValues = 150_000
 
 const parsers = { timestampFromNanoseconds: (nanos: bigint) => nanos }
 
@@ -72,7 +72,8 @@ export async function* readRows(
       const rowEnd = Math.min(rowStart + step, groupEnd)
       if (!isNeeded(rowStart, rowEnd)) continue
       const range = { file: chunks, rowStart, rowEnd, compressors: parquetDecompressors }
-      const decoded = await parquetReadObjects({ ...options, ...range })
+      // Without an offset index, the library decodes all pages of a nested column for each batch.
+      const decoded = await parquetReadObjects({ ...options, ...range, useOffsetIndex: true })
       if (decoded.length !== rowEnd - rowStart)
         throw new ConnectError(`The file ${file.file_path} lacks rows after position ${rowStart}`)
       yield { start: rowStart, rows: decoded.map(project) }

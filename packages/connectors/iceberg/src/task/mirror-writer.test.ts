@@ -102,6 +102,22 @@ describe('rows', () => {
     expect(await harness.catalog.dataFilesOf('db.t')).toMatchObject([{ partition: { v: 'b' } }])
   })
 
+  it('are read exactly from a row group that takes several batches', async () => {
+    const harness = new MirrorHarness()
+    const origin = { columns: { id: int, v: text, list: { type: 'array', items: int } } } as const
+    const rowOf = (id: number) => ({
+      id,
+      v: `${id}`,
+      list: Array(id % 7 === 0 ? 0 : 2000).fill(id),
+    })
+    const rows = Array.from({ length: 100 }, (_, id) => rowOf(id))
+    for (const row of rows) harness.emit(origin, 'c', row)
+    await harness.drain()
+    harness.emit(origin, 'u', { id: 90, v: undefined, list: undefined })
+    await harness.drain()
+    expect(JSON.stringify(await harness.rows())).toBe(JSON.stringify(rows))
+  })
+
   it("keep the values for Debezium's placeholder, which a changed key must not have", async () => {
     const harness = await filled(1, {}, plain)
     for (const id of [1, 2]) harness.emit(plain, 'u', { id, v: '__debezium_unavailable_value' })
