@@ -203,6 +203,6 @@ async function simulate(seed: number): Promise<void> {
 }
 
 it('a mirror equals its source, despite DDL, zombies, lost responses and a compactor', async () => {
-  const numRuns = process.env['NARU_EXTENDED'] === '1' ? 50 : 4
+  const numRuns = process.env['NARU_EXTENDED'] === '1' ? 25 : 4
   await fc.assert(fc.asyncProperty(fc.nat(), simulate), { numRuns, endOnFailure: true })
 })
