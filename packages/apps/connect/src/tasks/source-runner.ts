@@ -12,6 +12,7 @@ import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
 import { topicReader } from './topic-reader.ts'
 import { createTopicIfAbsent, PartitionCheck } from './topics.ts'
+import { encodeWritable, isCompactedTopic, type TruncationContext } from './truncations.ts'
 import { settlesWithin } from './waiting.ts'
 
 type SourceRun = TaskRun<SourcePlan>
@@ -142,7 +143,13 @@ class SourceRunner {
 
   /** Resolves when the source is exhausted. Rejects on a failure, and when the task must stop. */
   async #forward(batches: AsyncIterator<SourceBatch>): Promise<void> {
-    const { clock, signal } = this.#run
+    const { client, clock, plan, signal } = this.#run
+    const encoder: TruncationContext = {
+      encode: (records) => this.#pipeline.encode(records),
+      isCompacted: (topic) =>
+        isCompactedTopic(client, topic, plan.topicCreation.settingsOf?.(topic)),
+      drop: (subject, reason) => this.#errors.drop(subject, reason),
+    }
     for (let isCommitDue = false; ; ) {
       // The connector reads its next batch during a commit.
       const next = abortable(batches.next(), signal)
@@ -159,7 +166,7 @@ class SourceRunner {
       if (done) return
       isCommitDue ||= this.#isCommitRequested
       this.#isCommitRequested = false
-      const records = await this.#pipeline.encode(batch.records)
+      const records = await encodeWritable(batch.records, encoder)
       await this.#send(records, batch)
       // A source that never waits must not starve the heartbeats or the other tasks.
       await new Promise<void>((resolve) => clock.setImmediate(resolve))
