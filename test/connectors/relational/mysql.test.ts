@@ -7,6 +7,7 @@ import { eventually } from '../../support/eventually.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
+import { migrationScenarios, mysqlMigrations } from './migration-scenarios.ts'
 import { binlogScenarios } from './mysql-binlog.ts'
 import { mysqlDialect, mysqlPolling } from './mysql-polling.ts'
 import { mysqlSignalDialect, mysqlSignals } from './mysql-signals.ts'
@@ -109,6 +110,7 @@ describe('MySqlSource', () => {
   sourceScenarios(createDatabase)
   valueScenarios(createDatabase)
   binlogScenarios(createDatabase)
+  migrationScenarios(createDatabase, mysqlMigrations)
 
   it('maps all common types alike in the snapshot and the binlog', async () => {
     await using db = await createDatabase()
@@ -196,7 +198,7 @@ describe('MySqlSource', () => {
       })
       const recovering = db.source({ 'snapshot.mode': 'when_needed' })
       recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
-      expect(summarize(await readSnapshot(recovering))).toEqual(['r1', 'r2', 'r3'])
+      expect(summarize(await readSnapshot(recovering))).toEqual(['t', 'r1', 'r2', 'r3'])
     },
   )
 

@@ -48,7 +48,7 @@ const transactions = [
 ]
 
 const variants: Record<string, Config> = {
-  default: {},
+  default: { 'skipped.operations': 't' },
   text: {
     'decimal.handling.mode': 'string',
     'binary.handling.mode': 'hex',
@@ -85,10 +85,14 @@ function comparable(key: Buffer | null, value: Buffer | null, headers: readonly 
     key: key && parseJson(key.toString()),
     event,
     headers: headers
-      .filter((header) => header.key !== '__naru.unavailable')
+      .filter((header) => !header.key.startsWith('__naru.'))
       .map((header) => `${header.key}=${header.value}`),
   }
 }
+
+/** Debezium does not reload a table after DDL. */
+const isLogged = ({ headers }: ConnectRecord) =>
+  !headers?.some(({ key }) => key === '__naru.reread')
 
 type Comparable = ReturnType<typeof comparable>
 
@@ -162,7 +166,7 @@ it('emits the same keys, values and schemas as Debezium', { timeout: 400_000 }, 
     (records.at(-1)?.event?.payload['after'] as Struct | undefined)?.['n'] === -1
   await pollUntil(isComplete)
   for (const { name, source, ours, theirs } of runs) {
-    while (!isComplete(ours)) ours.push(...(await source.read(1)).map(serialize))
+    while (!isComplete(ours)) ours.push(...(await source.read(1)).filter(isLogged).map(serialize))
     expect(ours, name).toEqual(theirs)
   }
 })

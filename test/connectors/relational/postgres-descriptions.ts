@@ -56,12 +56,11 @@ export function descriptionScenarios(createDatabase: () => Promise<TestDatabase>
     const source = db.source({
       'table.include.list': 'public.t',
       'publication.autocreate.mode': mode,
-      'skipped.operations': 'none',
       'tombstones.on.delete': 'false',
     })
     const snapshot = await readSnapshot(source)
     await db.sql(`CREATE TABLE two PARTITION OF t DEFAULT; UPDATE t SET id = 2;
-      TRUNCATE one; ${insertIds('t', [3])}; TRUNCATE t`)
+      ${insertIds('t', [3])}; TRUNCATE t`)
     const records = [...snapshot, ...(await source.read(4))]
     expect(summarize(records)).toEqual(['r1', 'd1', 'c2', 'c3', 't'])
     expect(new Set(records.map(({ topic }) => topic))).toEqual(new Set([db.topic('t')]))

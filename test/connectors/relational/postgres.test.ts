@@ -8,6 +8,7 @@ import { eventually } from '../../support/eventually.ts'
 import { startPostgres } from '../servers/postgres.ts'
 import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
+import { migrationScenarios, postgresMigrations } from './migration-scenarios.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts'
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
@@ -37,6 +38,7 @@ const slot = 'FROM pg_replication_slots WHERE slot_name = current_database()'
 describe('PostgresSource', () => {
   sourceScenarios(createDatabase)
   descriptionScenarios(createDatabase)
+  migrationScenarios(createDatabase, postgresMigrations)
 
   it.each(['SQL_ASCII', 'WIN1252'])(
     'needs valid text only in the captured columns of a %s database',
@@ -153,7 +155,7 @@ describe('PostgresSource', () => {
     await expectFailure('was recreated')
     const recovering = db.source({ 'snapshot.mode': 'when_needed' })
     recovering.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
-    expect(summarize(await readSnapshot(recovering))).toEqual(['r1'])
+    expect(summarize(await readSnapshot(recovering))).toEqual(['t', 'r1'])
   })
 
   it('fails at a change that was written while the publication did not exist', async () => {
@@ -422,10 +424,11 @@ describe('PostgresSink', () => {
       expect(await db.sql('TABLE replica')).toEqual(await db.sql('TABLE t'))
     }
     await db.sql('TRUNCATE replica')
-    await expect(sink.put(changes.slice(-1))).rejects.toThrow('The key has changed')
+    await sink.put(changes.slice(-1))
+    expect(await db.sql('TABLE replica')).toEqual(await db.sql('TABLE t'))
   })
 
-  it('copies the values that ADD COLUMN gave existing rows, or warns', async () => {
+  it('copies the values that ADD COLUMN gave existing rows', async () => {
     await using db = await createDatabase()
     await db.sql(`${table}; ${insertIds('t', [1])}`)
     const source = db.source({ 'table.include.list': 'public.t' })
@@ -441,8 +444,9 @@ describe('PostgresSink', () => {
     expect(await select('replica')).toEqual(await select('t'))
     await db.sql('ALTER TABLE t ADD u uuid DEFAULT gen_random_uuid()')
     await db.sql('UPDATE t SET b = 1 WHERE id = 2')
-    await sink.put(await source.read(1))
-    expect(warnings).toEqual(['column-not-backfilled "replica" u'])
+    await sink.put(await source.read(3))
+    expect(await select('replica')).toEqual(await select('t'))
+    expect(warnings).toEqual([])
   })
 
   it.each(['adaptive', 'connect'])('copies infinite and distant times in %s mode', async (mode) => {

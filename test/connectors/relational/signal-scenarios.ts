@@ -232,6 +232,6 @@ export function signalScenarios(
     const statement = `SELECT id FROM ${name} WHERE n IN (2, 3) ORDER BY id DESC;`
     const records = await readSnapshot(db.source({ [key]: name, [`${key}.${name}`]: statement }))
     expect(summarize(records)).toEqual(['r3', 'r2'])
-    expect(records[0]?.headers).toMatchObject([{ key: '__naru.unavailable', value: '["n"]' }])
+    expect(records[0]?.headers?.at(-1)).toMatchObject({ key: '__naru.unavailable', value: '["n"]' })
   })
 }

@@ -16,7 +16,7 @@ export function sourceScenarios(createDatabase: () => Promise<TestDatabase>): vo
   it('emits a snapshot, then inserts, updates, key changes, deletes and truncations', async () => {
     await using db = await createDatabase()
     await db.sql(`${table}; ${insertIds('t', [1, 2])}`)
-    const source = db.source({ 'skipped.operations': 'none' })
+    const source = db.source()
     const snapshot = await readSnapshot(source)
     expect(snapshot.map((record) => eventOf(record).source['snapshot'])).toEqual(['first', 'last'])
     await db.sql(`INSERT INTO t VALUES (3, 0); UPDATE t SET n = 7 WHERE id = 3;
@@ -27,7 +27,7 @@ export function sourceScenarios(createDatabase: () => Promise<TestDatabase>): vo
       topic: db.topic('t'),
       value: { value: { after: { id: 3, n: 7 } } },
     })
-    expect(records[4]?.headers).toMatchObject([{ key: '__debezium.oldkey', value: { id: 3 } }])
+    expect(records[4]?.headers?.[0]).toMatchObject({ key: '__debezium.oldkey', value: { id: 3 } })
   })
 
   it('hands over from the snapshot to the log without a gap or an overlap', async () => {

@@ -2,6 +2,7 @@ export {
   type ChangeLog,
   type ChangeSource,
   captureChanges,
+  type LogState,
   type Snapshot,
 } from './capture/capture-changes.ts'
 export {
@@ -44,6 +45,7 @@ export { adjustName } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
+export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
   isObsolete,
   lacksRows,
@@ -51,6 +53,7 @@ export {
   tableVersionHeader,
   tableVersionOf,
 } from './capture/table-version.ts'
+export type { TableUpdate, TableVersions } from './capture/table-versions.ts'
 export {
   dateType,
   parseTime,

@@ -75,7 +75,7 @@ export const keys = {
   'snapshot.mode': captureKeys['snapshot.mode'],
   'snapshot.include.collection.list': listKey('Patterns of the collections to copy. Default: all.'),
   'snapshot.fetch.size': int(0, 'Documents per response; 0 lets the server decide.'),
-  'skipped.operations': captureKeys['skipped.operations'],
+  'skipped.operations': { ...captureKeys['skipped.operations'], default: 't' },
   'tombstones.on.delete': captureKeys['tombstones.on.delete'],
   'schema.name.adjustment.mode': captureKeys['schema.name.adjustment.mode'],
   'heartbeat.interval.ms': captureKeys['heartbeat.interval.ms'],

@@ -39,7 +39,7 @@ export function addedColumns(sql: string, clauses: readonly Token[]): Map<string
   return added
 }
 
-function splitList(tokens: readonly Token[]): Token[][] {
+export function splitList(tokens: readonly Token[]): Token[][] {
   const items: Token[][] = [[]]
   for (const token of tokens) {
     if (token.key === ',' && token.depth === tokens[0]?.depth) items.push([])

@@ -23,6 +23,18 @@ export async function currentPosition(session: Session): Promise<BinlogPosition>
   })
 }
 
+/** With GTIDs, the file may be another server's, so only the end of the log can be located. */
+export async function locate(
+  session: Session,
+  position: BinlogPosition,
+): Promise<BinlogPosition | undefined> {
+  if (position.gtids === undefined) return position
+  const end = await currentPosition(session)
+  const subset = 'SELECT GTID_SUBSET(?, ?) AS isEnd'
+  const [row] = await session.query(subset, [end.gtids ?? '', position.gtids])
+  return String(row?.['isEnd']) === '1' ? end : undefined
+}
+
 /** Returns why the server cannot send everything after `position`, if it cannot. */
 export async function findMissing(
   session: Session,

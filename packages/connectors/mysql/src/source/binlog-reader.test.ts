@@ -43,7 +43,9 @@ function setUp(log: readonly object[], tables = ['t']) {
   const lookups = { catalog, laterDdl, parse, tables: { cached: () => captured } }
   const cursor = { position: { file: 'f', pos: 0 }, begin: ignore, advance: ignore }
   const metadata = { begin: ignore, end: ignore, flush: () => [] }
-  const reader = new BinlogReader(context, lookups as never, cursor as never, metadata as never)
+  const versions = { names: [], unchecked: new Set(), adopt: () => false }
+  const state = { cursor, transactions: metadata, versions }
+  const reader = new BinlogReader(context, lookups as never, state as never)
   const countErrors = async (end?: number) => {
     await Array.fromAsync(reader.read(batchOf(0, end)))
     return errors.length

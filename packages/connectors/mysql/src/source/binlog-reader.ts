@@ -1,9 +1,25 @@
 import { type ConnectRecord, DataError } from '@naru/connect-api'
-import type { EventSource, LogCursor, TransactionMetadata } from '@naru/relational'
-import type { BinlogEvent, EventHeader, RowsEvent, StatementEvent } from './binlog/events.ts'
+import {
+  type EventSource,
+  type LogCursor,
+  type LogState,
+  type TableVersion,
+  type TableVersions,
+  type TransactionMetadata,
+  tableVersionHeader,
+} from '@naru/relational'
+import type {
+  BinlogEvent,
+  EventHeader,
+  FilePosition,
+  RowsEvent,
+  StatementEvent,
+} from './binlog/events.ts'
 import { GtidSet } from './binlog/gtid-set.ts'
 import { RowImages } from './binlog/rows.ts'
 import { binlogPosition } from './binlog-position.ts'
+import { qualifiedName } from './catalog.ts'
+import { DdlFollower } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
 import type { LoggedTable } from './logged-tables.ts'
 import type { Lookups } from './lookups.ts'
@@ -28,6 +44,10 @@ export class BinlogReader {
   readonly #lookups: Lookups
   readonly #cursor: LogCursor
   readonly #metadata: TransactionMetadata
+  readonly #versions: TableVersions
+  readonly #ddl: DdlFollower
+  /** The end of the last transaction on this server, once the log has shown where it is. */
+  #position: FilePosition | undefined
   readonly #gtids: GtidSet | undefined
   /** The tables that the current transaction has mapped, by table id. */
   readonly #tables = new Map<number, LoggedTable>()
@@ -42,13 +62,14 @@ export class BinlogReader {
   constructor(
     context: SourceContext,
     lookups: Lookups,
-    cursor: LogCursor,
-    transactions: TransactionMetadata,
+    { cursor, transactions, versions }: LogState,
   ) {
     this.#context = context
     this.#lookups = lookups
     this.#cursor = cursor
     this.#metadata = transactions
+    this.#versions = versions
+    this.#ddl = new DdlFollower(lookups, versions)
     const { gtids } = binlogPosition(cursor.position)
     this.#gtids = gtids === undefined ? undefined : new GtidSet(gtids)
   }
@@ -56,12 +77,39 @@ export class BinlogReader {
   async *read(batches: AsyncIterable<BinlogEvent[]>): AsyncGenerator<ConnectRecord[]> {
     for await (const events of batches) {
       for (const event of events) {
+        if (event.kind === 'statement') {
+          yield* this.#statement(event)
+          continue
+        }
+        if (event.kind === 'rows' && this.#adopt(event)) yield this.#metadata.flush(this.#records)
         const lookup = this.#handle(event)
         if (lookup !== undefined) await lookup
         if (this.#records.length >= maxRecords) yield this.#metadata.flush(this.#records)
       }
+      if (this.#versions.unchecked.size > 0) await this.#check()
       yield this.#metadata.flush(this.#records)
     }
+  }
+
+  async #check(): Promise<void> {
+    const { isInTransaction, position } = this.#cursor
+    const at = isInTransaction ? this.#transaction?.start : this.#position
+    const found = at ?? (await this.#lookups.locate(binlogPosition(position)))
+    if (found !== undefined) await this.#ddl.check(found)
+  }
+
+  /** Returns whether the version of the event's table must be committed first. */
+  #adopt({ tableId }: RowsEvent): boolean {
+    const capture = this.#tables.get(tableId)?.capture
+    if (capture === undefined || capture instanceof DataError || this.#cursor.isRepeating)
+      return false
+    return this.#versions.adopt(capture.table)
+  }
+
+  async #load(tableMap: Buffer, header: EventHeader): Promise<LoggedTable> {
+    const table = await this.#lookups.tables.load(tableMap, this.#startOf(header))
+    if (table.capture !== undefined) await this.#versions.load(qualifiedName(table))
+    return table
   }
 
   /** Returns a promise only for the rare events that need the server. */
@@ -91,13 +139,11 @@ export class BinlogReader {
         const { tables } = this.#lookups
         const map = (table: LoggedTable) => void this.#tables.set(event.tableId, table)
         const table = tables.cached(event.body)
-        return table ? map(table) : tables.load(event.body, this.#startOf(header)).then(map)
+        return table ? map(table) : this.#load(event.body, header).then(map)
       }
       case 'rows':
         this.#rows(event)
         break
-      case 'statement':
-        return this.#statement(event)
       case 'savepoint':
         this.#savepoints.set(savepointKey(event.name), this.#capturedEvents)
         break
@@ -114,7 +160,8 @@ export class BinlogReader {
       case 'xaRollback':
         this.#commit(header)
         break
-      // A compressed transaction arrives as its events.
+      // A compressed transaction arrives as its events, and `read` handles statements.
+      case 'statement':
       case 'compressed':
       case 'xaEnd':
         break
@@ -167,7 +214,7 @@ export class BinlogReader {
     this.#report(`A change of ${db}.${name}`, header, 'has a partial row image', hint)
   }
 
-  async #statement(event: StatementEvent): Promise<void> {
+  async *#statement(event: StatementEvent): AsyncGenerator<ConnectRecord[]> {
     const { catalog, laterDdl, parse } = this.#lookups
     const { header, accessedDatabases } = event
     const findDrops = () => laterDdl.drops(this.#startOf(header))
@@ -175,7 +222,7 @@ export class BinlogReader {
     const statement = isElsewhere && isPlainWrite(event.sql) ? undefined : await parse(event)
     if (statement?.kind === 'definition') {
       this.#hasBegun ||= statement.startsTransaction === true
-      await this.#definition(statement, header)
+      yield* this.#definition(statement, header)
     } else if (
       statement &&
       (await catalog.mayReachCaptured(statement, accessedDatabases, findDrops))
@@ -186,23 +233,27 @@ export class BinlogReader {
     if (!this.#hasBegun) this.#commit(header)
   }
 
-  async #definition(definition: Definition, header: EventHeader): Promise<void> {
+  async *#definition(definition: Definition, header: EventHeader): AsyncGenerator<ConnectRecord[]> {
     const { catalog, tables } = this.#lookups
     const { config, clock } = this.#context
-    const describe = (table: TableName) =>
-      tables.describe(table, { file: header.file, pos: header.nextPos })
+    const end = { file: header.file, pos: header.nextPos }
+    const describe = (table: TableName) => tables.describe(table, end)
     tables.apply(definition)
+    // Only CREATE TABLE ... SELECT continues after its statement.
+    const isRepeated = this.#cursor.isRepeating
+    const emptied = isRepeated ? [] : await this.#ddl.follow(definition, end)
+    if (this.#versions.needsCommit) yield this.#metadata.flush(this.#records)
     if (config['include.schema.changes'] && this.#cursor.admit()) {
       const sourceOf = (table: TableName) => this.#sourceOf(header, table)
       const lookups = { catalog, describe, sourceOf }
       this.#records.push(...(await schemaChanges({ config, clock }, definition, lookups)))
     }
-    const [change] = definition.changes
-    if (change?.type !== 'TRUNCATE' || config['skipped.operations'].includes('t')) return
-    if (!catalog.isCaptured(change.table)) return
-    // The event has no rows, so any version of the table can lend it a schema.
-    const table = catalog.tableOf(change.table, await catalog.describe(change.table))
-    table.change(this.#records, 't', null, null, this.#sourceOf(header, change.table))
+    for (const name of emptied) {
+      // The event has no rows, so any version of the table can lend it a schema.
+      const table = catalog.tableOf(name, await catalog.describe(name))
+      table.stamp(tableVersionHeader(this.#versions.stateOf(table.name) as TableVersion))
+      table.change(this.#records, 't', null, null, this.#sourceOf(header, name))
+    }
   }
 
   #commit({ file, nextPos: pos }: EventHeader): void {
@@ -213,6 +264,7 @@ export class BinlogReader {
   }
 
   #advance(file: string, pos: number): void {
+    this.#position = { file, pos }
     const gtids = this.#gtids && { gtids: this.#gtids.toString() }
     this.#cursor.advance({ file, pos, ...gtids, ...this.#lookups.tables.state })
   }

@@ -6,6 +6,7 @@ import {
   stateTableName,
 } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
+import { privilegeErrors } from '../errors.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSourceSchema } from './event-source.ts'
 import type { LaterDrops } from './later-drops.ts'
@@ -21,6 +22,8 @@ export interface Description {
 
 export const quoteTable = ({ db, name }: TableName) => `${quote(db)}.${quote(name)}`
 
+export const qualifiedName = ({ db, name }: TableName) => `${db}.${name}`
+
 const systemDatabases = ['mysql', 'sys', 'information_schema', 'performance_schema']
 const noSuchTableErrors = [1049, 1146]
 
@@ -34,7 +37,8 @@ const columnNamesQuery = `
 
 const columnsQuery = `
   SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, IS_NULLABLE AS nullable, COLUMN_KEY AS \`key\`,
-    CAST(COLUMN_DEFAULT AS CHAR) AS \`default\`, EXTRA AS extra
+    CAST(COLUMN_DEFAULT AS CHAR) AS \`default\`, EXTRA AS extra,
+    CHARACTER_SET_NAME AS charset, CAST(GENERATION_EXPRESSION AS CHAR) AS expression
   FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?
   ORDER BY ORDINAL_POSITION`
 
@@ -45,7 +49,14 @@ interface ColumnRow {
   readonly key: string
   readonly default: string | null
   readonly extra: string
+  readonly charset: string | null
+  readonly expression: string | null
 }
+
+const cascadesQuery = `
+  SELECT CONSTRAINT_SCHEMA AS db, TABLE_NAME AS name, CONSTRAINT_NAME AS \`constraint\`
+  FROM information_schema.REFERENTIAL_CONSTRAINTS
+  WHERE UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL')`
 
 const programsQuery = `
   SELECT 'table' AS kind, TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
@@ -105,15 +116,34 @@ export class Catalog {
     reportUnmatchedFilters(this.#context, 'database', filtered)
   }
 
+  /** InnoDB applies a foreign key's action itself, so the binlog lacks the rows that it changes. */
+  async reportCascades(tables: readonly TableName[]): Promise<void> {
+    const names = new Set(tables.map(qualifiedName))
+    const rows = await this.#session.query<(TableName & { constraint: string })[]>(cascadesQuery)
+    for (const { constraint, ...child } of rows) {
+      const table = qualifiedName(child)
+      if (names.has(table)) this.#context.logger.warn('cascade-not-logged', { table, constraint })
+    }
+  }
+
+  /** DDL is logged before the catalog shows it. Its lock lasts until then. */
+  async awaitDdl(table: TableName): Promise<void> {
+    await this.#session.query(`SHOW INDEX FROM ${quoteTable(table)}`).catch((error) => {
+      if (![...noSuchTableErrors, ...privilegeErrors].includes(error.errno)) throw error
+    })
+  }
+
   /** A table that does not exist has no columns. */
   async describe(table: TableName): Promise<Description> {
     const rows = await this.#session.query<ColumnRow[]>(columnsQuery, [table.db, table.name])
-    const columns = rows.map(({ name, type, nullable, extra, default: text }) => ({
+    const columns = rows.map(({ name, type, nullable, extra, default: text, ...row }) => ({
       name,
       type,
       optional: nullable === 'YES',
       default: text,
       isComputed: /GENERATED/.test(extra),
+      charset: row.charset,
+      generation: row.expression || /auto_increment/.exec(extra)?.[0],
     }))
     const hasKey = rows.some(({ key }) => key === 'PRI')
     return { columns, primaryKey: hasKey ? await this.#firstIndex(table) : [] }

@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ConnectError } from '@naru/connect-api'
 import type { ChunkSession, ChunkTable, KeyColumn, LogCursor } from '@naru/relational'
 import mysql from 'mysql2'
 import { quote, type Session } from '../connection.ts'
-import { binlogPosition, currentPosition } from './binlog-position.ts'
+import { type BinlogPosition, binlogPosition, currentPosition } from './binlog-position.ts'
 import { Catalog, type Description, quoteTable } from './catalog.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSource } from './event-source.ts'
@@ -11,9 +10,10 @@ import { exactExpression, exactValues, selectItem } from './select-all.ts'
 import { openSession, type SourceContext } from './source-config.ts'
 import type { TableName } from './statement.ts'
 
-type Watermarks = Pick<ChunkSession<unknown>, 'findInvisible' | 'watermark'>
+type Watermarks = Pick<ChunkSession<unknown>, 'findInvisible' | 'watermark' | 'queryChunk'>
 
 const lockWaitTimeout = 1205
+const lockNowait = 3572
 
 export async function openChunkSession(
   context: SourceContext,
@@ -21,11 +21,7 @@ export async function openChunkSession(
 ): Promise<ChunkSession<unknown>> {
   const { clock, config } = context
   const hasGtids = binlogPosition(cursor.position).gtids !== undefined
-  if (!hasGtids && (config['read.only'] || config['signal.data.collection'] === '')) {
-    throw new ConnectError('An incremental snapshot needs GTIDs, or a signal table to write to', {
-      hint: 'Set gtid_mode to ON, or set signal.data.collection and remove read.only.',
-    })
-  }
+  const mayWrite = !config['read.only'] && config['signal.data.collection'] !== ''
   const session = await openSession(context)
   await session.query(`SET lock_wait_timeout = 1, max_execution_time = 0, autocommit = ON,
     transaction_isolation = 'READ-COMMITTED'`)
@@ -33,7 +29,11 @@ export async function openChunkSession(
   let names = new Map<string, TableName>()
   let cached: { version: [TableName, Description]; table: ChunkTable<unknown>['table'] } | undefined
   return {
-    ...(hasGtids ? gtidWatermarks(session, cursor) : rowWatermarks(context, session, cursor)),
+    ...(hasGtids
+      ? gtidWatermarks(session, cursor)
+      : mayWrite
+        ? rowWatermarks(context, session, cursor)
+        : lockWatermarks(session, cursor)),
     comparesRows: false,
     quote,
     async listTables() {
@@ -64,12 +64,14 @@ export async function openChunkSession(
         key: primaryKey.flatMap((part) => columns.filter((it) => it.name === part).map(keyColumn)),
       }
     },
-    async query(sql) {
-      const options = { sql, rowsAsArray: true, typeCast: exactValues }
-      return (await session.connection.promise().query(options))[0] as unknown[][]
-    },
+    query: (sql) => selectRows(session, sql),
     rollback: async () => void (await session.query('ROLLBACK')),
   }
+}
+
+async function selectRows({ connection }: Session, sql: string): Promise<unknown[][]> {
+  const options = { sql, rowsAsArray: true, typeCast: exactValues }
+  return (await connection.promise().query(options))[0] as unknown[][]
 }
 
 /** A GTID is owned while its transaction commits, and executed once its rows are visible. */
@@ -108,13 +110,43 @@ function rowWatermarks({ config }: SourceContext, session: Session, cursor: LogC
       const end = await currentPosition(session)
       // Moves the cursor past the end, which need not be that of a transaction.
       await insert('snapshot-window-close')
-      const numberOf = (file: string) => Number(file.split('.').at(-1))
-      return async () => {
-        const { file, pos } = binlogPosition(cursor.position)
-        return file === end.file ? pos >= end.pos : numberOf(file) > numberOf(end.file)
-      }
+      return async () => hasReached(cursor, end)
     },
   }
+}
+
+/** A transaction keeps its row locks until it is visible, so a locking read misses no change. */
+function lockWatermarks(session: Session, cursor: LogCursor): Watermarks {
+  return {
+    findInvisible: async () => [],
+    async queryChunk(sql, size) {
+      // If it waited while it holds locks, another transaction could become a deadlock's victim.
+      for (let limit = size; ; limit = Math.ceil(limit / 4)) {
+        try {
+          return {
+            rows: await selectRows(session, `${sql} LIMIT ${limit} FOR SHARE NOWAIT`),
+            limit,
+          }
+        } catch (error) {
+          if ((error as mysql.QueryError).errno !== lockNowait) throw error
+          if (limit === 1) return undefined
+        }
+      }
+    },
+    async watermark() {
+      const end = await currentPosition(session)
+      // The cursor stays at the start of a file until that has a transaction.
+      const events = await session.query('SHOW BINLOG EVENTS IN ? LIMIT 2', [end.file])
+      const isFirst = Number(events.at(-1)?.['End_log_pos']) >= end.pos
+      return async () => hasReached(cursor, isFirst ? { ...end, pos: 0 } : end)
+    },
+  }
+}
+
+function hasReached(cursor: LogCursor, end: BinlogPosition): boolean {
+  const numberOf = (file: string) => Number(file.split('.').at(-1))
+  const { file, pos } = binlogPosition(cursor.position)
+  return file === end.file ? pos >= end.pos : numberOf(file) > numberOf(end.file)
 }
 
 /** Quoted numbers would compare as doubles. An ENUM or a SET sorts by its number. */

@@ -9,6 +9,10 @@ export interface ColumnDefinition {
   readonly default: string | null | undefined
   /** Whether the column is generated, or its default is an expression. */
   readonly isComputed: boolean
+  /** Only the catalog has this and `generation`. */
+  readonly charset?: string | null
+  /** The expression of a generated column, or `auto_increment`. */
+  readonly generation?: string | undefined
   /** What ADD COLUMN gave the existing rows, where that may not be the default. */
   readonly added?: { readonly value: AddedValue } | undefined
 }

@@ -41,7 +41,9 @@ export class ColumnHistory {
       this.#tables.delete(from)
       if (type === 'DROP' || !isCaptured(table)) continue
       for (const [name, { value }] of columns) {
-        if (touches(definition, name)) columns.set(name, { value, isDefault: false })
+        if (!touches(definition, name)) continue
+        const isConverted = definition.alteration?.modified?.includes(name)
+        columns.set(name, { value: isConverted ? undefined : value, isDefault: false })
       }
       for (const [name, column] of definition.added ?? []) columns.set(name, column)
       if (columns.size > 0) this.#tables.set(to, columns)
@@ -50,10 +52,14 @@ export class ColumnHistory {
     this.#serialize()
   }
 
+  added(table: TableName): ReadonlyMap<string, AddedColumn> | undefined {
+    return this.#tables.get(quoteTable(table))
+  }
+
   /** Returns the added columns of a table whose change is about to be published. */
   publish(table: TableName): ReadonlyMap<string, AddedColumn> | undefined {
     if (this.#pendingTables.delete(quoteTable(table))) this.#serialize()
-    return this.#tables.get(quoteTable(table))
+    return this.added(table)
   }
 
   #serialize(): void {

@@ -42,8 +42,13 @@ export class LaterDdl {
    * the server logs DDL before it becomes visible there. `start` must not decrease between calls.
    */
   async of(table: TableName, start: FilePosition): Promise<Redefinition[]> {
+    return (await this.all(start)).filter((definition) => redefines(definition, table))
+  }
+
+  /** Like `of`, for all captured tables. */
+  async all(start: FilePosition): Promise<Redefinition[]> {
     await this.#scan(start)
-    return this.#found.flatMap(({ definition }) => (redefines(definition, table) ? definition : []))
+    return this.#found.map(({ definition }) => definition)
   }
 
   /** Returns what is dropped from `start` on, under the same conditions as `of`. */

@@ -1,5 +1,6 @@
 import { DataError, type SourcePosition } from '@naru/connect-api'
 import type { CapturedTable } from '@naru/relational'
+import type { AddedColumn } from './added-columns.ts'
 import { codecOf } from './binlog/columns.ts'
 import type { FilePosition } from './binlog/events.ts'
 import type { ValueDecoder } from './binlog/rows.ts'
@@ -77,6 +78,27 @@ export class LoggedTables {
     return isCurrent && description.columns.length > 0 ? description : undefined
   }
 
+  /** Like `describe`, with the initial values of added columns. Omits the changed tables. */
+  async describeAll(
+    tables: readonly TableName[],
+    at: FilePosition,
+  ): Promise<[TableName, Description][]> {
+    const described: [TableName, Description][] = []
+    for (const table of tables) {
+      await this.#catalog.awaitDdl(table)
+      const { columns, primaryKey } = await this.#catalog.describe(table)
+      const added = this.#history.added(table)
+      const withAdded = (column: ColumnDefinition) => ({
+        ...column,
+        added: addedTo(column, added?.get(column.name.toLowerCase())),
+      })
+      if (columns.length > 0)
+        described.push([table, { columns: columns.map(withAdded), primaryKey }])
+    }
+    const later = described.length === 0 ? [] : await this.#laterDdl.all(at)
+    return described.filter(([table]) => !later.some((definition) => redefines(definition, table)))
+  }
+
   async #captureOf(map: TableMap, at: FilePosition): Promise<LoggedTable['capture']> {
     const subject = `A change of ${quoteTable(map)} at ${at.file}:${at.pos}`
     if (map.layout === undefined) {
@@ -102,6 +124,7 @@ export class LoggedTables {
   }
 
   async #defaults(table: TableName, at: FilePosition) {
+    await this.#catalog.awaitDdl(table)
     const { columns } = await this.#catalog.describe(table)
     const later = await this.#laterDdl.of(table, at)
     const addedColumns = this.#history.publish(table)
@@ -109,10 +132,13 @@ export class LoggedTables {
       const isTouched = later.some((definition) => touches(definition, name))
       const present = isTouched ? undefined : columns.find((column) => column.name === name)
       const added = addedColumns?.get(name.toLowerCase())
-      // The catalog has the default as it was stored, and the statement only as it was written.
-      const isDefault = added?.isDefault && typeof present?.default === 'string'
       const { default: text, isComputed = false } = present ?? {}
-      return { default: text, isComputed, added: isDefault ? undefined : added }
+      return { default: text, isComputed, added: addedTo(present, added) }
     }
   }
+}
+
+/** The catalog has the default as it was stored, and the statement only as it was written. */
+function addedTo(present: ColumnDefinition | undefined, added: AddedColumn | undefined) {
+  return added?.isDefault && typeof present?.default === 'string' ? undefined : added
 }

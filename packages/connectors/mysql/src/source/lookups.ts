@@ -1,6 +1,7 @@
 import type { SourcePosition } from '@naru/connect-api'
 import type { Session } from '../connection.ts'
-import type { StatementEvent } from './binlog/events.ts'
+import type { FilePosition, StatementEvent } from './binlog/events.ts'
+import { type BinlogPosition, locate } from './binlog-position.ts'
 import type { BinlogFiles } from './binlog-stream.ts'
 import { Catalog } from './catalog.ts'
 import { Charsets } from './charsets.ts'
@@ -16,6 +17,7 @@ export interface Lookups {
   readonly tables: LoggedTables
   readonly laterDdl: LaterDdl
   parse(event: StatementEvent): Promise<Statement>
+  locate(position: BinlogPosition): Promise<FilePosition | undefined>
 }
 
 export function createLookups(
@@ -31,5 +33,5 @@ export function createLookups(
   const laterDdl = new LaterDdl(binlog, parse, catalog)
   const history = new ColumnHistory(start['added'])
   const tables = new LoggedTables(catalog, charsets, laterDdl, history)
-  return { catalog, tables, laterDdl, parse }
+  return { catalog, tables, laterDdl, parse, locate: (position) => locate(session, position) }
 }

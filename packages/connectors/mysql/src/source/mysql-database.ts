@@ -4,13 +4,13 @@ import type {
   ChangeSource,
   ChunkSession,
   LogCursor,
+  LogState,
   Snapshot,
-  TransactionMetadata,
 } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
 import { binlogPosition, currentPosition, findMissing } from './binlog-position.ts'
-import { Catalog } from './catalog.ts'
+import { Catalog, qualifiedName } from './catalog.ts'
 import { openChunkSession } from './chunk-session.ts'
 import { openLog } from './open-log.ts'
 import { openSession, type SourceContext } from './source-config.ts'
@@ -44,7 +44,9 @@ export class MySqlDatabase implements ChangeSource<unknown> {
         hint: `Set ${name} in the server's configuration, and reconnect the sessions that write.`,
       })
     }
-    await new Catalog(context, session).reportUnmatchedFilters()
+    const catalog = new Catalog(context, session)
+    await catalog.reportUnmatchedFilters()
+    await catalog.reportCascades(await catalog.capturedTables())
     return new MySqlDatabase(context, session, settings.lower_case_table_names === '1')
   }
 
@@ -67,8 +69,12 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     return takeSnapshot(this.#context)
   }
 
-  async openLog(cursor: LogCursor, transactions: TransactionMetadata): Promise<ChangeLog> {
-    return openLog(this.#context, this.#session, cursor, transactions, this.#foldsNames)
+  async listTables(): Promise<string[]> {
+    return (await new Catalog(this.#context, this.#session).capturedTables()).map(qualifiedName)
+  }
+
+  async openLog(log: LogState): Promise<ChangeLog> {
+    return openLog(this.#context, this.#session, log, this.#foldsNames)
   }
 
   openChunks(cursor: LogCursor): Promise<ChunkSession<unknown>> {

@@ -1,4 +1,4 @@
-import type { ChangeLog, LogCursor, TransactionMetadata } from '@naru/relational'
+import type { ChangeLog, LogState } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { undecodable } from '../errors.ts'
 import { binlogPosition } from './binlog-position.ts'
@@ -12,14 +12,14 @@ import type { SourceContext } from './source-config.ts'
 export function openLog(
   context: SourceContext,
   session: Session,
-  cursor: LogCursor,
-  transactions: TransactionMetadata,
+  log: LogState,
   foldsNames: boolean,
 ): ChangeLog {
+  const { cursor } = log
   const binlog = new Binlog(context, session)
   const lookups = createLookups(context, session, binlog, cursor.position, foldsNames)
   const committed = new CommittedEvents(binlog, (error) => context.reportError(error))
-  const reader = new BinlogReader(context, lookups, cursor, transactions)
+  const reader = new BinlogReader(context, lookups, log)
   const events = committed.filter(binlog.follow(binlogPosition(cursor.position)))
   return { batches: explained(reader.read(events)) }
 }

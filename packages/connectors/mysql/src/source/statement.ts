@@ -1,5 +1,6 @@
 /** Finds the tables that a logged statement affects. The server has checked its syntax. */
 import { type AddedColumn, addedColumns } from './added-columns.ts'
+import { type Alteration, alterationOf } from './alterations.ts'
 import type { StatementEvent } from './binlog/events.ts'
 import type { Charsets } from './charsets.ts'
 import { type Token, TokenWindow, tokenize } from './sql-tokens.ts'
@@ -42,6 +43,9 @@ export interface Definition {
   /** Includes, in lower case, every column that is redefined. Undefined if all of them may be. */
   readonly columns?: ReadonlySet<string>
   readonly added?: ReadonlyMap<string, AddedColumn>
+  readonly alteration?: Alteration
+  /** Whether a CREATE TABLE has IF NOT EXISTS, which is logged even if it does nothing. */
+  readonly mayExist?: boolean
   /** Whether rows and a commit follow, as for CREATE TABLE ... SELECT in row format. */
   readonly startsTransaction?: boolean
 }
@@ -162,15 +166,16 @@ class Parser {
     }
     const isDatabase = this.#accept('DATABASE', 'SCHEMA')
     if (!isDatabase && !this.#accept('TABLE', 'TABLES')) return this.#changing()
-    this.#skip('IF', 'NOT', 'EXISTS')
+    const mayExist = this.#accept('IF')
+    this.#skip('NOT', 'EXISTS')
     // The server logs the subject of these statements as their default database.
     if (isDatabase) return { ...this.#changing(), database: { type: verb, name: this.#database } }
-    if (verb === 'CREATE') return this.#createTable(this.#table())
+    if (verb === 'CREATE') return this.#createTable(this.#table(), mayExist)
     if (verb === 'ALTER') return this.#alterTable(this.#table())
     return this.#changing(...this.#tables().map((table) => ({ type: verb, table })))
   }
 
-  #createTable(table: TableName): Statement {
+  #createTable(table: TableName, mayExist: boolean): Statement {
     let startsTransaction = false
     for (; this.#tokens.get(this.#at); this.#at++) {
       const key = this.#tokens.get(this.#at)?.key
@@ -180,7 +185,7 @@ class Parser {
       if (isQuery) return this.#write([table])
       startsTransaction = previous === 'START' && key === 'TRANSACTION'
     }
-    return { ...this.#changing({ type: 'CREATE', table }), startsTransaction }
+    return { ...this.#changing({ type: 'CREATE', table }), startsTransaction, mayExist }
   }
 
   #alterTable(table: TableName): Definition {
@@ -190,7 +195,10 @@ class Parser {
       const isPlacement = this.#tokens.get(at - 1)?.key === 'AFTER' && this.#isClauseEnd(at + 1)
       if (name !== undefined && depth === 0 && !isPlacement) columns.add(name.toLowerCase())
     }
-    const added = addedColumns(this.#sql, [...tokenize(this.#sql, this.#sqlMode)].slice(this.#at))
+    const clauses = [...tokenize(this.#sql, this.#sqlMode)].slice(this.#at)
+    const added = addedColumns(this.#sql, clauses)
+    const alteration = alterationOf(clauses, [...added.keys()])
+    const partner = this.#exchangedTable()
     let change: TableChange = { type: 'ALTER', table }
     while (this.#seek('RENAME')) {
       this.#at++
@@ -198,7 +206,24 @@ class Parser {
       this.#accept('TO', 'AS', '=')
       change = { type: 'ALTER', table: this.#table(), previous: table }
     }
-    return change.previous ? this.#changing(change) : { ...this.#changing(change), columns, added }
+    if (change.previous) return { ...this.#changing(change), alteration }
+    const changes = partner ? [change, { type: 'ALTER', table: partner } as const] : [change]
+    // A conversion of the character set names no column.
+    return {
+      ...this.#changing(...changes),
+      ...(alteration.modified && { columns }),
+      added,
+      alteration,
+    }
+  }
+
+  /** The table of EXCHANGE PARTITION p WITH TABLE, whose rows are replaced too. */
+  #exchangedTable(): TableName | undefined {
+    const start = this.#at
+    const isExchange = this.#seek('EXCHANGE') && this.#seek('TABLE') && this.#accept('TABLE')
+    const table = isExchange ? this.#table() : undefined
+    this.#at = start
+    return table
   }
 
   #isClauseEnd(at: number): boolean {

@@ -11,6 +11,7 @@ import { privilegeErrors } from '../errors.ts'
 import { streamRows } from '../query-stream.ts'
 import { type BinlogPosition, currentPosition } from './binlog-position.ts'
 import { Catalog, quoteTable } from './catalog.ts'
+import { factsOf } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
 import { schemaChange } from './schema-changes.ts'
 import { selectAll } from './select-all.ts'
@@ -42,6 +43,7 @@ export async function takeSnapshot(context: SourceContext): Promise<Snapshot<unk
     tables.push({
       table: catalog.tableOf(name, description),
       source,
+      facts: factsOf(description),
       rows: () => widenRows(streamRows(context, reader, select), selected, columns),
     })
     if (!config['include.schema.changes']) continue

@@ -17,6 +17,8 @@ export interface CatalogColumn extends Omit<RelationColumn, 'isKey'> {
   readonly missingValue: string | null
   /** The transaction that last changed the column, if it began after the one asked about. */
   readonly laterXid: number | null
+  /** Whether the transaction asked about last changed it. */
+  readonly isChangedNow: boolean | null
 }
 
 export interface CatalogTable {
@@ -28,6 +30,9 @@ export interface CatalogTable {
   readonly isKeyDeferrable: boolean
   /** Whether the key's index was created after the transaction asked about began. */
   readonly isKeyLater: boolean
+  /** Whether the key is the primary key of the partitioned table above. */
+  readonly isKeyInherited: boolean
+  readonly isPartitioned: boolean
   /** Only PostgreSQL 18 and later can publish generated columns. */
   readonly publishesGenerated: boolean
 }
@@ -42,7 +47,8 @@ const query = `
     WHERE oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)) || $1::oid)
   ), key AS (
     SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers, NOT indimmediate AS deferrable,
-      ${isLater('xmin')} AS later
+      ${isLater('xmin')} AS later,
+      indisprimary AND EXISTS (SELECT FROM pg_inherits WHERE inhrelid = indexrelid) AS inherited
     FROM pg_index WHERE indrelid = $1 AND (indisreplident OR indisprimary)
     ORDER BY indisreplident DESC LIMIT 1
   ), columns AS (
@@ -56,7 +62,8 @@ const query = `
       (SELECT m.attmissingval::text FROM members JOIN pg_attribute m ON m.attrelid = members.oid
         WHERE m.attname = a.attname AND m.atthasmissing LIMIT 1) AS "missingValue",
       CASE WHEN ${isLater('d.xmin')} THEN d.xmin WHEN ${isLater('a.xmin')} THEN a.xmin
-        END::text::bigint AS "laterXid"
+        END::text::bigint AS "laterXid",
+      a.xmin = $2::text::xid AS "isChangedNow"
     FROM pg_attribute a LEFT JOIN pg_attrdef d ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
   )
@@ -66,6 +73,8 @@ const query = `
       AS "hasPartialPartitions",
     EXISTS (SELECT FROM key WHERE key.deferrable) AS "isKeyDeferrable",
     EXISTS (SELECT FROM key WHERE later) AS "isKeyLater",
+    EXISTS (SELECT FROM key WHERE inherited) AS "isKeyInherited",
+    EXISTS (SELECT FROM members WHERE relkind = 'p') AS "isPartitioned",
     current_setting('server_version_num')::int >= 180000 AS "publishesGenerated"`
 
 /** `xid` is the transaction of a change. A dropped table has no columns. */

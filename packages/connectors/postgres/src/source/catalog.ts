@@ -18,6 +18,7 @@ import {
   tableFilter,
 } from './table-list.ts'
 import { rejectingInvalidText } from './text-encoding.ts'
+import { awaitVisible, compareXids } from './visibility.ts'
 
 /** One version of a captured table. */
 export interface Description {
@@ -28,6 +29,12 @@ export interface Description {
   readonly isInIdentity: readonly boolean[]
   /** From this transaction on, the catalog has something to add. */
   readonly expiryXid: number | undefined
+  /** The columns that DDL may have changed after the change. */
+  readonly laterColumns: readonly string[]
+  /** The positions of the primary key's columns in a row. */
+  readonly keyIndexes: readonly number[]
+  readonly isKeyDeferrable: boolean
+  readonly isPartitioned: boolean
 }
 
 /** What a task has seen of the tables, by OID. The catalog itself has only the present. */
@@ -38,7 +45,6 @@ class History {
   readonly columns = new Map<number, readonly CatalogColumn[]>()
   /** By table and column number, the first version seen, which knows most about older rows. */
   readonly origins = new Map<string, { column: CatalogColumn; isRewritten: boolean }>()
-  readonly relations = new Map<number, Pick<Relation, 'columns'>>()
 }
 
 const typeQuery = `
@@ -105,12 +111,21 @@ export class Catalog {
     return { ...description, columns: columns.map((column) => column.name) }
   }
 
-  /** Describes a table for a change of transaction `xid`. Undefined if it is not captured. */
-  async describeLogged(relation: Relation, xid: number): Promise<Description | undefined> {
+  /**
+   * Describes a table for a change of transaction `xid`. Undefined if it is not captured.
+   * `lastKeyOf` returns the primary key of the table's previous events.
+   */
+  async describeLogged(
+    relation: Relation,
+    xid: number,
+    lastKeyOf: (name: string) => Promise<readonly string[] | undefined>,
+  ): Promise<Description | undefined> {
     const name = this.#filter(relation, await this.#ancestorsOf(relation))
     if (name === undefined) return undefined
+    const lastKey = await lastKeyOf(qualifiedName(name))
+    await awaitVisible(this.#context, this.#client, [xid])
     const current = await readCatalogTable(this.#client, relation.oid, xid)
-    return this.#describe(name, relation, current, true)
+    return this.#describe(name, relation, current, true, lastKey)
   }
 
   /** Whether truncating the tables `oids` empties a partitioned table. */
@@ -139,9 +154,9 @@ export class Catalog {
     relation: Relation,
     current: CatalogTable,
     isLogged: boolean,
+    lastKey?: readonly string[],
   ): Promise<Description> {
     const { config } = this.#context
-    this.#reportAlterations(relation)
     const facts = this.#columnsAsOfChange(relation.oid, current)
     const columns: Column<string>[] = []
     for (const { name, typeOid, typeModifier } of relation.columns) {
@@ -151,16 +166,18 @@ export class Catalog {
       // A key is never null, and its schema is part of the bytes that select its partition.
       const isDefaultKnown =
         type && column?.default && (column.laterXid === null || column.keyPosition !== null)
+      const initial = type && origin && initialValue(type, origin.column, origin.isRewritten)
       columns.push({
         name,
         type: type && rejectingInvalidText(type),
         optional: !column?.isRequired,
         default: isDefaultKnown ? columnDefault(type, column.default) : undefined,
-        initial: type && origin && initialValue(type, origin.column, origin.isRewritten),
+        initial,
+        isInitialGuessed: initial !== null && origin?.column.missingValue === null,
         unavailable: type && unavailableValue(type.schema, config['unavailable.value.placeholder']),
       })
     }
-    const primaryKey = this.#keyOf(relation, current, facts)
+    const primaryKey = this.#keyOf(relation, current, facts, lastKey)
     const isPartial = isLogged && relation.identity === 'f' && current.hasPartialPartitions
     const isInIdentity = relation.columns.map((column) =>
       isPartial ? primaryKey.includes(column.name) : column.isKey,
@@ -169,11 +186,24 @@ export class Catalog {
       name: qualifiedName(name),
       columns,
       primaryKey,
+      isKeyLocal: name.oid !== relation.oid && !current.isKeyInherited,
       identity: columns.filter((_, index) => isInIdentity[index]).map((column) => column.name),
       sourceSchema: eventSourceSchema,
     })
     const laterXids = current.columns.flatMap(({ laterXid }) => laterXid ?? [])
-    return { name, table, isInIdentity, expiryXid: laterXids.sort(compareXids)[0] }
+    const names = relation.columns.map((column) => column.name)
+    const isLater = (logged: string) =>
+      current.columns.some((it) => it.name === logged && (it.laterXid !== null || it.isChangedNow))
+    return {
+      name,
+      table,
+      isInIdentity,
+      expiryXid: laterXids.sort(compareXids)[0],
+      laterColumns: names.filter(isLater),
+      keyIndexes: primaryKey.map((column) => names.indexOf(column)),
+      isKeyDeferrable: current.isKeyDeferrable,
+      isPartitioned: current.isPartitioned,
+    }
   }
 
   #originOf(oid: number, column: CatalogColumn, isRewritten: boolean) {
@@ -196,7 +226,12 @@ export class Catalog {
     return columns
   }
 
-  #keyOf(relation: Relation, current: CatalogTable, facts: readonly CatalogColumn[]): string[] {
+  #keyOf(
+    relation: Relation,
+    current: CatalogTable,
+    facts: readonly CatalogColumn[],
+    lastKey: readonly string[] | undefined,
+  ): readonly string[] {
     const { logger } = this.#context
     const table = qualifiedName(relation)
     const key = facts
@@ -218,19 +253,12 @@ export class Catalog {
     if ('di'.includes(relation.identity) && namesKey) {
       return logged.sort((a, b) => names.indexOf(a) - names.indexOf(b))
     }
+    // The catalog has no key, or another, if DDL has dropped or replaced that of the change.
+    const isLogged = (name: string) => relation.columns.some((column) => column.name === name)
+    const isLost = current.columns.length === 0 || (current.isKeyLater && names.length < key.length)
+    if (isLost && lastKey?.every(isLogged)) return lastKey
     if (current.isKeyLater) logger.warn('key-newer-than-change', { table })
     return names.length === key.length ? names : []
-  }
-
-  /** Dropping, renaming or retyping a column changes every row, without any event. */
-  #reportAlterations(relation: Relation): void {
-    for (const old of this.#history.relations.get(relation.oid)?.columns ?? []) {
-      const column = relation.columns.find(({ name }) => name === old.name)
-      if (column?.typeOid === old.typeOid && column.typeModifier === old.typeModifier) continue
-      const event = column === undefined ? 'column-removed' : 'column-type-changed'
-      this.#context.logger.warn(event, { table: qualifiedName(relation), column: old.name })
-    }
-    this.#history.relations.set(relation.oid, relation)
   }
 
   async #typeOf(oid: number): Promise<PostgresType> {
@@ -257,9 +285,4 @@ function loggedName(relation: Relation, current: CatalogTable, column: CatalogCo
 /** Whether a column still exists. Those of a dropped table all count. */
 function isKnown({ columns }: CatalogTable, number: number): boolean {
   return columns.length === 0 || columns.some((column) => column.number === number)
-}
-
-/** Transaction ids are 32 bits, and wrap around. */
-export function compareXids(a: number, b: number): number {
-  return (a - b) | 0
 }

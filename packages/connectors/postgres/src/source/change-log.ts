@@ -1,88 +1,271 @@
 import type { ConnectRecord } from '@naru/connect-api'
-import type { EventSource, LogCursor, TransactionMetadata } from '@naru/relational'
-import { type Catalog, compareXids, type Description } from './catalog.ts'
+import type { EventSource, LogState, Row } from '@naru/relational'
+import type pg from 'pg'
+import type { Catalog, Description } from './catalog.ts'
+import { CatalogWatcher } from './catalog-watcher.ts'
 import { eventSource } from './event-source.ts'
 import { formatLsn, lsnOf } from './lsn.ts'
-import { decodeRows, type Relation } from './pgoutput.ts'
+import { decodeRows, type LogMessage, type Relation, type RowMessage } from './pgoutput.ts'
 import type { ReplicationStream } from './replication-stream.ts'
+import {
+  departingRow,
+  incompleteRow,
+  keyText,
+  type Reselected,
+  type RowChange,
+  reselect,
+} from './reselect.ts'
 import type { SourceContext } from './source-config.ts'
-import { qualifiedName } from './table-list.ts'
+import { awaitVisible, compareXids } from './visibility.ts'
+
+interface LoggedTable {
+  readonly relation: Relation
+  /** Undefined if the table is not captured. */
+  readonly description: Description | undefined
+  /** The table that has the rows: a partition, if `relation` is published as its root. */
+  part: number
+  /** Whether the table's state reflects this description. */
+  isAdopted: boolean
+}
+
+/** Bounds the TOAST values in memory. */
+const maxReselectedRows = 64
+const maxWrittenKeys = 100_000
 
 /** Turns pgoutput's messages into change events, and advances the cursor. */
-export async function* changeEvents(
-  stream: ReplicationStream,
-  cursor: LogCursor,
-  transactions: TransactionMetadata,
-  catalog: Catalog,
-  { config, logger }: SourceContext,
-): AsyncGenerator<ConnectRecord[]> {
-  const tables = new Map<number, Description & { relation: Relation }>()
-  let transaction: EventSource = {}
-  let xid = 0
-  let previousEnd = 'null'
-  const sourceOf = ({ name: { schema, name } }: Description, lsn: bigint): EventSource => {
-    return { ...transaction, sequence: `[${previousEnd},"${lsn}"]`, schema, table: name, lsn }
+export class ChangeReader {
+  readonly #context: SourceContext
+  readonly #stream: ReplicationStream
+  readonly #client: pg.Client
+  readonly #catalog: Catalog
+  readonly #log: LogState
+  readonly #watcher: CatalogWatcher
+  readonly #tables = new Map<number, LoggedTable>()
+  readonly #records: ConnectRecord[] = []
+  #transaction: EventSource = {}
+  #xid = 0
+  #previousEnd = 'null'
+  #lastRelation: number | undefined
+  /** The deferrable keys that the transaction has written. Undefined if they are not all known. */
+  #writtenKeys: Set<string> | undefined
+  /** The rows for the next messages. Without `rows`, they cannot be read. */
+  #reselected: { messages: Set<RowMessage>; rows: Reselected | undefined } | undefined
+
+  constructor(
+    context: SourceContext,
+    stream: ReplicationStream,
+    client: pg.Client,
+    catalog: Catalog,
+    log: LogState,
+  ) {
+    this.#context = context
+    this.#stream = stream
+    this.#client = client
+    this.#catalog = catalog
+    this.#log = log
+    this.#watcher = new CatalogWatcher(context, client, log)
   }
-  const describe = async (relation: Relation) => {
-    const description = await catalog.describeLogged(relation, xid)
-    if (description === undefined) tables.delete(relation.oid)
-    else tables.set(relation.oid, { ...description, relation })
-    return tables.get(relation.oid)
-  }
-  for await (const messages of stream.batches()) {
-    const records: ConnectRecord[] = []
-    for (const message of messages) {
-      switch (message.kind) {
-        case 'begin':
-          cursor.begin(formatLsn(message.commitLsn))
-          transactions.begin(`${message.xid}:${message.commitLsn}`, Number(message.micros / 1000n))
-          transaction = eventSource(config, message.micros, message.xid)
-          xid = Number(message.xid)
-          break
-        case 'origin':
-          transaction = { ...transaction, origin: message.name, origin_lsn: message.lsn }
-          break
-        case 'relation':
-          await describe(message.relation)
-          break
-        case 'row': {
-          let entry = cursor.admit() ? tables.get(message.oid) : undefined
-          if (entry?.expiryXid !== undefined && compareXids(xid, entry.expiryXid) >= 0) {
-            entry = await describe(entry.relation)
+
+  async *read(): AsyncGenerator<ConnectRecord[]> {
+    const { cursor, transactions, versions } = this.#log
+    const flush = () => transactions.flush(this.#records)
+    for await (const messages of this.#stream.batches()) {
+      for (let at = 0; at < messages.length; at++) {
+        const message = messages[at] as LogMessage
+        if (message.kind === 'row') {
+          const logged = this.#tables.get(message.oid)
+          if (logged !== undefined && !cursor.isRepeating && !this.#isReady(logged)) {
+            await this.#adopt(logged)
+            if (versions.needsCommit) yield flush()
           }
-          if (entry === undefined) break
-          const { before, after } = decodeRows(message, entry.isInIdentity, stream.decodeText)
-          entry.table.change(records, message.op, before, after, sourceOf(entry, message.lsn))
-          break
+          this.#lastRelation = undefined
+          const description = cursor.isRepeating ? undefined : this.#descriptionOf(message.oid)
+          if (description === undefined) {
+            cursor.admit()
+            continue
+          }
+          const change = decodeRows(message, description.isInIdentity, this.#stream.decodeText)
+          const wanted = this.#wantedRows(description, message, change)
+          if (wanted !== undefined && !this.#reselected?.messages.has(message)) {
+            await this.#reselect(description, messages, at)
+            yield flush()
+          }
+          cursor.admit()
+          this.#emit(description, message, change, wanted)
+        } else if (message.kind === 'truncate') {
+          const truncated = cursor.isRepeating ? [] : await this.#truncate(message.oids)
+          if (versions.needsCommit) yield flush()
+          for (const _ of message.oids) cursor.admit()
+          for (const description of truncated) {
+            const source = this.#sourceOf(description, message.lsn)
+            versions.stamp(description.table)
+            description.table.change(this.#records, 't', null, null, source)
+          }
+        } else if (message.kind === 'relation') {
+          await this.#onRelation(message.relation)
+        } else {
+          this.#onBoundary(message)
         }
-        case 'truncate': {
-          const { oids, lsn } = message
-          const truncated = new Set<number>()
-          for (const oid of oids) {
-            const entry = cursor.admit() ? tables.get(oid) : undefined
-            if (entry === undefined || truncated.has(entry.name.oid)) continue
-            truncated.add(entry.name.oid)
-            if (entry.name.oid === oid || (await catalog.coversPartitions(entry.name, oids))) {
-              entry.table.change(records, 't', null, null, sourceOf(entry, lsn))
-            } else {
-              // The event would stand for the rows of the other partitions too.
-              logger.warn('partition-truncated', { table: qualifiedName(entry.relation) })
-            }
-          }
-          break
-        }
-        case 'commit':
-          cursor.advance({ lsn: message.endLsn })
-          transactions.end(records)
-          previousEnd = `"${message.endLsn}"`
-          break
-        case 'keepalive':
-          // Releases the WAL of other tables and databases while the captured ones are idle.
-          if (!cursor.isInTransaction && message.lsn > lsnOf(cursor.position)) {
-            cursor.advance({ lsn: message.lsn })
-          }
       }
+      this.#reselected = undefined
+      await this.#watcher.poll()
+      yield flush()
     }
-    yield transactions.flush(records)
+  }
+
+  #onBoundary(message: Exclude<LogMessage, { kind: 'row' | 'truncate' | 'relation' }>): void {
+    const { cursor, transactions } = this.#log
+    if (message.kind === 'begin') {
+      cursor.begin(formatLsn(message.commitLsn))
+      transactions.begin(`${message.xid}:${message.commitLsn}`, Number(message.micros / 1000n))
+      this.#transaction = eventSource(this.#context.config, message.micros, message.xid)
+      this.#xid = Number(message.xid)
+      if (cursor.isRepeating) this.#writtenKeys = undefined
+      else if (this.#writtenKeys?.size !== 0) this.#writtenKeys = new Set()
+    } else if (message.kind === 'origin') {
+      this.#transaction = { ...this.#transaction, origin: message.name, origin_lsn: message.lsn }
+    } else if (message.kind === 'commit') {
+      cursor.advance({ lsn: message.endLsn })
+      transactions.end(this.#records)
+      this.#previousEnd = `"${message.endLsn}"`
+    } else if (!cursor.isInTransaction && message.lsn > lsnOf(cursor.position)) {
+      // A keepalive releases the WAL of other tables while the captured ones are idle.
+      cursor.advance({ lsn: message.lsn })
+    }
+  }
+
+  async #onRelation(relation: Relation): Promise<void> {
+    // A partition that is published as its root is described right after that.
+    const root = this.#tables.get(this.#lastRelation ?? 0)
+    if (root?.description?.isPartitioned) root.part = relation.oid
+    this.#lastRelation = relation.oid
+    await this.#describe(relation, relation.oid)
+  }
+
+  async #describe(relation: Relation, part: number): Promise<LoggedTable> {
+    const { versions } = this.#log
+    const description = await this.#catalog.describeLogged(relation, this.#xid, async (name) => {
+      await versions.load(name)
+      return versions.stateOf(name)?.shape?.primaryKey
+    })
+    const logged = { relation, description, part, isAdopted: false }
+    this.#tables.set(relation.oid, logged)
+    return logged
+  }
+
+  #descriptionOf(oid: number): Description | undefined {
+    return this.#tables.get(oid)?.description
+  }
+
+  #isExpired({ description }: LoggedTable): boolean {
+    const expiry = description?.expiryXid
+    return expiry !== undefined && compareXids(this.#xid, expiry) >= 0
+  }
+
+  #isReady(logged: LoggedTable): boolean {
+    const table = logged.description?.table
+    return (
+      logged.isAdopted && !this.#isExpired(logged) && !(table && this.#log.versions.adopt(table))
+    )
+  }
+
+  /** Brings the table's state up to a change of it. */
+  async #adopt(stale: LoggedTable): Promise<void> {
+    const logged = this.#isExpired(stale) ? await this.#describe(stale.relation, stale.part) : stale
+    const { relation, description, part } = logged
+    if (description !== undefined) {
+      this.#log.versions.adopt(description.table, await this.#watcher.firstFacts(description))
+    }
+    this.#watcher.onChange(relation, description, part)
+    logged.isAdopted = true
+  }
+
+  /** Returns the tables that get a truncate event. */
+  async #truncate(oids: readonly number[]): Promise<Description[]> {
+    const byName = new Map<string, { description: Description; isWhole: boolean }>()
+    for (const oid of oids) {
+      const logged = this.#tables.get(oid)
+      if (logged !== undefined) await this.#adopt({ ...logged, part: oid })
+      const description = this.#descriptionOf(oid)
+      if (description === undefined || byName.has(description.table.name)) continue
+      const { name, table } = description
+      const isWhole = name.oid === oid || (await this.#catalog.coversPartitions(name, oids))
+      byName.set(table.name, { description, isWhole })
+    }
+    this.#lastRelation = undefined
+    return [...byName].flatMap(([name, { description, isWhole }]) => {
+      // An event for some partitions would stand for the rows of the others too.
+      this.#log.versions.update(name, { rows: isWhole ? 'truncated' : 'removed' })
+      if (isWhole) this.#watcher.onTruncate(name, this.#xid)
+      return isWhole ? description : []
+    })
+  }
+
+  /** Undefined if the log has all that the change needs. */
+  #wantedRows(description: Description, { op, oid }: RowMessage, change: RowChange) {
+    const incomplete = incompleteRow(description, op, change)
+    const departing = departingRow(description, change)
+    const isShared =
+      departing && (this.#writtenKeys?.has(`${oid} ${keyText(description, departing)}`) ?? true)
+    return incomplete || isShared
+      ? { incomplete, shared: isShared ? departing : undefined }
+      : undefined
+  }
+
+  /** Reads the rows for the message at `start`, and for the following ones of its table. */
+  async #reselect(description: Description, all: readonly LogMessage[], start: number) {
+    const { oid } = all[start] as RowMessage
+    const [messages, rows, xids] = [new Set<RowMessage>(), [] as Row<string>[], [this.#xid]]
+    for (let at = start; at < all.length && rows.length < maxReselectedRows; at++) {
+      const message = all[at] as LogMessage
+      if (message.kind === 'relation') break
+      if (message.kind === 'begin') xids.push(Number(message.xid))
+      if (message.kind !== 'row' || message.oid !== oid) continue
+      const change = decodeRows(message, description.isInIdentity, this.#stream.decodeText)
+      const wanted = [
+        incompleteRow(description, message.op, change),
+        departingRow(description, change),
+      ]
+      rows.push(...wanted.filter((row) => row !== undefined))
+      messages.add(message)
+    }
+    const { relation } = this.#tables.get(oid) as LoggedTable
+    const isVisible = await awaitVisible(this.#context, this.#client, xids)
+    const found = isVisible ? await reselect(this.#client, description, relation, rows) : undefined
+    this.#reselected = { messages, rows: found }
+    if (found !== undefined) return
+    // A reload brings the rows that the events will lack.
+    this.#log.versions.update(description.table.name, { rows: 'added' })
+    this.#log.versions.stamp(description.table)
+  }
+
+  #emit(
+    description: Description,
+    { op, oid, lsn }: RowMessage,
+    { before, after }: RowChange,
+    wanted: { incomplete: Row<string> | undefined; shared: Row<string> | undefined } | undefined,
+  ): void {
+    const { table, isKeyDeferrable } = description
+    const source = this.#sourceOf(description, lsn)
+    if (isKeyDeferrable && after !== null) {
+      this.#writtenKeys?.add(`${oid} ${keyText(description, after)}`)
+      if (this.#writtenKeys?.size === maxWrittenKeys) this.#writtenKeys = undefined
+    }
+    if (wanted === undefined) {
+      table.change(this.#records, op, before, after, source)
+      return
+    }
+    const [present, remaining] = [wanted.incomplete, wanted.shared].map(
+      (row) => row && this.#reselected?.rows?.get(keyText(description, row)),
+    )
+    const completed =
+      present && after?.map((value, at) => (value === undefined ? present[at] : value))
+    table.change(this.#records, op, before, completed ?? after, source)
+    if (remaining) table.change(this.#records, 'c', null, remaining, source)
+  }
+
+  #sourceOf({ name: { schema, name } }: Description, lsn: bigint): EventSource {
+    const sequence = `[${this.#previousEnd},"${lsn}"]`
+    return { ...this.#transaction, sequence, schema, table: name, lsn }
   }
 }

@@ -1,12 +1,14 @@
+import { ConnectError } from '@naru/connect-api'
 import type { ChunkSession, ChunkTable, EventSource, LogCursor, Row } from '@naru/relational'
 import pg from 'pg'
 import { textQuery } from '../query-stream.ts'
 import { Catalog } from './catalog.ts'
-import { lsnOf, parseLsn } from './lsn.ts'
+import { lsnOf } from './lsn.ts'
 import { preparePublication } from './publication.ts'
 import type { SourceContext } from './source-config.ts'
-import { type ListedTable, qualifiedName, tableFilter } from './table-list.ts'
+import { type ListedTable, qualifiedName, quoteTable, tableFilter } from './table-list.ts'
 import { fromItem, snapshotSource } from './table-snapshot.ts'
+import { readWatermark } from './visibility.ts'
 
 /** A transaction holds the lock on its xid until its changes are visible. */
 const runningQuery = `
@@ -16,15 +18,10 @@ const runningQuery = `
 
 /** Changes whenever DDL changes a table's columns or keys. */
 const versionQuery = `
-  SELECT $1::oid::text
+  SELECT $1::oid = $2::text::regclass::oid AS "isSame", $1::oid::text || $2
     || ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = $1 ORDER BY attnum)::text
+    || ARRAY(SELECT xmin FROM pg_publication_rel WHERE prrelid = $1 ORDER BY oid)::text
     || ARRAY(SELECT xmin FROM pg_index WHERE indrelid = $1 ORDER BY indexrelid)::text AS version`
-
-/** The server sends only flushed WAL. Committing an xid makes it flush, without writing a row. */
-const watermarkQuery = `
-  SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
-    WHEN pg_current_wal_insert_lsn() <= pg_current_wal_flush_lsn() THEN pg_current_wal_flush_lsn()
-    WHEN txid_current() IS NOT NULL THEN pg_current_wal_insert_lsn() END AS lsn`
 
 const maxTrackedXids = 10_000
 const lockNotAvailable = '55P03'
@@ -58,6 +55,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
     const filter = tableFilter(this.#context.config)
     this.#listed = new Map(tables.map((table) => [qualifiedName(table), table]))
     this.#awaited = undefined
+    this.#described = undefined
     return tables.map((table) => ({
       name: qualifiedName(table),
       capturedAs: qualifiedName(filter(table, table.ancestors) ?? table),
@@ -86,7 +84,9 @@ export class PostgresChunkSession implements ChunkSession<string> {
       if ((error as pg.DatabaseError).code === lockNotAvailable) return undefined
       throw error
     }
-    const [{ version }] = (await this.#client.query(versionQuery, [listed.oid])).rows
+    const values = [listed.oid, quoteTable(listed)]
+    const [{ isSame, version }] = (await this.#client.query(versionQuery, values)).rows
+    if (!isSame) throw new ConnectError(`Table ${name} was replaced while it was read`)
     const described = this.#described?.version === version ? this.#described : undefined
     this.#described = described ?? { version, table: await this.#describe(listed) }
     const captured = tableFilter(this.#context.config)(listed, listed.ancestors) ?? listed
@@ -103,7 +103,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
   }
 
   async watermark(): Promise<() => Promise<boolean>> {
-    const lsn = parseLsn((await this.#client.query(watermarkQuery)).rows[0].lsn)
+    const lsn = await readWatermark(this.#client)
     return async () => lsnOf(this.#cursor.position) >= lsn
   }
 

@@ -10,18 +10,19 @@ import type {
   ChangeSource,
   ChunkSession,
   LogCursor,
+  LogState,
   Snapshot,
-  TransactionMetadata,
 } from '@naru/relational'
 import { type Client, connect, disconnect } from '../connection.ts'
 import { lostSlotHint } from '../errors.ts'
 import { Catalog } from './catalog.ts'
-import { changeEvents } from './change-log.ts'
+import { ChangeReader } from './change-log.ts'
 import { PostgresChunkSession } from './chunk-session.ts'
 import { formatLsn, lsnOf, parseLsn } from './lsn.ts'
 import { preparePublication } from './publication.ts'
 import { ReplicationStream } from './replication-stream.ts'
 import type { SourceContext } from './source-config.ts'
+import { qualifiedName, tableFilter } from './table-list.ts'
 import { snapshotTables } from './table-snapshot.ts'
 
 /**
@@ -121,7 +122,14 @@ export class PostgresDatabase implements ChangeSource<string> {
     return { position: { lsn }, tables, release: async () => disconnect(reader) }
   }
 
-  async openLog(cursor: LogCursor, transactions: TransactionMetadata): Promise<ChangeLog> {
+  async listTables(): Promise<string[]> {
+    const filter = tableFilter(this.#context.config)
+    const tables = await this.#catalog.capturedTables()
+    return tables.map((table) => qualifiedName(filter(table, table.ancestors) ?? table))
+  }
+
+  async openLog(log: LogState): Promise<ChangeLog> {
+    const { cursor } = log
     const client = await openSession(this.#context, { replication: 'database' })
     await this.#waitForSlot(this.#context.signal)
     // The server would silently start at the slot's position if it has moved during the snapshot.
@@ -130,7 +138,7 @@ export class PostgresDatabase implements ChangeSource<string> {
     if (this.#context.config['slot.failover']) await this.#enableFailover(client)
     const stream = await ReplicationStream.open(this.#context, client, lsnOf(cursor.position))
     return {
-      batches: changeEvents(stream, cursor, transactions, this.#catalog, this.#context),
+      batches: new ChangeReader(this.#context, stream, this.#client, this.#catalog, log).read(),
       acknowledge: (position) => stream.acknowledge(lsnOf(position)),
     }
   }

@@ -11,6 +11,7 @@ import { streamRows } from '../query-stream.ts'
 import type { Catalog } from './catalog.ts'
 import { eventSource } from './event-source.ts'
 import type { SourceContext } from './source-config.ts'
+import { readFacts } from './table-facts.ts'
 import { type ListedTable, qualifiedName, quoteTable, type TableName } from './table-list.ts'
 
 /** Describes the captured tables, on a connection whose transaction shows them as of `lsn`. */
@@ -24,6 +25,8 @@ export async function snapshotTables(
   if (names.length > 0) await preventChanges(client, names)
   const tables: SnapshotTable<string>[] = []
   const read = new Set<string>()
+  const oids = names.flatMap(({ oid, ancestors }) => [oid, ...ancestors.map((it) => it.oid)])
+  const facts = await readFacts(client, context.config['publication.name'], oids)
   for (const listed of names) {
     const { table, name, columns } = await catalog.describeListed(listed)
     const override = overrideOf(context.config, qualifiedName(name))
@@ -39,6 +42,7 @@ export async function snapshotTables(
     const select = `SELECT ${selected.map(pg.escapeIdentifier).join(', ')} FROM ${from}`
     tables.push({
       table,
+      facts: facts.get(name.oid),
       source: snapshotSource(context, name, lsn),
       rows: () => widenRows(streamRows(context, client, select), selected, columns),
     })

@@ -9,10 +9,12 @@ import type {
 import { abortable } from '@naru/connect-api'
 import type { ChunkSession } from '../incremental/chunk-session.ts'
 import { IncrementalSnapshots } from '../incremental/incremental-snapshots.ts'
-import type { CaptureContext } from './capture-config.ts'
+import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'
+import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
+import { TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
 /** The tables as of `position`: they contain every transaction before it, and none after it. */
@@ -31,6 +33,13 @@ export interface ChangeLog {
   acknowledge?(position: SourcePosition): void
 }
 
+/** What a log's reader keeps up to date, and offsets store. */
+export interface LogState {
+  readonly cursor: LogCursor
+  readonly transactions: TransactionMetadata
+  readonly versions: TableVersions
+}
+
 /** A database. Its connections belong to the task's resources. */
 export interface ChangeSource<Raw> {
   /** Returns the reason if the log cannot be resumed from `position`. */
@@ -38,7 +47,9 @@ export interface ChangeSource<Raw> {
   /** Where to start without a snapshot. */
   initialPosition(): Promise<SourcePosition>
   snapshot(): Promise<Snapshot<Raw>>
-  openLog(cursor: LogCursor, transactions: TransactionMetadata): Promise<ChangeLog>
+  /** The names that the tables of the catalog have in events. */
+  listTables(): Promise<readonly string[]>
+  openLog(state: LogState): Promise<ChangeLog>
   /** Connects for incremental snapshots. */
   openChunks(cursor: LogCursor): Promise<ChunkSession<Raw>>
   execute(statement: string): Promise<unknown>
@@ -55,9 +66,10 @@ export async function* captureChanges<Raw>(
 ): AsyncGenerator<SourceBatch> {
   try {
     const source = await abortable(connect(), context.signal)
-    const offset = yield* prepare(context, source)
+    const versions = new TableVersions(context)
+    const offset = yield* prepare(context, source, versions)
     if (context.config['snapshot.mode'] !== 'initial_only')
-      yield* stream(context, source, offset, explain)
+      yield* stream(context, source, versions, offset, explain)
   } catch (error) {
     if (!context.signal.aborted) throw explain(error)
   }
@@ -67,14 +79,19 @@ function partitionOf({ config }: CaptureContext): SourcePosition {
   return { server: config['topic.prefix'] }
 }
 
-function offsetsOf(context: CaptureContext, offset: SourcePosition): SourceOffset[] {
-  return [{ partition: partitionOf(context), offset }]
+function offsetsOf(
+  context: CaptureContext,
+  offset: SourcePosition,
+  versions?: TableVersions,
+): SourceOffset[] {
+  return [{ partition: partitionOf(context), offset }, ...(versions?.takeOffsets() ?? [])]
 }
 
 /** Takes a snapshot if one is due, and returns the offset to stream from. */
 async function* prepare<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
+  versions: TableVersions,
 ): AsyncGenerator<SourceBatch, SourcePosition> {
   const { config, logger, signal } = context
   const mode = config['snapshot.mode']
@@ -88,17 +105,27 @@ async function* prepare<Raw>(
     logger.warn('log-position-lost', { reason: gap.message })
     offset = undefined
   }
-  if (mode === 'no_data' || mode === 'schema_only' || mode === 'never') {
+  const isSnapshotDue = offset === undefined || isInterrupted || mode === 'always'
+  if (!takesSnapshots(config) || !isSnapshotDue) {
     offset ??= await abortable(source.initialPosition(), signal)
-    yield* commit(context, offset)
+    for (const name of await abortable(source.listTables(), signal)) {
+      await versions.load(name)
+      if (versions.stateOf(name) === undefined) versions.update(name, {})
+    }
+    if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
     return offset
   }
-  if (offset !== undefined && !isInterrupted && mode !== 'always') return offset
 
   const snapshot = await abortable(source.snapshot(), signal)
+  const isAfterGap = Boolean(gap) || isInterrupted === 'after_gap'
+  const truncations = await versionSnapshot(context, versions, snapshot.tables, {
+    isAfterGap,
+    startsLog: offset === undefined,
+  })
   // Rows that were published earlier may have been deleted since, which only the log can tell.
   offset ??= snapshot.position
-  yield* commit(context, { ...offset, snapshot: true })
+  yield* commit(context, { ...offset, snapshot: isAfterGap ? 'after_gap' : true }, versions)
+  if (truncations.length > 0) yield { records: truncations }
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   for await (const records of snapshotEvents(snapshot.tables)) yield { records }
@@ -108,20 +135,50 @@ async function* prepare<Raw>(
   return offset
 }
 
-/** Stores an offset and waits until it is durable. */
+/** Gives the tables of a snapshot their versions, and returns the events that precede its rows. */
+async function versionSnapshot<Raw>(
+  { config }: CaptureContext,
+  versions: TableVersions,
+  tables: readonly SnapshotTable<Raw>[],
+  { isAfterGap, startsLog }: { isAfterGap: boolean; startsLog: boolean },
+): Promise<ConnectRecord[]> {
+  const truncations: ConnectRecord[] = []
+  for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
+    await versions.load(name)
+    const isComplete = overrideOf(config, name) === undefined
+    // Nothing else removes the rows that were deleted in the gap.
+    const clears = isAfterGap && isComplete
+    for (const { table, facts } of parts) {
+      const known = startsLog ? undefined : versions.factsOf(name)
+      const rows = clears ? ({ rows: 'truncated' } as const) : {}
+      versions.update(name, { shape: table.shape, facts: known ?? facts, ...rows })
+    }
+    if (startsLog && isComplete) versions.setDue(name, undefined)
+    for (const { table } of parts) versions.stamp(table)
+    const [{ table, source }] = parts as [SnapshotTable<Raw>]
+    if (clears) table.change(truncations, 't', null, null, source)
+  }
+  return truncations
+}
+
+/** Stores an offset, with the records before it, and waits until it is durable. */
 async function* commit(
   context: CaptureContext,
   offset: SourcePosition,
+  versions?: TableVersions,
+  records: ConnectRecord[] = [],
 ): AsyncGenerator<SourceBatch> {
   const committed = Promise.withResolvers<void>()
+  const offsets = offsetsOf(context, offset, versions)
   context.requestCommit()
-  yield { records: [], offsets: offsetsOf(context, offset), onCommit: () => committed.resolve() }
+  yield { records, offsets, onCommit: () => committed.resolve() }
   await abortable(committed.promise, context.signal)
 }
 
 async function* stream<Raw>(
   context: CaptureContext,
   source: ChangeSource<Raw>,
+  versions: TableVersions,
   start: SourcePosition,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch> {
@@ -130,9 +187,9 @@ async function* stream<Raw>(
   const cursor = new LogCursor(rest)
   const transactions = new TransactionMetadata(config, start)
   const chunks = { open: () => source.openChunks(cursor), explain }
-  const snapshots = new IncrementalSnapshots(context, chunks, start)
+  const snapshots = new IncrementalSnapshots(context, chunks, start, versions)
   const currentOffset = () => ({ ...cursor.offset, ...transactions.offset, ...snapshots.offset })
-  const log = await abortable(source.openLog(cursor, transactions), signal)
+  const log = await abortable(source.openLog({ cursor, transactions, versions }), signal)
   log.acknowledge?.(cursor.position)
   const heartbeatMs = config['heartbeat.interval.ms']
   let nextHeartbeat = heartbeatMs > 0 ? 0 : Number.POSITIVE_INFINITY
@@ -145,12 +202,22 @@ async function* stream<Raw>(
       if (query !== '') await abortable(source.execute(query), signal)
       records.push(heartbeat(config, clock.now()))
     }
-    if (records.length === 0 && now - last.at < idleOffsetIntervalMs) continue
+    const { needsCommit } = versions
+    if (!needsCommit && records.length === 0 && now - last.at < idleOffsetIntervalMs) continue
     const [offset, { position }] = [currentOffset(), cursor]
     const isUnchanged = records.length === 0 && isDeepStrictEqual(offset, last.offset)
     last = { offset, at: now }
+    if (needsCommit) {
+      // Without a transaction, a crash could store the new version but not the position before it,
+      // and older changes would be replayed with that version.
+      if (!context.exactlyOnce) yield* commit(context, offset, undefined, records.splice(0))
+      yield* commit(context, offset, versions, records)
+      log.acknowledge?.(position)
+      continue
+    }
+    const offsets = offsetsOf(context, offset, versions)
     const onCommit = () => log.acknowledge?.(position)
     // An empty batch gives a requested commit its turn.
-    yield isUnchanged ? { records } : { records, offsets: offsetsOf(context, offset), onCommit }
+    yield isUnchanged && offsets.length === 1 ? { records } : { records, offsets, onCommit }
   }
 }

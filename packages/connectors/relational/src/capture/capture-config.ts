@@ -53,7 +53,7 @@ export const captureKeys = {
   },
   'skipped.operations': {
     type: 'list',
-    default: 't',
+    default: 'none',
     oneOf: ['c', 'u', 'd', 't', 'none'],
     documentation: 'The operations to omit: create, update, delete or truncate.',
   },
@@ -192,7 +192,7 @@ export const captureKeys = {
     type: 'boolean',
     default: 'false',
     documentation:
-      'Forbids watermark rows in the signal table, which only MySQL without GTIDs needs.',
+      'Forbids watermark rows in the signal table, which only MySQL without GTIDs writes.',
   },
   ...ignoredKeys(
     'Watermarks are positions in the log, and each chunk has the current columns.',
@@ -209,6 +209,10 @@ export function isSignalTable(config: CaptureConfig, name: string): boolean {
   const table = config['signal.data.collection']
   if (table === '' || !config['signal.enabled.channels'].includes('source')) return false
   return table.toLowerCase() === name.toLowerCase()
+}
+
+export function takesSnapshots(config: CaptureConfig): boolean {
+  return !['no_data', 'schema_only', 'never'].includes(config['snapshot.mode'])
 }
 
 /** False for `always` and `when_needed`, which can publish a row's snapshot more than once. */

@@ -11,8 +11,16 @@ import { type CaptureConfig, type captureKeys, isSignalTable } from './capture-c
 import type { ColumnType } from './column-types.ts'
 import { type EventSource, envelopeSchema, zeroOf } from './envelope.ts'
 import { nameFilter, parseKeyColumns } from './filters.ts'
-import { type InitialValue, initialValueOf, withInitialValue } from './initial-value.ts'
+import {
+  formatInitialValue,
+  type InitialValue,
+  initialValueOf,
+  parseInitialValue,
+  unknownValue,
+  withInitialValue,
+} from './initial-value.ts'
 import { adjustName } from './names.ts'
+import type { ShapeColumn, TableShape } from './table-state.ts'
 import { unavailableHeader } from './unavailable.ts'
 
 export interface Column<Raw> {
@@ -23,6 +31,8 @@ export interface Column<Raw> {
   readonly default?: Value | undefined
   /** The value of the rows that are older than the column. Default: `default`. */
   readonly initial?: InitialValue | undefined
+  /** Whether `initial` is only what the current default suggests. */
+  readonly isInitialGuessed?: boolean | undefined
   /** Replaces a value that the log omits because it did not change. */
   readonly unavailable?: Value | undefined
 }
@@ -35,6 +45,8 @@ export interface TableDefinition<Raw> {
   readonly name: string
   readonly columns: readonly Column<Raw>[]
   readonly primaryKey: readonly string[]
+  /** Whether the rows are a partition's, whose key is not that of the table `name`. */
+  readonly isKeyLocal?: boolean | undefined
   /** The columns whose old values are in the log. Default: all. */
   readonly identity?: readonly string[] | undefined
   readonly sourceSchema: DataSchema
@@ -58,6 +70,7 @@ const absent: SchemaAndValue = { schema: null, value: null }
 
 /** Turns the rows of one version of a table into change events, which it appends to `out`. */
 export class CapturedTable<Raw> {
+  readonly shape: TableShape
   readonly #context: Context
   readonly #definition: TableDefinition<Raw>
   readonly #topic: string
@@ -65,6 +78,8 @@ export class CapturedTable<Raw> {
   readonly #valueColumns: readonly MappedColumn<Raw>[]
   readonly #skipped: readonly string[]
   #schemas: { key: DataSchema; value: DataSchema }
+  /** The headers that every record has. */
+  #common: readonly ConnectHeader[] = []
   #now = { ms: 0, ts_ms: 0n, ts_us: 0n, ts_ns: 0n }
 
   constructor(context: Context, definition: TableDefinition<Raw>) {
@@ -100,6 +115,34 @@ export class CapturedTable<Raw> {
     for (const { name } of this.#keyColumns) {
       if (definition.identity?.includes(name) !== false) continue
       logger.warn('key-outside-replica-identity', { table: definition.name, column: name })
+    }
+    this.#schemas = this.#buildSchemas()
+    this.shape = {
+      columns: columns.filter(({ name }) => this.includes(name)).map(shapeOf),
+      key: definition.isKeyLocal ? undefined : this.#keyColumns.map(({ name }) => name),
+      primaryKey: definition.primaryKey,
+      omitted: definition.columns.map(({ name }) => name).filter((name) => !this.includes(name)),
+      isReadable: this.primaryKeyFields !== undefined,
+    }
+  }
+
+  get name(): string {
+    return this.#definition.name
+  }
+
+  /** The table version of the next records. */
+  get header(): ConnectHeader | undefined {
+    return this.#common[0]
+  }
+
+  /** Sets the table version, and the initial values that were known when columns were added. */
+  stamp(header: ConnectHeader, columns: readonly ShapeColumn[] = []): void {
+    if (header === this.header) return
+    this.#common = [header]
+    for (const { name, initial } of columns) {
+      const column = initial && this.#valueColumns.find((candidate) => candidate.name === name)
+      if (!column) continue
+      column.schema = withInitialValue(column.schema, parseInitialValue(column.schema, initial))
     }
     this.#schemas = this.#buildSchemas()
   }
@@ -174,7 +217,7 @@ export class CapturedTable<Raw> {
     key: SchemaAndValue,
     before: Struct | null,
     source: EventSource,
-    headers?: ConnectHeader[],
+    headers: readonly ConnectHeader[],
   ): void {
     out.push(this.#event('d', key, before, null, source, headers))
     if (this.#context.config['tombstones.on.delete'] && key !== absent) {
@@ -188,7 +231,7 @@ export class CapturedTable<Raw> {
     before: Struct | null,
     after: Struct | null,
     source: EventSource,
-    headers?: ConnectHeader[],
+    headers: readonly ConnectHeader[],
   ): ConnectRecord {
     const ms = Math.floor(this.#context.clock.now())
     if (ms !== this.#now.ms) {
@@ -200,10 +243,10 @@ export class CapturedTable<Raw> {
     return { topic: this.#topic, key, value: { schema: this.#schemas.value, value }, headers }
   }
 
-  #headers(row: Row<Raw> | null, link?: ConnectHeader): ConnectHeader[] | undefined {
-    const headers = link && [link]
+  #headers(row: Row<Raw> | null, link?: ConnectHeader): readonly ConnectHeader[] {
+    const headers = link ? [link, ...this.#common] : this.#common
     const unknown = row === null ? [] : this.#unknownFields(row)
-    return unknown.length === 0 ? headers : [...(headers ?? []), unavailableHeader(unknown)]
+    return unknown.length === 0 ? headers : [...headers, unavailableHeader(unknown)]
   }
 
   #unknownFields(row: Row<Raw>): string[] {
@@ -274,6 +317,23 @@ export class CapturedTable<Raw> {
       value: envelopeSchema(name, fields, this.#definition.sourceSchema),
     }
   }
+}
+
+function shapeOf<Raw>(column: MappedColumn<Raw>): ShapeColumn {
+  const { name, field, initial, type } = column
+  const isKnown = initial !== undefined && initial !== unknownValue && !column.isInitialGuessed
+  return {
+    name,
+    type: typeText(type.schema) + (field === name ? '' : ` as ${field}`),
+    initial: isKnown ? formatInitialValue(type.schema, initial) : undefined,
+  }
+}
+
+/** Omits parameters, because an enum's labels can change without the log describing the table. */
+function typeText(schema: DataSchema): string {
+  if (schema.type === 'array') return `${typeText(schema.items)}[]`
+  if (schema.type === 'decimal') return `decimal${schema.precision ?? ''},${schema.scale}`
+  return schema.name ?? schema.type
 }
 
 function keepsNull(schema: DataSchema): boolean {

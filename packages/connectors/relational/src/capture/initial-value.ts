@@ -13,18 +13,23 @@ export type InitialValue = Value | typeof unknownValue
 
 const plain = (schema: DataSchema) => ({ ...schema, optional: true, default: undefined })
 
+export function formatInitialValue(schema: DataSchema, value: InitialValue): string {
+  return value === unknownValue ? 'unknown' : jsonWriter(plain(schema))(value)
+}
+
+export function parseInitialValue(schema: DataSchema, text: string): InitialValue {
+  return text === 'unknown' ? unknownValue : jsonReader(plain(schema))(parseJson(text))
+}
+
 /** Returns the schema itself if it already implies `initial`. */
 export function withInitialValue(schema: DataSchema, initial: InitialValue): DataSchema {
-  const format = (value: InitialValue) =>
-    value === unknownValue ? 'unknown' : jsonWriter(plain(schema))(value)
-  const text = format(initial)
-  if (text === format(initialValueOf(schema))) return schema
+  const text = formatInitialValue(schema, initial)
+  if (text === formatInitialValue(schema, initialValueOf(schema))) return schema
   return { ...schema, parameters: { ...schema.parameters, [parameter]: text } }
 }
 
 /** @throws SerializationError if the parameter is not a value of the schema. */
 export function initialValueOf(schema: DataSchema): InitialValue {
   const text = schema.parameters?.[parameter]
-  if (text === undefined) return schema.default ?? null
-  return text === 'unknown' ? unknownValue : jsonReader(plain(schema))(parseJson(text))
+  return text === undefined ? (schema.default ?? null) : parseInitialValue(schema, text)
 }

@@ -31,6 +31,11 @@ export class LogCursor {
     return this.#current !== undefined
   }
 
+  /** Whether the next change was delivered before the restart. */
+  get isRepeating(): boolean {
+    return this.#current !== undefined && this.#current.changes < this.#skipped
+  }
+
   begin(transaction: string): void {
     this.#current = { transaction, changes: 0 }
     this.#skipped = this.#partial?.transaction === transaction ? this.#partial.changes : 0

@@ -5,6 +5,8 @@ import type { EventSource } from './envelope.ts'
 export interface SnapshotTable<Raw> {
   readonly table: CapturedTable<Raw>
   readonly source: EventSource
+  /** What the log's reader will compare the catalog with. */
+  readonly facts?: unknown
   rows(): AsyncIterable<readonly Row<Raw>[]>
 }
 

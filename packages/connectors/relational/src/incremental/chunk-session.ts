@@ -37,6 +37,11 @@ export interface ChunkSession<Raw> {
   /** Begins a read-only transaction. Undefined if another session holds the table's lock. */
   begin(table: string): Promise<ChunkTable<Raw> | undefined>
   query(sql: string): Promise<Row<Raw>[]>
+  /**
+   * Runs the query of a chunk, if that takes more than a LIMIT of `size`. Returns the limit that it
+   * used, which may be lower, or undefined if the rows are locked.
+   */
+  queryChunk?(sql: string, size: number): Promise<{ rows: Row<Raw>[]; limit: number } | undefined>
   rollback(): Promise<void>
   /** The high watermark. Its result tells whether the log has delivered all that is visible now. */
   watermark(): Promise<() => Promise<boolean>>

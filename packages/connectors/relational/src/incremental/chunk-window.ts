@@ -58,7 +58,7 @@ export class ChunkWindow {
     const kept = unknown.map((name) => [name, eventOf(read).after?.[name] ?? null])
     const after = { ...eventOf(change).after, ...Object.fromEntries(kept) }
     const value = { schema: change.value.schema, value: { ...(read.value.value as Struct), after } }
-    return { topic: read.topic, key: change.key, value }
+    return { topic: read.topic, key: change.key, value, headers: read.headers }
   }
 
   #idOf(record: ConnectRecord, row: Struct | null): string {

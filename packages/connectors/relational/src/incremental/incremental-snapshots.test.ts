@@ -6,6 +6,7 @@ import { type CaptureContext, captureKeys } from '../capture/capture-config.ts'
 import { CapturedTable } from '../capture/captured-table.ts'
 import { primitiveTypes } from '../capture/column-types.ts'
 import { changeEventOf } from '../capture/envelope.ts'
+import { TableVersions } from '../capture/table-versions.ts'
 import { unavailableFields } from '../capture/unavailable.ts'
 import type { ChunkSession } from './chunk-session.ts'
 import { IncrementalSnapshots } from './incremental-snapshots.ts'
@@ -50,7 +51,7 @@ class Model {
   readonly states: Rows[]
   readonly #log: ConnectRecord[][] = []
   readonly #ticks: Tick[]
-  readonly #table: CapturedTable<string>
+  readonly table: CapturedTable<string>
   #visible = 0
   delivered = 0
   last: Tick | undefined
@@ -60,7 +61,7 @@ class Model {
     const items = Array.from({ length: ids - 2 }, (_, id) => ({ id, version: 0, large: 0 }))
     this.states = [new Map(items.map((item) => [item.id, item]))]
     const column = (name: string) => ({ name, type: primitiveTypes.int32, optional: false })
-    this.#table = new CapturedTable(context, {
+    this.table = new CapturedTable(context, {
       name: 's.t',
       columns: ['id', 'version', 'large'].map(column),
       primaryKey: ['id'],
@@ -91,7 +92,7 @@ class Model {
       quote: String,
       listTables: async () => [{ name: 's.t', capturedAs: 's.t' }],
       findInvisible: () => later(() => (this.delivered > this.#visible ? ['commit'] : [])),
-      begin: async () => ({ table: this.#table, source: {}, from: 't', where: '', columns, key }),
+      begin: async () => ({ table: this.table, source: {}, from: 't', where: '', columns, key }),
       query: (sql) => later(() => this.#select(sql)),
       rollback: async () => {},
       watermark: async () => {
@@ -125,16 +126,16 @@ class Model {
     const rowOf = (item: Item) => [item.id, item.version, item.large].map(String)
     if (old !== undefined && op === 'delete') {
       rows.delete(id)
-      this.#table.change(records, 'd', [String(id)], null, {})
+      this.table.change(records, 'd', [String(id)], null, {})
     } else if (old !== undefined && op === 'touch') {
       rows.set(id, { ...old, version })
-      this.#table.change(records, 'u', null, [String(id), String(version), undefined], {})
+      this.table.change(records, 'u', null, [String(id), String(version), undefined], {})
     } else {
       const moves = old !== undefined && op === 'move' && !rows.has(target)
       const item = { id: moves ? target : id, version, large: version }
       rows.delete(id)
       rows.set(item.id, item)
-      this.#table.change(records, old ? 'u' : 'c', moves ? [String(id)] : null, rowOf(item), {})
+      this.table.change(records, old ? 'u' : 'c', moves ? [String(id)] : null, rowOf(item), {})
     }
     this.#log.push(records)
     this.states.push(rows)
@@ -152,6 +153,8 @@ it('emits each row at most once, as of its place in the log, and leaves an equal
     async function* log() {
       for (;;) yield model.nextBatch()
     }
+    const versions = new TableVersions(context)
+    versions.update('s.t', { shape: model.table.shape })
     const copy = new Map<number, object>()
     const read: number[] = []
     const apply = (record: ConnectRecord) => {
@@ -168,7 +171,7 @@ it('emits each row at most once, as of its place in the log, and leaves an equal
     }
     while (!isDone()) {
       const source = { open: async () => model.session(), explain: (error: unknown) => error }
-      const snapshots = new IncrementalSnapshots(context, source, offset)
+      const snapshots = new IncrementalSnapshots(context, source, offset, versions)
       for await (const records of snapshots.merge(log())) {
         records.forEach(apply)
         offset = snapshots.offset

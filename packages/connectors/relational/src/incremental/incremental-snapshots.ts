@@ -8,9 +8,11 @@ import {
 } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'
 import { changeEventOf } from '../capture/envelope.ts'
+import type { TableVersions } from '../capture/table-versions.ts'
 import type { ChunkSession } from './chunk-session.ts'
 import { ChunkWindow } from './chunk-window.ts'
 import { type Chunk, readChunk } from './read-chunk.ts'
+import { Reload } from './reload.ts'
 import { SignalChannels } from './signal-channels.ts'
 import type { Signal } from './signals.ts'
 import { type KeyRange, SnapshotQueue, type Step } from './snapshot-queue.ts'
@@ -29,30 +31,48 @@ interface Watermark {
 interface Run<Raw> {
   readonly session: ChunkSession<Raw>
   readonly steps: Step[]
-  held?: (Watermark & { window: ChunkWindow; rest: KeyRange | undefined }) | undefined
+  held?: Held | undefined
+}
+
+interface Held extends Watermark {
+  readonly window: ChunkWindow
+  readonly rest: KeyRange | undefined
+  readonly isEmpty: boolean
+  /** Whether the table still has the version of the rows. */
+  isCurrent(): boolean
 }
 
 /** A transaction that has just been logged becomes visible within moments. */
 const visibilityChecks = { count: 5, intervalMs: 10 }
 const retryIntervalMs = 250
+const reloadRetryIntervalMs = 1000
 const warningIntervalMs = 30_000
 
 /**
- * Merges the snapshots that signals request into the log's events, chunk by chunk. A chunk is read
- * when every delivered change is visible, held until the log has delivered every change that was
- * visible to it, and emitted without the rows that changed in between.
+ * Merges requested snapshots, and the reloads of changed tables, into the log's events.
+ * A chunk is read when every delivered change is visible, held until the log has delivered every
+ * change that was visible to it, and emitted without the rows that changed in between.
  */
 export class IncrementalSnapshots<Raw> {
   readonly #context: CaptureContext
   readonly #source: ChunkSource<Raw>
   readonly #queue: SnapshotQueue
   readonly #channels: SignalChannels
+  readonly #versions: TableVersions
+  /** Takes precedence over the signals' requests, which can neither pause nor stop it. */
+  #reload: Reload | undefined
   #session: ChunkSession<Raw> | undefined
   #run: Run<Raw> | undefined
   #retryDueMs = 0
   #warningDueMs: number | undefined
 
-  constructor(context: CaptureContext, source: ChunkSource<Raw>, stored: SourcePosition) {
+  constructor(
+    context: CaptureContext,
+    source: ChunkSource<Raw>,
+    stored: SourcePosition,
+    versions: TableVersions,
+  ) {
+    this.#versions = versions
     this.#context = context
     this.#source = source
     this.#queue = new SnapshotQueue(stored['snapshot_requests']?.toString())
@@ -99,8 +119,23 @@ export class IncrementalSnapshots<Raw> {
   /** Returns the events to emit, or undefined if there is nothing to do before the next batch. */
   async #step(): Promise<ConnectRecord[] | undefined> {
     const { clock, logger } = this.#context
+    const { due } = this.#versions
+    if (due?.table !== this.#reload?.table || due?.version !== this.#reload?.version) {
+      this.#reload = due && new Reload(this.#context, this.#versions, due)
+      this.#run = undefined
+    }
+    if (clock.monotonic() < this.#retryDueMs) return undefined
+    const reload = this.#reload
+    if (reload !== undefined) {
+      return this.#stepReload(reload).catch((error) => {
+        reload.fail(this.#source.explain(error))
+        this.#run = undefined
+        this.#retryDueMs = clock.monotonic() + reloadRetryIntervalMs
+        return undefined
+      })
+    }
     const id = this.#queue.current
-    if (id === undefined || clock.monotonic() < this.#retryDueMs) return undefined
+    if (id === undefined) return undefined
     this.#run ??= await this.#startRun(id).catch((error) => this.#report(error, { id }))
     const run = this.#run
     const step = run?.steps[0]
@@ -111,22 +146,45 @@ export class IncrementalSnapshots<Raw> {
       return []
     }
     if (run.held === undefined) {
-      const chunk = await this.#read(run.session, step).catch((error) =>
+      const size = this.#context.config['incremental.snapshot.chunk.size']
+      const chunk = await this.#read(run.session, step, size).catch((error) =>
         this.#report(error, { id, table: step.table }),
       )
       if (chunk === 'later') return undefined
       if (chunk === undefined) {
-        this.#advance(run, undefined)
+        this.#queue.advance(advance(run, undefined), undefined)
         return []
       }
-      run.held = { window: windowOf(chunk), rest: chunk.rest, isClosed: chunk.isClosed }
+      run.held = this.#hold(chunk)
     }
-    const { window, rest, isClosed } = run.held
-    if (!(await isClosed())) return undefined
-    run.held = undefined
-    const { records } = window
-    if (records !== undefined) this.#advance(run, rest)
-    return records ?? []
+    return this.#release(run, ({ rest }) => this.#queue.advance(advance(run, rest), rest))
+  }
+
+  async #stepReload(reload: Reload): Promise<ConnectRecord[] | undefined> {
+    this.#session ??= await this.#source.open()
+    if (this.#run === undefined) {
+      const steps = reload.plan(await this.#session.listTables())
+      // The log has yet to show what became of the table.
+      if (steps === undefined) return void this.#postpone([`the table ${reload.table}`])
+      this.#run = { session: this.#session, steps }
+    }
+    const run = this.#run
+    const [step] = run.steps
+    if (step === undefined) {
+      reload.complete()
+      return []
+    }
+    if (run.held === undefined) {
+      const chunk = await this.#read(run.session, step, reload.chunkSize)
+      if (chunk === 'later') return undefined
+      run.held = this.#hold(chunk)
+      const truncation = reload.takeTruncation(chunk.from)
+      if (truncation.length > 0) return truncation
+    }
+    const records = await this.#release(run, ({ rest, isEmpty }) =>
+      reload.advance({ table: advance(run, rest), range: rest }, isEmpty),
+    )
+    return records && reload.mark(records)
   }
 
   async #startRun(id: string): Promise<Run<Raw>> {
@@ -138,14 +196,33 @@ export class IncrementalSnapshots<Raw> {
     return { session: this.#session, steps }
   }
 
-  #advance({ steps }: Run<Raw>, rest: KeyRange | undefined): void {
-    const step = steps.shift() as Step
-    this.#queue.advance(step.table, rest)
-    if (rest !== undefined) steps.unshift({ ...step, range: rest })
+  #hold(chunk: Chunk<Raw> & Watermark): Held {
+    const { from, rows, rest, isClosed } = chunk
+    const versionOf = () => this.#versions.stateOf(from.table.name)?.version
+    const version = versionOf()
+    const isCurrent = () => versionOf() === version
+    return { window: windowOf(chunk), rest, isClosed, isCurrent, isEmpty: rows.length === 0 }
   }
 
-  async #read(session: ChunkSession<Raw>, step: Step): Promise<(Chunk<Raw> & Watermark) | 'later'> {
-    const { clock, config, signal } = this.#context
+  /** Returns the held rows once their window has closed, and none if they must be read again. */
+  async #release(
+    run: Run<Raw>,
+    onRead: (held: Held) => void,
+  ): Promise<ConnectRecord[] | undefined> {
+    const held = run.held as Held
+    if (!(await held.isClosed())) return undefined
+    run.held = undefined
+    const records = held.isCurrent() ? held.window.records : undefined
+    if (records !== undefined) onRead(held)
+    return records ?? []
+  }
+
+  async #read(
+    session: ChunkSession<Raw>,
+    step: Step,
+    size: number,
+  ): Promise<(Chunk<Raw> & Watermark) | 'later'> {
+    const { clock, signal } = this.#context
     let invisible = await session.findInvisible()
     for (let checks = 1; invisible.length > 0; checks++) {
       if (checks === visibilityChecks.count) return this.#postpone(invisible)
@@ -154,11 +231,15 @@ export class IncrementalSnapshots<Raw> {
     }
     const chunk = await session
       .begin(step.table)
-      .then(
-        (from) => from && readChunk(session, from, step, config['incremental.snapshot.chunk.size']),
-      )
+      .then((from) => from && readChunk(session, from, step, size))
       .finally(() => session.rollback())
     if (chunk === undefined) return this.#postpone([`the lock on ${step.table}`])
+    const { table } = chunk.from
+    await this.#versions.load(table.name)
+    if (!this.#versions.stamp(table)) {
+      this.#versions.unchecked.add(table.name)
+      return this.#postpone([`the log to reach the current columns of ${table.name}`])
+    }
     this.#warningDueMs = undefined
     return { ...chunk, isClosed: await session.watermark() }
   }
@@ -180,6 +261,13 @@ export class IncrementalSnapshots<Raw> {
     this.#context.logger.warn('incremental-snapshot-waiting', { awaited: awaited.slice(0, 10) })
     return 'later'
   }
+}
+
+/** Replaces the first step with what remains of it, and returns its table. */
+function advance<Raw>({ steps }: Run<Raw>, rest: KeyRange | undefined): string {
+  const step = steps.shift() as Step
+  if (rest !== undefined) steps.unshift({ ...step, range: rest })
+  return step.table
 }
 
 function windowOf<Raw>({ from, keyFields, rows }: Chunk<Raw>): ChunkWindow {

@@ -16,13 +16,14 @@ export interface Chunk<Raw> {
 /**
  * Reads the next `size` rows in key order. The database compares the keys, so its collations apply.
  * Rows above the highest key at the start are newer than the snapshot, and come from the log.
+ * Returns undefined if the rows are locked.
  */
 export async function readChunk<Raw>(
   session: ChunkSession<Raw>,
   from: ChunkTable<Raw>,
   { filters, range: stored }: Step,
   size: number,
-): Promise<Chunk<Raw>> {
+): Promise<Chunk<Raw> | undefined> {
   const { key, columns, table } = from
   const keyFields = table.primaryKeyFields
   if (keyFields === undefined) {
@@ -43,9 +44,14 @@ export async function readChunk<Raw>(
     ...(range === undefined ? [] : [compare(session, key, '>', range.after)]),
     compare(session, key, '<=', end),
   ]
-  const rows = await session.query(`SELECT ${[...columns.values(), ...texts]} FROM ${from.from}
-    WHERE ${conditions.join(' AND ')} ORDER BY ${order('ASC')} LIMIT ${size}`)
-  const after = rows.length < size ? undefined : keyOf(rows.at(-1))
+  const select = `SELECT ${[...columns.values(), ...texts]} FROM ${from.from}
+    WHERE ${conditions.join(' AND ')} ORDER BY ${order('ASC')}`
+  const result = session.queryChunk
+    ? await session.queryChunk(select, size)
+    : { rows: await session.query(`${select} LIMIT ${size}`), limit: size }
+  if (result === undefined) return undefined
+  const { rows, limit } = result
+  const after = rows.length < limit ? undefined : keyOf(rows.at(-1))
   return { from, keyFields, rows, rest: after && { columns: names, after, end } }
 }
 

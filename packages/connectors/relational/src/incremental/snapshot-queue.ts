@@ -24,13 +24,38 @@ export interface Step {
   readonly range: KeyRange | undefined
 }
 
+/** Tables are read in the order of their names. Without a `range`, this one is complete. */
+export interface Progress {
+  readonly table: string
+  readonly range?: KeyRange | undefined
+}
+
 interface Request {
   readonly id: string
   readonly tables: readonly string[]
   readonly conditions: readonly Condition[]
   readonly stopped: readonly string[]
-  /** The tables are read in the order of their names. Without a `range`, this one is complete. */
-  readonly progress?: { readonly table: string; readonly range?: KeyRange | undefined }
+  readonly progress?: Progress
+}
+
+/** Returns the steps that remain of reading `tables`. */
+export function remainingSteps(
+  tables: readonly QueuedTable[],
+  progress: Progress | undefined,
+  filtersOf: (table: QueuedTable) => string[] = () => [],
+): Step[] {
+  const isRemaining = ({ name }: QueuedTable) =>
+    progress === undefined ||
+    name > progress.table ||
+    (name === progress.table && progress.range !== undefined)
+  return tables
+    .filter(isRemaining)
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .map((table) => ({
+      table: table.name,
+      filters: filtersOf(table),
+      range: table.name === progress?.table ? progress.range : undefined,
+    }))
 }
 
 /** Every offset carries the queue. */
@@ -83,19 +108,12 @@ export class SnapshotQueue {
     const requested = patterns.map(matching)
     const excluded = stopped.map(matching)
     const filtered = conditions.map(({ table }) => matching(table))
-    const isRemaining = ({ name }: QueuedTable) =>
-      progress === undefined ||
-      name > progress.table ||
-      (name === progress.table && progress.range !== undefined)
-    const steps = tables
-      .filter((table) => requested.some((set) => set.has(table)) && isRemaining(table))
+    const selected = tables
+      .filter((table) => requested.some((set) => set.has(table)))
       .filter((table) => !excluded.some((set) => set.has(table)))
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
-      .map((table) => ({
-        table: table.name,
-        filters: conditions.filter((_, at) => filtered[at]?.has(table)).map(({ filter }) => filter),
-        range: table.name === progress?.table ? progress.range : undefined,
-      }))
+    const steps = remainingSteps(selected, progress, (table) =>
+      conditions.filter((_, at) => filtered[at]?.has(table)).map(({ filter }) => filter),
+    )
     return { steps, unmatched: patterns.filter((_, index) => requested[index]?.size === 0) }
   }
 

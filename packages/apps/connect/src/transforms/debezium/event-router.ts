@@ -108,6 +108,8 @@ export const eventRouter = transformation(
         logger[behavior](message)
       }
       if (op !== 'c' && op !== 'r') return null
+      // DDL makes a source read old rows again, and their messages have been sent.
+      if (record.headers?.some(({ key }) => key === '__naru.reread')) return null
       const row = dataAt(event, ['after'])
       const route = dataAt(row, [config['route.by.field']])
       if (route.value === null) throw new DataError(`Column ${config['route.by.field']} is null`)

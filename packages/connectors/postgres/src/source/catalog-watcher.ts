@@ -1,0 +1,250 @@
+import { isDeepStrictEqual } from 'node:util'
+import { ConnectError } from '@naru/connect-api'
+import type { LogState, TableShape } from '@naru/relational'
+import type pg from 'pg'
+import { Catalog, type Description } from './catalog.ts'
+import { lsnOf } from './lsn.ts'
+import type { Relation } from './pgoutput.ts'
+import { preparePublication } from './publication.ts'
+import type { SourceContext } from './source-config.ts'
+import {
+  attachedParts,
+  compareFacts,
+  readDigest,
+  readFacts,
+  type TableFacts,
+} from './table-facts.ts'
+import { capturedTables, type ListedTable, qualifiedName, tableFilter } from './table-list.ts'
+import { readWatermark } from './visibility.ts'
+
+const minIntervalMs = 1000
+/** Keeps the polling of a very large catalog to a twentieth of the time. */
+const intervalsPerQuery = 20
+
+interface Reading {
+  readonly facts: TableFacts
+  /** The tables whose rows have this name in events. */
+  readonly listed: readonly ListedTable[]
+}
+
+/**
+ * Follows the DDL that the log does not show, or shows only with a later change. The catalog is
+ * ahead of the log. A reading is therefore applied once the log has passed it, and only if the
+ * table still reads the same: it then describes the table at the log's position.
+ */
+export class CatalogWatcher {
+  readonly #context: SourceContext
+  readonly #client: pg.Client
+  readonly #log: LogState
+  /** The name in events of each table that has stored facts. */
+  readonly #names = new Map<number, string>()
+  readonly #truncatedBy = new Map<string, number>()
+  /** The permanent tables at the last reading, and whether they were captured under that name. */
+  #seen: Map<number, { name: string; isCaptured: boolean }> | undefined
+  /** The tables that became captured with rows that the log has not delivered. */
+  readonly #arrived = new Set<string>()
+  #pending: { lsn: bigint; tables: Map<string, Reading | undefined> } | undefined
+  /** The digest of a catalog that agreed with all stored facts. */
+  #digest: string | undefined
+  #dueMs = 0
+
+  constructor(context: SourceContext, client: pg.Client, log: LogState) {
+    this.#context = context
+    this.#client = client
+    this.#log = log
+    for (const name of log.versions.names) {
+      const facts = log.versions.factsOf<TableFacts>(name)
+      if (facts) this.#names.set(facts.oid, name)
+    }
+  }
+
+  /** Call this between batches. It may leave `needsCommit`. */
+  async poll(): Promise<void> {
+    const { clock } = this.#context
+    const { cursor, versions } = this.#log
+    const startMs = clock.monotonic()
+    if (this.#pending === undefined && (startMs >= this.#dueMs || this.#isUrgent)) {
+      const digest = await readDigest(this.#client)
+      const intervalMs = (clock.monotonic() - startMs) * intervalsPerQuery
+      this.#dueMs = startMs + Math.max(minIntervalMs, intervalMs)
+      if (digest !== this.#digest || versions.unchecked.size > 0) await this.#read(digest)
+    }
+    if (this.#pending === undefined || lsnOf(cursor.position) < this.#pending.lsn) return
+    const { tables } = this.#pending
+    this.#pending = undefined
+    await this.#apply(tables)
+  }
+
+  /** The reading then precedes the first chunk of a reload, which it might otherwise restart. */
+  get #isUrgent(): boolean {
+    return this.#log.versions.unchecked.size > 0
+  }
+
+  /** The facts to store with the first event of a table. Undefined if it has some. */
+  async firstFacts({ name, laterColumns }: Description): Promise<TableFacts | undefined> {
+    const table = qualifiedName(name)
+    if (this.#log.versions.factsOf(table)) return undefined
+    this.#names.set(name.oid, table)
+    this.#digest = undefined
+    const facts = (await this.#readFacts([name.oid])).get(name.oid)
+    if (facts === undefined) return { oid: name.oid, columns: [], columnCount: 0, parts: [] }
+    const isAltered =
+      facts.columnCount > facts.columns.length || facts.parts.some(({ oid, file }) => oid !== file)
+    return isAltered && laterColumns.length > 0 ? { ...facts, doubtful: laterColumns } : facts
+  }
+
+  /** Notes what may be undone before the next reading: another name, or another partition. */
+  onChange(relation: Relation, description: Description | undefined, part: number): void {
+    const name = description && qualifiedName(description.name)
+    const known = this.#names.get(relation.oid)
+    if (known !== undefined && known !== name) {
+      this.#amend(known, (facts) => (facts.oid === relation.oid ? { ...facts, oid: 0 } : facts))
+    }
+    if (name === undefined || part === description?.name.oid) return
+    this.#amend(name, (facts) =>
+      facts.parts.some(({ oid }) => oid === part)
+        ? facts
+        : { ...facts, parts: [...facts.parts, { oid: part }] },
+    )
+  }
+
+  onTruncate(name: string, xid: number): void {
+    this.#truncatedBy.set(name, xid)
+  }
+
+  #amend(name: string, amend: (facts: TableFacts) => TableFacts): void {
+    const facts = this.#log.versions.factsOf<TableFacts>(name)
+    const amended = facts && amend(facts)
+    if (amended === facts) return
+    this.#log.versions.update(name, { facts: amended })
+    this.#digest = undefined
+  }
+
+  async #read(digest: string): Promise<void> {
+    const { versions } = this.#log
+    const readings = await this.#readAll()
+    const tables = new Map<string, Reading | undefined>()
+    for (const [name, reading] of readings) {
+      await versions.load(name)
+      const isSame = isDeepStrictEqual(reading.facts, versions.factsOf(name))
+      if (!isSame || versions.unchecked.has(name) || this.#arrived.has(name)) {
+        tables.set(name, reading)
+      }
+    }
+    for (const name of versions.names) {
+      if (!readings.has(name) && !versions.stateOf(name)?.isDropped) tables.set(name, undefined)
+    }
+    versions.unchecked.clear()
+    this.#digest = tables.size === 0 ? digest : undefined
+    if (tables.size > 0) this.#pending = { lsn: await readWatermark(this.#client), tables }
+  }
+
+  async #apply(tables: ReadonlyMap<string, Reading | undefined>): Promise<void> {
+    const { versions } = this.#log
+    // The log's own catalog must not learn of a version that the log has not reached.
+    const catalog = new Catalog(this.#context, this.#client)
+    await catalog.listTables()
+    const shapes = new Map<string, TableShape>()
+    for (const [name, reading] of tables) {
+      const listed = reading?.listed[0]
+      if (listed) shapes.set(name, (await catalog.describeListed(listed)).table.shape)
+    }
+    const readings = await this.#readAll()
+    for (const [name, reading] of tables) {
+      if (!isDeepStrictEqual(reading?.facts, readings.get(name)?.facts)) continue
+      if (reading === undefined) {
+        this.#requireGone(name)
+        versions.update(name, { rows: 'dropped', facts: null })
+        continue
+      }
+      const change = await this.#compare(name, reading)
+      versions.update(name, { ...change, shape: shapes.get(name), facts: reading.facts })
+      this.#names.set(reading.facts.oid, name)
+      this.#arrived.delete(name)
+    }
+  }
+
+  async #compare(name: string, { facts, listed }: Reading) {
+    const before = this.#log.versions.factsOf<TableFacts>(name)
+    const arrival = this.#arrived.has(name) ? ({ rows: 'added' } as const) : {}
+    if (!before) return arrival
+    const emptyParts = new Set<number>()
+    for (const { oid } of before.oid === facts.oid ? attachedParts(before, facts) : []) {
+      if (await this.#isEmpty(oid)) emptyParts.add(oid)
+    }
+    const hidesTruncations = listed.some(({ isPartitioned }) => isPartitioned)
+    const truncatedBy = this.#truncatedBy.get(name)
+    return {
+      ...arrival,
+      ...compareFacts(before, facts, { hidesTruncations, truncatedBy, emptyParts }),
+    }
+  }
+
+  /** Tools such as pg_partman create each partition as a table, and then attach it. */
+  async #isEmpty(oid: number): Promise<boolean> {
+    const size = 'SELECT pg_relation_size($1::oid) = 0 AS "isEmpty"'
+    return (await this.#client.query(size, [oid])).rows[0].isEmpty === true
+  }
+
+  /** A table that has taken the place of a published one would silently stop its copy. */
+  #requireGone(name: string): void {
+    const { config } = this.#context
+    const old = this.#log.versions.factsOf<TableFacts>(name)?.oid
+    const successor = this.#seen
+      ?.entries()
+      .find(([oid, table]) => table.name === name && oid !== old)
+    if (!old || successor === undefined) return
+    const publication = config['publication.name']
+    throw new ConnectError(
+      `Table ${name} was replaced by one that is not in publication ${publication}`,
+      {
+        hint: `Run ALTER PUBLICATION "${publication}" ADD TABLE ${name}, or exclude the table. Then restart the task.`,
+      },
+    )
+  }
+
+  /** Reads the captured tables, by their names in events. */
+  async #readAll(): Promise<Map<string, Reading>> {
+    const { config } = this.#context
+    const catalog = new Catalog(this.#context, this.#client)
+    const filter = tableFilter(config)
+    let all = await catalog.listTables()
+    const isPublished = new Set(capturedTables(config, all).map(({ oid }) => oid))
+    const lacks = ({ oid, ancestors, ...table }: ListedTable) =>
+      !table.isPartitioned &&
+      ![{ oid }, ...ancestors].some((it) => isPublished.has(it.oid)) &&
+      filter({ oid, ...table }, ancestors)
+    if (config['publication.autocreate.mode'] === 'filtered' && all.some(lacks)) {
+      await preparePublication(this.#context, this.#client, all)
+      all = await catalog.listTables()
+    }
+    const targetOf = (table: ListedTable) => filter(table, table.ancestors) ?? table
+    const groups = Map.groupBy(capturedTables(config, all), (table) => targetOf(table).oid)
+    const facts = await this.#readFacts([...groups.keys()])
+    const readings = new Map<string, Reading>()
+    for (const [oid, listed] of groups) {
+      const name = qualifiedName(targetOf(listed[0] as ListedTable))
+      const current = facts.get(oid)
+      if (current === undefined) continue
+      readings.set(name, { facts: current, listed })
+      const seen = this.#seen?.get(oid)
+      const hasEarlierRows = seen
+        ? seen.name !== name || !seen.isCaptured
+        : !isPublished.has(listed[0]?.oid ?? 0)
+      if (hasEarlierRows) this.#arrived.add(name)
+    }
+    this.#seen = new Map(
+      all
+        .filter((table) => !table.isPartitioned || groups.has(table.oid))
+        .map((table) => [
+          table.oid,
+          { name: qualifiedName(table), isCaptured: groups.has(table.oid) },
+        ]),
+    )
+    return readings
+  }
+
+  #readFacts(oids: readonly number[]): Promise<Map<number, TableFacts>> {
+    return readFacts(this.#client, this.#context.config['publication.name'], oids)
+  }
+}

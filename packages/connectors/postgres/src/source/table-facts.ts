@@ -1,0 +1,162 @@
+/** What the catalog shows of the changes that the log does not. */
+import type { TableChange } from '@naru/relational'
+import type pg from 'pg'
+
+export interface ColumnFacts {
+  readonly number: number
+  readonly name: string
+  readonly type: number
+  readonly modifier: number
+  /** Changes with ALTER TYPE, even to the same type, but not with VACUUM FULL. */
+  readonly revision: string
+  /** The rows of its enum's labels. Renaming a label changes its row. */
+  readonly labels?: readonly string[]
+}
+
+/** A table with storage: the table itself, or one of its partitions. */
+export interface PartFacts {
+  readonly oid: number
+  /** Changes with a rewrite or a truncation. Absent if only the log has shown the part. */
+  readonly file?: number
+  /** The transaction that last changed the part. */
+  readonly xid?: number
+  /** The transaction that made it a partition. */
+  readonly link?: string
+  /** Whether it was a table of its own before that. */
+  readonly isAttached?: boolean
+}
+
+export interface TableFacts {
+  readonly oid: number
+  /** Changes with a publication's column list or row filter, or if it drops the table. */
+  readonly memberships?: readonly string[]
+  readonly columns: readonly ColumnFacts[]
+  /** Includes the dropped ones. */
+  readonly columnCount: number
+  readonly key?: string
+  readonly parts: readonly PartFacts[]
+  /** The columns that may have been rewritten between the first event and these facts. */
+  readonly doubtful?: readonly string[]
+}
+
+/** Changes with any DDL on a permanent table, an enum or a publication. */
+const digestQuery = `
+  SELECT concat_ws(' ',
+    (SELECT sum(hashtextextended(concat_ws(' ', c.oid, c.xmin, relfilenode, n.xmin), 0))
+      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+      WHERE relpersistence = 'p' AND relkind IN ('r', 'p')),
+    (SELECT sum(a.xmin::text::bigint) FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid
+      WHERE relpersistence = 'p' AND relkind IN ('r', 'p') AND c.oid >= 16384 AND attnum > 0),
+    (SELECT sum(xmin::text::bigint) FROM pg_index WHERE indisprimary OR indisreplident),
+    (SELECT sum(xmin::text::bigint) FROM pg_inherits),
+    (SELECT sum(xmin::text::bigint) FROM pg_enum),
+    (SELECT sum(xmin::text::bigint) FROM pg_publication),
+    (SELECT sum(xmin::text::bigint) FROM pg_publication_rel)) AS digest`
+
+/**
+ * ALTER TYPE replaces a column's default. VACUUM FULL does not, but it does update the column's
+ * row, to erase the value that ADD COLUMN stored there. ATTACH PARTITION updates all columns, and
+ * the row of a system column is as old as the table.
+ */
+const factsQuery = `
+  SELECT json_strip_nulls(json_build_object(
+    'oid', c.oid::bigint,
+    'memberships', (SELECT json_agg(r.oid ORDER BY r.oid) FROM pg_publication_rel r
+      JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2 AND prrelid = c.oid),
+    'columns', (SELECT coalesce(json_agg(json_build_object(
+        'number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
+        'revision', coalesce('d' || d.oid, a.xmin::text),
+        'labels', CASE WHEN atttypid >= 16384 THEN (
+          WITH RECURSIVE types (oid) AS (SELECT atttypid UNION SELECT unnest(ARRAY[typelem, typbasetype])
+            FROM pg_type t JOIN types ON t.oid = types.oid)
+          SELECT json_agg(e.oid || ':' || e.xmin ORDER BY e.oid)
+          FROM pg_enum e JOIN types ON enumtypid = types.oid) END) ORDER BY attnum), '[]')
+      FROM pg_attribute a LEFT JOIN pg_attrdef d ON adrelid = attrelid AND adnum = attnum
+      WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
+    'columnCount', relnatts,
+    'key', (SELECT indkey::text FROM pg_index WHERE indrelid = c.oid
+      AND (indisreplident OR indisprimary) ORDER BY indisreplident DESC LIMIT 1),
+    'parts', (WITH RECURSIVE tree (oid, link) AS (SELECT c.oid, NULL::text
+        UNION ALL SELECT inhrelid, concat_ws(' ', link, i.xmin) FROM tree
+        JOIN pg_inherits i ON inhparent = tree.oid WHERE c.relkind = 'p')
+      SELECT coalesce(json_agg(json_build_object(
+        'oid', m.oid::bigint, 'file', m.relfilenode::bigint, 'link', link,
+        'xid', CASE WHEN link IS NOT NULL THEN m.xmin::text::bigint END,
+        'isAttached', CASE WHEN link IS NOT NULL THEN NOT EXISTS (
+          SELECT FROM pg_attribute a JOIN pg_attribute s ON s.attrelid = a.attrelid AND s.attnum = -1
+          WHERE a.attrelid = m.oid AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin
+            AND a.xmin::text::bigint >= ALL (string_to_array(link, ' ')::bigint[])) END)
+        ORDER BY m.oid), '[]')
+      FROM tree JOIN pg_class m ON m.oid = tree.oid WHERE m.relkind = 'r'))) AS facts
+  FROM pg_class c WHERE c.oid = ANY ($1::oid[])`
+
+export async function readDigest(client: pg.Client): Promise<string> {
+  return (await client.query(digestQuery)).rows[0].digest
+}
+
+/** By OID. A dropped table has none. */
+export async function readFacts(
+  client: pg.Client,
+  publication: string,
+  oids: readonly number[],
+): Promise<Map<number, TableFacts>> {
+  const { rows } = await client.query(factsQuery, [oids, publication])
+  return new Map(rows.map(({ facts }) => [facts.oid, facts]))
+}
+
+/** What the log has shown between two readings of the catalog. */
+export interface LoggedChanges {
+  /** Whether the log omits the truncation of a partition, as with `publish_via_partition_root`. */
+  readonly hidesTruncations: boolean
+  /** The transaction that last truncated the whole table. */
+  readonly truncatedBy: number | undefined
+  /** The partitions that have no rows. */
+  readonly emptyParts: ReadonlySet<number>
+}
+
+/** `text` and `varchar`. */
+const textTypes = [25, 1043]
+
+/** The partitions that may have brought rows with them. */
+export function attachedParts(before: TableFacts, after: TableFacts): PartFacts[] {
+  const known = new Set(before.parts.flatMap(({ oid, file }) => (file === undefined ? [] : oid)))
+  return after.parts.filter(({ oid, isAttached }) => isAttached && !known.has(oid))
+}
+
+/** Returns what may have happened to the rows, however many statements lie between the facts. */
+export function compareFacts(
+  before: TableFacts,
+  after: TableFacts,
+  { hidesTruncations, truncatedBy, emptyParts }: LoggedChanges,
+): TableChange {
+  const isRepublished = before.memberships?.some((oid) => !after.memberships?.includes(oid))
+  if (before.oid !== after.oid || isRepublished) return { rows: 'replaced' }
+  const parts = new Map(after.parts.map((part) => [part.oid, part]))
+  const moved = before.parts.flatMap(({ oid, file }) => {
+    const part = parts.get(oid)
+    return part !== undefined && part.file !== (file ?? oid) ? part : []
+  })
+  const isRewritten = (column: ColumnFacts) => {
+    const old = before.columns.find(({ name }) => name === column.name)
+    // A rewrite erases the value that ADD COLUMN gave the rows.
+    if (old === undefined) return column.number <= before.columnCount || moved.length > 0
+    const isText = textTypes.includes(old.type) && textTypes.includes(column.type)
+    return (
+      old.number !== column.number ||
+      (old.type !== column.type && !isText) ||
+      (old.revision !== column.revision && moved.length > 0) ||
+      old.labels?.some((label) => !column.labels?.includes(label))
+    )
+  }
+  const rewritten = [
+    ...after.columns.filter(isRewritten).map(({ name }) => name),
+    ...(before.doubtful ?? []),
+  ]
+  const isLost = ({ oid, file, link }: PartFacts) =>
+    !parts.has(oid) || (file !== undefined && parts.get(oid)?.link !== link)
+  const hasLost =
+    before.parts.some(isLost) || (hidesTruncations && moved.some(({ xid }) => xid !== truncatedBy))
+  const hasGained = attachedParts(before, after).some(({ oid }) => !emptyParts.has(oid))
+  if (hasLost) return { rewritten, rows: hasGained ? 'replaced' : 'removed' }
+  return hasGained ? { rewritten, rows: 'added' } : { rewritten }
+}

@@ -1,0 +1,157 @@
+/** Decides what a change of a table means for its version. See TABLE-VERSIONS.md. */
+import { isDeepStrictEqual } from 'node:util'
+import type { Progress } from '../incremental/snapshot-queue.ts'
+import type { TableVersion } from './table-version.ts'
+
+export interface ShapeColumn {
+  readonly name: string
+  /** The type in events, without nullability and default. */
+  readonly type: string
+  /** The value of the rows that are older than the column, as JSON. Undefined if it is unknown. */
+  readonly initial?: string | undefined
+}
+
+/** What the events of a table consist of. */
+export interface TableShape {
+  readonly columns: readonly ShapeColumn[]
+  /** Undefined for a partition with a key of its own, which says nothing about the table's. */
+  readonly key: readonly string[] | undefined
+  /** Differs from `key` if the config overrides that. */
+  readonly primaryKey: readonly string[]
+  /** The columns that events lack. In a stored shape, also all that they have lost. */
+  readonly omitted: readonly string[]
+  /** Whether an incremental snapshot can read the table. */
+  readonly isReadable: boolean
+}
+
+/** What the source still has to send for a change. */
+export interface Due {
+  readonly version: number
+  /** One row announces a version that may get no other record. */
+  readonly rows: 'all' | 'one'
+  /** Whether a truncate event precedes the rows. */
+  readonly truncates?: boolean
+  readonly progress?: Progress | undefined
+}
+
+export interface TableState extends TableVersion {
+  /** Undefined until the table is first described. Only added columns have an `initial`. */
+  readonly shape?: TableShape | undefined
+  readonly due?: Due | undefined
+  readonly isDropped?: boolean | undefined
+}
+
+/** What has happened to a table's rows without events, and what its events consist of now. */
+export interface TableChange {
+  readonly shape?: TableShape | undefined
+  /**
+   * - `truncated`: none is left, and the log reader sends the truncate event.
+   * - `recreated`: likewise, and the next shape has nothing to do with the last.
+   * - `removed`, `added`: some rows, as those of a partition.
+   * - `replaced`: nothing is known about them.
+   * - `dropped`: the table is gone, and its copy stays.
+   */
+  readonly rows?: 'truncated' | 'recreated' | 'removed' | 'added' | 'replaced' | 'dropped'
+  /** The columns whose values may have changed. */
+  readonly rewritten?: readonly string[]
+}
+
+export interface Policy {
+  readonly nowMs: number
+  readonly mayClear: boolean
+  readonly mayReload: boolean
+}
+
+/** A table without a `previous` state has had no records. */
+export function nextState(
+  table: string,
+  previous: TableState | undefined,
+  change: TableChange,
+  { nowMs, mayClear, mayReload }: Policy,
+): TableState {
+  const old: TableState = previous ?? { table, version: 0, cleared: 0, rewritten: 0, reloaded: 0 }
+  const version = Math.max(old.version + 1, Math.floor(nowMs))
+  if (change.rows === 'dropped') return { ...old, due: undefined, isDropped: true }
+  const isBack = old.isDropped && change.rows !== 'truncated' && change.rows !== 'recreated'
+  const rows = isBack ? 'replaced' : change.rows
+  const isEmpty = mayClear && (rows === 'truncated' || rows === 'recreated')
+  const before = isEmpty && rows === 'recreated' ? undefined : old.shape
+  const shape = change.shape ? mergeShapes(before, change.shape) : before
+  const state = { ...old, shape, isDropped: undefined }
+  if (isEmpty) return { ...state, version, cleared: version, due: undefined }
+
+  const canReload = mayReload && shape?.isReadable !== false
+  const difference = before && change.shape ? compareShapes(before, change.shape) : 'none'
+  const rewritten = (change.rewritten ?? []).filter((name) =>
+    [before, shape].some((each) => each?.columns.some((column) => column.name === name)),
+  )
+  const isReplaced =
+    rows === 'replaced' ||
+    rows === 'recreated' ||
+    (rows === 'removed' && mayClear) ||
+    difference === 'key' ||
+    rewritten.some((name) => shape?.key?.includes(name))
+  const needsReload =
+    isReplaced ||
+    rows === 'added' ||
+    difference === 'values' ||
+    rewritten.length > 0 ||
+    (old.due?.rows === 'all' && !canReload)
+  if (needsReload && canReload) {
+    const clears = isReplaced && mayClear && previous !== undefined
+    const truncates = clears || old.due?.truncates === true
+    const cleared = clears ? version : old.cleared
+    const due = { version, rows: 'all', truncates } as const
+    return { ...state, version, cleared, rewritten: version, reloaded: version, due }
+  }
+  if (previous === undefined) return { ...state, version }
+  if (needsReload) return { ...state, version, rewritten: version, due: undefined }
+  const one = canReload ? ({ version, rows: 'one' } as const) : undefined
+  return difference === 'none' ? state : { ...state, version, due: old.due ?? one }
+}
+
+/** Returns the most that the rows of a copy need in order to go from one shape to the other. */
+export function compareShapes(
+  before: TableShape,
+  after: TableShape,
+): 'none' | 'columns' | 'values' | 'key' {
+  const [old, current] = [typesOf(before), typesOf(after)]
+  // The key's schema is part of the bytes that select a partition, so even a wider key moves.
+  const keyOf = (shape: TableShape, types: typeof old) =>
+    shape.key?.map((name) => [name, types.get(name)]) ?? []
+  const hasKeys = before.key !== undefined && after.key !== undefined
+  if (hasKeys && !isDeepStrictEqual(keyOf(before, old), keyOf(after, current))) return 'key'
+  if (isDeepStrictEqual(old, current)) return 'none'
+  // A column that appears while another disappears may be the same one.
+  const hasLost = before.columns.some(({ name }) => !current.has(name))
+  const isKnown = ({ name, type, initial }: ShapeColumn) => {
+    const oldType = old.get(name)
+    if (oldType !== undefined) return holds(type, oldType)
+    return initial !== undefined && !hasLost && !before.omitted.includes(name)
+  }
+  return after.columns.every(isKnown) ? 'columns' : 'values'
+}
+
+const typesOf = ({ columns }: TableShape) => new Map(columns.map(({ name, type }) => [name, type]))
+
+/** Whether `type` has every value of `narrower`, in the same representation. */
+function holds(type: string, narrower: string): boolean {
+  const [, kind, size, rest] = /^(int|decimal)(\d+)(,\d+)?$/.exec(type) ?? []
+  const [, oldKind, oldSize, oldRest] = /^(int|decimal)(\d+)(,\d+)?$/.exec(narrower) ?? []
+  return (
+    type === narrower || (kind === oldKind && rest === oldRest && Number(size) > Number(oldSize))
+  )
+}
+
+/** Keeps what an added column started with, which the catalog forgets and a sink may need late. */
+function mergeShapes(before: TableShape | undefined, after: TableShape): TableShape {
+  const columns = after.columns.map(({ name, type, initial }) => {
+    const old = before?.columns.find((column) => column.name === name)
+    if (old === undefined) return { name, type, initial: before && initial }
+    return { name, type, initial: holds(type, old.type) ? old.initial : undefined }
+  })
+  const names = before?.columns.map(({ name }) => name) ?? []
+  const omitted = new Set([...(before?.omitted ?? []), ...names, ...after.omitted])
+  for (const { name } of columns) omitted.delete(name)
+  return { ...after, columns, key: after.key ?? before?.key, omitted: [...omitted] }
+}

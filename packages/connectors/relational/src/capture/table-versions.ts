@@ -1,0 +1,181 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { ConnectHeader, SourceOffset, SourcePosition } from '@naru/connect-api'
+import { type CaptureContext, takesSnapshots } from './capture-config.ts'
+import type { CapturedTable } from './captured-table.ts'
+import {
+  compareShapes,
+  type Due,
+  nextState,
+  type TableChange,
+  type TableState,
+} from './table-state.ts'
+import { tableVersionHeader } from './table-version.ts'
+
+type Context = Pick<CaptureContext, 'config' | 'clock' | 'logger' | 'offset'>
+type Table = Pick<CapturedTable<unknown>, 'name' | 'shape' | 'header' | 'stamp'>
+
+/** A change, and what the database's own reader wants to remember about the table, as JSON. */
+export type TableUpdate = TableChange & { readonly facts?: unknown }
+
+interface Entry {
+  readonly state: TableState
+  readonly facts: unknown
+  readonly header: ConnectHeader
+}
+
+/**
+ * The state of each captured table, which is the offset of a source partition of its own. A log
+ * reader must yield while `needsCommit`, before its cursor passes the cause of the change: the
+ * version is then durable before any record has it, and a crash only repeats the change.
+ */
+export class TableVersions {
+  readonly #context: Context
+  /** Undefined for a table that has no stored state. */
+  readonly #entries = new Map<string, Entry | undefined>()
+  readonly #unstored = new Set<string>()
+  readonly #due = new Set<string>()
+  /** The tables whose shape is not known to be the catalog's. Their reader takes them out. */
+  readonly unchecked = new Set<string>()
+  #needsCommit = false
+
+  constructor(context: Context) {
+    this.#context = context
+  }
+
+  get needsCommit(): boolean {
+    return this.#needsCommit
+  }
+
+  /** The tables that have a state, among those that have been loaded. */
+  get names(): string[] {
+    return [...this.#entries].flatMap(([name, entry]) => (entry === undefined ? [] : name))
+  }
+
+  /** The next table that has rows to send. */
+  get due(): (Due & { readonly table: string }) | undefined {
+    const [table] = this.#due
+    return table === undefined ? undefined : { ...(this.stateOf(table)?.due as Due), table }
+  }
+
+  /** Must precede every other use of a name. */
+  async load(name: string): Promise<void> {
+    if (this.#entries.has(name)) return
+    const offset = await this.#context.offset(this.#partitionOf(name))
+    if (offset === undefined) this.#entries.set(name, undefined)
+    else this.#put(parseState(name, offset), parseJson(offset['facts']))
+  }
+
+  stateOf(name: string): TableState | undefined {
+    return this.#entries.get(name)?.state
+  }
+
+  factsOf<Facts>(name: string): Facts | undefined {
+    return this.#entries.get(name)?.facts as Facts | undefined
+  }
+
+  update(name: string, { facts = this.factsOf(name), ...change }: TableUpdate): void {
+    const { clock, config } = this.#context
+    const previous = this.stateOf(name)
+    const state = nextState(name, previous, change, {
+      nowMs: clock.now(),
+      mayClear: !config['skipped.operations'].includes('t'),
+      mayReload: takesSnapshots(config),
+    })
+    const stored = previous && formatState(previous, this.factsOf(name))
+    if (isDeepStrictEqual(formatState(state, facts), stored)) return
+    // A first description changes nothing, and a commit for each table would slow down the start.
+    const isFirst = change.shape && !previous?.shape && state.version === previous?.version
+    this.#needsCommit ||= !isFirst
+    this.#store(state, facts)
+    if (previous !== undefined) this.#log(previous, state)
+  }
+
+  /** Prepares a table for a change from the log. Returns `needsCommit`. */
+  adopt(table: Table, facts?: unknown): boolean {
+    const { name, shape } = table
+    const entry = this.#entries.get(name)
+    if (entry !== undefined && entry.header === table.header) return this.#needsCommit
+    this.update(name, { shape, facts: entry?.facts ?? facts })
+    const state = this.stateOf(name) as TableState
+    if (state.version !== entry?.state.version) this.unchecked.add(name)
+    // The change itself announces the version.
+    if (state.due?.rows === 'one') this.setDue(name, undefined)
+    this.stamp(table)
+    return this.#needsCommit
+  }
+
+  /** Gives a table its version. Returns false if it has another shape than that version. */
+  stamp(table: Table): boolean {
+    const entry = this.#entries.get(table.name)
+    const shape = entry?.state.shape
+    if (entry === undefined || !shape || compareShapes(shape, table.shape) !== 'none') return false
+    table.stamp(entry.header, shape.columns)
+    return true
+  }
+
+  setDue(name: string, due: Due | undefined): void {
+    const { state, facts } = this.#entries.get(name) as Entry
+    this.#store({ ...state, due }, facts)
+  }
+
+  /** Returns the states that have changed since the last call. */
+  takeOffsets(): SourceOffset[] {
+    const offsets = [...this.#unstored].map((name) => {
+      const { state, facts } = this.#entries.get(name) as Entry
+      return { partition: this.#partitionOf(name), offset: formatState(state, facts) }
+    })
+    this.#unstored.clear()
+    this.#needsCommit = false
+    return offsets
+  }
+
+  #store(state: TableState, facts: unknown): void {
+    this.#unstored.add(state.table)
+    this.#put(state, facts)
+  }
+
+  #put(state: TableState, facts: unknown): void {
+    const old = this.#entries.get(state.table)
+    const header = old?.state.version === state.version ? old.header : tableVersionHeader(state)
+    this.#entries.set(state.table, { state, facts, header })
+    if (state.due === undefined) this.#due.delete(state.table)
+    else this.#due.add(state.table)
+  }
+
+  #log(previous: TableState, state: TableState): void {
+    const { logger } = this.#context
+    const { table, version, cleared, rewritten, reloaded } = state
+    if (state.isDropped && !previous.isDropped) logger.warn('table-dropped', { table })
+    if (version === previous.version) return
+    const [clears, reloads] = [cleared === version, reloaded === version]
+    logger.info('table-changed', { table, version, clears, reloads })
+    if (rewritten === version && !reloads) logger.warn('table-not-reloaded', { table })
+  }
+
+  #partitionOf(table: string): SourcePosition {
+    return { server: this.#context.config['topic.prefix'], table }
+  }
+}
+
+const parseJson = (text: unknown) => (typeof text === 'string' ? JSON.parse(text) : undefined)
+
+function formatState(state: TableState, facts: unknown): SourcePosition {
+  const { version, cleared, rewritten, reloaded, shape, due, isDropped } = state
+  const parts = Object.entries({ shape, due, facts, dropped: isDropped })
+  const texts = parts.flatMap(([name, part]) => (part ? [[name, JSON.stringify(part)]] : []))
+  return { version, cleared, rewritten, reloaded, ...Object.fromEntries(texts) }
+}
+
+function parseState(table: string, offset: SourcePosition): TableState {
+  const numberOf = (name: string) => Number(offset[name] ?? 0)
+  return {
+    table,
+    version: numberOf('version'),
+    cleared: numberOf('cleared'),
+    rewritten: numberOf('rewritten'),
+    reloaded: numberOf('reloaded'),
+    shape: parseJson(offset['shape']),
+    due: parseJson(offset['due']),
+    isDropped: parseJson(offset['dropped']),
+  }
+}

@@ -1,0 +1,86 @@
+import { ConnectError, type ConnectRecord, RetriableError } from '@naru/connect-api'
+import type { CaptureContext } from '../capture/capture-config.ts'
+import type { Due } from '../capture/table-state.ts'
+import type { TableVersions } from '../capture/table-versions.ts'
+import type { ChunkTable } from './chunk-session.ts'
+import { type Progress, type QueuedTable, remainingSteps, type Step } from './snapshot-queue.ts'
+
+/** Lets a consumer such as an outbox router tell these rows from those of a signal. */
+const rereadHeader = { key: '__naru.reread', schema: { type: 'string' }, value: 'true' } as const
+
+/** DDL between the listing of a table and the reading of a chunk fails only one attempt. */
+const maxAttempts = 5
+
+/** Sends the rows that a change of a table has made due, and keeps the progress in its state. */
+export class Reload {
+  readonly table: string
+  readonly version: number
+  readonly #context: CaptureContext
+  readonly #versions: TableVersions
+  #due: Due
+  #failures = 0
+
+  constructor(
+    context: CaptureContext,
+    versions: TableVersions,
+    { table, ...due }: Due & { readonly table: string },
+  ) {
+    this.#context = context
+    this.#versions = versions
+    this.#due = due
+    this.table = table
+    this.version = due.version
+    if (due.rows === 'all') context.logger.info('table-reload-started', { table })
+  }
+
+  get chunkSize(): number {
+    return this.#due.rows === 'one' ? 1 : this.#context.config['incremental.snapshot.chunk.size']
+  }
+
+  /** Undefined if the catalog lacks the table. */
+  plan(tables: readonly QueuedTable[]): Step[] | undefined {
+    const parts = tables.filter(({ capturedAs }) => capturedAs === this.table)
+    return parts.length === 0 ? undefined : remainingSteps(parts, this.#due.progress)
+  }
+
+  /** Returns the truncate event that precedes the first chunk, if it has not been sent. */
+  takeTruncation<Raw>({ table, source }: ChunkTable<Raw>): ConnectRecord[] {
+    const records: ConnectRecord[] = []
+    if (!this.#due.truncates) return records
+    table.change(records, 't', null, null, source)
+    this.#set({ ...this.#due, truncates: false })
+    return records
+  }
+
+  mark(records: readonly ConnectRecord[]): ConnectRecord[] {
+    const headers = [...(records[0]?.headers ?? []), rereadHeader]
+    return records.map((record) => ({ ...record, headers }))
+  }
+
+  advance(progress: Progress, isEmpty: boolean): void {
+    this.#failures = 0
+    if (this.#due.rows === 'one' && !isEmpty) this.complete()
+    else this.#set({ ...this.#due, progress })
+  }
+
+  complete(): void {
+    const { table } = this
+    this.#versions.setDue(table, undefined)
+    if (this.#due.rows === 'all') this.#context.logger.info('table-reload-completed', { table })
+  }
+
+  /** Returns if the reload should be tried again. A copy would lack rows if it were skipped. */
+  fail(error: unknown): void {
+    if (error instanceof RetriableError || !(error instanceof ConnectError)) throw error
+    if (++this.#failures < maxAttempts) return
+    throw new ConnectError(`Cannot reload ${this.table} after a change: ${error.message}`, {
+      cause: error,
+      hint: `${error.hint ?? 'Correct the cause.'} A restart of the task continues the reload.`,
+    })
+  }
+
+  #set(due: Due): void {
+    this.#due = due
+    this.#versions.setDue(this.table, due)
+  }
+}
