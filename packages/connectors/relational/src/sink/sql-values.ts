@@ -9,6 +9,7 @@ import {
   type Value,
 } from '@naru/data'
 import {
+  civilDateOf,
   countUnitOf,
   formatVariableDecimal,
   memoize,
@@ -45,6 +46,29 @@ function formatInstant(instant: Temporal.Instant): string {
   return formatYear(instant.toString().replace('T', ' ').slice(0, -1))
 }
 
+/** The start of the year 10000. */
+const maxPlainNanos = 253_402_300_800_000_000_000n
+/** A time in UTC, on a day that every month has. */
+const plainUtcPattern =
+  /^([1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8]))T((?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(\.\d{1,9})?Z$/
+
+const withoutZeros = (time: string) => time.replace(/\.0+$|(\.\d*[1-9])0+$/, '$1')
+
+/** Like the next function, this avoids `Temporal` for common times, which is many times faster. */
+function formatEpochNanos(nanos: bigint): string {
+  if (nanos < 0n || nanos >= maxPlainNanos) return formatInstant(new Temporal.Instant(nanos))
+  const { year, month, day } = civilDateOf(Number(nanos / nanosPerUnit.days))
+  const date = [year, month, day].map((part) => String(part).padStart(2, '0')).join('-')
+  return `${date} ${withoutZeros(formatTime(nanos % nanosPerUnit.days))}`
+}
+
+function formatZoned(text: string): string {
+  const [, date, time, fraction = ''] = plainUtcPattern.exec(text) ?? []
+  if (date !== undefined) return `${date} ${withoutZeros(time + fraction)}`
+  if (text.endsWith('infinity')) return text
+  return formatInstant(Temporal.Instant.from(withSixDigitYear(text)))
+}
+
 /** The name of the infinity that a count of days stands for in Connect's own types. */
 function infinityAt(days: number): string | undefined {
   return Math.abs(days) < maxEpochDays ? undefined : days > 0 ? 'infinity' : '-infinity'
@@ -69,7 +93,7 @@ function counted(time: TimeUnit): SemanticType {
     if (infinity !== undefined) return infinity
     const nanos = nanosOf(time, value)
     if (time.isTimeOfDay) return formatTime(nanos)
-    const text = formatInstant(new Temporal.Instant(nanos))
+    const text = formatEpochNanos(nanos)
     return isDate ? text.replace(' 00:00:00', '') : text
   }
   const timestamp = time.isInstant ? 'timestamptz' : 'timestamp'
@@ -99,10 +123,7 @@ const semanticTypes = new Map<string | undefined, SemanticType>(
     'io.debezium.time.ZonedTime': text('timetz'),
     'io.debezium.time.ZonedTimestamp': {
       type: { kind: 'timestamptz' },
-      format: (value) =>
-        String(value).endsWith('infinity')
-          ? String(value)
-          : formatInstant(Temporal.Instant.from(withSixDigitYear(String(value)))),
+      format: (value) => formatZoned(String(value)),
     },
     'io.debezium.data.Bits': {
       type: { kind: 'bytes' },
