@@ -49,6 +49,8 @@ const revocable = resources.filter(([, { isStored }]) => !isStored)
 const watchOperation = '/naru.admin.v1.OperationService/WatchOperation'
 /** This stream needs an object store. `storage-admin.test.ts` covers its limit. */
 const verifyStorage = '/naru.admin.v1.StorageService/VerifyStorage'
+/** This route needs databases. `relational/verification.ts` covers its limit. */
+const verifyCopies = 'connect POST /connectors/{connector}/verify'
 /** These routes end with their input, so they have a test of their own. */
 const transfers = {
   'console POST /api/topics/{topic}/download': { format: 'jsonl' },
@@ -175,7 +177,9 @@ it('has a case for every streaming method and long-lived route', async () => {
       isLongLived ? `${service} ${line}` : [],
     ),
   )
-  expect(routes.flat().sort()).toEqual(Object.keys({ ...longLivedRoutes, ...transfers }).sort())
+  expect(routes.flat().sort()).toEqual(
+    [...Object.keys({ ...longLivedRoutes, ...transfers }), verifyCopies].sort(),
+  )
   const methods = Object.keys(brokerResources).filter((name) => name.startsWith('/'))
   expect([...streamingMethods.keys(), ...reflectionPaths].sort()).toEqual(
     [...methods, watchOperation, verifyStorage].sort(),

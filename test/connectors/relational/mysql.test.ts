@@ -25,6 +25,7 @@ import {
   summarize,
   type TestDatabase,
 } from './test-database.ts'
+import { checkVerification } from './verification.ts'
 
 let server: Awaited<ReturnType<typeof startMySql>>
 beforeAll(async () => {
@@ -341,6 +342,36 @@ describe('MySqlSink', () => {
 })
 
 describe('in a Connect cluster', () => {
+  it('verify finds and repairs the differences of a copy, and reports no lag', async () => {
+    await using source = await createDatabase()
+    await using target = await createDatabase()
+    const column = (type: string) => `c${types.findIndex(([declared]) => declared === type)}`
+    const change = (type: string, expression: string) =>
+      [column(type), expression.replace('$', column(type))] as const
+    await checkVerification(source, target, {
+      sourceClass: 'MySqlSource',
+      setUp: `${createTypesTable.replace(' t ', ' types ')}; ${insertTypes(1).replace(' t ', ' types ')}`,
+      damage: Object.fromEntries([
+        change('bigint', '$ + 1'),
+        change('float', '1.2345679'),
+        change('double', '-0.10000000000000002e0'),
+        change('decimal(30, 10)', '$ + 0.0000000001'),
+        change('bit(1)', '2'),
+        change('char(5)', "CONCAT($, ' ')"),
+        change('text', 'UPPER($)'),
+        change('blob', "x'00fe'"),
+        change('json', `'{"b": 12345678901234567891, "a": [1.5, null]}'`),
+        change('date', 'NULL'),
+        change('time(6)', "'838:59:58.000002'"),
+        change('timestamp(6)', '$ + INTERVAL 1 MICROSECOND'),
+      ]),
+      keyed: {
+        table: `CREATE TABLE keyed (s varchar(9), b varbinary(9), at datetime(6), n int, PRIMARY KEY (s, b, at))`,
+        bytes: (hex) => `x'${hex}'`,
+      },
+    })
+  })
+
   faultContracts('io.debezium.connector.mysql.MySqlConnector', createDatabase, () =>
     server.restart(),
   )

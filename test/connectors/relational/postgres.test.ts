@@ -24,6 +24,7 @@ import {
   readSnapshot,
   summarize,
 } from './test-database.ts'
+import { checkVerification } from './verification.ts'
 
 let server: Awaited<ReturnType<typeof startPostgres>>
 beforeAll(async () => {
@@ -467,6 +468,41 @@ describe('PostgresSink', () => {
 })
 
 describe('in a Connect cluster', () => {
+  it('verify finds and repairs the differences of a copy, and reports no lag', async () => {
+    await using source = await createDatabase()
+    await using target = await createDatabase()
+    const microsecond = "interval '1 microsecond'"
+    await checkVerification(source, target, {
+      sourceClass: 'PostgresSource',
+      sourceConfig: { 'interval.handling.mode': 'string' },
+      setUp: `${createTypesTable}; ${insertTypes(1)}`,
+      damage: {
+        bool: 'NOT bool',
+        int8: 'int8 - 1',
+        float4: '1.1000001',
+        float8: '0.10000000000000002',
+        fixed: 'fixed + 1e-10',
+        variable: 'variable + 1e-40',
+        '"varchar"': `"varchar" || ' '`,
+        citext: 'lower(citext)',
+        bytea: "'\\x00ff11'",
+        date: 'date + 1',
+        '"time"': `"time" - ${microsecond}`,
+        '"timestamp"': `"timestamp" + ${microsecond}`,
+        timestamptz: `timestamptz + ${microsecond}`,
+        '"interval"': `"interval" + ${microsecond}`,
+        jsonb: `'{"b": 1, "a": 12345678901234567891}'`,
+        int4s: "'[0:2]={1,NULL,-3}'",
+        texts: `array_replace(texts, NULL, '')`,
+        inet: 'NULL',
+      },
+      keyed: {
+        table: `CREATE TABLE keyed (s text, b bytea, at timestamptz, n int, PRIMARY KEY (s, b, at))`,
+        bytes: (hex) => `'\\x${hex}'`,
+      },
+    })
+  })
+
   faultContracts('io.debezium.connector.postgresql.PostgresConnector', createDatabase, () =>
     server.restart(),
   )

@@ -16,13 +16,14 @@ import { version } from './version.ts'
 const serviceExtras: Readonly<Record<string, CommandGroup>> = {
   connect: {
     description:
-      'connectors: start, run, create, validate, list, status, pause, stop, resume, restart, delete',
+      'connectors: start, run, create, validate, list, status, verify, pause, stop, resume, restart, delete',
     commands: {
       run: () => import('./commands/connect-run.ts'),
       create: () => import('./commands/connect-create.ts'),
       validate: () => import('./commands/connect-validate.ts'),
       list: () => import('./commands/connect-list.ts'),
       status: () => import('./commands/connect-status.ts'),
+      verify: () => import('./commands/connect-verify.ts'),
       pause: () => import('./commands/connect-pause.ts'),
       stop: () => import('./commands/connect-stop.ts'),
       resume: () => import('./commands/connect-resume.ts'),

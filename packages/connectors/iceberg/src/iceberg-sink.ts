@@ -1,4 +1,4 @@
-import { defineSink } from '@naru/connect-api'
+import { defineSink, type TaskContext } from '@naru/connect-api'
 import { systemRandom } from '@naru/platform'
 import { createFetch } from '@naru/platform/http'
 import { catalogProperties, icebergKeys, validateConfig } from './keys.ts'
@@ -12,11 +12,17 @@ export const icebergSink = defineSink({
   keys: icebergKeys,
   validate: validateConfig,
   async start(context) {
-    const { RestCatalog } = await import('./io/rest-catalog.ts')
     const { IcebergTask } = await import('./task/iceberg-task.ts')
-    const fetch = createFetch(undefined, { allowsProxy: true })
-    const properties = catalogProperties(context.config)
-    const catalog = await RestCatalog.connect(properties, { ...context, fetch })
-    return IcebergTask.start({ ...context, catalog, random: systemRandom })
+    return IcebergTask.start({ ...context, catalog: await connect(context), random: systemRandom })
+  },
+  async openTables(context) {
+    const { icebergCopies } = await import('./read/copies.ts')
+    return icebergCopies({ ...context, catalog: await connect(context), random: systemRandom })
   },
 })
+
+async function connect(context: TaskContext<typeof icebergKeys>) {
+  const { RestCatalog } = await import('./io/rest-catalog.ts')
+  const fetch = createFetch(undefined, { allowsProxy: true })
+  return RestCatalog.connect(catalogProperties(context.config), { ...context, fetch })
+}

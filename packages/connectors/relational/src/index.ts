@@ -40,7 +40,7 @@ export {
   splitPatterns,
 } from './capture/filters.ts'
 export { type InitialValue, initialValueOf, unknownValue } from './capture/initial-value.ts'
-export type { LogCursor } from './capture/log-cursor.ts'
+export { LogCursor } from './capture/log-cursor.ts'
 export { adjustName } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
@@ -95,3 +95,6 @@ export {
 export type { SqlType, SqlValue } from './sink/sql-values.ts'
 export { stateTableName } from './sink/state-table.ts'
 export { TableSink } from './sink/table-sink.ts'
+export { keyTextOf, type Storage } from './verify/canonical.ts'
+export { type CopyColumn, type CopyDatabase, sinkCopies } from './verify/sink-copies.ts'
+export { CapturedTables, readerContext } from './verify/source-tables.ts'

@@ -28,6 +28,7 @@ export type { ConfigKeys, ConfigOf, ConfigProblem, ConnectorKey, RawConfig } fro
 export { ignoredKeys } from './config.ts'
 export type { ConnectorBase, TaskContext } from './connector.ts'
 export { ConnectError, DataError, OptionError, RetriableError } from './errors.ts'
+export type { SourceOffset, SourcePosition } from './offsets.ts'
 export type {
   ConverterContext,
   ConverterPlugin,
@@ -51,9 +52,17 @@ export { defineSink } from './sink.ts'
 export type {
   SourceBatch,
   SourceConnector,
-  SourceOffset,
-  SourcePosition,
   SourceTaskContext,
   TopicRecord,
 } from './source.ts'
 export { defineSource } from './source.ts'
+export type {
+  ResendRequest,
+  RowKey,
+  SinkRow,
+  SinkTable,
+  SinkTables,
+  SourceRow,
+  SourceTable,
+  SourceTables,
+} from './tables.ts'

@@ -3,6 +3,7 @@ import type { ConfigKeys } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
 import type { SinkRecord } from './record.ts'
+import type { SinkTables } from './tables.ts'
 
 /** A position in a partition that a sink consumes. */
 export interface PartitionOffset extends TopicPartition {
@@ -79,6 +80,8 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    * from its committed offsets; any other error fails it.
    */
   start(context: SinkTaskContext<Keys>): Promise<SinkTask>
+  /** Connects for `naru connect verify`, beside the tasks and on any worker. It must not write. */
+  openTables?(context: TaskContext<Keys>): Promise<SinkTables>
 }
 
 /**

@@ -1,20 +1,9 @@
 import type { ConfigKeys, ConfigOf } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'
 import type { DataError } from './errors.ts'
+import type { SourceOffset, SourcePosition } from './offsets.ts'
 import type { ConnectRecord } from './record.ts'
-
-/**
- * A source partition, such as `{ filename }`, or an offset in it, such as `{ position }`. It is
- * stored as JSON, so an integer is read back as a `number` if it is safe, and else as a `bigint`.
- */
-export type SourcePosition = Readonly<Record<string, string | number | bigint | boolean | null>>
-
-/** The position of a source in one of its source partitions. */
-export interface SourceOffset {
-  readonly partition: SourcePosition
-  /** Null deletes the stored offset. */
-  readonly offset: SourcePosition | null
-}
+import type { ResendRequest, SourceTables } from './tables.ts'
 
 /** Records that a source task has read, and the offsets that follow them. */
 export interface SourceBatch {
@@ -68,6 +57,11 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
     offsets: ReadonlyMap<number, bigint>,
     servers?: readonly string[],
   ): Promise<readonly TopicRecord[]>
+  /**
+   * For a connector with `openTables`: returns the repair that is requested now, if any. It
+   * outlasts restarts, and ends some time after the offsets show that it is complete.
+   */
+  resendRequest?(): ResendRequest | undefined
 }
 
 /** A connector that reads records from another system. Created by `defineSource`. */
@@ -86,6 +80,8 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
    * its committed offsets; any other error fails it.
    */
   read(context: SourceTaskContext<Keys>): AsyncIterable<SourceBatch>
+  /** Connects for `naru connect verify`, beside the tasks and on any worker. */
+  openTables?(context: TaskContext<Keys>): Promise<SourceTables>
 }
 
 /**

@@ -17,6 +17,7 @@ export const summaries = {
   'connect validate': {"arguments":"<file>","description":"check a connector config without creating it"},
   'connect list': {"arguments":"","description":"list connectors"},
   'connect status': {"arguments":"<name>","description":"show the tasks of a connector; exits with 10 if one has failed"},
+  'connect verify': {"arguments":"<sink> [tables...]","description":"compare tables with their copies; exits with 10 if they differ, or 4 if undecided"},
   'connect pause': {"arguments":"<name...>","description":"pause a connector"},
   'connect stop': {"arguments":"<name...>","description":"stop a connector, so that its offsets can be changed"},
   'connect resume': {"arguments":"<name...>","description":"resume a paused or stopped connector"},

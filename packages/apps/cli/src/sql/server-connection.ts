@@ -9,6 +9,7 @@ import {
   parseBaseUrl,
   readResponse,
 } from '@naru/platform/http'
+import { linesOf } from '../services/response-lines.ts'
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
@@ -38,13 +39,7 @@ export class ServerConnection {
     signal: AbortSignal,
   ): AsyncGenerator<string[]> {
     try {
-      let partial = ''
-      for await (const chunk of await this.#send(path, body, signal)) {
-        const lines = (partial + chunk).split('\n')
-        partial = lines.pop() as string
-        yield lines.filter(Boolean)
-      }
-      if (partial !== '') yield [partial]
+      yield* linesOf(await this.#send(path, body, signal))
     } catch (cause) {
       if (cause instanceof Failure || signal.aborted) throw cause
       const reason = new HttpRequestError(cause).message
@@ -56,15 +51,11 @@ export class ServerConnection {
     }
   }
 
-  async #send(
-    path: string,
-    body: object | undefined,
-    signal: AbortSignal,
-  ): Promise<AsyncIterable<string> | []> {
+  async #send(path: string, body: object | undefined, signal: AbortSignal): Promise<Response> {
     const headers = { ...this.#base.headers, 'content-type': 'application/json' }
     const request = { headers, signal, ...(body && { method: 'POST', body: JSON.stringify(body) }) }
     const response = await this.#fetch(this.#base.url + path, request)
-    if (response.status === 200) return response.body?.pipeThrough(new TextDecoderStream()) ?? []
+    if (response.status === 200) return response
     const { message = `HTTP status ${response.status}` } = (await readResponse(response)).fields()
     throw rejection(message)
   }

@@ -59,6 +59,7 @@ export class Worker implements AsyncDisposable {
       },
       onFiltered: () => void this.counters.filtered++,
       onSkipped: () => void this.counters.skipped++,
+      resendRequest: ({ connector }) => configs.state.resendRequest(connector),
     }
     this.group = new WorkerGroup(context, {
       tasks: () => [...this.#allTasks().keys()],

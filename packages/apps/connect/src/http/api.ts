@@ -13,6 +13,7 @@ import { addOffsetRoutes, addTopicRoutes } from './offset-routes.ts'
 import { addPluginRoutes } from './plugin-routes.ts'
 import { type Api, route } from './requests.ts'
 import { addLifecycleRoutes, addTaskRoutes } from './task-routes.ts'
+import { addVerifyRoute } from './verify-route.ts'
 
 const writeTimeoutMs = 30_000
 const catchUpTimeoutMs = 2000
@@ -64,6 +65,7 @@ export async function addApi(
     addTaskRoutes(app, api)
     addOffsetRoutes(app, api)
     addTopicRoutes(app, api, config['topic.tracking.enable'])
+    addVerifyRoute(app, api, context)
     addPluginRoutes(app, api)
     registered()
   })

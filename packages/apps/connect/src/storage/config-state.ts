@@ -1,5 +1,5 @@
 /** The contents of the config topic, which has the keys and values of Kafka Connect's. */
-import type { RawConfig } from '@naru/connect-api'
+import type { RawConfig, ResendRequest } from '@naru/connect-api'
 import { compileParser, type StoreRecord, Type } from '@naru/service-kit'
 
 export type TargetState = 'STARTED' | 'PAUSED' | 'STOPPED'
@@ -37,6 +37,13 @@ const parse = {
   restart: compileParser(
     Type.Object({ 'only-failed': Type.Boolean(), task: Type.Optional(count) }),
   ),
+  resend: compileParser(
+    Type.Object({
+      id: Type.String(),
+      table: Type.String(),
+      keys: Type.Optional(Type.Array(Type.Array(Type.Union([Type.String(), Type.Null()])))),
+    }),
+  ),
 }
 
 const recordOf = (key: string, value: object | null): StoreRecord => ({
@@ -62,9 +69,11 @@ export const configRecords = {
       'only-failed': onlyFailed,
       task,
     }),
+  /** Kafka has no such record. It reaches the source's task on whichever worker runs that. */
+  resend: (name: string, request: ResendRequest | null) => recordOf(`resend-${name}`, request),
   /** The fencing record stays, because the tasks of a deleted connector can still be zombies. */
   deletion: (name: string) =>
-    ['connector', 'commit', 'target-state', 'restart-connector'].map((kind) =>
+    ['connector', 'commit', 'target-state', 'restart-connector', 'resend'].map((kind) =>
       recordOf(`${kind}-${name}`, null),
     ),
 }
@@ -79,6 +88,7 @@ export class ConfigState {
   readonly #commits = new Map<string, TaskCount>()
   readonly #targetStates = new Map<string, TargetState>()
   readonly #fencings = new Map<string, TaskCount>()
+  readonly #resends = new Map<string, ResendRequest>()
 
   get names(): string[] {
     return [...this.#configs.keys()].sort()
@@ -96,6 +106,10 @@ export class ConfigState {
     )
   }
 
+  resendRequest(name: string): ResendRequest | undefined {
+    return this.#resends.get(name)
+  }
+
   /** How many transactional ids the tasks of a connector may have used since the last fencing. */
   producerCount(name: string): number {
     return this.#fencings.get(name)?.taskCount ?? 1
@@ -110,7 +124,8 @@ export class ConfigState {
   /** Returns a restart request, which is an event and not state. Throws if a value is invalid. */
   apply({ key, value }: StoreRecord, version: number): RestartRequest | undefined {
     const [, kind, name = ''] =
-      /^(connector|commit|target-state|tasks-fencing|restart-connector)-(.*)$/s.exec(key) ?? []
+      /^(connector|commit|target-state|tasks-fencing|restart-connector|resend)-(.*)$/s.exec(key) ??
+      []
     const update = <T>(map: Map<string, T>, convert: (json: unknown) => T) =>
       void (value === null ? map.delete(name) : map.set(name, convert(JSON.parse(value))))
     switch (kind) {
@@ -128,6 +143,8 @@ export class ConfigState {
           taskCount: parse.fencing(json)['task-count'],
           version,
         }))
+      case 'resend':
+        return update(this.#resends, parse.resend)
       case 'restart-connector': {
         if (value === null) return undefined
         const { 'only-failed': onlyFailed, task } = parse.restart(JSON.parse(value))

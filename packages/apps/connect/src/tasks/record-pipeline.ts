@@ -6,9 +6,13 @@ import type { RecordPart } from '../config/converter-config.ts'
 import { buildTransforms, type TransformStep } from '../transforms/index.ts'
 import { describeRecord, type ErrorHandler, type Stage } from './error-handler.ts'
 import { isStaleHeader } from './schema-headers.ts'
-import type { TaskRun } from './task.ts'
+import type { TaskHost, TaskRun } from './task.ts'
 
 type ConverterStage = Stage & { readonly converter: Converter }
+type PipelineRun = Pick<TaskRun, 'plan' | 'clock' | 'logger'> & {
+  readonly host: Pick<TaskHost, 'planner' | 'fetch' | 'anonymousFetch'>
+}
+type PipelineErrors = Pick<ErrorHandler, 'shouldRetry' | 'tolerate' | 'sendDeadLetter' | 'filter'>
 
 export interface Decoded {
   readonly records: readonly SinkRecord[]
@@ -19,14 +23,14 @@ export interface Decoded {
 
 /** Converts one batch at a time. */
 export class RecordPipeline {
-  readonly #run: TaskRun
-  readonly #errors: ErrorHandler
+  readonly #run: PipelineRun
+  readonly #errors: PipelineErrors
   readonly #stages: Readonly<Record<RecordPart, ConverterStage>>
   readonly #transforms: readonly (Stage & TransformStep)[]
   /** The stage of the record that is being converted. */
   #stage: Stage
 
-  constructor(run: TaskRun, errors: ErrorHandler) {
+  constructor(run: PipelineRun, errors: PipelineErrors) {
     const stageOf = (part: RecordPart, name: Stage['name']) => {
       const { className, create } = run.plan.converters[part]
       return { name, className, converter: create?.(run.host) as Converter }

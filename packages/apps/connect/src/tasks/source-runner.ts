@@ -136,6 +136,7 @@ class SourceRunner {
       },
       reportError: (error) => this.#errors.tolerate(error, stage, 'the input'),
       readTopic: topicReader(this.#run, signal),
+      resendRequest: () => this.#run.host.resendRequest?.(this.#run.spec),
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()

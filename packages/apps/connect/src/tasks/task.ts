@@ -1,7 +1,7 @@
 /** What a task is, and what it needs from its worker. */
 import type { Clock, Logger } from '@naru/base'
 import type { Client } from '@naru/client'
-import type { ConfigKeys, RawConfig, TaskContext } from '@naru/connect-api'
+import type { ConfigKeys, RawConfig, ResendRequest, TaskContext } from '@naru/connect-api'
 import type { ConnectorPlan, Planner } from '../config/planner.ts'
 import type { WorkerConfig, WorkerContext } from '../config/worker-keys.ts'
 import type { OffsetStore } from '../storage/offset-store.ts'
@@ -36,6 +36,7 @@ export interface TaskHost
   onSkipped(spec: TaskSpec): void
   /** A transform has dropped a record. */
   onFiltered?(spec: TaskSpec): void
+  resendRequest?(spec: TaskSpec): ResendRequest | undefined
 }
 
 /** One run of a task, from its start to its stop or failure. */

@@ -8,6 +8,7 @@ import {
   type SinkDatabase,
   type SqlType,
   type SqlValue,
+  sinkCopies,
   sinkKeys,
   type TableName,
   TableSink,
@@ -17,6 +18,7 @@ import {
 import type { ResultSetHeader } from 'mysql2'
 import { type ConnectionSettings, quote, Session, type Store, sslModes } from '../connection.ts'
 import { explainError } from '../errors.ts'
+import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
 import { limitsOf, maxPrecision, maxScale, redefine, widerType } from './sink-columns.ts'
 
@@ -33,6 +35,8 @@ export const mysqlSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
+  openTables: async (context) =>
+    sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {
     const run = <T>(operation: Promise<T>) =>
       abortable(operation, context.signal).catch((error) => {

@@ -2,11 +2,12 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ChunkSession, ChunkTable, KeyColumn, LogCursor } from '@naru/relational'
 import mysql from 'mysql2'
 import { quote, type Session } from '../connection.ts'
+import { streamRows } from '../query-stream.ts'
 import { type BinlogPosition, binlogPosition, currentPosition } from './binlog-position.ts'
 import { Catalog, type Description, quoteTable } from './catalog.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSource } from './event-source.ts'
-import { exactExpression, exactValues, selectItem } from './select-all.ts'
+import { castsOf, exactExpression, exactValues, selectItem } from './select-all.ts'
 import { openSession, type SourceContext } from './source-config.ts'
 import type { TableName } from './statement.ts'
 
@@ -65,6 +66,8 @@ export async function openChunkSession(
       }
     },
     query: (sql) => selectRows(session, sql),
+    stream: (sql) =>
+      streamRows(context, session, { sql, ...castsOf(cached?.version[1].columns ?? []) }),
     rollback: async () => void (await session.query('ROLLBACK')),
   }
 }
@@ -153,7 +156,12 @@ function hasReached(cursor: LogCursor, end: BinlogPosition): boolean {
 function keyColumn(column: ColumnDefinition): KeyColumn {
   const { name, type } = column
   if (/^\w*(binary|blob)/.test(type)) {
-    return { name, text: `HEX(${quote(name)})`, literal: (text) => `UNHEX(${mysql.escape(text)})` }
+    return {
+      name,
+      text: `HEX(${quote(name)})`,
+      literal: (text) => `UNHEX(${mysql.escape(text)})`,
+      parse: (text) => Buffer.from(text, 'hex'),
+    }
   }
   const isCoded = /^(enum|set|bit|year)/.test(type)
   const isNumber = isCoded || /^((tiny|small|medium|big)?int|decimal|float|double)/.test(type)
@@ -162,5 +170,6 @@ function keyColumn(column: ColumnDefinition): KeyColumn {
     name,
     text: `CAST(${value} AS CHAR)`,
     literal: (text) => (isNumber && /^-?\d[\d.e-]*$/.test(text) ? text : mysql.escape(text)),
+    parse: (text) => (isCoded ? undefined : text),
   }
 }

@@ -3,6 +3,7 @@ import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relati
 import { explainError } from '../errors.ts'
 import { MySqlDatabase } from './mysql-database.ts'
 import { sourceKeys } from './source-config.ts'
+import { openTables } from './table-reader.ts'
 
 export const mysqlSource = defineSource({
   name: 'MySqlSource',
@@ -14,6 +15,7 @@ export const mysqlSource = defineSource({
   supportsExactlyOnce: (config) =>
     isExactlyOnceMode(config) &&
     (config['snapshot.locking.mode'] !== 'none' || !config['snapshot.mode'].startsWith('initial')),
+  openTables,
   read: (context) =>
     captureChanges(
       context,

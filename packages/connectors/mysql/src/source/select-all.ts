@@ -2,6 +2,8 @@ import type { QueryOptions, TypeCast } from 'mysql2'
 import { quote } from '../connection.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 
+type Column = Pick<ColumnDefinition, 'name' | 'type'>
+
 /** The driver's own parsers round doubles, and drop the type and the SRID of geometries. */
 const lossyTypes = /^(float|double|geom|multi|point|line|poly)/
 
@@ -11,20 +13,21 @@ export const exactValues: TypeCast = (field, next) => {
 }
 
 /** The server prints a FLOAT with only six digits, and a DOUBLE(M,D) with D decimals. */
-export function exactExpression({ name, type }: ColumnDefinition): string {
+export function exactExpression({ name, type }: Column): string {
   return /^(float|double\()/.test(type) ? `CAST(${quote(name)} AS DOUBLE)` : quote(name)
 }
 
 /** An entry of a select list. The driver rejects names such as `__proto__`. */
-export function selectItem(column: ColumnDefinition, index: number): string {
+export function selectItem(column: Column, index: number): string {
   return `${exactExpression(column)} AS naru_column_${index}`
 }
 
 /** The query for the rows of a FROM item, with the raw values that `mapColumn` converts. */
-export function selectAll(from: string, columns: readonly ColumnDefinition[]): QueryOptions {
-  return {
-    sql: `SELECT ${columns.map(selectItem).join(', ')} FROM ${from}`,
-    // The driver's compiled parser is faster without a function.
-    typeCast: columns.some(({ type }) => lossyTypes.test(type)) ? exactValues : true,
-  }
+export function selectAll(from: string, columns: readonly Column[]): QueryOptions {
+  return { sql: `SELECT ${columns.map(selectItem).join(', ')} FROM ${from}`, ...castsOf(columns) }
+}
+
+/** The driver's compiled parser is faster without a function. */
+export function castsOf(columns: readonly Column[]): Pick<QueryOptions, 'typeCast'> {
+  return { typeCast: columns.some(({ type }) => lossyTypes.test(type)) ? exactValues : true }
 }

@@ -6,6 +6,7 @@ import {
   type SinkDatabase,
   type SqlType,
   type SqlValue,
+  sinkCopies,
   sinkKeys,
   type TableName,
   TableSink,
@@ -14,6 +15,7 @@ import {
 import pg from 'pg'
 import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
 import { explainError } from '../errors.ts'
+import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
 
 export const postgresSink = defineSink({
@@ -29,6 +31,8 @@ export const postgresSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
+  openTables: async (context) =>
+    sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),
   async start(context) {
     const run = <T>(operation: Promise<T>) =>
       abortable(operation, context.signal).catch((error) => {

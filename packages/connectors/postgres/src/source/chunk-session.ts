@@ -1,7 +1,14 @@
 import { ConnectError } from '@naru/connect-api'
-import type { ChunkSession, ChunkTable, EventSource, LogCursor, Row } from '@naru/relational'
+import type {
+  ChunkSession,
+  ChunkTable,
+  EventSource,
+  LogCursor,
+  Row,
+  SqlType,
+} from '@naru/relational'
 import pg from 'pg'
-import { textQuery } from '../query-stream.ts'
+import { streamRows, textQuery } from '../query-stream.ts'
 import { Catalog } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
 import { preparePublication } from './publication.ts'
@@ -98,6 +105,10 @@ export class PostgresChunkSession implements ChunkSession<string> {
     return (await this.#client.query(textQuery(sql))).rows
   }
 
+  stream(sql: string): AsyncIterable<Row<string>[]> {
+    return streamRows(this.#context, this.#client, sql)
+  }
+
   async rollback(): Promise<void> {
     await this.#client.query('ROLLBACK')
   }
@@ -123,7 +134,14 @@ export class PostgresChunkSession implements ChunkSession<string> {
         name,
         text: this.quote(name),
         literal: pg.escapeLiteral,
+        parse: parseKey,
       })),
     }
   }
+}
+
+function parseKey(text: string, kind: SqlType['kind']): string | undefined {
+  if (text.includes('\0')) return undefined
+  if (kind === 'bytes') return `\\x${text}`
+  return kind === 'timestamptz' ? text.replace(/(?<=\d)( BC)?$/, '+00$1') : text
 }

@@ -213,7 +213,7 @@ export class PostgresDatabase implements ChangeSource<string> {
   }
 }
 
-function openSession(context: SourceContext, mode: { replication?: 'database' } = {}) {
+export function openSession(context: SourceContext, mode: { replication?: 'database' } = {}) {
   const { config } = context
   return connect(context, {
     host: config['database.hostname'],

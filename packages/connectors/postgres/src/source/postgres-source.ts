@@ -3,6 +3,7 @@ import { captureChanges, isExactlyOnceMode, validateFilters } from '@naru/relati
 import { explainError } from '../errors.ts'
 import { PostgresDatabase } from './postgres-database.ts'
 import { sourceKeys } from './source-config.ts'
+import { openTables } from './table-reader.ts'
 
 export const postgresSource = defineSource({
   name: 'PostgresSource',
@@ -12,6 +13,7 @@ export const postgresSource = defineSource({
   followsMigrations: true,
   validate: (config) => validateFilters(config, 'schema'),
   supportsExactlyOnce: (config) => isExactlyOnceMode(config),
+  openTables,
   read: (context) =>
     captureChanges(
       context,

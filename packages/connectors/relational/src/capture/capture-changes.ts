@@ -183,7 +183,8 @@ async function* stream<Raw>(
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch> {
   const { clock, config, signal } = context
-  const { transaction_counts, snapshot_requests, signal_topic, signal_offsets, ...rest } = start
+  const { transaction_counts, snapshot_requests, signal_topic, signal_offsets, resent, ...rest } =
+    start
   const cursor = new LogCursor(rest)
   const transactions = new TransactionMetadata(config, start)
   const chunks = { open: () => source.openChunks(cursor), explain }

@@ -5,7 +5,13 @@ import {
   DataError,
   type SourceTaskContext,
 } from '@naru/connect-api'
-import { type DataSchema, type SchemaAndValue, stringifyJson, type Value } from '@naru/data'
+import {
+  type DataSchema,
+  type Field,
+  type SchemaAndValue,
+  stringifyJson,
+  type Value,
+} from '@naru/data'
 import { setOwn } from '@naru/data/internal'
 import { type CaptureConfig, type captureKeys, isSignalTable } from './capture-config.ts'
 import type { ColumnType } from './column-types.ts'
@@ -158,6 +164,15 @@ export class CapturedTable<Raw> {
       (name) => columns.find((column) => column.name === name)?.field ?? [],
     )
     return fields.length > 0 && fields.length === this.primaryKey.length ? fields : undefined
+  }
+
+  get keyFields(): Field[] {
+    return this.#keyColumns.map(({ field, type }) => ({ name: field, schema: type.schema }))
+  }
+
+  /** Converts the value of a key column. */
+  convert(column: string, raw: Raw): Value {
+    return this.#keyColumns.find(({ name }) => name === column)?.type.convert(raw) ?? null
   }
 
   /** Whether events have the column, in their key or their value. */

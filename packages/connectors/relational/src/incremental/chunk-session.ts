@@ -1,5 +1,6 @@
 import type { CapturedTable, Row } from '../capture/captured-table.ts'
 import type { EventSource } from '../capture/envelope.ts'
+import type { SqlType } from '../sink/sql-values.ts'
 import type { QueuedTable } from './snapshot-queue.ts'
 
 export interface KeyColumn {
@@ -7,6 +8,8 @@ export interface KeyColumn {
   /** Selects a value as text, from which `literal` makes SQL that sorts like the value. */
   readonly text: string
   literal(text: string): string
+  /** The driver's value for the text of a `RowKey`. Undefined if the column has no such value. */
+  parse(text: string, kind: SqlType['kind']): unknown
 }
 
 /** The present version of a table, whose definition is locked. */
@@ -42,6 +45,8 @@ export interface ChunkSession<Raw> {
    * used, which may be lower, or undefined if the rows are locked.
    */
   queryChunk?(sql: string, size: number): Promise<{ rows: Row<Raw>[]; limit: number } | undefined>
+  /** Like `query`, in batches of bounded size. */
+  stream(sql: string): AsyncIterable<readonly Row<Raw>[]>
   rollback(): Promise<void>
   /** The high watermark. Its result tells whether the log has delivered all that is visible now. */
   watermark(): Promise<() => Promise<boolean>>

@@ -20,7 +20,7 @@ export class ChunkWindow {
   constructor(keyFields: readonly string[], reads: readonly ConnectRecord[]) {
     this.#keyFields = keyFields
     this.#topic = reads[0]?.topic
-    this.#reads = Map.groupBy(reads, (read) => this.#idOf(read, eventOf(read).after))
+    this.#reads = Map.groupBy(reads, (read) => this.#idOf(read, changeEventOf(read)?.after ?? null))
   }
 
   /** The rows to emit when the window has closed, or undefined if they must be read again. */
@@ -41,7 +41,7 @@ export class ChunkWindow {
     const [read] = this.#reads.get(id) ?? []
     if (read === undefined) return
     const unknown = event.after === null ? [] : unavailableFields(record.headers).map(String)
-    if (unknown.length === 0) this.#reads.delete(id)
+    if (unknown.length === 0 || eventOf(read).after === null) this.#reads.delete(id)
     else this.#reads.set(id, [this.#merge(read, record, unknown)])
   }
 

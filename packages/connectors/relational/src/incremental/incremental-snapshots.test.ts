@@ -86,7 +86,7 @@ class Model {
       return read()
     }
     const columns = new Map(['id', 'version', 'large'].map((name) => [name, name]))
-    const key = [{ name: 'id', text: 'id', literal: String }]
+    const key = [{ name: 'id', text: 'id', literal: String, parse: String }]
     return {
       comparesRows: true,
       quote: String,
@@ -94,6 +94,7 @@ class Model {
       findInvisible: () => later(() => (this.delivered > this.#visible ? ['commit'] : [])),
       begin: async () => ({ table: this.table, source: {}, from: 't', where: '', columns, key }),
       query: (sql) => later(() => this.#select(sql)),
+      async *stream() {},
       rollback: async () => {},
       watermark: async () => {
         const end = await later(() => this.#visible)
@@ -105,11 +106,14 @@ class Model {
   #select(sql: string): string[][] {
     const items = [...(this.states[this.#visible] as Rows).values()].sort((a, b) => a.id - b.id)
     if (sql.includes('DESC')) return items.slice(-1).map(({ id }) => [String(id)])
+    const keys = / IN \((.*)\)/.exec(sql)?.[1]
+    const rowOf = ({ id, version, large }: Item) => [id, version, large, id].map(String)
+    if (keys !== undefined) return items.filter(({ id }) => keys.includes(`(${id})`)).map(rowOf)
     const [after, end, limit] = [/> \((\d+)/, /<= \((\d+)/, /LIMIT (\d+)/].map((pattern) =>
       Number(pattern.exec(sql)?.[1] ?? -1),
     ) as [number, number, number]
     const selected = items.filter(({ id }) => id > after && id <= end).slice(0, limit)
-    return selected.map(({ id, version, large }) => [id, version, large, id].map(String))
+    return selected.map(rowOf)
   }
 
   #tick(): void {
@@ -142,44 +146,75 @@ class Model {
   }
 }
 
+const ticks = fc.array(tick, { maxLength: 60, size: 'max' })
+
+/** Applies all records to `copy`, through restarts. Returns the ids of the rows that were read. */
+async function replicate(
+  context: CaptureContext,
+  model: Model,
+  start: SourcePosition,
+  copy: Map<number, object>,
+): Promise<number[]> {
+  let offset = start
+  const isDone = () =>
+    model.isDrained &&
+    offset['snapshot_requests'] === undefined &&
+    offset['resent'] === context.resendRequest?.()?.id
+  async function* log() {
+    for (;;) yield model.nextBatch()
+  }
+  const versions = new TableVersions(context)
+  versions.update('s.t', { shape: model.table.shape })
+  const read: number[] = []
+  const apply = (record: ConnectRecord) => {
+    const { id } = record.key.value as Item
+    const { op, after = null, source } = changeEventOf(record) ?? {}
+    if (source?.['snapshot'] === 'incremental') {
+      expect(after).toEqual(model.states[model.delivered]?.get(id) ?? null)
+    }
+    if (op === 'r') read.push(id)
+    const omitted = unavailableFields(record.headers)
+    const known = Object.entries(after ?? {}).filter(([name]) => !omitted.includes(name))
+    if (after === null) copy.delete(id)
+    else copy.set(id, { ...copy.get(id), ...Object.fromEntries(known) })
+  }
+  while (!isDone()) {
+    const source = { open: async () => model.session(), explain: (error: unknown) => error }
+    const snapshots = new IncrementalSnapshots(context, source, offset, versions)
+    for await (const records of snapshots.merge(log())) {
+      records.forEach(apply)
+      offset = snapshots.offset
+      if (isDone() || model.last?.restarts) break
+    }
+  }
+  return read
+}
+
 it('emits each row at most once, as of its place in the log, and leaves an equal copy', async () => {
-  const ticks = fc.array(tick, { maxLength: 60, size: 'max' })
   const property = fc.asyncProperty(ticks, fc.integer({ min: 1, max: 6 }), async (all, size) => {
     const context = contextOf(size)
     const model = new Model(context, all)
     const request = { id: 'a', tables: ['s.t'], conditions: [], stopped: [] }
-    let offset: SourcePosition = { snapshot_requests: JSON.stringify({ requests: [request] }) }
-    const isDone = () => model.isDrained && offset['snapshot_requests'] === undefined
-    async function* log() {
-      for (;;) yield model.nextBatch()
-    }
-    const versions = new TableVersions(context)
-    versions.update('s.t', { shape: model.table.shape })
+    const offset = { snapshot_requests: JSON.stringify({ requests: [request] }) }
     const copy = new Map<number, object>()
-    const read: number[] = []
-    const apply = (record: ConnectRecord) => {
-      const { id } = record.key.value as Item
-      const { op, after = null } = changeEventOf(record) ?? {}
-      if (op === 'r') {
-        expect(after).toEqual(model.states[model.delivered]?.get(id))
-        read.push(id)
-      }
-      const omitted = unavailableFields(record.headers)
-      const known = Object.entries(after ?? {}).filter(([name]) => !omitted.includes(name))
-      if (after === null) copy.delete(id)
-      else copy.set(id, { ...copy.get(id), ...Object.fromEntries(known) })
-    }
-    while (!isDone()) {
-      const source = { open: async () => model.session(), explain: (error: unknown) => error }
-      const snapshots = new IncrementalSnapshots(context, source, offset, versions)
-      for await (const records of snapshots.merge(log())) {
-        records.forEach(apply)
-        offset = snapshots.offset
-        if (isDone() || model.last?.restarts) break
-      }
-    }
+    const read = await replicate(context, model, offset, copy)
     expect(copy).toEqual(model.states.at(-1))
     expect(read).toEqual([...new Set(read)])
   })
   await fc.assert(property, { numRuns: 500 })
+})
+
+it('resends requested keys, and deletes only those that have no row at that place', async () => {
+  const damage = fc.uniqueArray(fc.nat(ids + 1), { minLength: 1 })
+  const property = fc.asyncProperty(ticks, damage, async (all, damaged) => {
+    const keys = [...damaged, 'not a number', 2 ** 40].map((id) => [String(id)])
+    const context = { ...contextOf(1), resendRequest: () => ({ id: 'a', table: 's.t', keys }) }
+    const model = new Model(context, all)
+    const copy = new Map<number, object>(model.states[0])
+    for (const id of damaged) copy.set(id, { id, version: -1, large: -1 })
+    const read = await replicate(context, model, {}, copy)
+    expect(copy).toEqual(model.states.at(-1))
+    expect(damaged).toEqual(expect.arrayContaining(read))
+  })
+  await fc.assert(property, { numRuns: 300 })
 })

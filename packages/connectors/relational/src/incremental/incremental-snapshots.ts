@@ -13,6 +13,7 @@ import type { ChunkSession } from './chunk-session.ts'
 import { ChunkWindow } from './chunk-window.ts'
 import { type Chunk, readChunk } from './read-chunk.ts'
 import { Reload } from './reload.ts'
+import { Resends, readSelection } from './resends.ts'
 import { SignalChannels } from './signal-channels.ts'
 import type { Signal } from './signals.ts'
 import { type KeyRange, SnapshotQueue, type Step } from './snapshot-queue.ts'
@@ -58,6 +59,7 @@ export class IncrementalSnapshots<Raw> {
   readonly #source: ChunkSource<Raw>
   readonly #queue: SnapshotQueue
   readonly #channels: SignalChannels
+  readonly #resends: Resends
   readonly #versions: TableVersions
   /** Takes precedence over the signals' requests, which can neither pause nor stop it. */
   #reload: Reload | undefined
@@ -76,13 +78,18 @@ export class IncrementalSnapshots<Raw> {
     this.#context = context
     this.#source = source
     this.#queue = new SnapshotQueue(stored['snapshot_requests']?.toString())
+    this.#resends = new Resends(context, stored)
     this.#channels = new SignalChannels(context, stored, (id, signal) => this.#apply(id, signal))
   }
 
   /** The state after the last batch, which belongs in the log's offset. */
   get offset(): SourcePosition {
     const { text } = this.#queue
-    return { ...this.#channels.offset, ...(text !== undefined && { snapshot_requests: text }) }
+    return {
+      ...this.#channels.offset,
+      ...this.#resends.offset,
+      ...(text !== undefined && { snapshot_requests: text }),
+    }
   }
 
   async *merge(batches: AsyncIterable<ConnectRecord[]>): AsyncGenerator<ConnectRecord[]> {
@@ -95,6 +102,7 @@ export class IncrementalSnapshots<Raw> {
       yield records
       for (;;) {
         await this.#channels.poll()
+        this.#resends.poll((id, request) => this.#queue.apply(id, request))
         const reads = await abortable(this.#step(), signal)
         if (reads === undefined) break
         yield reads
@@ -190,7 +198,9 @@ export class IncrementalSnapshots<Raw> {
   async #startRun(id: string): Promise<Run<Raw>> {
     const { logger } = this.#context
     this.#session ??= await this.#source.open()
-    const { steps, unmatched } = this.#queue.plan(await this.#session.listTables())
+    const tables = await this.#session.listTables()
+    const { steps: planned, unmatched } = this.#queue.plan(tables)
+    const steps = this.#resends.stepsOf(id, tables) ?? planned
     logger.info('incremental-snapshot-started', { id, tables: steps.length })
     if (unmatched.length > 0) logger.warn('signal-tables-not-captured', { id, patterns: unmatched })
     return { session: this.#session, steps }
@@ -229,14 +239,16 @@ export class IncrementalSnapshots<Raw> {
       await sleep(clock, visibilityChecks.intervalMs, signal)
       invisible = await session.findInvisible()
     }
-    const chunk = await session
-      .begin(step.table)
-      .then((from) => from && readChunk(session, from, step, size))
-      .finally(() => session.rollback())
+    const chunk = step.selection
+      ? await readSelection(session, step.selection)
+      : await session
+          .begin(step.table)
+          .then((from) => from && readChunk(session, from, step, size))
+          .finally(() => session.rollback())
     if (chunk === undefined) return this.#postpone([`the lock on ${step.table}`])
     const { table } = chunk.from
     await this.#versions.load(table.name)
-    if (!this.#versions.stamp(table)) {
+    if (![chunk, ...(chunk.siblings ?? [])].every(({ from }) => this.#versions.stamp(from.table))) {
       this.#versions.unchecked.add(table.name)
       return this.#postpone([`the log to reach the current columns of ${table.name}`])
     }
@@ -270,9 +282,12 @@ function advance<Raw>({ steps }: Run<Raw>, rest: KeyRange | undefined): string {
   return step.table
 }
 
-function windowOf<Raw>({ from, keyFields, rows }: Chunk<Raw>): ChunkWindow {
-  const source = { ...from.source, snapshot: 'incremental' }
-  const reads: ConnectRecord[] = []
-  for (const row of rows) from.table.read(reads, row, source)
-  return new ChunkWindow(keyFields, reads)
+function windowOf<Raw>(chunk: Chunk<Raw>): ChunkWindow {
+  const records: ConnectRecord[] = []
+  for (const { from, rows, absent = [] } of [chunk, ...(chunk.siblings ?? [])]) {
+    const source = { ...from.source, snapshot: 'incremental' }
+    for (const row of absent) from.table.change(records, 'd', row, null, source)
+    for (const row of rows) from.table.read(records, row, source)
+  }
+  return new ChunkWindow(chunk.keyFields, records)
 }

@@ -11,6 +11,10 @@ export interface Chunk<Raw> {
   readonly rows: readonly Row<Raw>[]
   /** Undefined after the table's last chunk. */
   readonly rest: KeyRange | undefined
+  /** The requested keys that have no row. A change supersedes their deletions, as it does a row. */
+  readonly absent?: readonly Row<Raw>[]
+  /** What the table's other partitions have of the requested keys. */
+  readonly siblings?: readonly Chunk<Raw>[]
 }
 
 /**
@@ -41,8 +45,8 @@ export async function readChunk<Raw>(
   const conditions = [
     `(${from.where})`,
     ...filters.map((filter) => compileFilter(filter, [...columns.keys()], session.quote)),
-    ...(range === undefined ? [] : [compare(session, key, '>', range.after)]),
-    compare(session, key, '<=', end),
+    ...(range === undefined ? [] : [compareKey(session, key, '>', range.after)]),
+    compareKey(session, key, '<=', end),
   ]
   const select = `SELECT ${[...columns.values(), ...texts]} FROM ${from.from}
     WHERE ${conditions.join(' AND ')} ORDER BY ${order('ASC')}`
@@ -55,7 +59,7 @@ export async function readChunk<Raw>(
   return { from, keyFields, rows, rest: after && { columns: names, after, end } }
 }
 
-function compare<Raw>(
+export function compareKey<Raw>(
   { comparesRows, quote }: ChunkSession<Raw>,
   key: readonly KeyColumn[],
   operator: '>' | '<=',

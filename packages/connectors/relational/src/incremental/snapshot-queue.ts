@@ -1,4 +1,4 @@
-import { DataError } from '@naru/connect-api'
+import { DataError, type RowKey } from '@naru/connect-api'
 import { type Condition, type Signal, tablePattern } from './signals.ts'
 
 /** The values of a row's key columns, as text. */
@@ -17,11 +17,19 @@ export interface KeyRange {
   readonly end: ChunkKey
 }
 
+/** Some rows of a table, which may be in any of its `parts`. */
+export interface KeySelection {
+  readonly parts: readonly string[]
+  readonly keys: readonly RowKey[]
+}
+
 /** What to read next. Without a `range`, the table has not been started. */
 export interface Step {
   readonly table: string
   readonly filters: readonly string[]
   readonly range: KeyRange | undefined
+  /** Replaces the filters and the range. */
+  readonly selection?: KeySelection
 }
 
 /** Tables are read in the order of their names. Without a `range`, this one is complete. */

@@ -109,8 +109,7 @@ export class SinkTables {
 
   /** Like an unquoted name, the name also matches a table in the database's default case. */
   async describe(text: string): Promise<Table> {
-    for (const candidate of new Set([this.#newName(text), this.#database.fold(text)])) {
-      const name = parseName(candidate)
+    for (const name of namesFor(text, this.#config, this.#database)) {
       const description = await this.#database.describe(name)
       if (description.columns.length > 0) return { ...description, name }
     }
@@ -243,8 +242,7 @@ export class SinkTables {
   }
 
   #newName(name: string): string {
-    const isQuoted = ['always', 'true'].includes(this.#config['quote.sql.identifiers'])
-    return isQuoted ? name : this.#database.fold(name)
+    return isQuoted(this.#config) ? name : this.#database.fold(name)
   }
 
   #quoteTable(name: TableName): string {
@@ -271,12 +269,23 @@ function initialSqlValue({ name, schema }: RecordField): SqlValue | undefined {
   }
 }
 
+const isQuoted = (config: SinkConfig) =>
+  ['always', 'true'].includes(config['quote.sql.identifiers'])
+
+/** The tables that a name can stand for, in order. */
+export function namesFor(text: string, config: SinkConfig, { fold }: Pick<SinkDatabase, 'fold'>) {
+  return [...new Set([isQuoted(config) ? text : fold(text), fold(text)])].map(parseName)
+}
+
 function parseName(text: string): TableName {
   const [name = '', schema] = text.split('.').reverse()
   return { schema, name }
 }
 
-export function findColumn({ columns }: TableDescription, name: string): SinkColumn | undefined {
+export function findColumn<Column extends { readonly name: string }>(
+  { columns }: { readonly columns: readonly Column[] },
+  name: string,
+): Column | undefined {
   return (
     columns.find((column) => column.name === name) ??
     columns.find((column) => column.name.toLowerCase() === name.toLowerCase())

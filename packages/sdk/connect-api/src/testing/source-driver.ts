@@ -1,8 +1,9 @@
 import type { ConfigKeys, ConfigOf, RawConfig } from '../config.ts'
 import type { DataError } from '../errors.ts'
+import type { SourcePosition } from '../offsets.ts'
 import { parsePositions, stringifyPositions } from '../positions.ts'
 import type { ConnectRecord } from '../record.ts'
-import type { SourceBatch, SourceConnector, SourcePosition, TopicRecord } from '../source.ts'
+import type { SourceBatch, SourceConnector, TopicRecord } from '../source.ts'
 import { configure, type DriverOptions, taskContext } from './task-context.ts'
 
 interface RunningTask {

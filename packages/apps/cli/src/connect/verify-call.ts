@@ -1,0 +1,57 @@
+import { exitCodes, Failure, usageError } from '@naru/cli-kit'
+import { serviceFetch } from '@naru/cli-kit/client'
+import type { VerifyEvent } from '@naru/connect'
+import { HttpRequestError, parseBaseUrl, readResponse } from '@naru/platform/http'
+import { linesOf } from '../services/response-lines.ts'
+import { type ConnectCommandOptions, connectorPath } from './worker-connection.ts'
+
+/**
+ * Yields the events of a verification, which ends when this process does. The worker reports twice
+ * a second, so `--timeout` limits its silence.
+ */
+export async function* streamVerification(
+  options: ConnectCommandOptions,
+  sink: string,
+  body: object,
+): AsyncGenerator<VerifyEvent> {
+  const base = parseBaseUrl(options.url)
+  if (base === undefined) throw usageError('--url must have the form http://host:port')
+  const send = serviceFetch(base, options)
+  const rejection = (message: unknown) =>
+    new Failure('CONNECT_REJECTED', `Cannot verify ${sink}: ${message}`)
+  const silence = new AbortController()
+  const expired = new DOMException(`no response within ${options.timeout} ms`, 'TimeoutError')
+  const timer = setTimeout(() => silence.abort(expired), options.timeout)
+  try {
+    const response = await send(base.url + connectorPath(sink, '/verify'), {
+      method: 'POST',
+      headers: { ...base.headers, 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+      signal: silence.signal,
+    })
+    if (!response.ok)
+      throw rejection((await readResponse(response)).fields().message ?? response.statusText)
+    for await (const lines of linesOf(response)) {
+      timer.refresh()
+      for (const event of lines.map((line) => JSON.parse(line) as VerifyEvent)) {
+        if (event.error !== undefined) throw rejection(event.error)
+        if (event.done) return
+        yield event
+      }
+    }
+    throw new Error('the response ended early')
+  } catch (cause) {
+    if (cause instanceof Failure) throw cause
+    throw new Failure(
+      'CONNECT_UNAVAILABLE',
+      `Cannot verify ${sink}: ${new HttpRequestError(cause).message}`,
+      {
+        cause,
+        where: base.origin,
+        exitCode: exitCodes.unreachable,
+      },
+    )
+  } finally {
+    clearTimeout(timer)
+  }
+}

@@ -1,0 +1,198 @@
+/** Observes how far the connectors have come, through their offsets and the topics. */
+import { sleep } from '@naru/base'
+import type { ConsumedRecord } from '@naru/client'
+import {
+  ConnectError,
+  type ResendRequest,
+  type RowKey,
+  type SinkRecord,
+  type SourceTables,
+} from '@naru/connect-api'
+import type { ConnectorPlan, SinkPlan, SourcePlan } from '../config/planner.ts'
+import type { WorkerContext } from '../config/worker-keys.ts'
+import type { Api } from '../http/requests.ts'
+import { isInvalidData } from '../plugins/invalid-data.ts'
+import { configRecords, type StoredConnector } from '../storage/config-state.ts'
+import { RecordPipeline } from '../tasks/record-pipeline.ts'
+import { sinkGroupOf } from '../tasks/task.ts'
+
+export interface Planned<Plan extends ConnectorPlan = ConnectorPlan> {
+  readonly stored: StoredConnector
+  readonly plan: Plan
+}
+
+export interface Environment {
+  readonly context: WorkerContext
+  readonly api: Api
+  readonly signal: AbortSignal
+  /** How long a connector may take to catch up. */
+  readonly waitMs: number
+}
+
+/** An offset for each partition of a topic. */
+export type Position = Map<number, bigint>
+
+const pollIntervalMs = 200
+/** A request is one record of the config topic. */
+const maxRequestLength = 128 << 10
+
+/** From one source to the sink. A wait that cannot end throws a `ConnectError`. */
+export class Pipeline {
+  readonly #environment: Environment
+  readonly #source: Planned<SourcePlan>
+  readonly #sink: Planned<SinkPlan>
+
+  constructor(environment: Environment, source: Planned<SourcePlan>, sink: Planned<SinkPlan>) {
+    this.#environment = environment
+    this.#source = source
+    this.#sink = sink
+  }
+
+  async requireRunning(): Promise<void> {
+    const { connectors, configs } = this.#environment.api
+    for (const { stored } of [this.#source, this.#sink]) {
+      const current = configs.state.get(stored.name)
+      const fail = (state: string) => new ConnectError(`Connector ${stored.name} ${state}`)
+      if (current?.config !== stored.config) throw fail('was changed during the verification')
+      if (current.targetState !== 'STARTED') throw fail(`is ${current.targetState.toLowerCase()}`)
+      const { tasks } = await connectors.status(current)
+      if (tasks.some(({ state }) => state === 'FAILED')) throw fail('has failed')
+    }
+  }
+
+  async endOf(topic: string): Promise<Position> {
+    const { client } = this.#environment.context
+    const exists = (await client.admin.findTopic(topic)) !== undefined
+    return exists ? client.offsets(topic, 'latest', undefined, 'read_uncommitted') : new Map()
+  }
+
+  /** Resolves when the topics have every change that the database has now. */
+  async awaitSource(tables: SourceTables, table?: string, resendId?: string): Promise<void> {
+    const { api, signal } = this.#environment
+    const { name } = this.#source.stored
+    const hasPassed = await tables.watermark(table, resendId)
+    await this.#waitFor(
+      `Connector ${name} has not completed its snapshots and caught up`,
+      async () => {
+        // Read first, because the other request may replace this one just after it is complete.
+        const isReplaced = api.configs.state.resendRequest(name)?.id !== resendId
+        if (await hasPassed(await api.offsetAdmin.list(name, signal))) return true
+        if (resendId === undefined || !isReplaced) return false
+        throw new ConnectError(`Another repair is using connector ${name}`)
+      },
+    )
+  }
+
+  /** Resolves when the sink has made all records before `end` durable. */
+  awaitSink(topic: string, end: Position): Promise<void> {
+    const { client } = this.#environment.context
+    const { stored, plan } = this.#sink
+    return this.#waitFor(`Connector ${stored.name} has not caught up`, async () => {
+      const committed = await client.admin.groups.offsets(sinkGroupOf(plan.resolved))
+      const from = new Map(
+        committed.flatMap((it) => (it.topic === topic ? [[it.partition, it.offset] as const] : [])),
+      )
+      for (const [partition, offset] of end) {
+        if ((from.get(partition) ?? 0n) >= offset) continue
+        // A sink does not commit past transaction markers and aborted records.
+        if (await this.#hasRecords(topic, partition, from.get(partition), offset)) return false
+      }
+      return true
+    })
+  }
+
+  /** Yields the records from `from` to the topic's present end, as the sink receives them. */
+  async *read(topic: string, from: Position): AsyncGenerator<readonly SinkRecord[]> {
+    const { context, api, signal } = this.#environment
+    const run = { ...context, plan: this.#sink.plan, host: { ...context, planner: api.planner } }
+    const decoder = new RecordPipeline(run, skippingInvalid)
+    if ((await this.endOf(topic)).size === 0) return
+    // Another producer's open transaction must not hide the source's committed records.
+    const isolationLevel = 'read_uncommitted'
+    const options = { from, untilEnd: true, isolationLevel, signal, tracing: false } as const
+    const batch: ConsumedRecord[] = []
+    for await (const record of context.client.consume(topic, options)) {
+      if (batch.push(record) === 128) yield (await decoder.decode(batch.splice(0))).records
+    }
+    signal.throwIfAborted()
+    yield (await decoder.decode(batch)).records
+  }
+
+  /** Resolves when the source has produced the rows again. */
+  async resend(tables: SourceTables, table: string, keys?: readonly RowKey[]): Promise<void> {
+    const { api, context, signal } = this.#environment
+    const { name } = this.#source.stored
+    for (const part of keys === undefined ? [undefined] : split(keys)) {
+      const id = `${Math.floor(context.clock.now())}-${context.random.uint32()}`
+      const request: ResendRequest = { id, table, keys: part }
+      try {
+        await api.configs.update(() => [configRecords.resend(name, request)], signal)
+        await this.awaitSource(tables, table, id)
+      } finally {
+        const withdraw = (deadline: AbortSignal) =>
+          api.configs.update(
+            (state) =>
+              state.resendRequest(name)?.id === id ? [configRecords.resend(name, null)] : [],
+            deadline,
+          )
+        await api.withDeadline(withdraw)
+      }
+    }
+  }
+
+  async #hasRecords(topic: string, partition: number, from: bigint | undefined, until: bigint) {
+    const { context, signal } = this.#environment
+    const { client } = context
+    const isolationLevel = 'read_committed'
+    const stable = await client.offsets(topic, 'latest', [partition], isolationLevel)
+    if ((stable.get(partition) ?? 0n) < until) return true
+    const range = { partitions: [partition], from: from ?? 'earliest', until } as const
+    for await (const _ of client.consume(topic, {
+      ...range,
+      isolationLevel,
+      signal,
+      tracing: false,
+    })) {
+      return true
+    }
+    signal.throwIfAborted()
+    return false
+  }
+
+  async #waitFor(problem: string, isDone: () => Promise<boolean>): Promise<void> {
+    const { context, signal, waitMs } = this.#environment
+    const { clock } = context
+    for (const startMs = clock.monotonic(); ; ) {
+      await this.requireRunning()
+      if (await isDone()) return
+      const elapsedMs = clock.monotonic() - startMs
+      if (elapsedMs >= waitMs) throw new ConnectError(`${problem} within ${waitMs} ms`)
+      await sleep(clock, Math.min(pollIntervalMs + elapsedMs / 10, 2000), signal)
+      signal.throwIfAborted()
+    }
+  }
+}
+
+const skippingInvalid = {
+  async shouldRetry(error: unknown) {
+    if (isInvalidData(error)) return false
+    throw error
+  },
+  tolerate() {},
+  filter() {},
+  async sendDeadLetter() {},
+}
+
+function split(keys: readonly RowKey[]): RowKey[][] {
+  const parts: RowKey[][] = []
+  let length = Infinity
+  for (const key of keys) {
+    if (length >= maxRequestLength) {
+      parts.push([])
+      length = 0
+    }
+    parts.at(-1)?.push(key)
+    length += JSON.stringify(key).length
+  }
+  return parts
+}

@@ -1,0 +1,90 @@
+/** Reads the sink's tables back, as text. */
+import { abortable, type TaskContext } from '@naru/connect-api'
+import type { CopyColumn, CopyDatabase, SqlValue, Storage } from '@naru/relational'
+import pg from 'pg'
+import { parse as parseArray } from 'postgres-array'
+import { type ConnectionSettings, connect } from '../connection.ts'
+import { explainError } from '../errors.ts'
+import { streamRows } from '../query-stream.ts'
+import { columnsQuery } from './sink-columns.ts'
+
+/** Row security raises an error instead of hiding rows. */
+const sessionSettings = `
+  SET TimeZone = 'UTC'; SET DateStyle = ISO; SET IntervalStyle = iso_8601;
+  SET extra_float_digits = 3; SET bytea_output = hex; SET lc_monetary = 'C';
+  SET row_security = off; SET statement_timeout = 0`
+
+const describeQuery = `
+  SELECT c.*, typcategory = 'A' AS "isArray" FROM (${columnsQuery}) c
+  JOIN pg_attribute ON attrelid = to_regclass($1) AND attname = c.name
+  JOIN pg_type t ON t.oid = atttypid ORDER BY attnum`
+
+const storages: readonly (readonly [RegExp, Storage])[] = [
+  [/^(smallint|integer|bigint|oid|money|numeric(\(.*)?)$/, 'number'],
+  [/^real$/, 'float32'],
+  [/^double precision$/, 'float64'],
+  [/^boolean$/, 'boolean'],
+  [/^character\(/, 'char'],
+  [/^bytea$/, 'bytes'],
+  [/^date$/, 'date'],
+  [/^timestamp\b.* zone$/, 'timestamp'],
+  [/^time\b.* zone$/, 'time'],
+  [/^interval\b/, 'interval'],
+  [/^uuid$/, 'uuid'],
+  [/^jsonb$/, 'json'],
+]
+
+const decoders = new Map<string, (text: SqlValue) => SqlValue>([
+  ['bytea', (text) => Buffer.from(String(text).slice(2), 'hex')],
+  ['money', (text) => String(text).replace(/[$,]/g, '')],
+  ['real', (text) => Math.fround(Number(text))],
+])
+
+export async function openCopyDatabase(
+  context: TaskContext<unknown>,
+  { currentSchema, ...settings }: ConnectionSettings & { currentSchema: string },
+): Promise<CopyDatabase> {
+  const explain = (error: unknown) => explainError(error, 'connection.user and connection.password')
+  const run = <T>(operation: Promise<T>) =>
+    abortable(operation, context.signal).catch((error) => Promise.reject(explain(error)))
+  const client = await run(connect(context, settings))
+  await run(client.query(sessionSettings))
+  if (currentSchema) {
+    await run(client.query("SELECT set_config('search_path', $1, false)", [currentSchema]))
+  }
+  return {
+    quote: pg.escapeIdentifier,
+    fold: (identifier) => identifier.toLowerCase(),
+    literal: (value) =>
+      pg.escapeLiteral(Buffer.isBuffer(value) ? `\\x${value.toString('hex')}` : String(value)),
+    async describe({ schema, name }) {
+      const table = (schema === undefined ? [name] : [schema, name]).map(pg.escapeIdentifier)
+      return (await run(client.query(describeQuery, [table.join('.')]))).rows.map(columnOf)
+    },
+    async *select(columns, from) {
+      const sql = `SELECT ${columns.map(({ name }) => pg.escapeIdentifier(name))} FROM ${from}`
+      try {
+        const rows = streamRows({ ...context, config: { 'max.batch.size': 256 } }, client, sql)
+        yield* rows as AsyncIterable<SqlValue[][]>
+      } catch (error) {
+        throw explain(error)
+      }
+    },
+  }
+}
+
+function columnOf(row: { name: string; declared: string; base: string; isArray: boolean }) {
+  const decode = decoders.get(row.base)
+  return {
+    name: row.name,
+    type: row.declared,
+    storage: storages.find(([pattern]) => pattern.test(row.base))?.[1] ?? 'text',
+    ...(decode && { decode }),
+    ...(row.isArray && { split }),
+  } satisfies CopyColumn
+}
+
+/** Events have neither nested arrays nor other bounds. */
+function split(text: string): (string | null)[] | undefined {
+  return /^\{(?!\{)/.test(text) ? parseArray(text) : undefined
+}

@@ -1,0 +1,44 @@
+import { isDeepStrictEqual } from 'node:util'
+import { abortable, type SourceTables, type TaskContext } from '@naru/connect-api'
+import { CapturedTables, LogCursor, readerContext } from '@naru/relational'
+import { explainError } from '../errors.ts'
+import { PostgresChunkSession } from './chunk-session.ts'
+import { lsnOf } from './lsn.ts'
+import { openSession } from './postgres-database.ts'
+import type { sourceKeys } from './source-config.ts'
+import { readFacts } from './table-facts.ts'
+import { listTables, qualifiedName } from './table-list.ts'
+import { readWatermark } from './visibility.ts'
+
+const estimateQuery = `
+  SELECT coalesce(sum(greatest(reltuples, 0)), 0) AS count FROM pg_class WHERE relkind = 'r'
+  AND oid = ANY ($1::regclass::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::regclass)))`
+
+export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<SourceTables> {
+  // Only the task may alter the publication.
+  const config = { ...task.config, 'publication.autocreate.mode': 'disabled' } as const
+  const context = readerContext<typeof sourceKeys>({ ...task, config })
+  const explain = (error: unknown) => explainError(error, 'database.user and database.password')
+  const client = await abortable(openSession(context), context.signal).catch((error) =>
+    Promise.reject(explain(error)),
+  )
+  return new CapturedTables(context, {
+    session: new PostgresChunkSession(context, client, new LogCursor({ lsn: 0 })),
+    explain,
+    async estimateRows({ from }) {
+      const { rows } = await client.query(estimateQuery, [from.replace(/^ONLY /, '')])
+      return Math.round(Number(rows[0].count))
+    },
+    async isFollowed(facts, table) {
+      const oid = (await listTables(config, client)).find((it) => qualifiedName(it) === table)?.oid
+      // The next read reports a table that is gone.
+      if (oid === undefined) return true
+      const current = (await readFacts(client, config['publication.name'], [oid])).get(oid)
+      return isDeepStrictEqual(JSON.parse(JSON.stringify(current ?? null)), facts)
+    },
+    async watermark() {
+      const lsn = await readWatermark(client)
+      return async (offset) => lsnOf(offset) >= lsn
+    },
+  })
+}

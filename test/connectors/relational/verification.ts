@@ -1,0 +1,107 @@
+/** `naru connect verify`, from one database to another. */
+import type { TableReport } from '@naru/connect'
+import { expect } from 'vitest'
+import { naru } from '../../support/naru.ts'
+import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
+import type { Config, TestDatabase } from './test-database.ts'
+
+export interface VerifiedTypes {
+  readonly sourceClass: string
+  readonly sourceConfig?: Config
+  /** Creates the table `types`, with an integer `id`, and a row 1 without nulls. */
+  readonly setUp: string
+  /** By column of the copy, the expression of a slightly different value. */
+  readonly damage: Readonly<Record<string, string>>
+  /** A table `keyed` with the key `(s, b, at)` and `n`, and an expression for each key column. */
+  readonly keyed: { readonly table: string; bytes(hex: string): string }
+}
+
+export async function checkVerification(
+  source: TestDatabase,
+  target: TestDatabase,
+  { sourceClass, sourceConfig, setUp, damage, keyed }: VerifiedTypes,
+): Promise<void> {
+  await using cluster = await ConnectCluster.start({ settings: longTimeouts })
+  const row = (s: string, n = 0) =>
+    `('${s}', ${keyed.bytes('00ff')}, '2026-01-02 03:04:05.5', ${n})`
+  await source.sql(`${setUp}; ${keyed.table}; CREATE TABLE idle (id int PRIMARY KEY);
+    INSERT INTO keyed VALUES ${['a', 'b', "c''", 'busy'].map((s) => row(s))}`)
+  await cluster.put('source', {
+    ...source.dialect.sourceConfig,
+    ...sourceConfig,
+    'connector.class': sourceClass,
+    'topic.creation.default.partitions': '3',
+  })
+  await cluster.put('copy', {
+    ...target.dialect.sinkConfig,
+    'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector',
+    topics: ['idle', 'keyed', 'types'].map((table) => source.topic(table)).join(),
+    'consumer.override.metadata.max.age.ms': '200',
+    'table.name.format': `\${source.table}`,
+    'insert.mode': 'upsert',
+    'pk.mode': 'record_key',
+    'delete.enabled': 'true',
+    'schema.evolution': 'basic',
+  })
+  const env = { CONNECT_URL: cluster.worker.url }
+  const run = (...args: string[]) => naru(['connect', 'verify', 'copy', ...args], { env })
+  const verify = async (...args: string[]) => {
+    const { code, stdout } = await run('--json', ...args)
+    const { items } = JSON.parse(stdout) as { items?: TableReport[] }
+    const lines = items?.flatMap(({ copy, result, reason, differences }) => [
+      `${copy} ${reason ?? result}`,
+      ...differences
+        .map(({ key, kind, columns }) =>
+          `${Object.values(key)} ${kind} ${columns.toSorted()}`.trim(),
+        )
+        .sort(),
+    ])
+    return [code, ...(lines ?? [stdout])]
+  }
+  const writing = new AbortController()
+  const writer = (async () => {
+    const sql = await source.session()
+    while (!writing.signal.aborted) {
+      await sql("UPDATE keyed SET n = 1 - n WHERE s = 'busy'")
+      await new Promise((resolve) => setTimeout(resolve, 50))
+    }
+  })()
+  await using cleanup = new AsyncDisposableStack()
+  cleanup.defer(() => writer)
+  cleanup.defer(() => writing.abort())
+  expect(await verify()).toEqual([0, 'idle equal', 'keyed equal', 'types equal'])
+
+  const assignments = Object.entries(damage).map(([column, value]) => `${column} = ${value}`)
+  await target.sql(`UPDATE types SET ${assignments} WHERE id = 1; DELETE FROM keyed WHERE s = 'a';
+    UPDATE keyed SET n = NULL WHERE s = 'c'''; INSERT INTO keyed VALUES ${row('B')}`)
+  const columns = Object.keys(damage).map((column) => column.replaceAll('"', ''))
+  const findings = (result: string) => [
+    'idle equal',
+    `keyed ${result}`,
+    'B,00ff,2026-01-02 03:04:05.5 extra',
+    'a,00ff,2026-01-02 03:04:05.5 missing',
+    "c',00ff,2026-01-02 03:04:05.5 changed n",
+    `types ${result}`,
+    `1 changed ${columns.sort()}`,
+  ]
+  expect(await verify()).toEqual([10, ...findings('different')])
+  expect(await verify('--repair')).toEqual([0, ...findings('repaired')])
+  const kept = await target.sql('SELECT s FROM keyed')
+  expect(kept.map(({ s }) => s).sort()).toEqual(['a', 'b', 'busy', "c'"])
+
+  const types = `${source.dialect.namespace}.types`
+  await target.sql(`ALTER TABLE types DROP ${Object.keys(damage)[0]}`)
+  const { code, stdout } = await run(types)
+  expect(stdout).toContain(`${types}: id=1 changed (${Object.keys(damage)[0]})\n`)
+  expect(code).toBe(10)
+
+  const headers = { 'content-type': 'application/json' }
+  const start = () =>
+    fetch(`${cluster.worker.url}/connectors/copy/verify`, { method: 'POST', headers, body: '{}' })
+  const responses = await Promise.all(Array.from({ length: 5 }, start))
+  expect(responses.map(({ status }) => status).sort()).toEqual([200, 200, 200, 200, 429])
+  await Promise.all(responses.map(({ body }) => body?.cancel()))
+
+  await cluster.call('PUT /connectors/copy/pause')
+  expect(await verify(types)).toEqual([4, 'types Connector copy is paused'])
+}
