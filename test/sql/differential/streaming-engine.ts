@@ -183,6 +183,8 @@ function reportsOf(simulator: TaskSimulator, events: readonly Event[]): Report[]
   const read = (kind: Report['kind'], prefix: string) =>
     simulator.records(kind).flatMap((report): Report[] => {
       const detail = (name: string) => headerOf(report, prefix + name)
+      // Such a row is kept, so the final result must have it.
+      if (detail('reason') === 'versionSkipped') return []
       const details = report.headers.filter(
         ({ key }) => key.startsWith(prefix) && !/stack/.test(key),
       )

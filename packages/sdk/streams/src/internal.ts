@@ -1,5 +1,6 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
+export { checkedOrder } from './dsl/checked-order.ts'
 export {
   inTimeOrder,
   type OrderedSupplier,

@@ -2,7 +2,7 @@ import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
 import { withDisorder, withVersionWriters } from './lineage.ts'
-import type { Source } from './source.ts'
+import { isComputed, type Source } from './source.ts'
 
 /** Configuration such as `ksql.persistence.default.format.value`. */
 export type Properties = Readonly<Record<string, unknown>>
@@ -135,16 +135,22 @@ export function definingQuery({ queries }: Catalog, name: string): PersistentQue
     .find(({ isDefining, sink, sources }) => isDefining && (sink ?? sources[0])?.name === name)
 }
 
-/** Gives each source the longest `delayMs` of those that share its topic. */
-export function withDelays({ sources }: Catalog): Catalog['sources'] {
-  const delays = new Map<string, number>()
-  for (const { topic, delayMs } of sources.values()) {
-    if (delayMs) delays.set(topic, Math.max(delayMs, delays.get(topic) ?? 0))
-  }
-  if (delays.size === 0) return sources
+/** Gives each source what the writers of its topic imply, whichever source they name. */
+export function withWriters({ sources }: Catalog): Catalog['sources'] {
+  const byTopic = Map.groupBy(sources.values(), ({ topic }) => topic)
+  const traits = new Map(byTopic.entries().map(([topic, all]) => [topic, traitsOf(all)]))
   return new Map(
-    sources
-      .entries()
-      .map(([name, source]) => [name, { ...source, delayMs: delays.get(source.topic) }]),
+    sources.entries().map(([name, source]) => [name, { ...source, ...traits.get(source.topic) }]),
   )
+}
+
+function traitsOf(sharing: readonly Source[]): Partial<Source> {
+  const delayMs = sharing.reduce((longest, it) => Math.max(longest, it.delayMs ?? 0), 0)
+  const tables = sharing.filter(({ kind }) => kind === 'TABLE')
+  const hasComputedTopic = tables.some((it) => it.isSink || isComputed(it))
+  return {
+    ...(delayMs > 0 && { delayMs }),
+    ...(hasComputedTopic && { hasComputedTopic }),
+    ...(tables.some((it) => it.estimatesDeletions) && { estimatesDeletions: true }),
+  }
 }

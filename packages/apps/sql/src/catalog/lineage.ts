@@ -65,9 +65,7 @@ export function withVersionWriters<Q extends Linked>(
   const needed = tableWritersOf({ queries }, joined)
   const changed = [...queries.values()].filter(
     (query) =>
-      query.ordering === undefined &&
-      !query.writesVersions &&
-      (needed.has(query) || previous.get(query.id)?.writesVersions),
+      !query.writesVersions && (needed.has(query) || previous.get(query.id)?.writesVersions),
   )
   if (changed.length === 0) return queries
   return new Map([

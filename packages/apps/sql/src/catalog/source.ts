@@ -87,6 +87,8 @@ export interface Source {
   readonly derivedFrom: readonly string[]
   /** Whether that `SELECT` only filters and projects a table that is not computed. */
   readonly isCopy?: boolean | undefined
+  /** In a query's copy, whether a query computes its topic, maybe under another name. */
+  readonly hasComputedTopic?: boolean | undefined
   /** Whether it reads a table with a `TIMESTAMP` column, whose tombstones have no event time. */
   readonly estimatesDeletions?: boolean | undefined
   readonly statement: string
@@ -100,7 +102,8 @@ export const recordColumns = ({ columns }: Columns) =>
   columns.filter(({ role }) => role !== 'proctime')
 
 /** Whether each update of a table includes all before it, whatever their timestamps. */
-export const isComputed = ({ derivedFrom, isCopy }: Source) => derivedFrom.length > 0 && !isCopy
+export const isComputed = ({ derivedFrom, isCopy, hasComputedTopic }: Source) =>
+  hasComputedTopic === true || (derivedFrom.length > 0 && !isCopy)
 
 /** A row of a source has these columns, then `Source.columns`. */
 export const systemColumns: readonly Field[] = [

@@ -4,7 +4,7 @@ import {
   defaultStateTtlMs,
   type PersistentQuery,
   stateVersionOf,
-  withDelays,
+  withWriters,
 } from '../catalog/catalog.ts'
 import type { Column, Source } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
@@ -12,7 +12,7 @@ import type { Query, StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { planQuery } from '../plan/query-planner.ts'
 import { sourceTablePlan } from '../plan/source-table.ts'
-import type { ProjectStep } from '../plan/steps.ts'
+import { allSteps, type ProjectStep } from '../plan/steps.ts'
 import {
   persistentTopology,
   type QueryTopology,
@@ -61,8 +61,12 @@ export function compilePersistentQuery(
   const target = query.sink ?? { ...source, columns }
   const { properties, sink } = query
   const ordering = query.ordering ?? (query.writesVersions ? 'inPlace' : undefined)
+  // Final results are ordered by default, and a windowed table has no versions.
+  const isFinal = allSteps(root).some((step) => step.kind === 'aggregate' && step.emitsFinal)
+  const mayBeJoined = query.writesVersions || (ordering !== undefined && !isFinal)
+  const emitsVersions = mayBeJoined && root.isTable && target.window === undefined
   return {
-    ...persistentTopology(root, target, sink && { ordering }, {
+    ...persistentTopology(root, target, sink && { ordering, emitsVersions }, {
       ...runtime,
       properties,
       isStored: true,
@@ -86,7 +90,7 @@ export function compilePushQuery(
 ): PushQuery {
   const { functions } = runtime
   const stateTtlMs = defaultStateTtlMs(runtime.properties)
-  const context = { ...catalog, sources: withDelays(catalog), functions, stateTtlMs }
+  const context = { ...catalog, sources: withWriters(catalog), functions, stateTtlMs }
   const plan = planQuery(withImplicitGroup(query, functions), context, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {

@@ -3,7 +3,7 @@ import {
   type Catalog,
   defaultStateTtlMs,
   type PersistentQuery,
-  withDelays,
+  withWriters,
 } from '../catalog/catalog.ts'
 import type { Column, Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
@@ -45,7 +45,7 @@ export function analyze(
   const stateTtlMs = writtenTtlMs ?? defaultStateTtlMs(properties)
   const plan = planQuery(
     query,
-    { sources: withDelays(catalog), functions, types, stateTtlMs, stateVersion },
+    { sources: withWriters(catalog), functions, types, stateTtlMs, stateVersion },
     true,
     target,
   )

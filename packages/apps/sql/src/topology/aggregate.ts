@@ -92,7 +92,6 @@ export function buildAggregate(
     keySerde,
     valueSerde: internalSerde(fold.stateTypes),
     immutableValues: true,
-    emitsVersions: context.emitsVersions,
   }
   if (step.input.isTable) {
     return (input as Table)

@@ -1,6 +1,6 @@
 /** Moves rows to the task of their group, for the operators that keep the rows of each group. */
 import type { KStream, ProcessorSupplier, StoreDefinition } from '@naru/streams'
-import { sortedByTime } from '@naru/streams/internal'
+import { checkedOrder, sortedByTime } from '@naru/streams/internal'
 import type { Typed } from '../analyzer/typed.ts'
 import { compileRow, type EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
@@ -110,5 +110,10 @@ function tableChanges(
       },
     }
   }
-  return table.toStream().process(regroup, { ...inTime, stores: [definition, ...expiry.stores] })
+  const rows = table.toStream()
+  // The timestamps of a window never fall, and its aggregate reports the rows instead.
+  const checked = input.key.window
+    ? rows
+    : checkedOrder(rows, `${name}-row-order`, stateSerdes(input).keySerde)
+  return checked.process(regroup, { ...inTime, stores: [definition, ...expiry.stores] })
 }

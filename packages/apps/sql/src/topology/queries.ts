@@ -81,16 +81,15 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
 export function persistentTopology(
   root: ProjectStep,
   target: Source,
-  output: Pick<Produced<Key, Row>, 'ordering'> | undefined,
+  output: Pick<Produced<Key, Row>, 'ordering' | 'emitsVersions'> | undefined,
   runtime: Runtime,
 ): QueryTopology {
-  const emitsVersions = root.isTable && output?.ordering !== undefined
-  const context = { ...contextOf(root, runtime, output?.ordering !== undefined), emitsVersions }
+  const context = contextOf(root, runtime, output?.ordering !== undefined)
   const materialization = root.isTable ? materializationOf(root, target, runtime) : undefined
   const store = materialization?.store === resultStore ? resultStore : undefined
   const built = buildStep(root, context, store)
   if (output !== undefined) {
-    const { ordering } = output
+    const { ordering, emitsVersions } = output
     const keepsTimestamps = target.timestamp === undefined
     toStream(root, built)
       .processValues<Row | null>(mapRecords(context, sinkMapper(target, context)), {
@@ -100,6 +99,7 @@ export function persistentTopology(
         ...sourceSerdes(target, runtime.registry),
         name: ordering && 'output',
         ordering,
+        emitsVersions,
       })
   }
   return {

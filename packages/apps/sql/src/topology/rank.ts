@@ -7,7 +7,13 @@ import type {
   StoreEntry,
   StreamRecord,
 } from '@naru/streams'
-import { inTimeOrder, processWithTimers, type TimerSupplier } from '@naru/streams/internal'
+import {
+  checkedOrder,
+  inTimeOrder,
+  processWithTimers,
+  type TimerSupplier,
+} from '@naru/streams/internal'
+import { internalSerde } from '../formats/internal.ts'
 import type { Key } from '../formats/row-serde.ts'
 import { sortKeyEncoder } from '../formats/sort-key.ts'
 import type { RankStep } from '../plan/steps.ts'
@@ -45,7 +51,11 @@ export function buildRank(
   )
   if (step.resultTimeMs !== undefined) return rankWindows(step, changes, step.resultTimeMs)
   if (step.emitsEveryRow) return buildGrouped(step, changes, everyRow(step))
-  if (step.isTable) return buildGrouped(step, changes, sortedRows(step, context))
+  // The row of a table can change the numbers of an earlier time without changing the present ones.
+  const checked = step.input.isTable
+    ? checkedOrder(changes, `${name}-group-order`, internalSerde(typesOf(keys)))
+    : changes
+  if (step.isTable) return buildGrouped(step, checked, sortedRows(step))
   const { supplier, stores } = firstArrivals(step)
   if (graceMs === undefined) return buildGrouped(step, changes, { supplier, stores })
   const options = { ...stateSerdes(step), name, stores, graceMs, resultTimeMs: 0 }
@@ -123,7 +133,7 @@ function everyRow({ columns }: RankStep): GroupOperator {
   return { supplier, stores: [] }
 }
 
-function sortedRows(step: RankStep, context: BuildContext): GroupOperator {
+function sortedRows(step: RankStep): GroupOperator {
   const { name, partitionBy, columns } = step
   const rows = rowStore(`${name}-rows`, typesOf(columns), { isOrdered: true })
   const positions = rowStore(`${name}-positions`, [STRING])
@@ -143,7 +153,7 @@ function sortedRows(step: RankStep, context: BuildContext): GroupOperator {
     const touch = expiry.open(task, (id, timestamp) =>
       emit({ key: keyOf(id), timestamp, headers: [] }, partitions.clear(id)),
     )
-    const emitsVersions = !step.input.isTable && (task.emitsVersions || context.emitsVersions)
+    const emitsVersions = !step.input.isTable && task.emitsVersions
     return {
       process(record) {
         const partition = idOf(record.key)

@@ -53,8 +53,6 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly sortedSteps: ReadonlySet<Step>
   /** The steps that compute a table that the query itself joins by event time. */
   readonly versionedSteps: ReadonlySet<Step>
-  /** Whether the query writes every update of its table, for the joins of other queries. */
-  readonly emitsVersions?: boolean
   warn(message: string): void
 }
 
@@ -123,13 +121,23 @@ const lateReasons = {
     'its join lacks the versions of that time, which is before the HISTORY RETENTION, or before a query wrote every update of the table (ORDERED = TRUE)',
   versionUnknown:
     'the table that it joins has no exact version for that time, because it is computed from rows that were out of order',
+}
+
+/** The reasons for which a row of a table is reported, but not dropped. */
+const keptReasons = {
   alreadyJoined:
-    'the table has it now, but a row of the stream with that time or a later one, as from a fast clock, was already joined without it',
+    'a row of the stream with that time or a later one was already joined without it. Unless this row was delayed, that one has a fast clock',
+  versionSkipped:
+    'a later row has overtaken it, so a table that is computed from both may have wrong versions between their times. Join the stream with each source table, or FOR SYSTEM_TIME AS OF PROCTIME()',
 }
 
 export function lateRecordHandler({ log }: Runtime): (record: LateRecord) => void {
   return ({ timestamp, topic, partition, offset, reason }) => {
-    const message = `The row of ROWTIME ${timestamp} is late: ${lateReasons[reason ?? 'windowClosed']}`
+    const outcome =
+      reason === 'alreadyJoined' || reason === 'versionSkipped'
+        ? `is kept, but ${keptReasons[reason]}`
+        : `is late: ${lateReasons[reason ?? 'windowClosed']}`
+    const message = `The row of ROWTIME ${timestamp} ${outcome}`
     log({ stage: 'late', message, position: { topic, partition, offset } })
   }
 }

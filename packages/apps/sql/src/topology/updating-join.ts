@@ -1,6 +1,11 @@
 /** Joins the current rows of two sides, any number of which can have the same join key. */
 import type { KeyValueStore } from '@naru/streams'
-import { processWithTimers, type TimerContext, type TimerSupplier } from '@naru/streams/internal'
+import {
+  checkedOrder,
+  processWithTimers,
+  type TimerContext,
+  type TimerSupplier,
+} from '@naru/streams/internal'
 import type { Typed } from '../analyzer/typed.ts'
 import { compile } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
@@ -121,11 +126,13 @@ export function buildUpdatingJoin(
     rowType(step.right.types),
   ])
   const serdes = stateSerdes(step)
-  return processWithTimers(changesOf(0).merge(changesOf(1)), supplier, {
+  const keySerde = internalSerde(types)
+  const changes = checkedOrder(changesOf(0).merge(changesOf(1)), `${name}-group-order`, keySerde)
+  return processWithTimers(changes, supplier, {
     ...serdes,
     name,
     stores: [sides[0].rows, sides[1].rows, counts, pairs],
-    input: { keySerde: internalSerde(types), valueSerde },
+    input: { keySerde, valueSerde },
     graceMs: watermarkLagOf(step) ?? 0,
     resultTimeMs: ttlMs === undefined ? undefined : 0,
   }).toTable({ ...serdes, name: `${name}-result`, immutableValues: true }) as Table

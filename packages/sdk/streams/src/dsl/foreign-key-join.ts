@@ -31,6 +31,7 @@ import {
 import type { ForeignKeyJoined, Joiner, JoinType, ValueMapper } from './options.ts'
 import { repartition } from './stateless.ts'
 import { tableOf } from './tables.ts'
+import { advance, latestTimeOf, reportSkippedVersion } from './version-order.ts'
 
 /** What the right side does with a subscription, and whether a miss always yields a result. */
 const actions = { add: 'a', addAndEmit: 'A', remove: 'r', removeAndEmit: 'R' } as const
@@ -57,6 +58,12 @@ interface Join {
   /** The store of the left keys that have a result in an inner join. */
   readonly matched: string
 }
+
+/**
+ * For versions, the store of subscriptions has the time at which each foreign key last changed its
+ * row or lost a subscriber. No subscription has this prefix.
+ */
+const timeKeyOf = (foreignKey: Binary) => sized(null) + foreignKey
 
 function codecsOf(context: NodeContext, { name, left, right }: Join) {
   const [own, other] = [left.graph.serdes(left), left.graph.serdes(right)]
@@ -108,19 +115,32 @@ function register(join: Join, right: TableView): Operator<unknown, Binary> {
     const { foreignKeys, rightRows } = codecsOf(context, join)
     const store = context.typedStore<Binary, Binary>(join.subscriptions)
     const lookup = right.open(context)
+    const { emitsVersions } = context
     return {
       process(record) {
         const [action, primaryKey, replyTo] = unpack<Subscription>(record.value)
         const isAdd = action === actions.add || action === actions.addAndEmit
+        let changedAt = -1
         if (record.key !== null) {
-          const id = store.idOf(sized(foreignKeys.encode(record.key)) + primaryKey)
-          store.put(id, isAdd ? replyTo : null, record.timestamp)
+          const foreignKey = foreignKeys.encode(record.key)
+          store.put(
+            store.idOf(sized(foreignKey) + primaryKey),
+            isAdd ? replyTo : null,
+            record.timestamp,
+          )
+          const timeId = store.idOf(timeKeyOf(foreignKey))
+          if (emitsVersions && isAdd) changedAt = latestTimeOf(store, timeId)
+          else if (emitsVersions) advance(context, store, timeId, record.timestamp)
         }
         if (action === actions.remove) return
         const row = record.key === null ? null : lookup(record.key)
         const data = isAdd && row !== null ? rightRows.encode(row.value) : null
-        const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1)
-        context.emit(derive(record, primaryKey, pack([replyTo, data, action]), timestamp))
+        const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1, changedAt)
+        const response = pack([replyTo, data, action])
+        context.emit(derive(record, primaryKey, response, timestamp))
+        // The earlier repetition tells a history that it lacks the versions between the two times.
+        if (emitsVersions && timestamp > record.timestamp)
+          context.emit(derive(record, primaryKey, response))
       },
     }
   }
@@ -144,7 +164,14 @@ function publish(join: Join): Operator<unknown, Change> {
     })
     return {
       process({ key, value, timestamp, headers }) {
-        const prefix = store.idOf(sized(foreignKeys.encode(key)))
+        const foreignKey = foreignKeys.encode(key)
+        if (context.emitsVersions) {
+          // The left rows that have moved on since that time get no response.
+          const timeId = store.idOf(timeKeyOf(foreignKey))
+          if (timestamp < latestTimeOf(store, timeId)) reportSkippedVersion(context, timestamp)
+          else advance(context, store, timeId, timestamp)
+        }
+        const prefix = store.idOf(sized(foreignKey))
         const row = encodeNullable(rightRows, value.newValue)
         jobs.add({ prefix, row, timestamp, headers, from: prefix })
       },
@@ -166,8 +193,10 @@ function resolve<K, L, R>(
       process(record) {
         const [replyTo, data, action] = unpack<Response>(record.value)
         const key = primaryKeys.decode(record.key) as K
-        const row = lookup(key)?.value ?? null
+        const { value: row = null, timestamp: changedAt = Infinity } = lookup(key) ?? {}
         if (replyTo !== replyToOf(row)) {
+          if (context.emitsVersions && record.timestamp < changedAt)
+            reportSkippedVersion(context, record.timestamp)
           // The changes of a row without a foreign key send nothing, so no other response follows.
           const isLast =
             action === actions.removeAndEmit &&
@@ -180,7 +209,7 @@ function resolve<K, L, R>(
           const id = matched.idOf(record.key)
           const hadResult = matched.get(id) !== null
           if (hasResult !== hadResult) matched.put(id, hasResult ? '' : null, record.timestamp)
-          else if (!hasResult && action === actions.add) return
+          else if (!hasResult && action === actions.add && !context.emitsVersions) return
         }
         const value = hasResult ? joiner(row as L, decodeNullable(rightRows, data) as R, key) : null
         context.emit(derive(record, key, value))

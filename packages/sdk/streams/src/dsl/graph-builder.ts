@@ -83,6 +83,8 @@ export interface DefaultSerdes {
 export class GraphBuilder {
   /** The nodes that read records as upserts, so that their stores only copy those. */
   readonly upsertNodes = new Set<string>()
+  /** The stores that nodes need only if their output becomes versions. */
+  readonly versionStores = new Map<string, StoreDefinition>()
   readonly topology = new Topology()
   readonly #keySerde: Serde<unknown>
   readonly #valueSerde: Serde<unknown>
@@ -109,6 +111,14 @@ export class GraphBuilder {
     return {
       keySerde: explicit?.keySerde ?? upstream?.keySerde ?? this.#keySerde,
       valueSerde: explicit?.valueSerde ?? upstream?.valueSerde ?? this.#valueSerde,
+    }
+  }
+
+  /** Prepares the nodes that compute the input of `node` for emitting versions. */
+  requireVersions(node: string): void {
+    for (const { name } of this.topology.upstreamOf(node)) {
+      const store = this.versionStores.get(name)
+      if (store !== undefined) this.topology.connectStore(name, store)
     }
   }
 

@@ -53,9 +53,9 @@ export interface Consumed<K, V> extends Named, Serdes<K, V> {
    */
   readonly isUnordered?: boolean | undefined
   /**
-   * Whether the topic has the updates of an aggregate or a join, each of which includes all before.
-   *
-   * @internal
+   * Declares that the topic has the updates of an aggregate or a join, written with
+   * `emitsVersions`. A join by event time then takes an update with an earlier timestamp for the
+   * latest one, and reports the records that fall between the two. Default: false.
    */
   readonly isComputed?: boolean | undefined
   /**
@@ -77,10 +77,16 @@ export interface Produced<K, V> extends Named, Serdes<K, V> {
    * task, or each key hashes to the partition of its task. Default: tasks write independently.
    */
   readonly ordering?: 'repartition' | 'inPlace' | undefined
+  /**
+   * Writes the versions of a table, for another application that joins it by event time and reads
+   * it with `isComputed`. Every update is written, with the timestamp of the record that caused it
+   * instead of the latest that it combines. Default: false.
+   */
+  readonly emitsVersions?: boolean | undefined
 }
 
 /** The options of `KStream.repartition`. */
-export interface Repartitioned<K, V> extends Omit<Produced<K, V>, 'ordering'> {
+export interface Repartitioned<K, V> extends Omit<Produced<K, V>, 'ordering' | 'emitsVersions'> {
   /** Default: that of a topic it is joined with, otherwise the highest upstream count. */
   readonly partitions?: number | undefined
   /** Default: records with a null key are dropped. */
@@ -103,13 +109,6 @@ export interface Materialized<K = unknown, V = unknown>
   readonly caching?: boolean
   /** Lets processors scan the store. Queries do not need this. Default: false. */
   readonly indexed?: boolean
-  /**
-   * Whether the updates become versions in the join of another application, whose source has
-   * `isComputed`.
-   *
-   * @internal
-   */
-  readonly emitsVersions?: boolean | undefined
 }
 
 /** The options of `KGroupedStream.aggregate`. */

@@ -183,7 +183,7 @@ export function sink<K, V>(
   options: Produced<K, V> = {},
 ): void {
   const { graph } = flow
-  const { ordering, partitioner } = options
+  const { ordering, partitioner, emitsVersions } = options
   if (ordering !== undefined && ordering !== 'repartition' && ordering !== 'inPlace')
     throw new TopologyError(`ordering must be repartition or inPlace, got ${ordering}`)
   const name = graph.name('sink', options)
@@ -199,7 +199,9 @@ export function sink<K, V>(
     topic,
     partitioner,
     isOrdered: ordering !== undefined,
+    emitsVersions,
   })
+  if (emitsVersions) graph.requireVersions(name)
 }
 
 /** Brings the records of each partition of `topic` to one task, already serialized for it. */

@@ -394,6 +394,18 @@ it('a record that precedes every version of its row causes one warning', async (
   expect([warnings, driver.metrics.lateRecords]).toEqual([[['k', 1]], 0])
 })
 
+it('a join by stream time logs the first record that gets a later row', async () => {
+  const events: string[] = []
+  const logger = { warn: (event: string) => void events.push(event) }
+  const harness = new TaskHarness(topologyOf({ asOf: 'streamTime' }), { logger })
+  harness.add('events')
+  harness.add('rows', ['k', '1', 10])
+  await harness.commit()
+  harness.add('events', ['k', '1', 10], ['k', '2', 9], ['k', '3', 8])
+  await harness.commit()
+  expect(events).toEqual(['streams-join-later-version'])
+})
+
 it('options that cannot apply are rejected', () => {
   expect(() => topologyOf({ asOf: 'processingTime', graceMs: 1 })).toThrow(
     'graceMs requires asOf eventTime',

@@ -22,6 +22,8 @@ interface Lookup<K, L> extends Partial<GlobalJoined<K, L, unknown>> {
   readonly history?: TableHistory
   readonly onBeforeFirstVersion?: Options<K>['onBeforeFirstVersion']
   readonly timing?: Partial<ProcessorTiming>
+  /** Whether only a merge of the topics keeps a record from getting a later row. */
+  readonly reliesOnOrder?: boolean
 }
 
 function logBeforeFirstVersion(context: NodeContext, timestamp: number): void {
@@ -29,6 +31,12 @@ function logBeforeFirstVersion(context: NodeContext, timestamp: number): void {
   const hint = "If the table lacks its earlier versions, join with asOf: 'processingTime'"
   const details = { applicationId, operator, task: task.id, timestamp, hint }
   task.options.logger?.warn('streams-join-before-first-version', details)
+}
+
+function logLaterVersion({ applicationId, name: operator, task }: NodeContext, timestamp: number) {
+  const hint = "With asOf: 'streamTime', both topics must be sorted by timestamp"
+  const details = { applicationId, operator, task: task.id, timestamp, hint }
+  task.options.logger?.warn('streams-join-later-version', details)
 }
 
 function lookUp<K, L, R>(
@@ -61,6 +69,10 @@ function lookUp<K, L, R>(
         if (history?.isBeforeFirstVersion && !hasWarned) {
           hasWarned = true
           onBeforeFirstVersion(key, timestamp)
+        }
+        if (options.reliesOnOrder && row !== null && row.timestamp > timestamp && !hasWarned) {
+          hasWarned = true
+          logLaterVersion(context, timestamp)
         }
         if (row === null && type === 'inner') return
         context.emit(derive(record, key, joiner(value, (row?.value ?? null) as R, key)))
@@ -123,7 +135,7 @@ export function joinStreamTable<K, L, R>(
   else checkAsOf(options, asOf, ['eventTime', ...unversioned], name)
   const join = (view: TableView, lookup?: LookupTiming, own?: Partial<Lookup<K, L>>) =>
     lookUp(type, input, joiner, { ...own, name, view, timing: { order: 'lookup', lookup } })
-  if (asOf === 'streamTime') return join(current)
+  if (asOf === 'streamTime') return join(current, undefined, { reliesOnOrder: true })
   if (asOf === 'processingTime' || current.asOf === undefined)
     return join(current, { graceMs: undefined, versionedBy: [] })
   const { historyRetentionMs = defaultHistoryRetentionMs, graceMs = 0 } = options
@@ -131,5 +143,6 @@ export function joinStreamTable<K, L, R>(
   checkInteger('graceMs', graceMs, 0)
   const history = new TableHistory(graph, name, historyRetentionMs)
   const view = current.asOf(history)
+  for (const writer of history.writers) graph.requireVersions(writer)
   return join(view, { graceMs, versionedBy: history.writers }, { history, onBeforeFirstVersion })
 }

@@ -7,14 +7,20 @@ import type { Grouped, KeyValueMapper, Materialized, Pair } from './options.ts'
 import { repartition } from './stateless.ts'
 import { TableWriter } from './table-writer.ts'
 import { emissionOf, storedTable } from './tables.ts'
+import { orderCheck } from './version-order.ts'
 
 export type TableGrouping = (aggregation: Aggregation, options?: Materialized) => TableFlow
 type Selector<K, V> = KeyValueMapper<K, V, Pair<unknown, unknown>>
 type Codecs = (context: NodeContext) => { keys: Codec<unknown>; values: Codec<unknown> }
 
 /** Emits `[added, removed]` per group: in one record if the row stays in its group (KIP-904). */
-function regroup<K, V>(selector: Selector<K, V>, codecs: Codecs): Operator<K, Change<V>> {
+function regroup<K, V>(
+  selector: Selector<K, V>,
+  codecs: Codecs,
+  openCheck: ReturnType<typeof orderCheck> | undefined,
+): Operator<K, Change<V>> {
   return (context) => {
+    const checkOrder = openCheck?.(context)
     const { keys, values } = codecs(context)
     const select = (rowKey: K, row: V | null) => {
       const [key = null, value = null] = row === null ? [] : selector(rowKey, row)
@@ -23,6 +29,8 @@ function regroup<K, V>(selector: Selector<K, V>, codecs: Codecs): Operator<K, Ch
     }
     return {
       process(record) {
+        // The groups that the row was in since that time would need other versions.
+        checkOrder?.(record)
         const added = select(record.key, record.value.newValue)
         const removed = select(record.key, record.value.oldValue)
         if (added === undefined && record.value.newValue !== null) context.countDropped()
@@ -50,7 +58,11 @@ export function groupTable<K, V>(
       keys: context.codec(keySerde, `${name}-repartition`, 'key'),
       values: context.codec(valueSerde, `${name}-repartition`, 'value'),
     })
-    const node = graph.add(`${name}-select`, [table.node], regroup(selector, codecs))
+    const node = `${name}-select`
+    // The timestamps of a window never fall, and its aggregate reports the records instead.
+    const isWindowed = table.closeDelayMs !== undefined
+    const check = isWindowed ? undefined : orderCheck(graph, node, graph.serdes(table).keySerde)
+    graph.add(node, [table.node], regroup(selector, codecs, check))
     const changes = { graph, node, keySerde, valueSerde: binarySerde }
     return { codecs, input: repartition(changes, name, { keepNullKeys: true }) }
   }

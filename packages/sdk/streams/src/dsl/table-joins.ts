@@ -56,16 +56,20 @@ export function joinTables<K, L, R>(
     if (isOuter) own.requestOldValues(true)
     const operator: Operator<unknown, Change> = (context) => {
       const lookup = other.open(context)
+      // Like an aggregate, the join then has a version for each record, at the time of that record.
+      const { emitsVersions } = context
       return {
         process(record) {
           const { key, value: change } = record
           const row = lookup(key)
-          if (row === null && (!isOuter || (change.newValue ?? change.oldValue) === null)) return
+          const isUnchanged =
+            row === null && (!isOuter || (change.newValue ?? change.oldValue) === null)
+          if (isUnchanged && !emitsVersions) return
           const newValue = join(key, change.newValue, row?.value ?? null)
           const oldValue = sendsOldValues
             ? join(key, change.oldValue, lookup(key)?.value ?? null)
             : null
-          const timestamp = Math.max(record.timestamp, row?.timestamp ?? -1)
+          const timestamp = Math.max(record.timestamp, emitsVersions ? -1 : (row?.timestamp ?? -1))
           context.emit(derive(record, key, { newValue, oldValue }, timestamp))
         },
       }

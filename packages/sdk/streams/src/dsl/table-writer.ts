@@ -7,6 +7,7 @@ import type { TypedStore } from '../state/typed-store.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import type { Window } from '../windowed.ts'
 import { releaseStep, type WriteObserver, type WriteObservers } from './graph-builder.ts'
+import { reportSkippedVersion } from './version-order.ts'
 
 export interface Emission {
   /** When updates go downstream. */
@@ -14,8 +15,6 @@ export interface Emission {
   sendsOldValues: boolean
   /** Whether a downstream operator retracts the old values, so it must have seen every one. */
   isRetracted: boolean
-  /** Whether another application keeps the updates as versions. */
-  readonly emitsVersions: boolean
   readonly observers: WriteObservers
 }
 
@@ -53,7 +52,7 @@ export class TableWriter implements UpdateBuffer {
     this.store = context.typedStore(store)
     this.#emission = emission
     this.#observers = emission.observers.map((open) => open(context))
-    this.#emitsVersions = emission.emitsVersions || context.emitsVersions
+    this.#emitsVersions = context.emitsVersions
     const { options, runner } = context.task
     // A cached update that fails downstream stays in the store, and would be retracted later.
     const mustRollBack = emission.isRetracted && runner.maySkip
@@ -73,8 +72,10 @@ export class TableWriter implements UpdateBuffer {
    * its cause instead, which tells a history since when its earlier versions lack a record.
    */
   aggregateTime(cause: StreamRecord, previous = 0, window?: Window): number {
-    const isVersion = this.#emitsVersions && window === undefined
-    return isVersion ? cause.timestamp : Math.max(cause.timestamp, previous)
+    if (this.#emitsVersions && window === undefined) return cause.timestamp
+    const isEmitted = this.#emitsVersions && this.#emission.mode !== 'never'
+    if (isEmitted && cause.timestamp < previous) reportSkippedVersion(this.context, cause.timestamp)
+    return Math.max(cause.timestamp, previous)
   }
 
   /** Sets the row `id`, which has the key of `cause` and the given window. Null deletes it. */

@@ -45,12 +45,11 @@ export function keyValueStoreOf(
 }
 
 export function emissionOf(options: Materialized): Emission {
-  const { caching = true, emitsVersions = false } = options
+  const { caching = true } = options
   return {
     mode: caching ? 'onCommit' : 'immediately',
     sendsOldValues: false,
     isRetracted: false,
-    emitsVersions,
     observers: [],
   }
 }

@@ -139,9 +139,10 @@ export interface LateRecord extends RecordPosition {
   /**
    * Absent if a window had closed. A join with a table drops a record of the stream for
    * `historyExpired` and `versionUnknown`. For `alreadyJoined`, it keeps an update of the table,
-   * but earlier results may have missed it.
+   * but earlier results may have missed it. For `versionSkipped`, a computed table that is joined
+   * by event time has the update, but its versions just after that time may be wrong.
    */
-  readonly reason?: 'historyExpired' | 'versionUnknown' | 'alreadyJoined'
+  readonly reason?: 'historyExpired' | 'versionUnknown' | 'alreadyJoined' | 'versionSkipped'
 }
 
 /** How long watermarks wait for inputs without records. */

@@ -62,6 +62,8 @@ export interface SinkOptions<K = unknown, V = unknown> {
    * partitions of its own. Default: false.
    */
   readonly isOrdered?: boolean | undefined
+  /** @internal */
+  readonly emitsVersions?: boolean | undefined
 }
 
 export interface SourceNode extends SourceOptions {

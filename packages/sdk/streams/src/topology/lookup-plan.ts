@@ -49,7 +49,7 @@ export function detachedTablesOf(nodes: Nodes): DetachedTable[] {
   })
 }
 
-/** The nodes whose output becomes versions in the history of a join, also after a repartition. */
+/** The nodes whose output becomes versions for a join, here or in another application. */
 export function versionedNodesOf(nodes: Nodes): Set<string> {
   const byName = new Map(nodes.map((node) => [node.name, node]))
   const inputsOf = (name: string) => {
@@ -59,6 +59,8 @@ export function versionedNodesOf(nodes: Nodes): Set<string> {
     const sinks = node.kind === 'source' ? nodes.filter(feeds) : []
     return [...node.parents, ...sinks.map((sink) => sink.name)]
   }
-  const writers = nodes.flatMap((node) => lookupOf(node)?.versionedBy ?? [])
+  const writers = nodes.flatMap((node) =>
+    node.kind === 'sink' && node.emitsVersions ? node.name : (lookupOf(node)?.versionedBy ?? []),
+  )
   return closure(writers, inputsOf)
 }
