@@ -1,4 +1,5 @@
 // Queries of a topic that has gained partitions, so that a key has records in two of them.
+import { crc32 } from 'node:zlib'
 import { partitionForKey } from '@naru/client'
 import { compilePersistentQuery } from '@naru/sql'
 import { MisplacedKeyError } from '@naru/streams'
@@ -66,6 +67,21 @@ describe.each([1, 2, 3])('with seed %i', (seed) => {
     using simulator = await simulate(table() + query, seed)
     await expect(simulator.run()).rejects.toMatchObject({ cause: expect.any(MisplacedKeyError) })
   })
+
+  it.each([copy, groups])(
+    '%s writes no stale row of a key that fits another partitioner',
+    async (query) => {
+      const isAmbiguous = (id: number) => {
+        const former = partitionForKey(json(id), 2)
+        return former === crc32(json(id)) % 5 && former !== partitionForKey(json(id), 5)
+      }
+      const ids = [Array.from({ length: 100 }, (_, id) => id).find(isAmbiguous)!]
+      const records = [...write(ids, 2, 1, 2), ...write(ids, 3, 2, 5)]
+      using simulator = await simulate(table() + query, seed, 5, records)
+      await expect(simulator.run()).rejects.toMatchObject({ cause: expect.any(MisplacedKeyError) })
+      expect(simulator.records('OUT')).toEqual([])
+    },
+  )
 
   it.each(['', ", TIMESTAMP = 'ts'"])('a mixed table%s has the latest rows', async (time) => {
     using simulator = await simulate(table(mixed + time) + copy, seed)

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { connect, partitionForKey, serdes } from '@naru/client'
 import {
   KafkaStreams,
@@ -387,6 +388,20 @@ describeOnNaruAndKafka((broker) => {
     await poll(() => tasksIn(streams, 'running').length).toBe(5)
     await sendTo(2)
     await expectCounts(streams, 2)
+  })
+
+  it('does not start on an input that has a key in two partitions', async () => {
+    const app = await application()
+    await using producer = broker.client.producer()
+    // Each of the two partitions fits one partitioner.
+    const key = keys.find((it) => partitionForKey(Buffer.from(it), 2) !== crc32(it) % 2)!
+    await producer.sendAll(
+      [0, 1].map((partition) => ({ topic: app.topic, partition, key, value: '1' })),
+    )
+    const failure = app.start(count).then(async (streams) => (await once(streams, 'error'))[0])
+    expect(await failure.catch((error) => error)).toMatchObject({
+      cause: { name: 'MisplacedKeyError' },
+    })
   })
 
   it('keeps the state of keys that move to added partitions, on two instances', async () => {

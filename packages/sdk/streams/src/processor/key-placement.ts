@@ -2,6 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { partitionForKey } from '@naru/client'
 import { MisplacedKeyError, ProcessingError, type RecordPosition } from '../errors.ts'
+import type { Subtopology } from '../topology/plan.ts'
 import type { TaskOptions } from './ports.ts'
 
 /** Sarama takes the hash as a signed number, and the absolute value of the remainder. */
@@ -26,6 +27,43 @@ const onlyMurmur2 = 1
 
 const candidatesIn = (metadata: string) =>
   Number(/ partitioners=(\d+)/.exec(metadata)?.[1] ?? allPartitioners)
+
+/** The partitioners among `candidates` that put `key` into `partition`. */
+function narrowed(candidates: number, key: Buffer, partition: number, count: number): number {
+  // An empty key is random in librdkafka.
+  if (key.length === 0) return candidates
+  let remaining = 0
+  for (let index = 0; index < partitioners.length; index++) {
+    if ((candidates & (1 << index)) === 0) continue
+    if (partitioners[index]?.partitionOf(key, count) === partition) remaining |= 1 << index
+  }
+  return remaining
+}
+
+/** How many records of each partition a new application looks at before it processes any. */
+export const sampleSize = 1000
+
+export const checkedTopicsOf = ({ keyedGroups, upsertTopics, repartitionTopics }: Subtopology) =>
+  [...keyedGroups.flat(), ...upsertTopics].filter((topic) => !repartitionTopics.includes(topic))
+
+/** A bit for each partitioner that explains all `records` of a topic with `count` partitions. */
+export function fittingPartitioners(
+  records: readonly { readonly partition: number; readonly key: Buffer | null }[],
+  count: number,
+): number {
+  return records.reduce(
+    (fitting, { key, partition }) => (key ? narrowed(fitting, key, partition, count) : fitting),
+    allPartitioners,
+  )
+}
+
+/** The same by the offsets of a topic, or undefined if no task has committed any. */
+export function committedPartitioners(
+  offsets: readonly { readonly metadata: string | null }[],
+): number | undefined {
+  const sets = offsets.flatMap(({ metadata }) => (metadata ? candidatesIn(metadata) : []))
+  return sets.length === 0 ? undefined : sets.reduce((a, b) => a & b)
+}
 
 /** Whether murmur2 explains all keys of a checked partition, by its offset metadata. */
 export const isPlacedByMurmur2 = (metadata: string) => (candidatesIn(metadata) & onlyMurmur2) !== 0
@@ -63,7 +101,8 @@ export class KeyPlacement {
   }
 
   /** The check of each input topic that needs one. */
-  static byTopic({ subtopology, partitionCountOf }: TaskOptions): Map<string, KeyPlacement> {
+  static byTopic(options: TaskOptions): Map<string, KeyPlacement> {
+    const { subtopology, partitionCountOf, committed = [] } = options
     const checks = new Map<string, KeyPlacement>()
     const tasks = Math.max(...subtopology.sourceTopics.map((it) => partitionCountOf?.(it) ?? 1))
     for (const group of subtopology.keyedGroups) {
@@ -74,19 +113,18 @@ export class KeyPlacement {
     }
     for (const topic of subtopology.upsertTopics)
       checks.set(topic, new TablePlacement([topic], partitionCountOf?.(topic) ?? 1, false, tasks))
+    // On its own, a task could take a misplaced key for one of another partitioner.
+    for (const [topic, check] of checks) {
+      if (committed.some((it) => it.topic === topic && it.metadata !== '')) continue
+      check.#candidates &= options.partitioners?.get(topic) ?? allPartitioners
+    }
     return checks
   }
 
   /** @throws ProcessingError, which no error policy skips: other keys are affected too. */
   check(key: Buffer, position: RecordPosition): void {
-    // An empty key is random in librdkafka.
     if (key.length === 0 || this.#partitionCount === 1) return
-    let remaining = 0
-    for (let index = 0; index < partitioners.length; index++) {
-      if ((this.#candidates & (1 << index)) === 0) continue
-      if (partitioners[index]?.partitionOf(key, this.#partitionCount) === position.partition)
-        remaining |= 1 << index
-    }
+    const remaining = narrowed(this.#candidates, key, position.partition, this.#partitionCount)
     if (remaining === 0) throw new ProcessingError('process', position, this.#misplaced())
     this.#candidates = remaining
   }
@@ -106,9 +144,12 @@ export class KeyPlacement {
 
   #misplaced(): MisplacedKeyError {
     const names = partitioners.filter((_, index) => this.#candidates & (1 << index))
-    const expected = names.map(({ name }) => name).join(' or ') || 'the other keys'
+    const expected = names.map(({ name }) => name).join(' or ')
+    const problem = expected
+      ? `this key is not in the partition of ${expected}`
+      : 'no default one explains the keys of all partitions'
     return new MisplacedKeyError(
-      `The keys of ${this.#topics.join(' and ')} must have one partitioner, but this key is not in the partition of ${expected}. Declare mixed partitioners if the topic has gained partitions or its producers differ, or a custom one if no key has ever changed its partition`,
+      `The keys of ${this.#topics.join(' and ')} must have one partitioner, but ${problem}. Declare mixed partitioners if the topic has gained partitions or its producers differ, or a custom one if no key has ever changed its partition`,
     )
   }
 }

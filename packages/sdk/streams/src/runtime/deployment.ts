@@ -15,6 +15,7 @@ import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputHistory } from './input-history.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
+import { findPartitioners } from './key-samples.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
 const ignoreMissing = ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
@@ -41,6 +42,8 @@ export interface Deployment {
   readonly recreatedInputs: ReadonlySet<string>
   /** The partition count of each input topic when the application first read it. */
   readonly initialCounts: ReadonlyMap<string, number>
+  /** For each input whose keys are checked, the partitioners that fit all of its partitions. */
+  readonly partitioners: ReadonlyMap<string, number>
   /** Changes when the application is reset. */
   readonly incarnation: string
 }
@@ -52,6 +55,7 @@ export async function deploy(
   config: StreamsConfig,
   limits: TopicLimits,
   scatteredSinks: ReadonlySet<string>,
+  inputClient = client,
 ): Promise<Deployment> {
   const topics = await describeInputs(client, declaredPlan)
   const plan = await withReroutes(client, declaredPlan, topics, config, scatteredSinks)
@@ -103,7 +107,9 @@ export async function deploy(
   const { manifestId: incarnation } = internal
   const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
   const history = await findInputHistory(client, config.applicationId, incarnation, inputs)
-  return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...history, incarnation }
+  const partitioners = await findPartitioners(client, inputClient, plan, topics, config)
+  const found = { ...history, partitioners, incarnation }
+  return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
 }
 
 async function withReroutes(

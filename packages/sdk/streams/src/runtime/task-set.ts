@@ -399,6 +399,7 @@ export class TaskSet {
       committed,
       topics: inputs.map(({ topic }) => topic),
       partitionCountOf: (topic) => deployment.topics.get(topic)?.partitions.length ?? 1,
+      partitioners: deployment.partitioners,
       stores: new Map(replicas.map(({ store }) => [store.definition.name, store])),
       collector: producer,
       tracing: this.#options.client[clientTracing]?.forConsumer({ groupId: config.applicationId }),

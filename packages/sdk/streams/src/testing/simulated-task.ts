@@ -1,3 +1,9 @@
+import {
+  checkedTopicsOf,
+  committedPartitioners,
+  fittingPartitioners,
+  sampleSize,
+} from '../processor/key-placement.ts'
 import type { Lookup, TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { clockLimitOf, heldTimeOf, versionsSinceOf } from '../processor/watermarks.ts'
@@ -28,6 +34,7 @@ export class SimulatedTask {
   #committed: readonly TaskOffset[] = []
   #committedMetrics: Partial<TaskMetrics> = {}
   #transaction = new Transaction()
+  readonly #partitioners = new Map<string, number>()
   readonly #lookups = new Map<string, Lookup>()
   readonly #writerInputs = new Map<string, WriterInputs>()
 
@@ -121,6 +128,27 @@ export class SimulatedTask {
     )
   }
 
+  /** Looks at all partitions of the inputs whose keys are checked, as a deployment does. */
+  findPartitioners(tasks: readonly SimulatedTask[]): void {
+    const { subtopology, partitionCountOf } = this.options
+    const offsets = tasks
+      .filter(({ options }) => options.subtopology === subtopology)
+      .flatMap(({ committed }) => committed)
+    for (const topic of checkedTopicsOf(subtopology)) {
+      const own = offsets.filter((at) => at.topic === topic)
+      const length = partitionCountOf?.(topic) ?? 1
+      const sample = (_: unknown, partition: number) => {
+        const from = own.find((at) => at.partition === partition)?.offset
+        const start = from ?? this.#topics.startOf(topic, partition)
+        return this.#topics.fetch(topic, partition, start, sampleSize).records
+      }
+      const found =
+        committedPartitioners(own) ??
+        fittingPartitioners(Array.from({ length }, sample).flat(), length)
+      this.#partitioners.set(topic, found)
+    }
+  }
+
   /** Aborts the transaction, and starts again from the changelogs and the committed offsets. */
   async restart(): Promise<void> {
     this.stop()
@@ -148,6 +176,7 @@ export class SimulatedTask {
       ...this.options,
       stores: this.stores,
       committed: this.#committed,
+      partitioners: this.#partitioners,
       collector: { send: (record) => this.#topics.append(record, this.#transaction) },
     })
     for (const topic of topics) {

@@ -176,7 +176,10 @@ export class TaskSimulator implements Disposable {
       await store.checkpoint()
     }
     if (this.#isStale) this.#deploy()
-    if (!this.#isStarted) for (const task of this.#tasks) await task.start()
+    if (!this.#isStarted) {
+      for (const task of this.#tasks) task.findPartitioners(this.#tasks)
+      for (const task of this.#tasks) await task.start()
+    }
     this.#isStarted = true
     this.#now++
     for (let stalls = 0, holds = 0, repeats = 0, lastWork = 0; ; ) {
