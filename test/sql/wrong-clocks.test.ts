@@ -34,6 +34,11 @@ const statements = {
     CREATE STREAM moved AS SELECT * FROM events WHERE g <> 'removed' PARTITION BY g;
     CREATE TABLE result AS SELECT g, COUNT(*) AS n FROM moved
     WINDOW TUMBLING (SIZE 5 SECONDS) GROUP BY g`,
+  'a window over EXPLODE': `CREATE TABLE result AS SELECT g, SUM(x) AS n
+    FROM (SELECT g, EXPLODE(ARRAY[1, 2, 3]) AS x FROM events)
+    WINDOW TUMBLING (SIZE 5 SECONDS) WHERE g <> 'removed' AND x > 1 GROUP BY g`,
+  'a window over a subquery without a key': `CREATE TABLE result AS SELECT g, COUNT(*) AS n
+    FROM (SELECT g FROM events) WINDOW TUMBLING (SIZE 5 SECONDS) WHERE g <> 'removed' GROUP BY g`,
   'a TTL': `CREATE TABLE result WITH (STATE_TTL = '10 MINUTES') AS
     SELECT g, COUNT(*) AS n FROM events WHERE g <> 'removed' GROUP BY g`,
   'a join with a table': `CREATE STREAM result AS SELECT e.id, g, ts, v

@@ -3,7 +3,7 @@ import { shifted } from './join-condition.ts'
 import { outputOf, type Step } from './steps.ts'
 
 /** Regrouped conditions form a chain, whose depth must stay bounded. */
-const maxConditions = 100
+export const maxConditions = 100
 
 /**
  * Filters the rows of `input`. In a join of a stream with a table, the conditions on the stream
@@ -71,7 +71,7 @@ export const slotsOf = (expression: Typed) =>
 export const isBelow = (expression: Typed, step: Step) =>
   slotsOf(expression).every((index) => index < step.types.length)
 
-function filterStep(input: Step, predicate: Typed): Step {
+export function filterStep(input: Step, predicate: Typed): Step {
   if (input.kind !== 'filter') return { ...outputOf(input), kind: 'filter', input, predicate }
   // Merging keeps the topology small however many conditions there are.
   const operands = [input.predicate, predicate] as const

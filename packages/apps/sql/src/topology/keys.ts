@@ -8,14 +8,7 @@ import { type Converter, castBetween } from '../types/cast.ts'
 import type { Field } from '../types/sql-type.ts'
 import type { Row } from '../types/value.ts'
 import { keyEncoder } from './row-stores.ts'
-import {
-  type BuildContext,
-  inTime,
-  mapRecords,
-  type Stream,
-  stateSerdes,
-  type Table,
-} from './runtime.ts'
+import { type BuildContext, mapRecords, type Stream, stateSerdes, type Table } from './runtime.ts'
 import { rowBuilder } from './source-rows.ts'
 
 export function buildRekey(step: RekeyStep, input: Stream, context: BuildContext): Stream {
@@ -31,7 +24,7 @@ export function buildRekey(step: RekeyStep, input: Stream, context: BuildContext
     ...record,
     key: keyOf(record.key, record.value),
   }))
-  return input.processValues<Row | null>(rekey, inTime)
+  return input.processValues<Row | null>(rekey, { isPure: true })
 }
 
 /** For a record without a value, only the expressions over its old key can be computed. */
@@ -70,7 +63,7 @@ export function buildConvertKey(
   }
   return input.processValues<Row | null>(
     mapRecords(context, (record) => ({ ...record, key: keyOf(record.key) })),
-    inTime,
+    { isPure: true },
   )
 }
 
