@@ -233,6 +233,14 @@ it('a column that is declared by a former name follows the aliases of the subjec
   expect(await (await subject.declare('(a INT)'))(encode({ c: 3 }))).toBe('{A:3}')
 })
 
+it('a TIMESTAMP that is declared over microseconds has their milliseconds', async () => {
+  const subject = new Subject('AVRO')
+  const encode = await subject.add(record('R', [{ name: 'ts', type: micros }]))
+  const read = await subject.declare('(ts TIMESTAMP)')
+  expect(await read(encode({ ts: 1_002_003n }))).toBe('{TS:1970-01-01T00:00:01.002}')
+  expect(await read(encode({ ts: -1n }))).toBe('{TS:1969-12-31T23:59:59.999}')
+})
+
 it.each(['', 'ts TIMESTAMP,', 'ts BIGINT,'])(
   'the column of a watermark is cut to milliseconds, or is rejected: %s',
   async (column) => {

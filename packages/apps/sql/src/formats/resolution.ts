@@ -196,10 +196,12 @@ function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Conve
   const [from, to] = [timeUnitOf(writer), unitOf(type, declared)]
   if (from && to && (from !== to || !(types.isTemporal(type) || isNumeric(writer)))) {
     const counts = timeCounts[writer.type as 'date'] as (typeof timeCounts)['date'] | undefined
-    const step = (isTruncated && convertTime(1n, to, from)) || 1n
+    // A TIME or TIMESTAMP that was declared over this unit has milliseconds, as it has over text.
+    const isDeclared = type.kind !== 'DATE' && declared && timeUnitOf(declared) === from
+    const step = ((isTruncated || isDeclared) && convertTime(1n, to, from)) || 1n
     return (value: number | bigint) => {
       const exact = BigInt(counts?.toCount(value) ?? value)
-      const count = exact - (exact % step)
+      const count = exact - (((exact % step) + step) % step)
       const found = () => `${count} ${from.unit}, which is no whole number of ${to.unit}`
       return convertTime(count, from, to) ?? mismatch(type, subject, found())
     }
