@@ -135,7 +135,7 @@ function runTopology(
   // The query would wait forever for one that has been terminated.
   const onChange = () => {
     const upstream = persistent.upstreamOf({ id, sources })
-    thread.run('setUpstream', { applicationId, upstream }).catch(() => {})
+    thread.run('setUpstream', { applicationId, upstream }).catch((error) => controller.abort(error))
   }
   persistent.listeners.add(onChange)
   running = thread
