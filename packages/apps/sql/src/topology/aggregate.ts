@@ -170,7 +170,7 @@ function lifetimeOf(windows: WindowOptions): number {
  * Without GRACE PERIOD or a watermark, a window stays open for a day from its start, unless results
  * are final.
  */
-function windowsOf(step: AggregateStep, context: EvaluationContext): WindowOptions | undefined {
+function windowsOf(step: AggregateStep, context: BuildContext): WindowOptions | undefined {
   const { window, emitsFinal, input, resultTimeMs } = step
   if (window === undefined) return undefined
   const { type, sizeMs, advanceMs = sizeMs, retentionMs } = window
@@ -178,11 +178,19 @@ function windowsOf(step: AggregateStep, context: EvaluationContext): WindowOptio
     ? 0
     : Math.max(0, Math.min(millisPerDay, retentionMs ?? Infinity) - sizeMs)
   const { graceMs = watermarkLagOf(input) ?? defaultGraceMs } = window
+  // Pull queries see only final results, which must therefore outlast their windows.
+  const hidesOpenWindows =
+    emitsFinal && context.queriedStore === step.name && !predatesVersion3(context)
+  const defaultRetentionMs = hidesOpenWindows ? sizeMs + graceMs + millisPerDay : 0
   const options = {
     graceMs,
+    hidesOpenWindows,
     resultTimeMs,
     dropsLateRecords: !predatesVersion3(context),
-    retentionMs: Math.max(retentionMs ?? 0, sizeMs + graceMs + (emitsFinal ? 1 : 0)),
+    retentionMs: Math.max(
+      retentionMs ?? defaultRetentionMs,
+      sizeMs + graceMs + (emitsFinal ? 1 : 0),
+    ),
     emit: emitsFinal ? 'onWindowClose' : 'onUpdate',
   } as const
   if (type === 'SESSION') return { ...options, type: 'session', gapMs: sizeMs }

@@ -84,8 +84,11 @@ export function persistentTopology(
   output: Pick<Produced<Key, Row>, 'ordering' | 'emitsVersions'> | undefined,
   runtime: Runtime,
 ): QueryTopology {
-  const context = contextOf(root, runtime, output?.ordering !== undefined)
   const materialization = root.isTable ? materializationOf(root, target, runtime) : undefined
+  const context = {
+    ...contextOf(root, runtime, output?.ordering !== undefined),
+    queriedStore: materialization?.store,
+  }
   const store = materialization?.store === resultStore ? resultStore : undefined
   const built = buildStep(root, context, store)
   if (output !== undefined) {

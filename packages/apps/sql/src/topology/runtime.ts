@@ -53,6 +53,8 @@ export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry
   readonly sortedSteps: ReadonlySet<Step>
   /** The steps that compute a table that the query itself joins by event time. */
   readonly versionedSteps: ReadonlySet<Step>
+  /** The store that pull queries read. */
+  readonly queriedStore?: string | undefined
   warn(message: string): void
 }
 

@@ -10,6 +10,14 @@ const rows = (topic: string, ...times: number[]) => times.map((ts): Input => [to
 const counts = (source: string, grace = '') => `CREATE TABLE counts AS SELECT k, COUNT(*) AS n
   FROM ${source} WINDOW TUMBLING (SIZE 10 SECONDS${grace}) GROUP BY k EMIT FINAL`
 
+it('the store of EMIT FINAL shows the windows that have closed, and no others', async () => {
+  const engine = await TestEngine.of(timed('a'))
+  const started = await engine.start(counts('a'), rows('a', 1000, 11_000, 21_000, 25_000))
+  using driver = started.driver
+  const windows = await Array.fromAsync(driver.store(started.materialization!.store).fetchAll())
+  expect(windows.map(({ key }) => key.window.start).sort()).toEqual([0, 10_000])
+})
+
 describe('WATERMARK FOR', () => {
   const times = [1000, 13_999, 2000, 14_000, 3000]
 

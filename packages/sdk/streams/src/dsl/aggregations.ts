@@ -171,6 +171,7 @@ function aggregateWindows(
     // that it has expired, and replace their results with partial ones.
     time.recover(writer.store.raw.time)
     time.retain(writer.store.raw)
+    if (windows.hidesOpenWindows) writer.store.raw.maxVisibleTime = () => time.now - openMs
     const release = finalResults(writer, time, openMs, resultTimeMs)
     if (emitsOnClose) time.holdResults(context.time, (_, before) => release(before))
     return {

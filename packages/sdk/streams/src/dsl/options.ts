@@ -242,6 +242,12 @@ export type WindowOptions = Windows & {
    * @internal
    */
   readonly dropsLateRecords?: boolean | undefined
+  /**
+   * Whether queries of the store see only the windows that have closed.
+   *
+   * @internal
+   */
+  readonly hidesOpenWindows?: boolean | undefined
 }
 
 /**

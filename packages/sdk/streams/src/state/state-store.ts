@@ -122,6 +122,8 @@ export class StateStore {
   readonly definition: PlannedStore
   /** Retention is measured from this time while it is before the latest entry. */
   retentionTime: (() => number) | undefined
+  /** The latest window start or session end that queries see. */
+  maxVisibleTime: (() => number) | undefined
   /** The cursors of the operator's unfinished jobs, one per line. Each commit logs a change. */
   pendingWork: string
   /** The `time` of the last commit. */

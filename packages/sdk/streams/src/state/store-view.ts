@@ -73,10 +73,13 @@ export class StoreView<K = unknown, V = unknown> {
   }
 
   async *#windows(start: Binary, end: Binary, from: number, to: number) {
+    // Read once, because the scan can have an older value of a window that closes meanwhile.
+    const maxTime = this.#store.maxVisibleTime?.() ?? Infinity
     for await (const entry of this.#store.scanAsync(start, end)) {
       const { key, time } = parseTimedId(entry.id)
       const window = windowOfId(this.#store.definition, entry.id)
-      if (time < Math.max(from, this.#store.minLiveTime) || window.start > to) continue
+      if (time < Math.max(from, this.#store.minLiveTime) || time > maxTime || window.start > to)
+        continue
       const result = await this.#decode({ key: await this.#decodeKey(key), window }, entry)
       if (result !== undefined) yield result
     }
