@@ -39,6 +39,8 @@ it.each([false, true])(
     expect(await harness.commit()).toMatchObject([{ offset: 6n }])
     expect([harness.values(), harness.values('dead')]).toEqual([['0', '5'], [null]])
     const { headers = [] } = harness.sent.find(({ topic }) => topic === 'dead') ?? {}
-    expect(headers.map(({ value }) => String(value)).join()).toContain('Offsets 1 to 4')
+    const details = headers.map(({ value }) => String(value)).join()
+    expect(details).toContain('Offsets 1 to 4')
+    expect(details).not.toContain('To continue')
   },
 )

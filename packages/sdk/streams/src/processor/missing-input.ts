@@ -18,16 +18,12 @@ function reasonOf({ offset, nextOffset, isRecreated }: InputGap): string {
 /** A step that fails, so that the error policy decides whether the task passes the gap. */
 export function gapStep(gap: InputGap): Step {
   const { topic, partition, offset, nextOffset } = gap
-  const remedy = `To continue at offset ${nextOffset}, skip failed records or reset the group's offset`
   return {
     position: { topic, partition, offset },
     timestamp: -1,
     payload: () => ({ key: null, value: null, timestamp: -1, headers: [] }),
     run() {
-      throw new SerdeFailure(
-        'read',
-        new MissingInputError(`${reasonOf(gap)}. ${remedy}`, nextOffset),
-      )
+      throw new SerdeFailure('read', new MissingInputError(reasonOf(gap), nextOffset))
     },
   }
 }

@@ -1,4 +1,5 @@
 import {
+  MissingInputError,
   ProcessingError,
   type ProcessingStage,
   type RecordPosition,
@@ -261,6 +262,8 @@ export class StepRunner implements Journal {
     const continues =
       this.#isSkippable && (onError ? onError(error) === 'continue' : deadLetterTopic !== undefined)
     this.onFailure?.(step, continues)
+    if (!continues && error.cause instanceof MissingInputError)
+      error.message += `. To continue at offset ${error.cause.nextOffset}, skip failed records or reset the group's offset`
     if (!continues) throw error
     this.metrics.failedRecords++
     if (deadLetterTopic === undefined) return
