@@ -215,8 +215,11 @@ function keyColumnOf(
     )
   }
   const choices = [...new Set(candidates.map(textOf))].join(' or ')
+  const origin = /^ROWKEY(_\d+)?$/.test(choices)
+    ? ' A join adds such a column for a key that no side has: the value that it compares, or the number of a row of a stream.'
+    : ''
   throw new SqlError('KEY_NOT_PROJECTED', `The query must select its key, ${choices}`, {
     at,
-    hint: `Add ${choices} to the SELECT list.`,
+    hint: `Add ${choices} to the SELECT list.${origin}`,
   })
 }
