@@ -1,10 +1,19 @@
-import { exitCodes, printRows, successLine, table, usageError, type View } from '@naru/cli-kit'
+import {
+  exitCodes,
+  printRows,
+  successLine,
+  table,
+  usageError,
+  type View,
+  warn,
+} from '@naru/cli-kit'
 import { examples } from '@naru/cli-kit/program'
 import { readConnectorFile } from '../connect/connector-file.ts'
 import { callWorker, connectCommand } from '../connect/worker-connection.ts'
 
 interface ConfigInfos {
   readonly configs: readonly { readonly value: { name: string; errors: readonly string[] } }[]
+  readonly warnings?: readonly { readonly message: string }[]
 }
 
 const view: View<{ readonly key: string; readonly problem: string }> = {
@@ -27,11 +36,12 @@ command.action(async (file, options) => {
   const className = config['connector.class']
   if (!className) throw usageError(`${file} has no connector.class`)
   const path = `/connector-plugins/${encodeURIComponent(className)}/config/validate`
-  const { configs } = await callWorker<ConfigInfos>(options, `validate ${file}`, {
+  const { configs, warnings = [] } = await callWorker<ConfigInfos>(options, `validate ${file}`, {
     method: 'PUT',
     path,
     body: config,
   })
+  for (const { message } of warnings) warn(message)
   const rows = configs.flatMap(({ value }) =>
     value.errors.map((problem) => ({ key: value.name, problem })),
   )

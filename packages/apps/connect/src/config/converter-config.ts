@@ -2,7 +2,7 @@ import type { ConfigKeys, ConfigProblem, RawConfig } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
 import type { Converter } from '@naru/data'
 import type { WorkerConverter } from '../plugins/converters.ts'
-import { findPlugin, problemOf } from '../plugins/lookup.ts'
+import { findPlugin, javaPluginHint, problemOf } from '../plugins/lookup.ts'
 import { entriesUnder, withPrefix } from './connector-keys.ts'
 import type { WorkerConfig, WorkerContext } from './worker-keys.ts'
 
@@ -32,7 +32,7 @@ export function parseConverter(
   const plugin = findPlugin(converters, className)
   if (plugin === undefined) {
     const names = converters.map(({ name }) => name).join(', ')
-    const message = `Invalid value ${className} for ${key}: it must be one of ${names}`
+    const message = `Invalid value ${className} for ${key}: it must be one of ${names}. ${javaPluginHint}`
     return { className, keys: {}, problems: [{ key, message }], create: undefined }
   }
   const prefix = `${key}.`

@@ -39,7 +39,7 @@ describe('planner', () => {
     [{ ...source, 'key.converter': 'AvroConverter' }, '"key.converter.schema.registry.url"'],
     [{ ...source, transforms: 'x' }, 'transforms.x.type is required'],
     [{ ...source, 'exactly.once.support': 'required' }, 'exactly.once.source.support=enabled'],
-    [{ ...source, 'topic.creation.big.partitions': '1' }, 'not in topic.creation.groups'],
+    [{ ...source, 'topic.creation.big.partitions': '1' }, 'Unsupported option topic.creation.big.'],
     [{ ...source, 'topic.creation.default.partitions': '0' }, 'it must be positive'],
     [{ ...source, pin: '[hidden]' }, 'pin is redacted'],
     [{ ...sink, 'topics.regex': 't.*' }, 'Exactly one of topics and topics.regex'],

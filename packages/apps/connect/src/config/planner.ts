@@ -8,7 +8,7 @@ import {
   type SinkConnector,
   type SourceConnector,
 } from '@naru/connect-api'
-import { isCommentKey, parseConfig, unknownKeys } from '@naru/connect-api/internal'
+import { isCommentKey, parseConfig } from '@naru/connect-api/internal'
 import { findPlugin } from '../plugins/lookup.ts'
 import type { Connector, Plugins } from '../plugins/plugins.ts'
 import { buildTransforms, transformKeys } from '../transforms/index.ts'
@@ -21,10 +21,12 @@ import {
   withPrefix,
 } from './connector-keys.ts'
 import { type ConverterConfig, parseConverter, type RecordPart } from './converter-config.ts'
+import { javaKeysOf, javaWorkerKeys } from './java-keys.ts'
 import { type Environment, resolvePlaceholders } from './providers.ts'
 import { parseReporter, type ReporterConfig, reporterKeys } from './reporter-keys.ts'
 import { createRedactor, hidden, type Redact, redactConfig } from './secrets.ts'
-import { parseTopicCreation, type TopicCreation, topicCreationPrefix } from './topic-creation.ts'
+import { isTopicCreationKey, parseTopicCreation, type TopicCreation } from './topic-creation.ts'
+import { checkUnused, type Findings, withoutSuperseded } from './unused-keys.ts'
 import { fullMatch, type WorkerConfig } from './worker-keys.ts'
 
 interface PlanBase {
@@ -35,6 +37,8 @@ interface PlanBase {
   readonly taskCount: number
   readonly converters: Readonly<Record<RecordPart, ConverterConfig>>
   readonly redact: Redact
+  /** The entries that have no effect, with secrets redacted. */
+  readonly warnings: readonly ConfigProblem[]
 }
 
 export interface SourcePlan extends PlanBase {
@@ -61,6 +65,7 @@ export interface Validation {
   readonly keys: ConfigKeys
   /** The validation errors, with secrets redacted from their messages. */
   readonly problems: readonly ConfigProblem[]
+  readonly warnings: PlanBase['warnings']
   /** Undefined if there are problems. */
   readonly plan: ConnectorPlan | undefined
 }
@@ -94,7 +99,7 @@ export class Planner {
 
   async validate(raw: RawConfig): Promise<Validation> {
     const resolution = await resolvePlaceholders(raw, this.#worker, this.#environment)
-    const { config: resolved, secrets } = resolution
+    const { config: resolved, warnings: superseded } = withoutSuperseded(resolution.config)
     const loaded = await this.#load(resolved)
     const { connector } = loaded
     const followsMigrations = connector?.type === 'source' && connector.followsMigrations === true
@@ -117,7 +122,13 @@ export class Planner {
       ...connector?.keys,
     }
     const allKeys = { ...keys, ...this.#pluginKeys(resolved) }
-    const redact = createRedactor(raw, resolved, allKeys, secrets)
+    const redact = createRedactor(raw, resolution.config, allKeys, resolution.secrets)
+    const redacted = ({ key, message }: ConfigProblem) => ({
+      key: Object.hasOwn(keys, key) ? key : redact(key),
+      message: redact(message),
+    })
+    const findings = connector ? this.#checkEntries(connector, keys, converters, resolved) : []
+    const warnings = [...superseded, ...findings.flatMap((each) => each.warnings)].map(redacted)
     const settings = parseConfig(workerKeys, resolved)
     const own = parseConfig(connector?.keys ?? {}, resolved)
     const found = [
@@ -126,7 +137,7 @@ export class Planner {
       ...own.problems,
       ...reporter.problems,
       ...Object.values(converters).flatMap(({ problems }) => problems),
-      ...(connector === undefined ? [] : this.#checkEntries(connector, keys, resolved)),
+      ...findings.flatMap((each) => each.problems),
     ]
     // An unresolved placeholder is also an invalid value, which adds nothing.
     const isUnresolved = ({ key }: ConfigProblem) =>
@@ -138,7 +149,7 @@ export class Planner {
     let plan: ConnectorPlan | undefined
     if (connector !== undefined && problems.length === 0) {
       const taskCount = Math.min(settings.config['tasks.max'], connector.maxTasks ?? Infinity)
-      const base = { config: own.config, resolved, taskCount, converters, redact }
+      const base = { config: own.config, resolved, taskCount, converters, redact, warnings }
       plan =
         connector.type === 'source'
           ? this.#planSource(base, connector, settings.config as SourceSettings)
@@ -155,10 +166,8 @@ export class Planner {
     return {
       connector,
       keys,
-      problems: problems.map(({ key, message }) => ({
-        key: Object.hasOwn(keys, key) ? key : redact(key),
-        message: redact(message),
-      })),
+      problems: problems.map(redacted),
+      warnings,
       plan: problems.length === 0 ? plan : undefined,
     }
   }
@@ -193,15 +202,34 @@ export class Planner {
     }
   }
 
-  #checkEntries({ type }: Connector, keys: ConfigKeys, config: RawConfig): ConfigProblem[] {
+  #checkEntries(
+    { type }: Connector,
+    keys: ConfigKeys,
+    converters: PlanBase['converters'],
+    config: RawConfig,
+  ): Findings[] {
     const isOpenEnded = (name: string) =>
       /^(transforms|predicates)\./.test(name) ||
-      (type === 'source' && name.startsWith(topicCreationPrefix))
-    const problems = unknownKeys(
-      keys,
-      Object.keys(config).filter((name) => !isOpenEnded(name)),
-    )
-    problems.push(...buildTransforms(config, type, { classes: this.plugins }).problems)
+      (type === 'source' && isTopicCreationKey(config, name))
+    const names = Object.keys(config).filter((name) => !isOpenEnded(name))
+    // Only a config that names a Java class can have been written for a worker that ignores keys.
+    const ownKeys = javaKeysOf(config['connector.class']?.trim() ?? '')
+    const byPart = Map.groupBy(names, (name) => /^(key|value|header)\.converter\./.exec(name)?.[1])
+    const unused = [...byPart].flatMap(([part, group]) => {
+      if (part === undefined) {
+        const javaKeys = ownKeys && [...javaWorkerKeys[type], ...ownKeys]
+        return checkUnused(config, group, { keys, javaKeys })
+      }
+      const { className, create } = converters[part as RecordPart]
+      const scope = {
+        keys,
+        prefix: `${part}.converter.`,
+        javaKeys: ownKeys && javaKeysOf(className),
+      }
+      // The unknown class is the only problem.
+      return create === undefined ? [] : checkUnused(config, group, scope)
+    })
+    const problems: ConfigProblem[] = []
     const policy = 'connector.client.config.override.policy'
     for (const [key, value] of Object.entries(config)) {
       if (value.includes(hidden)) {
@@ -214,7 +242,8 @@ export class Planner {
         problems.push({ key, message: `${key} is not allowed by the worker's ${policy}` })
       }
     }
-    return problems
+    const transforms = buildTransforms(config, type, { classes: this.plugins })
+    return [...unused, transforms, { problems, warnings: [] }]
   }
 
   #planSource(base: PlanBase, connector: SourceConnector, settings: SourceSettings): SourcePlan {

@@ -46,19 +46,29 @@ export const groupKeys = {
   },
 } satisfies ConfigKeys
 
+const groupsKey = `${topicCreationPrefix}groups`
+
+function groupsOf(raw: RawConfig): string[] {
+  return [...listOf(raw[groupsKey] ?? '').filter((group) => group !== 'default'), 'default']
+}
+
+/** False for the key of a group that is not listed, and for the worker's own key `enable`. */
+export function isTopicCreationKey(raw: RawConfig, key: string): boolean {
+  if (!key.startsWith(topicCreationPrefix)) return false
+  const isIn = (group: string) => key.startsWith(`${topicCreationPrefix}${group}.`)
+  return key === groupsKey || groupsOf(raw).some(isIn)
+}
+
 export function parseTopicCreation(raw: RawConfig, isEnabled: boolean): TopicCreation {
-  const { groups: groupList = '', ...entries } = entriesUnder(topicCreationPrefix, raw)
-  const groups = [...listOf(groupList).filter((group) => group !== 'default'), 'default']
+  const used = Object.entries(raw).filter(([key]) => isTopicCreationKey(raw, key))
+  const { groups: _, ...entries } = entriesUnder(topicCreationPrefix, Object.fromEntries(used))
+  const groups = groupsOf(raw)
   const problems = groups.flatMap(
     (group) => parseConfig(withPrefix(`${topicCreationPrefix}${group}.`, groupKeys), raw).problems,
   )
-  for (const name of Object.keys(entries)) {
+  for (const name of isEnabled ? [] : Object.keys(entries)) {
     const key = topicCreationPrefix + name
-    if (!isEnabled) {
-      problems.push({ key, message: `${key} requires a worker with topic.creation.enable=true` })
-    } else if (!groups.some((group) => name.startsWith(`${group}.`))) {
-      problems.push({ key, message: `The group of ${key} is not in topic.creation.groups` })
-    }
+    problems.push({ key, message: `${key} requires a worker with topic.creation.enable=true` })
   }
   const settingsOf = (topic: string) => {
     const matches = (list = '') => listOf(list).some((pattern) => fullMatch(pattern).test(topic))

@@ -67,7 +67,8 @@ export function addPluginRoutes(app: HttpApp, { planner, configs }: Api): void {
   )
 }
 
-function configInfos(className: string, raw: RawConfig, { connector, keys, problems }: Validation) {
+function configInfos(className: string, raw: RawConfig, validation: Validation) {
+  const { connector, keys, problems, warnings } = validation
   const shown = redactConfig(raw, keys)
   const errorsOf = (name: string) =>
     problems.filter(({ key }) => key === name).map(({ message }) => message)
@@ -97,7 +98,9 @@ function configInfos(className: string, raw: RawConfig, { connector, keys, probl
     })),
   ]
   const groups = [...new Set(configs.flatMap(({ definition }) => definition?.group ?? []))]
-  return { name: className, error_count: problems.length, groups, configs }
+  const infos = { name: className, error_count: problems.length, groups, configs }
+  // Kafka's response has no such member.
+  return warnings.length === 0 ? infos : { ...infos, warnings }
 }
 
 function groupOf(name: string, ownKeys: ConfigKeys): string {

@@ -11,6 +11,7 @@ import * as data from '@naru/data'
 import { SchemaRegistryClient, type SchemaType } from '@naru/serdes'
 import { choice, flag, text } from '../config/connector-keys.ts'
 import type { WorkerContext } from '../config/worker-keys.ts'
+import { apicurioConverter } from './apicurio.ts'
 import { cloudEventsConverter } from './cloud-events.ts'
 import {
   binaryDataConverter,
@@ -129,6 +130,19 @@ function registryConverter<const Keys extends ConfigKeys>(
     },
   }
 }
+
+const avroConverter = registryConverter(
+  'io.confluent.connect.avro.AvroConverter',
+  'AVRO',
+  {
+    'connect.meta.data': flag(true, 'Whether to write the `connect.*` annotations.'),
+    'enhanced.avro.schema.support': flag(false, 'Whether to keep enums and full union names.'),
+  },
+  (config) => ({
+    connectMetaData: config['connect.meta.data'],
+    enhancedSchemaSupport: config['enhanced.avro.schema.support'],
+  }),
+)
 
 export const converters: readonly WorkerConverter[] = [
   define({
@@ -251,18 +265,7 @@ export const converters: readonly WorkerConverter[] = [
   simple('FloatConverter', 'converters', data.numberConverter('float32')),
   simple('DoubleConverter', 'converters', data.numberConverter('float64')),
   simple('SimpleHeaderConverter', 'storage', data.simpleHeaderConverter),
-  registryConverter(
-    'io.confluent.connect.avro.AvroConverter',
-    'AVRO',
-    {
-      'connect.meta.data': flag(true, 'Whether to write the `connect.*` annotations.'),
-      'enhanced.avro.schema.support': flag(false, 'Whether to keep enums and full union names.'),
-    },
-    (config) => ({
-      connectMetaData: config['connect.meta.data'],
-      enhancedSchemaSupport: config['enhanced.avro.schema.support'],
-    }),
-  ),
+  avroConverter,
   registryConverter(
     'io.confluent.connect.protobuf.ProtobufConverter',
     'PROTOBUF',
@@ -288,4 +291,5 @@ export const converters: readonly WorkerConverter[] = [
     { 'object.additional.properties': flag(true, 'Whether objects allow undeclared properties.') },
     (config) => ({ additionalProperties: config['object.additional.properties'] }),
   ),
+  apicurioConverter(avroConverter),
 ]

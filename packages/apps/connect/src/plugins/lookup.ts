@@ -6,6 +6,9 @@ interface Named {
   readonly aliases?: readonly string[]
 }
 
+export const javaPluginHint =
+  "A Java plugin runs in Kafka's own worker, with the same brokers (docs/guides/JAVA-CONNECTORS.md)"
+
 export const simpleName = (name: string) => name.slice(name.lastIndexOf('.') + 1)
 
 /** Whether `className` names a plugin, in any of the forms that Kafka Connect accepts. */

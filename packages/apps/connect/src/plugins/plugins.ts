@@ -16,7 +16,7 @@ import { predicates, transformations } from '../transforms/index.ts'
 import { type CatalogEntry, catalog } from './catalog.ts'
 import { checkedConverter, checkedTransform } from './contracts.ts'
 import { converters, type WorkerConverter } from './converters.ts'
-import { hasName } from './lookup.ts'
+import { hasName, javaPluginHint } from './lookup.ts'
 
 export type Connector = SourceConnector | SinkConnector
 
@@ -78,7 +78,9 @@ export class Plugins implements PluginLists {
     const names = this.connectors.map(({ name }) => name)
     const nearest = nearestName(className, names)
     throw new ConnectError(`Unknown connector class ${className}`, {
-      hint: nearest ? `Did you mean ${nearest}?` : `Available connectors: ${names.join(', ')}`,
+      hint: nearest
+        ? `Did you mean ${nearest}?`
+        : `${javaPluginHint}. Available connectors: ${names.join(', ')}`,
     })
   }
 }

@@ -73,7 +73,11 @@ export class Supervisor {
     for (let attempt = 0; !signal.aborted; attempt++) {
       const startMs = clock.monotonic()
       try {
+        const isFirst = plan === undefined && this.#spec.id === 0
         plan = await planner.plan(this.#spec.config)
+        for (const { message } of isFirst ? plan.warnings : []) {
+          this.#host.logger.warn('config-key-ignored', { ...this.#logFields, reason: message })
+        }
         if ((await this.#runOnce(plan)) === 'ended') return
       } catch (error) {
         if (signal.aborted && !isAssertionFailure(error)) return

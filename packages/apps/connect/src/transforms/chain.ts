@@ -9,9 +9,11 @@ import {
   DataError,
   type RawConfig,
 } from '@naru/connect-api'
-import { parseConfig, unknownKeys } from '@naru/connect-api/internal'
+import { parseConfig } from '@naru/connect-api/internal'
 import { listOf, nearestName } from '@naru/model'
 import { withPrefix } from '../config/connector-keys.ts'
+import { javaKeysOf } from '../config/java-keys.ts'
+import { checkUnused } from '../config/unused-keys.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
 import { findPlugin, problemOf, simpleName } from '../plugins/lookup.ts'
 import type { Plugin, PluginContext, Predicate, Transform } from './plugin.ts'
@@ -29,6 +31,7 @@ export interface TransformChain {
   /** Complete only if there are no problems. */
   readonly steps: readonly TransformStep[]
   readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly ConfigProblem[]
 }
 
 interface Classes {
@@ -79,7 +82,7 @@ export function buildTransforms(
       condition === undefined || checkedMatch(condition(record)) !== negate
     return stepOf(alias, built.name, built.instance, applies)
   })
-  return { steps, problems: reader.problems }
+  return { steps, problems: reader.problems, warnings: reader.warnings }
 }
 
 /** The keys of every class that a config names, with their prefixes. */
@@ -143,6 +146,7 @@ function contractError(result: unknown, expectation: string): ConnectError {
 
 class ChainReader {
   readonly problems: ConfigProblem[] = []
+  readonly warnings: ConfigProblem[] = []
   readonly #config: RawConfig
   readonly #context: PluginContext
 
@@ -179,7 +183,13 @@ class ChainReader {
     const given = Object.keys(this.#config).filter(
       (key) => key.startsWith(prefix) && key !== `${prefix}type`,
     )
-    this.problems.push(...unknownKeys(withPrefix(prefix, { ...plugin.keys, ...sharedKeys }), given))
+    const { problems, warnings } = checkUnused(this.#config, given, {
+      keys: withPrefix(prefix, { ...plugin.keys, ...sharedKeys }),
+      prefix,
+      javaKeys: javaKeysOf(this.#config[`${prefix}type`]?.trim() ?? ''),
+    })
+    this.problems.push(...problems)
+    this.warnings.push(...warnings)
     const config = this.parse(prefix, plugin.keys)
     try {
       if (config === undefined) return undefined

@@ -3,6 +3,7 @@ import { communityTransformations } from './community.ts'
 import { confluentTransformations } from './confluent/transformations.ts'
 import { debeziumTransformations } from './debezium/transformations.ts'
 import { dropHeaders, headerFrom, insertHeader } from './headers.ts'
+import { icebergTransformations } from './iceberg.ts'
 import { maskField } from './mask-field.ts'
 import type { Plugin, Transform } from './plugin.ts'
 import {
@@ -38,4 +39,5 @@ export const transformations: readonly Plugin<Transform>[] = [
   debeziumTransformations,
   confluentTransformations,
   communityTransformations,
+  icebergTransformations,
 ].flat()

@@ -123,13 +123,14 @@ function checkStruct(value: Value): Struct {
   })
 }
 
-function operationOf(struct: Struct, cdcField: string): 'write' | 'delete' {
+function operationOf(struct: Struct, cdcField: string): 'write' | 'delete' | 'truncate' {
   let member: unknown = struct
   for (const name of cdcField.split('.')) member = isStruct(member) ? getOwn(member, name) : null
   const text = typeof member === 'string' ? member : ''
   if (/^(d|delete)$/i.test(text)) return 'delete'
+  if (text === 'T') return 'truncate'
   if (/^([icru]|insert|update)$/i.test(text)) return 'write'
-  throw new DataError(`The field ${cdcField} must be I, C, R, U or D`, {
+  throw new DataError(`The field ${cdcField} must be I, C, R, U, D or T`, {
     hint: 'Check iceberg.tables.cdc-field.',
   })
 }

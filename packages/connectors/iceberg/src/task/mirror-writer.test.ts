@@ -140,7 +140,9 @@ describe('rows', () => {
     harness.produce([row('U', 'a', 5), row('D', 'b'), row('true', 'a'), null])
     await harness.drain()
     expect(await harness.rows()).toMatchObject([{ region: 'a', v: 5n }])
-    expect(harness.errors).toMatchObject([{ message: 'The field _cdc.op must be I, C, R, U or D' }])
+    expect(harness.errors).toMatchObject([
+      { message: 'The field _cdc.op must be I, C, R, U, D or T' },
+    ])
     expect(harness.dropped).toEqual(['it is a tombstone without the key columns'])
   })
 

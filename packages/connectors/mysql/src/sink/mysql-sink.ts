@@ -56,10 +56,11 @@ export const mysqlSink = defineSink({
   },
 })
 
+const zoneNames = ['serverTimezone', 'connectionTimeZone']
+
 export function settingsOf(
   config: Pick<SinkConfig, 'connection.url' | 'connection.user' | 'connection.password'>,
 ): ConnectionSettings {
-  // The last one tunes the Java driver to do what this one always does.
   const supported = [
     'sslMode',
     'useSSL',
@@ -73,10 +74,25 @@ export function settingsOf(
       `${name}Type`,
     ]),
     'allowPublicKeyRetrieval',
+    ...zoneNames,
+    // These tune the Java driver.
     'rewriteBatchedStatements',
+    'useUnicode',
+    'characterEncoding',
+    'autoReconnect',
+    'connectTimeout',
+    'socketTimeout',
+    'nullCatalogMeansCurrent',
+    'useLegacyDatetimeCode',
+    'useCursorFetch',
+    'defaultFetchSize',
+    'cachePrepStmts',
+    'useServerPrepStmts',
   ]
   const { parameters, ...url } = parseJdbcUrl(config['connection.url'], 'mysql', supported)
   const sslMode = parameters['sslMode']?.toLowerCase() ?? legacySslMode(parameters)
+  const zone = zoneNames.find((name) => !/^(Etc\/)?(UTC|GMT)$/i.test(parameters[name] ?? 'UTC'))
+  if (zone !== undefined) throw new ConnectError(`${zone} must be UTC, got ${parameters[zone]}`)
   if (parameters['enabledTLSProtocols']?.split(',').includes('TLSv1.2') === false) {
     throw new ConnectError('enabledTLSProtocols must include TLSv1.2, which is the minimum')
   }

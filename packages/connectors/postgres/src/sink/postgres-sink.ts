@@ -50,7 +50,6 @@ export const postgresSink = defineSink({
 export function settingsOf(
   config: Pick<SinkConfig, 'connection.url' | 'connection.user' | 'connection.password'>,
 ): ConnectionSettings & { currentSchema: string } {
-  // The last two tune the Java driver to do what this one always does.
   const supported = [
     'currentSchema',
     'ssl',
@@ -59,8 +58,19 @@ export function settingsOf(
     'sslcert',
     'sslkey',
     'sslpassword',
+    // These tune the Java driver, which ignores the last three.
     'stringtype',
     'reWriteBatchedInserts',
+    'ApplicationName',
+    'connectTimeout',
+    'loginTimeout',
+    'socketTimeout',
+    'tcpKeepAlive',
+    'prepareThreshold',
+    'defaultRowFetchSize',
+    'useSSL',
+    'requireSSL',
+    'verifyServerCertificate',
   ]
   const { parameters, ...url } = parseJdbcUrl(config['connection.url'], 'postgresql', supported)
   const sslMode = parameters['sslmode'] ?? (parameters['ssl'] === 'true' ? 'verify-full' : 'prefer')
