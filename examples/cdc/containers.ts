@@ -33,23 +33,15 @@ export async function startContainers(): Promise<Servers> {
   }
   await untilExit(Promise.resolve({ [Symbol.asyncDispose]: remove }))
   step('starting the containers; the first run builds and pulls their images')
-  const services = ['registry', 'connect', 'postgres', 'opensearch', 's3']
-  await compose(['up', '--wait', ...services], exiting.signal)
+  await compose(['up', '--wait', 'connect', 'postgres'], exiting.signal)
   const published = async (service: string, port: number) =>
     (await compose(['port', service, `${port}`])).trim()
   return {
     connect: `http://${await published('connect', 8083)}`,
-    fromHost: {
-      postgres: `postgresql://postgres:example@${await published('postgres', 5432)}/postgres`,
-      opensearch: `http://${await published('opensearch', 9200)}`,
-      s3: `http://${await published('s3', 8333)}`,
+    postgres: {
+      fromHost: `postgresql://postgres:example@${await published('postgres', 5432)}/postgres`,
+      fromWorker: 'postgresql://postgres:example@postgres:5432/postgres',
     },
-    fromWorker: {
-      postgres: 'postgresql://postgres:example@postgres:5432/postgres',
-      opensearch: 'http://opensearch:9200',
-      s3: 'http://s3:8333',
-    },
-    s3Credentials: { accessKeyId: 'example', secretAccessKey: 'example-secret' },
     killBroker: () => compose(['kill', 'broker-1']),
   }
 }

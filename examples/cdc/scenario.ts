@@ -1,79 +1,64 @@
-/** Changes a table while a broker is killed, and compares both copies with it. */
+/** Reloads and migrates a table while a broker is killed, and compares its copy with it. */
 import { type Flight, loadFlights } from '@naru/demo/flights'
 import pg from 'pg'
-import { createConnector, taskStatus } from '../support/connect.ts'
-import { step, verify, waitFor } from '../support/example.ts'
+import { createConnector } from '../support/connect.ts'
+import { ExampleError, step, verify } from '../support/example.ts'
 import { connectors } from './connectors.ts'
 import type { Servers } from './servers.ts'
-import { type Row, type Table, Targets } from './targets.ts'
-
-const slowly = { intervalMs: 2000, timeoutMs: 180_000 }
 
 export async function runScenario(servers: Servers, maxRows = Infinity): Promise<void> {
   const flights = (await loadFlights()).flights.slice(0, maxRows)
-  const ids = flights.map(({ id }) => id)
-  const targets = new Targets(servers)
-  await targets.prepare()
-  const db = new pg.Pool({ connectionString: servers.fromHost.postgres })
+  const { fromHost, fromWorker } = servers.postgres
+  const db = new pg.Pool({ connectionString: fromHost })
+  const copy = new pg.Pool({ connectionString: new URL('copy', fromHost).href })
+  await db.query('CREATE DATABASE copy')
   await db.query(
     'CREATE TABLE flights (id int PRIMARY KEY, origin text, destination text, delay int)',
   )
-  const rows = 'json_populate_recordset(NULL::flights, $1)'
-  const schedule = (part: Flight[]) =>
-    db.query(`INSERT INTO flights SELECT id, origin, destination FROM ${rows}`, [
+  const load = (part: Flight[]) =>
+    db.query('INSERT INTO flights SELECT * FROM json_populate_recordset(NULL::flights, $1)', [
       JSON.stringify(part),
     ])
 
   const half = flights.length / 2
-  await schedule(flights.slice(0, half))
-  for (const [name, config] of Object.entries(connectors(servers))) {
+  await load(flights.slice(0, half))
+  for (const [name, config] of Object.entries(connectors(fromWorker))) {
     await createConnector(servers.connect, name, config)
   }
-  await waitForKeys(servers, 'the snapshot', () => targets.readIndex([0]), new Set([0]))
-  step(`started 3 connectors; the snapshot of ${half} rows is arriving`)
+  step(`started 2 connectors; the snapshot of ${half} rows is arriving`)
+  await verifyCopy(servers)
 
-  await schedule(flights.slice(half))
+  await db.query('TRUNCATE flights')
+  await load(flights.slice(half))
   await servers.killBroker()
-  step(`inserted ${half} more rows, and killed a broker`)
-  const updated = await db.query(
-    `UPDATE flights SET delay = landed.delay FROM ${rows} landed WHERE flights.id = landed.id`,
-    [JSON.stringify(flights)],
-  )
-  const deleted = await db.query('DELETE FROM flights WHERE delay < 0')
-  step(`updated ${updated.rowCount} rows, and deleted ${deleted.rowCount}`)
+  step(`truncated the table, loaded ${half} other rows, and killed a broker`)
 
-  const { rows: remaining } = await db.query<Row>('SELECT * FROM flights')
-  await db.end()
-  const table: Table = new Map(remaining.map((row) => [row.id, row]))
-  const copies = {
-    'the OpenSearch index': () => targets.readIndex(ids),
-    'a replay of the S3 archive': () => targets.replayArchive(),
-  }
-  for (const [name, read] of Object.entries(copies)) {
-    // The deletes come last in every partition.
-    await waitForKeys(servers, `the deletes in ${name}`, read, new Set(table.keys()))
-    verify(`${name} has the table's ${table.size} rows`, await read(), table)
-  }
+  await db.query("ALTER TABLE flights ADD status text DEFAULT 'on time', DROP origin")
+  await db.query('ALTER TABLE flights RENAME delay TO minutes')
+  const updated = await db.query("UPDATE flights SET status = 'late' WHERE minutes > 15")
+  const deleted = await db.query('DELETE FROM flights WHERE minutes < 0')
+  step(`changed 3 columns, updated ${updated.rowCount} rows, and deleted ${deleted.rowCount}`)
+  await verifyCopy(servers)
+
+  const { rows: expected } = await db.query('SELECT * FROM flights')
+  const { rows: actual } = await copy.query('SELECT id, row_to_json(flights) AS row FROM flights')
+  await Promise.all([db.end(), copy.end()])
+  verify(
+    `the copy has the table's ${expected.length} rows`,
+    new Map(actual.map(({ id, row }) => [id, row])),
+    new Map(expected.map((row) => [row.id, row])),
+  )
 }
 
-/** Waits until a copy has exactly these keys. Throws as soon as a connector fails. */
-async function waitForKeys(
-  servers: Servers,
-  subject: string,
-  read: () => Promise<Table>,
-  expected: ReadonlySet<number>,
-): Promise<void> {
-  let progress = ''
-  const hasKeys = async () => {
-    const tasks = Object.keys(connectors(servers)).map(async (name) => {
-      const { state = 'UNASSIGNED', trace } = (await taskStatus(servers.connect, name)) ?? {}
-      return `\n  ${name} is ${state}${trace ? `: ${trace}` : ''}`
-    })
-    const states = (await Promise.all(tasks)).join('')
-    const actual = new Set((await read()).keys())
-    const [missing, extra] = [expected.difference(actual).size, actual.difference(expected).size]
-    progress = `${missing} rows are missing, and ${extra} are extra${states}`
-    return missing + extra === 0
+/** Makes the request of `naru connect verify copy`, which waits for both connectors. */
+async function verifyCopy({ connect }: Servers): Promise<void> {
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
+  const text = await (await fetch(`${connect}/connectors/copy/verify`, request)).text()
+  const lines = text.trim().split('\n')
+  const events = lines.map((line) => JSON.parse(line)).filter(({ progress }) => !progress)
+  const report = events.find(({ table }) => table)?.table
+  if (report?.result !== 'equal') {
+    throw new ExampleError(`The verification failed: ${JSON.stringify(events)}`)
   }
-  await waitFor(() => `${subject}: ${progress}`, hasKeys, slowly)
+  step(`verified ${report.rows} rows of ${report.table}`)
 }

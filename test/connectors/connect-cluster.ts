@@ -83,9 +83,9 @@ export class ConnectCluster implements AsyncDisposable {
     return this.workers.findLast(({ isRunning }) => isRunning) as ServiceProcess
   }
 
-  async startWorker(): Promise<ServiceProcess> {
+  async startWorker(env?: NodeJS.ProcessEnv): Promise<ServiceProcess> {
     const settings = Object.entries(this.#settings).map(([name, value]) => `${name}=${value}`)
-    const worker = await ServiceProcess.start('connect', this.brokers.bootstrap, settings)
+    const worker = await ServiceProcess.start('connect', this.brokers.bootstrap, settings, 0, env)
     this.workers.push(worker)
     return worker
   }

@@ -2,24 +2,43 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { root } from '../support/sources.ts'
 import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
+import { installPostgres, startPostgres } from './servers/postgres.ts'
 
-const page = readFileSync(join(root, 'docs/guides/CONNECT.md'), 'utf8')
+const readGuide = (name: string) => readFileSync(join(root, 'docs/guides', name), 'utf8')
 const naru = `exec ${process.execPath} ${join(root, 'packages/apps/cli/bin/naru.js')}`
 let cluster: ConnectCluster
+let postgres: Awaited<ReturnType<typeof startPostgres>>
 
 beforeAll(async () => {
-  cluster = await ConnectCluster.start({ settings: longTimeouts })
+  postgres = await startPostgres()
+  const { host, port, user, password } = postgres.connection
+  const variables = { PGHOST: host, PGPORT: `${port}`, PGUSER: user, PGPASSWORD: password }
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
+  vi.stubEnv('PATH', `${await installPostgres()}/bin:${process.env['PATH']}`)
+  cluster = await ConnectCluster.start({ settings: longTimeouts, workers: 0 })
+  await cluster.startWorker({
+    CONNECT_CONFIG_PROVIDERS_ENV_PARAM_ALLOWLIST_PATTERN: 'PGPASSWORD',
+    PGPASSWORD: password,
+  })
   symlinkSync(join(root, 'node_modules'), join(cluster.directory, 'node_modules'))
-  for (const [, name = '', text = ''] of page.matchAll(/this as\s`(.+)`:\n\n```\w+\n([^`]*)```/g)) {
-    mkdirSync(dirname(join(cluster.directory, name)), { recursive: true })
-    writeFileSync(join(cluster.directory, name), withAbsolutePaths(text))
-  }
 })
-afterAll(() => cluster?.[Symbol.asyncDispose]())
+afterAll(() => Promise.all([cluster, postgres].map((it) => it?.[Symbol.asyncDispose]())))
+
+function saveFiles(page: string): void {
+  const { host, port, user } = postgres.connection
+  for (const [, name = '', text = ''] of page.matchAll(/this as\s`(.+)`:\n\n```\w+\n([^`]*)```/g)) {
+    const local = withAbsolutePaths(text)
+      .replace('"localhost"', `"${host}", "database.port": "${port}"`)
+      .replace('//localhost/', `//${host}:${port}/`)
+      .replace('"postgres"', `"${user}"`)
+    mkdirSync(dirname(join(cluster.directory, name)), { recursive: true })
+    writeFileSync(join(cluster.directory, name), local)
+  }
+}
 
 /** The worker runs in another directory than the commands. */
 function withAbsolutePaths(text: string): string {
@@ -54,7 +73,9 @@ async function shell(command: string, interruption?: () => Promise<unknown>) {
   return { exitCode, output: output.replace(/^\d+ records?, \d+\/s\n/gm, '') }
 }
 
-it('the examples of the guide work', async () => {
+it.each(['CONNECT.md', 'DATABASE-COPY.md'])('the examples of %s work', async (guide) => {
+  const page = readGuide(guide)
+  saveFiles(page)
   const examples = [...page.matchAll(/^\$ ((?:'[^']*'|[^'\n])*)\n([\s\S]*?)(?=^\$ |^```)/gm)]
   expect(examples).toHaveLength(page.match(/^\$ /gm)!.length)
   const compact = (text: string) =>

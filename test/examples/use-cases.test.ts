@@ -2,9 +2,7 @@
 import { join } from 'node:path'
 import pg from 'pg'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { installOpenSearch } from '../connectors/servers/opensearch.ts'
 import { installPostgres, startPostgres } from '../connectors/servers/postgres.ts'
-import { installSeaweedFs } from '../connectors/servers/seaweedfs.ts'
 import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
 import { corrupt, runUseCase, useCaseTimeoutMs } from '../support/use-case.ts'
@@ -13,7 +11,7 @@ const timeout = useCaseTimeoutMs + 60_000
 const example = (name: string) => join(root, 'examples', name, 'main.ts')
 const ordersSuccess = 'each of 800 orders in sequence'
 
-beforeAll(() => Promise.all([installOpenSearch(), installPostgres(), installSeaweedFs()]))
+beforeAll(async () => void (await installPostgres()))
 
 describe.each([
   {
@@ -41,8 +39,8 @@ describe.each([
     name: 'cdc without containers',
     script: join(import.meta.dirname, 'cdc/main.ts'),
     args: isExtended ? [] : ['2000'],
-    success: 'a replay of the S3 archive has',
-    midway: 'started 3 connectors',
+    success: "the copy has the table's",
+    midway: 'started 2 connectors',
     corruption: corrupt('parse', '"destination":"LAS"', '"destination":"LAX"'),
   },
 ])('$name', { timeout }, ({ name, script, args = [], success, midway, corruption }) => {

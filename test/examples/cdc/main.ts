@@ -3,33 +3,22 @@ import { readFileSync } from 'node:fs'
 import { startCluster } from '@naru/testing'
 import { runScenario } from '../../../examples/cdc/scenario.ts'
 import { runExample, untilExit } from '../../../examples/support/example.ts'
-import { startOpenSearch } from '../../connectors/servers/opensearch.ts'
 import { startPostgres } from '../../connectors/servers/postgres.ts'
-import { startSeaweedFs } from '../../connectors/servers/seaweedfs.ts'
 
 const maxRows = Number(process.argv[2] ?? Infinity)
 const tailLines = 40
 
 await runExample(async () => {
-  const [postgres, opensearch, s3, cluster] = await Promise.all([
+  const [postgres, cluster] = await Promise.all([
     untilExit(startPostgres()),
-    untilExit(startOpenSearch()),
-    untilExit(startSeaweedFs()),
     untilExit(startCluster({ brokers: 3 })),
   ])
-  await cluster.startService('registry')
   const worker = await cluster.startService('connect')
   const { user, password, host, port } = postgres.connection
-  const addresses = {
-    postgres: `postgresql://${user}:${password}@${host}:${port}/postgres`,
-    opensearch: opensearch.url,
-    s3: s3.url,
-  }
+  const url = `postgresql://${user}:${password}@${host}:${port}/postgres`
   const servers = {
     connect: worker.url,
-    fromHost: addresses,
-    fromWorker: addresses,
-    s3Credentials: s3.credentials,
+    postgres: { fromHost: url, fromWorker: url },
     killBroker: () => cluster.kill(1),
   }
   await runScenario(servers, maxRows).catch((error) => {
