@@ -120,7 +120,8 @@ export class RecordPipeline {
     const headers = []
     for (const header of record.headers ?? []) {
       if (isStaleHeader(header.key, [key, record.key], [value, record.value])) continue
-      headers.push({ key: header.key, value: await this.#enter('header').serialize(topic, header) })
+      const bytes = this.#enter('header').serialize(topic, header)
+      headers.push({ key: header.key, value: bytes instanceof Promise ? await bytes : bytes })
     }
     const timestamp = record.timestamp === undefined ? undefined : BigInt(record.timestamp)
     return { topic, partition, key, value, headers, timestamp }
