@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { type SignalDialect, withSignals } from './signal-scenarios.ts'
-import { insertIds, range, summarize, type TestDatabase } from './test-database.ts'
+import { insertIds, range, readSnapshot, summarize, type TestDatabase } from './test-database.ts'
 
 export const mysqlSignalDialect: SignalDialect = {
   config: {},
@@ -15,7 +15,7 @@ export const mysqlSignalDialect: SignalDialect = {
 }
 
 export function mysqlSignals(createDatabase: () => Promise<TestDatabase>): void {
-  it('writes watermarks to the signal table if the server has no GTIDs', async () => {
+  it('reads chunks without GTIDs, with or without a signal table', async () => {
     await using db = await createDatabase()
     const setGtidMode = (...modes: string[]) =>
       db.sql(modes.map((name) => `SET GLOBAL gtid_mode = ${name}`).join(';'))
@@ -30,5 +30,9 @@ export function mysqlSignals(createDatabase: () => Promise<TestDatabase>): void 
     expect(await db.sql("SELECT 1 FROM signals WHERE type LIKE 'snapshot-window-%'")).toHaveLength(
       4,
     )
+    const unsignaled = db.source({ 'table.include.list': '.*\\.t', 'database.server.id': '999' })
+    await readSnapshot(unsignaled)
+    await db.sql('ALTER TABLE t ADD n int AS (id); FLUSH BINARY LOGS')
+    expect(summarize(await unsignaled.read(3))).toEqual(['r1', 'r2', 'r3'])
   })
 }
