@@ -1,10 +1,10 @@
-import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
+import type { Clock, Logger, Random } from '@naru/base'
 import type { ConnectOptions, FetchOptions, ProducerOptions } from '@naru/client'
-import { stderrLog } from '@naru/client/internal'
 import { systemClock, systemRandom } from '@naru/platform'
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { IdleOptions, ProcessingOptions, UpstreamApplication } from '../processor/ports.ts'
 import type { QueryServerOptions } from '../queries/query-server.ts'
+import { defaultLogger } from './default-logger.ts'
 
 interface Settings {
   /** Default: `at_least_once`. */
@@ -48,7 +48,7 @@ interface Settings {
   readonly stateCleanupDelayMs: number
   /** Starts even if the topology no longer uses some of its internal topics. Default: false. */
   readonly allowOrphanedState: boolean
-  /** Default: errors from which the instance recovers go to stderr, at a bounded rate. */
+  /** Default: warnings, such as of late records, go to stderr at a bounded rate. */
   readonly logger: Logger
   /** Replaces the system's clock and timers, for tests. */
   readonly clock: Clock
@@ -91,15 +91,6 @@ export type StreamsConfig = StreamsOptions & Settings
 type NumericSetting = {
   [N in keyof Settings]: Settings[N] extends number ? N : never
 }[keyof Settings]
-
-/** Omits the failure of an instance, which rejects `start` or is emitted as `error`. */
-export const defaultLogger: Logger = {
-  ...silentLogger,
-  warn(event, { err } = {}) {
-    const task = event.replace(/-failed$/, '').replace(/-recovering$/, '-session')
-    if (err !== undefined) stderrLog.report(err, { task, groupId: undefined })
-  },
-}
 
 /** Applies the defaults. Throws a `TopologyError` for an invalid option. */
 export function resolveConfig(options: StreamsOptions): StreamsConfig {

@@ -1,3 +1,4 @@
+import { format } from 'node:util'
 import { stderrLog } from '@naru/client/internal'
 import { expect, it, vi } from 'vitest'
 import { resolveConfig } from './config.ts'
@@ -7,6 +8,17 @@ it('without a logger, the errors from which an instance recovers go to stderr', 
   const { logger } = resolveConfig({ applicationId: 'app', bootstrap: '' })
   const err = new Error('timeout')
   logger.warn('streams-commit-failed', { err })
-  logger.warn('streams-waiting-for-upstream', { applicationIds: [] })
   expect(report.mock.calls).toEqual([[err, { task: 'streams-commit', groupId: undefined }]])
+})
+
+it('without a logger, other warnings go to stderr too, each at a bounded rate', () => {
+  using print = vi.spyOn(console, 'error').mockReturnValue()
+  const { logger } = resolveConfig({ applicationId: 'app', bootstrap: '' })
+  logger.warn('streams-join-before-first-version', { task: '0_0' })
+  logger.warn('streams-join-before-first-version', { task: '0_1' })
+  logger.warn('streams-late-record', { count: 1 })
+  expect(print.mock.calls.map((call) => format(...call))).toEqual([
+    '[naru] streams-join-before-first-version {"task":"0_0"}',
+    '[naru] streams-late-record {"count":1}',
+  ])
 })

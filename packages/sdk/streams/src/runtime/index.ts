@@ -1,4 +1,5 @@
-export { defaultLogger, resolveConfig, type StreamsConfig, type StreamsOptions } from './config.ts'
+export { resolveConfig, type StreamsConfig, type StreamsOptions } from './config.ts'
+export { defaultLogger } from './default-logger.ts'
 export { deploy } from './deployment.ts'
 export { isRecoverable } from './failures.ts'
 export { loggingLateRecords } from './late-record-log.ts'
