@@ -139,13 +139,16 @@ export async function createPostgresDatabase(
   })
 }
 
-export async function createMySqlDatabase(connection: Connection): Promise<TestDatabase> {
+export async function createMySqlDatabase(
+  connection: Connection,
+  scheme: 'mysql' | 'mariadb' = 'mysql',
+): Promise<TestDatabase> {
   const name = `test${++databases}`
   const connect = async (database = name) => {
     const options = {
       multipleStatements: true,
       dateStrings: true,
-      ssl: { rejectUnauthorized: false },
+      ...(scheme === 'mysql' && { ssl: { rejectUnauthorized: false } }),
     }
     const client = await mysql.createConnection({ ...connection, ...options, database })
     client.on('error', () => {})
@@ -157,9 +160,9 @@ export async function createMySqlDatabase(connection: Connection): Promise<TestD
   const admin = await connect('mysql')
   await admin.sql(`CREATE DATABASE ${name}`).finally(admin.end)
   const own = { 'database.include.list': name, 'database.server.id': String(1000 + databases) }
-  const configs = configsOf('mysql', connection, name, own)
+  const configs = configsOf(scheme, connection, name, own)
   return new TestDatabase(name, {
-    connectors: mysqlConnectors,
+    connectors: mysqlConnectors.filter(({ name }) => scheme === 'mysql' || name !== 'MySqlSource'),
     namespace: name,
     ...configs,
     connect,

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { startActiveMq } from './activemq.ts'
 import { startElasticsearch } from './elasticsearch.ts'
 import { startHdfs } from './hdfs.ts'
+import { startMariaDb } from './mariadb.ts'
 import { startMongoDb } from './mongodb.ts'
 import { startMySql } from './mysql.ts'
 import { startOpenSearch } from './opensearch.ts'
@@ -16,6 +17,7 @@ const servers: Readonly<Record<string, () => Promise<Server>>> = {
   activemq: startActiveMq,
   elasticsearch: startElasticsearch,
   hdfs: startHdfs,
+  mariadb: startMariaDb,
   mongodb: startMongoDb,
   mysql: startMySql,
   opensearch: startOpenSearch,

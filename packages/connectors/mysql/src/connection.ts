@@ -12,6 +12,14 @@ export const sslModes = [
   'verify_identity',
 ] as const
 
+/** The same modes, as MariaDB's Java driver names them. */
+export const mariaDbSslModes: Readonly<Record<string, string>> = {
+  disable: 'disabled',
+  trust: 'required',
+  'verify-ca': 'verify_ca',
+  'verify-full': 'verify_identity',
+}
+
 interface Account {
   readonly host: string
   readonly port: number
@@ -51,12 +59,16 @@ const sessionSettings = `
     sql_mode = REPLACE(REPLACE(@@sql_mode, 'NO_BACKSLASH_ESCAPES', ''), 'PAD_CHAR_TO_FULL_LENGTH', '')
     /*!80030 , show_gipk_in_create_table_and_information_schema = ON */`
 
+/** Continues a SET statement. Each server skips the comment that is meant for the other. */
+export const noTimeout = '/*!50708 , max_execution_time = 0 */ /*M! , max_statement_time = 0 */'
+
 type Context = Pick<TaskContext<unknown>, 'resources' | 'resolvePath'>
 
 /** A connection in UTC that closes with the task. Exact numbers, times and JSON are text. */
 export class Session {
   readonly connection: mysql.Connection
   readonly endpoint: Endpoint
+  #isMariaDb = false
 
   static async open(context: Context, settings: ConnectionSettings): Promise<Session> {
     const session = new Session(context, await endpointOf(context, settings))
@@ -68,7 +80,13 @@ export class Session {
       return Session.open(context, { ...settings, sslMode: 'disabled' })
     }
     await session.query(sessionSettings)
+    const [server] = await session.query('SELECT VERSION() AS version')
+    session.#isMariaDb = /mariadb/i.test(server?.['version'] ?? '')
     return session
+  }
+
+  get isMariaDb(): boolean {
+    return this.#isMariaDb
   }
 
   private constructor(context: Context, endpoint: Endpoint) {

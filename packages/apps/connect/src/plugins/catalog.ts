@@ -12,20 +12,21 @@ export interface CatalogEntry {
   matches?(config: RawConfig): boolean
 }
 
-function jdbcSink(scheme: string): Omit<CatalogEntry, 'name' | 'package'> {
+function jdbcSink(...schemes: string[]): Omit<CatalogEntry, 'name' | 'package'> {
   return {
     type: 'sink',
     aliases: [
       'io.confluent.connect.jdbc.JdbcSinkConnector',
       'io.debezium.connector.jdbc.JdbcSinkConnector',
     ],
-    matches: (config) => config['connection.url']?.startsWith(`jdbc:${scheme}:`) ?? false,
+    matches: (config) =>
+      schemes.some((scheme) => config['connection.url']?.startsWith(`jdbc:${scheme}:`)),
   }
 }
 
-function jdbcSource(scheme: string): Omit<CatalogEntry, 'name' | 'package'> {
+function jdbcSource(...schemes: string[]): Omit<CatalogEntry, 'name' | 'package'> {
   const aliases = ['io.confluent.connect.jdbc.JdbcSourceConnector']
-  return { ...jdbcSink(scheme), type: 'source', aliases }
+  return { ...jdbcSink(...schemes), type: 'source', aliases }
 }
 
 export const catalog: readonly CatalogEntry[] = [
@@ -43,8 +44,14 @@ export const catalog: readonly CatalogEntry[] = [
     package: '@naru/connector-mysql',
     aliases: ['io.debezium.connector.mysql.MySqlConnector'],
   },
-  { name: 'MySqlSink', package: '@naru/connector-mysql', ...jdbcSink('mysql') },
-  { name: 'MySqlJdbcSource', package: '@naru/connector-mysql', ...jdbcSource('mysql') },
+  {
+    name: 'MariaDbSource',
+    type: 'source',
+    package: '@naru/connector-mysql',
+    aliases: ['io.debezium.connector.mariadb.MariaDbConnector'],
+  },
+  { name: 'MySqlSink', package: '@naru/connector-mysql', ...jdbcSink('mysql', 'mariadb') },
+  { name: 'MySqlJdbcSource', package: '@naru/connector-mysql', ...jdbcSource('mysql', 'mariadb') },
   {
     name: 'Datagen',
     type: 'source',

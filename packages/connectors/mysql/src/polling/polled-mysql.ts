@@ -7,7 +7,7 @@ import {
   waitsForTransactions,
 } from '@naru/relational'
 import type { QueryOptions } from 'mysql2'
-import { type ConnectionSettings, quote, Session } from '../connection.ts'
+import { type ConnectionSettings, noTimeout, quote, Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
 import { jdbcColumn } from './jdbc-types.ts'
 import { checkVisibility, readOnlyMark, transactionBarrier } from './transaction-barrier.ts'
@@ -37,8 +37,8 @@ export async function openPolledDatabase(
   const query: Session['query'] = (sql, values) => abortable(session.query(sql, values), signal)
   const text = (sql: string) =>
     abortable(session.connection.promise().query(textQuery(sql)), signal)
-  await query(`SET net_write_timeout = 2147483, max_execution_time = 0, autocommit = ON,
-    transaction_isolation = 'READ-COMMITTED', transaction_read_only = ON`)
+  await query(`SET net_write_timeout = 2147483, autocommit = ON ${noTimeout}`)
+  await query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY')
   if (waitsForTransactions(config)) await checkVisibility(query)
   const queueContext = { clock, signal, config: { 'max.batch.size': config['batch.max.rows'] } }
   return {

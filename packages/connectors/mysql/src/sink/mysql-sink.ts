@@ -16,7 +16,14 @@ import {
   validateSink,
 } from '@naru/relational'
 import type { ResultSetHeader } from 'mysql2'
-import { type ConnectionSettings, quote, Session, type Store, sslModes } from '../connection.ts'
+import {
+  type ConnectionSettings,
+  mariaDbSslModes,
+  quote,
+  Session,
+  type Store,
+  sslModes,
+} from '../connection.ts'
 import { explainError } from '../errors.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { jsonExpression } from './json-expression.ts'
@@ -89,8 +96,10 @@ export function settingsOf(
     'cachePrepStmts',
     'useServerPrepStmts',
   ]
-  const { parameters, ...url } = parseJdbcUrl(config['connection.url'], 'mysql', supported)
-  const sslMode = parameters['sslMode']?.toLowerCase() ?? legacySslMode(parameters)
+  const scheme = config['connection.url'].startsWith('jdbc:mariadb:') ? 'mariadb' : 'mysql'
+  const { parameters, ...url } = parseJdbcUrl(config['connection.url'], scheme, supported)
+  const mode = parameters['sslMode']?.toLowerCase() ?? legacySslMode(parameters)
+  const sslMode = Object.hasOwn(mariaDbSslModes, mode) ? (mariaDbSslModes[mode] as string) : mode
   const zone = zoneNames.find((name) => !/^(Etc\/)?(UTC|GMT)$/i.test(parameters[name] ?? 'UTC'))
   if (zone !== undefined) throw new ConnectError(`${zone} must be UTC, got ${parameters[zone]}`)
   if (parameters['enabledTLSProtocols']?.split(',').includes('TLSv1.2') === false) {
@@ -272,6 +281,7 @@ function columnType(type: SqlType, isKey: boolean): string {
     return `DECIMAL(${precision}, ${scale})`
   }
   // The default collation would merge keys that differ only in case or accents.
-  if (isKey && type.kind === 'string') return 'VARCHAR(255) COLLATE utf8mb4_0900_bin'
+  if (isKey && type.kind === 'string')
+    return 'VARCHAR(255) COLLATE /*!80000 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */'
   return isKey && type.kind === 'bytes' ? 'VARBINARY(1024)' : typeNames[type.kind]
 }

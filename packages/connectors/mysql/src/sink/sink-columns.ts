@@ -91,7 +91,7 @@ export function redefine(
   const attributes = line
     ?.slice(start.length)
     .replace(/,$/, '')
-    .replace(/'(?:[^'\\]|\\.)*'|(CURRENT_TIMESTAMP)(?:\(\d\))?/g, (text, now) =>
+    .replace(/'(?:[^'\\]|\\.)*'|(CURRENT_TIMESTAMP)(?:\(\d?\))?/gi, (text, now) =>
       now === undefined ? text : `${now}(6)`,
     )
   return attributes === undefined ? undefined : `${quotedName} ${to}${attributes}`

@@ -26,7 +26,8 @@ export function alterationOf(clauses: readonly Token[], assigned: readonly strin
   let modified: string[] | undefined = []
   for (const [verb, ...rest] of splitList(clauses)) {
     const key = `${verb?.key} ${rest[0]?.key}`
-    if (/^(DROP|TRUNCATE) PARTITION$/.test(key)) rows = 'removed'
+    if (/^(DROP|TRUNCATE|CONVERT) PARTITION$/.test(key)) rows = 'removed'
+    if (key === 'CONVERT TABLE') rows = 'replaced'
     if (/^(EXCHANGE|IMPORT) (PARTITION|TABLESPACE)$/.test(key)) rows = 'replaced'
     if (key === 'CONVERT TO') modified = undefined
     if (verb?.key !== 'MODIFY' && verb?.key !== 'CHANGE') continue

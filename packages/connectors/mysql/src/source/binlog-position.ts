@@ -9,7 +9,8 @@ export function binlogPosition({ file, pos, gtids }: SourcePosition): BinlogPosi
 }
 
 export async function currentPosition(session: Session): Promise<BinlogPosition> {
-  const [mode] = await session.query('SELECT @@gtid_mode AS gtid')
+  // MariaDB's GTIDs are not sets, so its offsets have only the file and the position.
+  const [mode] = session.isMariaDb ? [] : await session.query('SELECT @@gtid_mode AS gtid')
   const [status] = await session.query('SHOW BINARY LOG STATUS').catch((error) => {
     // The statement had another name before MySQL 8.2.
     if (error.code !== 'ER_PARSE_ERROR') throw error

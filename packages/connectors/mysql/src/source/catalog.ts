@@ -1,3 +1,4 @@
+import { ConnectError } from '@naru/connect-api'
 import {
   CapturedTable,
   isSignalTable,
@@ -8,8 +9,9 @@ import {
 import { quote, type Session } from '../connection.ts'
 import { privilegeErrors } from '../errors.ts'
 import type { ColumnDefinition } from './column-definition.ts'
-import { eventSourceSchema } from './event-source.ts'
+import { eventSourceSchemas } from './event-source.ts'
 import type { LaterDrops } from './later-drops.ts'
+import { fromMariaDb } from './mariadb-catalog.ts'
 import { mapColumn } from './mysql-types.ts'
 import type { SourceContext } from './source-config.ts'
 import type { TableName, Write } from './statement.ts'
@@ -29,7 +31,11 @@ const noSuchTableErrors = [1049, 1146]
 
 const tablesQuery = `
   SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
-  WHERE TABLE_TYPE = 'BASE TABLE' ORDER BY 1, 2`
+  WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') ORDER BY 1, 2`
+
+const specialTableQuery = `
+  SELECT TABLE_TYPE AS type FROM information_schema.TABLES
+  WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND TABLE_TYPE IN ('SYSTEM VERSIONED', 'SEQUENCE')`
 
 const columnNamesQuery = `
   SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, COLUMN_NAME AS \`column\`
@@ -146,7 +152,18 @@ export class Catalog {
       generation: row.expression || /auto_increment/.exec(extra)?.[0],
     }))
     const hasKey = rows.some(({ key }) => key === 'PRI')
-    return { columns, primaryKey: hasKey ? await this.#firstIndex(table) : [] }
+    const primaryKey = hasKey ? await this.#firstIndex(table) : []
+    if (!this.isMariaDb) return { columns, primaryKey }
+    // The log has their history or their cache as rows, which no query returns.
+    const [special] = await this.#session.query(specialTableQuery, [table.db, table.name])
+    if (special === undefined) return { columns: columns.map(fromMariaDb), primaryKey }
+    throw new ConnectError(`Cannot capture the ${special['type']} table ${qualifiedName(table)}`, {
+      hint: 'Omit it with table.exclude.list.',
+    })
+  }
+
+  get isMariaDb(): boolean {
+    return this.#session.isMariaDb
   }
 
   /**
@@ -170,7 +187,7 @@ export class Catalog {
       name: `${db}.${name}`,
       columns: columns.map((column) => mapColumn(this.#context.config, column)),
       primaryKey,
-      sourceSchema: eventSourceSchema,
+      sourceSchema: eventSourceSchemas[this.#context.config['connector.adapter']],
     })
   }
 

@@ -20,9 +20,11 @@ const unicodeDecoders: Readonly<Record<string, TextDecoder>> = {
   },
 }
 
-const collationsQuery = `
+/** MariaDB lists the ids of collations that apply to several character sets elsewhere. */
+const collationsQuery = ({ isMariaDb }: Session) => `
   SELECT ID AS id, CHARACTER_SET_NAME AS name, MAXLEN AS maxSize
-  FROM information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS
+  FROM information_schema.${isMariaDb ? 'COLLATION_CHARACTER_SET_APPLICABILITY' : 'COLLATIONS'}
+  JOIN information_schema.CHARACTER_SETS
   USING (CHARACTER_SET_NAME)`
 
 interface Charset {
@@ -47,7 +49,9 @@ export class Charsets {
   async decoderOf(collation: number | undefined): Promise<TextDecoder | undefined> {
     if (collation === undefined) return undefined
     if (this.#byCollation === undefined) {
-      const rows = await this.#session.query<(Charset & { id: number })[]>(collationsQuery)
+      const rows = await this.#session.query<(Charset & { id: number })[]>(
+        collationsQuery(this.#session),
+      )
       this.#byCollation = new Map(rows.map((row) => [row.id, row]))
     }
     const charset = this.#byCollation.get(collation)

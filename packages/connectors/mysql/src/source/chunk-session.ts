@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ChunkSession, ChunkTable, KeyColumn, LogCursor } from '@naru/relational'
 import mysql from 'mysql2'
-import { quote, type Session } from '../connection.ts'
+import { noTimeout, quote, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
 import { type BinlogPosition, binlogPosition, currentPosition } from './binlog-position.ts'
 import { Catalog, type Description, quoteTable } from './catalog.ts'
@@ -24,8 +24,8 @@ export async function openChunkSession(
   const hasGtids = binlogPosition(cursor.position).gtids !== undefined
   const mayWrite = !config['read.only'] && config['signal.data.collection'] !== ''
   const session = await openSession(context)
-  await session.query(`SET lock_wait_timeout = 1, max_execution_time = 0, autocommit = ON,
-    transaction_isolation = 'READ-COMMITTED'`)
+  await session.query(`SET lock_wait_timeout = 1, autocommit = ON ${noTimeout}`)
+  await session.query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
   const catalog = new Catalog(context, session)
   let names = new Map<string, TableName>()
   let cached: { version: [TableName, Description]; table: ChunkTable<unknown>['table'] } | undefined
@@ -120,6 +120,9 @@ function rowWatermarks({ config }: SourceContext, session: Session, cursor: LogC
 
 /** A transaction keeps its row locks until it is visible, so a locking read misses no change. */
 function lockWatermarks(session: Session, cursor: LogCursor): Watermarks {
+  const [clause, isLocked] = session.isMariaDb
+    ? ['LOCK IN SHARE MODE', lockWaitTimeout]
+    : ['FOR SHARE', lockNowait]
   return {
     findInvisible: async () => [],
     async queryChunk(sql, size) {
@@ -127,11 +130,11 @@ function lockWatermarks(session: Session, cursor: LogCursor): Watermarks {
       for (let limit = size; ; limit = Math.ceil(limit / 4)) {
         try {
           return {
-            rows: await selectRows(session, `${sql} LIMIT ${limit} FOR SHARE NOWAIT`),
+            rows: await selectRows(session, `${sql} LIMIT ${limit} ${clause} NOWAIT`),
             limit,
           }
         } catch (error) {
-          if ((error as mysql.QueryError).errno !== lockNowait) throw error
+          if ((error as mysql.QueryError).errno !== isLocked) throw error
           if (limit === 1) return undefined
         }
       }

@@ -4,7 +4,7 @@ import type { SourceConfig } from './source-config.ts'
 
 const optionalString = { type: 'string', optional: true } as const
 
-export const eventSourceSchema = sourceSchema('mysql', {
+const ownFields = {
   table: optionalString,
   server_id: { type: 'int64' },
   gtid: optionalString,
@@ -13,7 +13,12 @@ export const eventSourceSchema = sourceSchema('mysql', {
   row: { type: 'int32' },
   thread: { type: 'int64', optional: true },
   query: optionalString,
-})
+} as const
+
+export const eventSourceSchemas = {
+  mysql: sourceSchema('mysql', ownFields),
+  mariadb: sourceSchema('mariadb', ownFields),
+}
 
 /** The `source` block of an event. */
 export function eventSource(
@@ -22,14 +27,17 @@ export function eventSource(
   timestampMs: number,
   { file, pos }: BinlogPosition,
 ): EventSource {
-  return Object.assign(sourceFields('mysql', config, table.db, BigInt(timestampMs) * 1000n), {
-    table: table.name,
-    server_id: 0n,
-    gtid: null,
-    file,
-    pos: BigInt(pos),
-    row: 0,
-    thread: null,
-    query: null,
-  })
+  return Object.assign(
+    sourceFields(config['connector.adapter'], config, table.db, BigInt(timestampMs) * 1000n),
+    {
+      table: table.name,
+      server_id: 0n,
+      gtid: null,
+      file,
+      pos: BigInt(pos),
+      row: 0,
+      thread: null,
+      query: null,
+    },
+  )
 }

@@ -10,6 +10,7 @@ import type { Charsets } from './charsets.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import type { ColumnHistory } from './column-history.ts'
 import { type LaterDdl, redefines } from './later-ddl.ts'
+import { isHiddenColumn } from './mariadb-catalog.ts'
 import { type Definition, type TableName, touches } from './statement.ts'
 
 /** A table as one table map describes it. */
@@ -105,7 +106,8 @@ export class LoggedTables {
       const hint = 'Exclude the table. VECTOR columns are not supported.'
       return new DataError(`${subject} has a column of an unknown type`, { hint })
     }
-    const logged = describeColumns(map.layout, map.metadata)
+    const { isMariaDb } = this.#catalog
+    const logged = describeColumns(map.layout, map.metadata, isMariaDb)
     if (logged === undefined) {
       const hint = 'The server must write with binlog_row_metadata=FULL.'
       return new DataError(`${subject} lacks its column names`, { hint })
@@ -116,7 +118,8 @@ export class LoggedTables {
     for (const column of logged.columns) {
       const { name, optional } = column
       const { type, decode } = codecOf(column, await this.#charsets.decoderOf(column.collation))
-      columns.push({ ...defaultOf(name), name, type, optional })
+      if (!isMariaDb || !isHiddenColumn(name))
+        columns.push({ ...defaultOf(name), name, type, optional })
       decoders.push(decode)
     }
     const table = this.#catalog.tableOf(map, { columns, primaryKey: logged.primaryKey })

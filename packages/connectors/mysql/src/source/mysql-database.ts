@@ -22,6 +22,7 @@ const requiredSettings = {
   binlog_row_image: 'FULL',
   binlog_row_metadata: 'FULL',
   binlog_row_value_options: '',
+  log_bin_compress: 'OFF',
 }
 
 export class MySqlDatabase implements ChangeSource<unknown> {
@@ -35,8 +36,9 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     const names = [...Object.keys(requiredSettings), 'version', 'lower_case_table_names']
     const rows = await session.query('SHOW GLOBAL VARIABLES WHERE Variable_name IN (?)', [names])
     const settings = Object.fromEntries(rows.map((row) => [row['Variable_name'], row['Value']]))
-    if (/^5\.|mariadb/i.test(settings.version)) {
-      throw new ConnectError(`The server must be MySQL 8.0 or later, got ${settings.version}`)
+    if (/^(5\.|10\.(\d|10)\.)/.test(settings.version)) {
+      const expected = 'MySQL 8.0, MariaDB 10.11 or later'
+      throw new ConnectError(`The server must be ${expected}, got ${settings.version}`)
     }
     for (const [name, expected] of Object.entries(requiredSettings)) {
       if ((settings[name] ?? expected) === expected) continue

@@ -23,3 +23,12 @@ export const mysqlSource = defineSource({
       (error) => explainError(error, 'database.user and database.password'),
     ),
 })
+
+const adapter = { ...sourceKeys['connector.adapter'], default: 'mariadb' as string }
+
+export const mariaDbSource = defineSource({
+  ...mysqlSource,
+  name: 'MariaDbSource',
+  aliases: ['io.debezium.connector.mariadb.MariaDbConnector'],
+  keys: { ...sourceKeys, 'connector.adapter': adapter as (typeof sourceKeys)['connector.adapter'] },
+})

@@ -26,9 +26,12 @@ const maxPayloadSize = 0xffffff
 const utf8mb4 = 45
 const loginTimeoutMs = 30_000
 
-/** The server must outwait backpressure. Only the first rotate event then lacks a checksum. */
-const sessionSettings =
-  "SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', net_write_timeout = 2147483"
+/**
+ * The server must outwait backpressure. Only the first rotate event then lacks a checksum. Without
+ * the capability, MariaDB would replace its GTID events.
+ */
+const sessionSettings = `SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE',
+  @mariadb_slave_capability = 4, net_write_timeout = 2147483`
 
 export interface EventListener {
   event(bytes: Buffer): void

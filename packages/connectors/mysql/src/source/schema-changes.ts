@@ -4,7 +4,7 @@ import type { DataSchema, Value } from '@naru/data'
 import type { EventSource } from '@naru/relational'
 import type { Catalog, Description } from './catalog.ts'
 import { type ColumnDefinition, labelsOf, parseColumnType } from './column-definition.ts'
-import { eventSourceSchema } from './event-source.ts'
+import { eventSourceSchemas } from './event-source.ts'
 import type { SourceContext } from './source-config.ts'
 import type { Definition, TableChange, TableName } from './statement.ts'
 
@@ -53,7 +53,7 @@ const tableSchema = struct('schema.Table', {
 const keySchema = struct('mysql.SchemaChangeKey', { databaseName: string })
 
 const valueSchema = struct('mysql.SchemaChangeValue', {
-  source: eventSourceSchema,
+  source: eventSourceSchemas.mysql,
   ts_ms: { type: 'int64' },
   databaseName: optional(string),
   schemaName: optional(string),

@@ -14,6 +14,8 @@ export const exactValues: TypeCast = (field, next) => {
 
 /** The server prints a FLOAT with only six digits, and a DOUBLE(M,D) with D decimals. */
 export function exactExpression({ name, type }: Column): string {
+  // MariaDB's UUID and INET types would be text.
+  if (/^binary\((4|16)\)$/.test(type)) return `CAST(${quote(name)} AS ${type})`
   return /^(float|double\()/.test(type) ? `CAST(${quote(name)} AS DOUBLE)` : quote(name)
 }
 

@@ -5,7 +5,7 @@ import {
   type SourceTaskContext,
 } from '@naru/connect-api'
 import { captureKeys, listKey } from '@naru/relational'
-import { Session, sslModes } from '../connection.ts'
+import { mariaDbSslModes, Session, sslModes } from '../connection.ts'
 
 export const sourceKeys = {
   ...captureKeys,
@@ -16,6 +16,12 @@ export const sourceKeys = {
     max: 65_535,
     documentation: 'The port of the database server.',
   },
+  'connector.adapter': {
+    type: 'string',
+    default: 'mysql',
+    oneOf: ['mysql', 'mariadb'],
+    documentation: 'The `source.connector` of events. The kind of server is detected regardless.',
+  },
   'database.server.id': {
     type: 'long',
     min: 1,
@@ -25,7 +31,7 @@ export const sourceKeys = {
   'database.ssl.mode': {
     type: 'string',
     default: 'preferred',
-    oneOf: sslModes,
+    oneOf: [...sslModes, ...Object.keys(mariaDbSslModes)],
     isCaseInsensitive: true,
     documentation: 'Whether to use TLS, and how to verify the server.',
   },
@@ -117,7 +123,7 @@ export function openSession(context: SourceContext): Promise<Session> {
     port: config['database.port'],
     user: config['database.user'],
     password: config['database.password'],
-    sslMode: config['database.ssl.mode'],
+    sslMode: mariaDbSslModes[config['database.ssl.mode']] ?? config['database.ssl.mode'],
     keystore: storeOf('database.ssl.keystore'),
     truststore: storeOf('database.ssl.truststore'),
     allowPublicKeyRetrieval: config['database.allowPublicKeyRetrieval'],

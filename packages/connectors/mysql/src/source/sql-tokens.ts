@@ -13,7 +13,7 @@ const sqlModes = { ansiQuotes: 1 << 2, noBackslashEscapes: 1 << 20 }
 
 /** Skips the markers of a versioned comment, whose content the server executes. */
 const tokenPattern =
-  /[\t-\r ]+|(?:#|--(?=[\0- ]))[^\n]*|\/\*!\d*|\/\*.*?\*\/|\*\/(?!\*)|([\w$\x80-\uffff]+)|(.)/sy
+  /[\t-\r ]+|(?:#|--(?=[\0- ]))[^\n]*|\/\*M?!\d*|\/\*.*?\*\/|\*\/(?!\*)|([\w$\x80-\uffff]+)|(.)/sy
 
 /** Numbers and punctuation, such as the rows of a bulk insert. */
 const numbersPattern = /[\d\t-\r ,().]*[,()]/y

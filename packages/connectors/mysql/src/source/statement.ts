@@ -90,6 +90,15 @@ export function isPlainWrite(sql: Buffer): boolean {
 /** QUICK is absent because it is not a reserved word, and so may name a table. */
 const modifiers = ['LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'IGNORE']
 
+/** Removes MariaDB's IF EXISTS and IF NOT EXISTS. */
+function withoutConditions(tokens: readonly Token[]): Token[] {
+  const isCondition = (at: number) =>
+    tokens[at]?.key === 'EXISTS' ||
+    (['IF', 'NOT'].includes(tokens[at]?.key ?? '') && tokens[at + 1]?.key === 'EXISTS') ||
+    (tokens[at]?.key === 'IF' && tokens[at + 1]?.key === 'NOT')
+  return tokens.filter((_, at) => !isCondition(at))
+}
+
 class Parser {
   readonly #sql: string
   readonly #sqlMode: number
@@ -107,6 +116,8 @@ class Parser {
   }
 
   statement(): Statement {
+    if (this.#tokens.get(1)?.key === 'STATEMENT' && this.#accept('SET') && this.#seek('FOR'))
+      this.#at++
     if (this.#accept('WITH')) this.#seek('UPDATE', 'DELETE')
     const verb = this.#tokens.get(this.#at++)?.key
     switch (verb) {
@@ -153,7 +164,9 @@ class Parser {
   }
 
   #definition(verb: 'CREATE' | 'ALTER' | 'DROP'): Statement {
-    this.#skip('UNIQUE', 'FULLTEXT', 'SPATIAL')
+    this.#skip('OR', 'REPLACE', 'ONLINE')
+    const ignoresErrors = this.#accept('IGNORE')
+    this.#skip('ONLINE', 'UNIQUE', 'FULLTEXT', 'SPATIAL')
     if (this.#accept('INDEX')) {
       this.#seek('ON')
       this.#at++
@@ -171,7 +184,7 @@ class Parser {
     // The server logs the subject of these statements as their default database.
     if (isDatabase) return { ...this.#changing(), database: { type: verb, name: this.#database } }
     if (verb === 'CREATE') return this.#createTable(this.#table(), mayExist)
-    if (verb === 'ALTER') return this.#alterTable(this.#table())
+    if (verb === 'ALTER') return this.#alterTable(this.#table(), ignoresErrors)
     return this.#changing(...this.#tables().map((table) => ({ type: verb, table })))
   }
 
@@ -188,16 +201,21 @@ class Parser {
     return { ...this.#changing({ type: 'CREATE', table }), startsTransaction, mayExist }
   }
 
-  #alterTable(table: TableName): Definition {
+  #alterTable(table: TableName, ignoresErrors: boolean): Definition {
+    this.#skipWait()
     const columns = new Set<string>()
     for (let at = this.#at; this.#tokens.get(at); at++) {
       const { name, depth } = this.#tokens.get(at) as Token
       const isPlacement = this.#tokens.get(at - 1)?.key === 'AFTER' && this.#isClauseEnd(at + 1)
       if (name !== undefined && depth === 0 && !isPlacement) columns.add(name.toLowerCase())
     }
-    const clauses = [...tokenize(this.#sql, this.#sqlMode)].slice(this.#at)
+    const clauses = withoutConditions([...tokenize(this.#sql, this.#sqlMode)].slice(this.#at))
     const added = addedColumns(this.#sql, clauses)
-    const alteration = alterationOf(clauses, [...added.keys()])
+    // MariaDB's ALTER IGNORE deletes the rows that violate a new key.
+    const alteration: Alteration = {
+      ...alterationOf(clauses, [...added.keys()]),
+      ...(ignoresErrors && { rows: 'replaced' }),
+    }
     const partner = this.#exchangedTable()
     let change: TableChange = { type: 'ALTER', table }
     while (this.#seek('RENAME')) {
@@ -226,14 +244,22 @@ class Parser {
     return table
   }
 
+  /** MariaDB's limit on the wait for a table's lock. */
+  #skipWait(): void {
+    if (this.#accept('WAIT')) this.#at++
+    else this.#accept('NOWAIT')
+  }
+
   #isClauseEnd(at: number): boolean {
     return (this.#tokens.get(at)?.key ?? ',') === ','
   }
 
   #rename(): Definition {
     const changes: TableChange[] = []
+    this.#skip('IF', 'EXISTS')
     do {
       const previous = this.#table()
+      this.#skipWait()
       this.#accept('TO')
       changes.push({ type: 'ALTER', table: this.#table(), previous })
     } while (this.#accept(','))

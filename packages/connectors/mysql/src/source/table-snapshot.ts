@@ -6,7 +6,7 @@ import {
   type SnapshotTable,
   widenRows,
 } from '@naru/relational'
-import type { Session } from '../connection.ts'
+import { noTimeout, type Session } from '../connection.ts'
 import { privilegeErrors } from '../errors.ts'
 import { streamRows } from '../query-stream.ts'
 import { type BinlogPosition, currentPosition } from './binlog-position.ts'
@@ -22,10 +22,10 @@ export async function takeSnapshot(context: SourceContext): Promise<Snapshot<unk
   const { config, clock } = context
   const reader = await openSession(context)
   const catalog = new Catalog(context, reader)
-  await reader.query(
-    "SET lock_wait_timeout = ?, net_write_timeout = 2147483, max_execution_time = 0, transaction_isolation = 'REPEATABLE-READ'",
-    [lockTimeoutOf(context)],
-  )
+  await reader.query(`SET lock_wait_timeout = ?, net_write_timeout = 2147483 ${noTimeout}`, [
+    lockTimeoutOf(context),
+  ])
+  await reader.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
   const { names, position } =
     config['snapshot.locking.mode'] === 'none'
       ? await beginWithoutLock(reader, catalog)

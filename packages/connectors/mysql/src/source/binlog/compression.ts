@@ -6,7 +6,10 @@ import { type BinlogEvent, decodeEvent, eventHeaderSize, eventSizeAt } from './e
 /** A larger transaction is streamed, so that memory does not grow with it. */
 const maxChunkSize = 1 << 20
 
-/** Replaces each compressed transaction with its events. Keeps empty batches. */
+/**
+ * Replaces each compressed transaction with its events, and adds the start of a transaction that
+ * MariaDB's GTID implies. Keeps empty batches.
+ */
 export async function* decompress(
   batches: AsyncIterable<BinlogEvent[]>,
 ): AsyncGenerator<BinlogEvent[]> {
@@ -16,6 +19,8 @@ export async function* decompress(
     for (const event of events) {
       if (event.kind !== 'compressed') {
         out.push(event)
+        if (event.kind === 'gtid' && event.opening)
+          out.push({ ...event.opening, header: event.header })
         continue
       }
       const splitter = new FrameSplitter(eventHeaderSize, eventSizeAt)

@@ -1,6 +1,7 @@
 /** Decodes the events of binlog format 4. Table maps and rows stay bytes until they are wanted. */
 import { crc32 } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
+import { mariaDbTypes, type Opening, readMariaDbGtid } from './mariadb-events.ts'
 
 export interface FilePosition {
   readonly file: string
@@ -58,7 +59,11 @@ export type BinlogEvent =
   | ({ readonly header: EventHeader } & (
       | { readonly kind: 'rotate'; readonly next: FilePosition }
       /** Starts every transaction. `gtid` is null if it is anonymous. */
-      | { readonly kind: 'gtid'; readonly gtid: string | null }
+      | {
+          readonly kind: 'gtid'
+          readonly gtid: string | null
+          readonly opening?: Opening | undefined
+        }
       | { readonly kind: 'begin' | 'commit' | 'rollback' | 'xaPrepare' | 'incident' }
       /** `name` is an XA transaction's id or a savepoint. */
       | { readonly kind: NamedControl; readonly name: string }
@@ -94,12 +99,14 @@ const types = {
 const v1RowsTypes: Readonly<Record<number, RowsEvent['op']>> = { 23: 'c', 24: 'u', 25: 'd' }
 /** Stop, the context of statements and loads, heartbeats and Group Replication's bookkeeping. */
 const irrelevantTypes = new Set([3, 5, 9, 11, 13, 14, 17, 27, 28, 29, 35, 36, 37, 41])
+irrelevantTypes.add(mariaDbTypes.annotateRows).add(mariaDbTypes.startEncryption)
 const ignorableFlag = 0x80
 
 /** Decodes the events of one stream, in order. */
 export class EventDecoder {
   #file = ''
   #checksumSize = 0
+  #lastEnd = 0
 
   /** Returns undefined for an event that does not matter to change capture. */
   decode(bytes: Buffer): BinlogEvent | undefined {
@@ -107,7 +114,13 @@ export class EventDecoder {
       this.#checksumSize = bytes.at(-5) === 1 ? 4 : 0
       return undefined
     }
-    const nextPos = bytes.readUInt32LE(13)
+    // From 11.4 on, MariaDB omits the positions of the events within a transaction.
+    const isInner =
+      bytes.readUInt32LE(13) === 0 &&
+      bytes[4] !== types.rotate &&
+      (bytes[4] ?? 0) < mariaDbTypes.checkpoint
+    const nextPos = isInner ? this.#lastEnd + bytes.length : bytes.readUInt32LE(13)
+    this.#lastEnd = nextPos
     const pos = nextPos - bytes.length
     const end = bytes.length - this.#checksumSize
     const content = bytes.subarray(0, end)
@@ -137,6 +150,12 @@ export function decodeEvent(
       return { kind: 'gtid', header, gtid: readTaggedGtid(reader) }
     case types.anonymousGtid:
       return { kind: 'gtid', header, gtid: null }
+    case mariaDbTypes.gtid:
+      return { kind: 'gtid', header, ...readMariaDbGtid(reader, serverId) }
+    // These lie between transactions, and an idle log may end with one.
+    case mariaDbTypes.checkpoint:
+    case mariaDbTypes.gtidList:
+      return nextPos > 0 ? { kind: 'rotate', header, next: { file, pos: nextPos } } : undefined
     case types.query:
       return readQuery(reader, header, 0)
     case types.executeLoadQuery:

@@ -163,6 +163,7 @@ const signedTypes = [...numericTypes, t.float, t.double, t.decimal]
 export function describeColumns(
   layout: readonly ColumnLayout[],
   metadata: Buffer,
+  isMariaDb = false,
 ): { columns: LoggedColumn[]; primaryKey: string[] } | undefined {
   const reader = new ByteReader(metadata)
   const nullable = reader.bytes(Math.ceil(layout.length / 8))
@@ -197,7 +198,7 @@ export function describeColumns(
   const unsigned = assign(signedTypes, (at) => ((signs?.[at >> 3] ?? 0) << (at & 7)) & 0x80)
   const collations = new Map([
     ...assignCollations(
-      [t.varchar, t.string, t.blob],
+      [t.varchar, t.string, t.blob, ...(isMariaDb ? [t.geometry] : [])],
       fieldIds.defaultCharset,
       fieldIds.columnCharsets,
     ),
