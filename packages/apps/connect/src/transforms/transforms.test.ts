@@ -306,6 +306,15 @@ describe('EventRouter', () => {
     expect(() => strict(event(schema, 'u', row))).toThrow('was updated')
   })
 
+  it('removes the version of the outbox table, and drops rows that are read again', () => {
+    const apply = stepOf(type)
+    const header = (key: string) => ({ key, schema: text, value: 'v2 2 0 0 public.outbox' })
+    const headers = [header('__naru.table'), header('trace')]
+    const routed = apply(event(schema, 'c', row), { headers })
+    expect(routed?.headers?.map(({ key }) => key)).toEqual(['trace', 'id'])
+    expect(apply(event(schema, 'r', row), { headers: [header('__naru.reread')] })).toBeNull()
+  })
+
   it('expands the payload within an envelope', () => {
     const apply = stepOf(type, {
       'table.expand.json.payload': 'true',

@@ -117,6 +117,9 @@ export const eventRouter = transformation(
       const added = headers.map(({ name, alias }) => ({ ...dataAt(row, [name]), key: alias }))
       const time =
         timestampColumn === '' ? dataAt(event, ['ts_ms']) : dataAt(row, [timestampColumn])
+      // A message outlives its row. With the table's version, a sink would delete the messages
+      // when the outbox is truncated, and omit those that a reload seems to replace.
+      const kept = record.headers?.filter(({ key }) => key !== '__naru.table') ?? []
       return {
         ...record,
         topic: topicOf(displayText(route)),
@@ -124,7 +127,7 @@ export const eventRouter = transformation(
         key: dataAt(row, [config['table.field.event.key']]),
         value: valueOfRow(row),
         timestamp: epochMsOf(time) ?? record.timestamp,
-        headers: [...(record.headers ?? []), ...added],
+        headers: [...kept, ...added],
       }
     }
   },
