@@ -13,3 +13,8 @@ it.each([
   const record = { topic: 't', value: nullData, headers: [header] } as unknown as SinkRecord
   expect(tableNameOf(format, record)).toBe(name)
 })
+
+it.each([`\${topic}`, `sales.\${topic}`])('%s cannot name the state table', (format) => {
+  const record = { topic: 'Naru.table.versions', value: nullData } as unknown as SinkRecord
+  expect(() => tableNameOf(format, record)).toThrow('is reserved')
+})

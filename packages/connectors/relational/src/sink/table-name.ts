@@ -3,6 +3,7 @@ import { DataError, type SinkRecord } from '@naru/connect-api'
 import type { Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
 import { tableVersionOf } from '../capture/table-version.ts'
+import { stateTableName } from './state-table.ts'
 
 const placeholder = /\$\{(?:topic|source\.(\w+))\}/g
 
@@ -25,13 +26,16 @@ export function tableNameOf(format: string, record: SinkRecord): string | undefi
     if (!isUnambiguous || /\$\{source\.(?!(schema|table)\})/.test(format)) return undefined
     source = { schema, table }
   }
-  return format.replace(placeholder, (text, field: string | undefined) => {
+  const name = format.replace(placeholder, (text, field: string | undefined) => {
     const part = field === undefined ? topic : fieldOf(source, field)
     if (typeof part === 'string' && part !== '') return part.replaceAll('.', '_')
     throw new DataError(`The record has no value for ${text} in table.name.format`, {
       hint: 'Only change events have a source. Do not flatten them.',
     })
   })
+  // A stored state has DDL, so whoever writes that table can run any SQL as the sink's user.
+  if (name.toLowerCase().split('.').at(-1) !== stateTableName) return name
+  throw new DataError(`The table name ${name} is reserved for the state of the sink`)
 }
 
 function fieldOf(struct: unknown, name: string): unknown {
