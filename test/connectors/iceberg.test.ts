@@ -308,7 +308,7 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
     region: string,
     tags: { type: 'array', items: string },
   }
-  const version = { table: 't', version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
+  const version = { server: 'p', table: 't', version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
   const model = new Map<number, Record<string, Value>>()
   /** A number deletes its row. A row that lacks `tags` has them as unchanged TOAST values. */
   async function change(...changes: (number | ({ id: number } & Record<string, Value>))[]) {

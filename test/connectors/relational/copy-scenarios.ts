@@ -21,7 +21,7 @@ function schemaOf(row: Struct): DataSchema {
 /** Returns a builder of a version's events. Their `row` gives the schema even if they have none. */
 function at(version: number, state: Partial<TableVersion> = {}, keyField = 'id') {
   const never = { cleared: 0, rewritten: 0, reloaded: 0 }
-  const headers = [tableVersionHeader({ table: 's.t', version, ...never, ...state })]
+  const headers = [tableVersionHeader({ server: 'p', table: 's.t', version, ...never, ...state })]
   return (op: 'c' | 'd' | 't', row: Struct): SinkInput => {
     const key = { [keyField]: row[keyField] ?? null }
     const fields = Object.entries({

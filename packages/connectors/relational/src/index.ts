@@ -49,9 +49,11 @@ export type { TableChange, TableShape } from './capture/table-state.ts'
 export {
   isObsolete,
   lacksRows,
+  sourceNameOf,
   type TableVersion,
   tableVersionHeader,
   tableVersionOf,
+  type Versions,
 } from './capture/table-version.ts'
 export type { TableUpdate, TableVersions } from './capture/table-versions.ts'
 export {

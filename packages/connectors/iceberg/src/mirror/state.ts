@@ -6,7 +6,13 @@
 import { ConnectError, DataError } from '@naru/connect-api'
 import { type DataSchema, parseJson, type SchemaAndValue } from '@naru/data'
 import { fromEnvelopeSchema, toEnvelopeSchema } from '@naru/data/internal'
-import { initialValueOf, isObsolete, type TableVersion, unknownValue } from '@naru/relational'
+import {
+  initialValueOf,
+  isObsolete,
+  sourceNameOf,
+  unknownValue,
+  type Versions,
+} from '@naru/relational'
 import type { Properties } from '../spec/metadata.ts'
 import type { RowEvent } from './events.ts'
 
@@ -18,8 +24,9 @@ export interface SourceColumn {
   readonly initial?: string | undefined
 }
 
-/** `table` is empty for a source without table versions, which its topic identifies. */
-export interface SourceState extends TableVersion {
+export interface SourceState extends Versions {
+  /** A result of `sourceNameOf`. The topic identifies a source without table versions. */
+  readonly table: string
   readonly topic: string
   /** The version that `columns` has, or -1. A tombstone raises the version, but has no columns. */
   readonly described: number
@@ -54,8 +61,9 @@ export function readState(properties: Properties, branch: string): MirrorState {
 export function sourceOf({ sources }: MirrorState, event: RowEvent): SourceState | undefined {
   const { topic, version } = event
   if (version === undefined) return sources.find((source) => source.topic === topic)
+  const name = sourceNameOf(version)
   return (
-    sources.find(({ table }) => table === version.table) ??
+    sources.find(({ table }) => table === name) ??
     sources.find((source) => source.table === '' && source.topic === topic)
   )
 }

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'
 import { isStruct, type SchemaAndValue } from '@naru/data'
-import { lacksRows } from '@naru/relational'
+import { lacksRows, sourceNameOf } from '@naru/relational'
 import { type Evolution, type EvolutionOptions, evolveSchema } from '../records/evolution.ts'
 import { currentSchema, headOf, type TableMetadata } from '../spec/metadata.ts'
 import { columnsOf, type Field, type Schema } from '../spec/schema.ts'
@@ -14,6 +14,7 @@ import {
   readState,
   type SourceState,
   sourceOf,
+  stateProperty,
   survives,
   unknownInitial,
   versionOf,
@@ -205,7 +206,7 @@ class Planner {
     const losesKey = this.#isResent && (hasOtherKey || changes?.removed.some(isKey))
     return {
       ...before,
-      table: header.table,
+      table: sourceNameOf(header),
       topic: header.version > before.version ? this.#event.topic : before.topic,
       version: Math.max(before.version, header.version),
       cleared: Math.max(before.cleared, header.cleared, losesKey ? header.reloaded : 0),
@@ -217,7 +218,14 @@ class Planner {
   /** Whether the rows of the table are those that a clear of the source has deleted. */
   #hasOlderRows(cleared: number): boolean {
     if (this.#others.length > 0) {
-      if (this.#known) this.#doubt('its rows are gone, but other tables have rows in the same copy')
+      if (this.#known || this.#event.op === 'truncate') {
+        const names = this.#others.map(({ table, topic }) => table || topic).join(', ')
+        const property = stateProperty(this.#options.branch)
+        this.#doubt(
+          `its rows are gone, but other tables have rows in the same copy (${names})`,
+          ` If the others no longer write, as after a change of topic.prefix, instead remove them from "sources" in the table property ${property}, and restart the task.`,
+        )
+      }
       return false
     }
     if (this.#known !== undefined || this.#event.op === 'truncate') return true
@@ -290,12 +298,12 @@ class Planner {
     })
   }
 
-  #doubt(reason: string): void {
+  #doubt(reason: string, alternative = ''): void {
     const version = this.#event.version?.version ?? this.#before.version
     if (Number(this.#table.properties[acceptedProperty]) >= version) return
     const source = this.#event.version?.table ?? this.#event.topic
     throw new ConnectError(`The table ${this.#options.name} cannot follow ${source}: ${reason}`, {
-      hint: `Set the table property ${acceptedProperty}=${version}, restart the task, and copy the rows again.`,
+      hint: `Set the table property ${acceptedProperty}=${version}, restart the task, and copy the rows again.${alternative}`,
     })
   }
 }

@@ -295,6 +295,30 @@ describe('table-wide changes', () => {
     await expectStop(harness, 'other tables have rows in the same copy')
   })
 
+  it.each([0, 1])(
+    'a truncation under another prefix, after %i rows, stops until the old one is removed',
+    async (count) => {
+      const harness = await filled(1)
+      if (count > 0)
+        harness.emit({ ...plain, version: { server: 'new', version: 1 } }, 'c', { id: 2 })
+      await harness.drain()
+      const origin = { ...plain, version: { server: 'new', version: 2, cleared: 2 } }
+      harness.emit(origin, 't')
+      harness.emit(origin, 'c', { id: 3 })
+      const { hint } = await expectStop(harness, 'in the same copy (p:public.t)')
+      const property = 'naru.mirror.main'
+      expect(hint).toContain(property)
+      const state = JSON.parse(harness.catalog.metadataOf('db.t').properties[property] as string)
+      const updates = { [property]: JSON.stringify({ ...state, sources: state.sources.slice(1) }) }
+      harness.catalog.apply('db.t', {
+        requirements: [],
+        updates: [{ action: 'set-properties', updates }],
+      })
+      await harness.drain()
+      expect(await harness.idsOf()).toEqual([3])
+    },
+  )
+
   it('a truncation without a version needs a single partition', async () => {
     const harness = await filled(1, {}, plain)
     harness.emit(plain, 'c', { id: 2 })

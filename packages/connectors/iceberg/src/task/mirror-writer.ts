@@ -211,7 +211,7 @@ export class MirrorWriter extends TableWriter {
   #kindOf(event: RowEvent): string {
     const { topic, version, op, keyNames } = event
     const age = version?.version ?? this.#view.shaper.ageOf(event)
-    return `${topic}\0${version?.table}\0${age}\0${op}\0${keyNames.join('\0')}`
+    return `${topic}\0${version?.server}\0${version?.table}\0${age}\0${op}\0${keyNames.join('\0')}`
   }
 
   #refreshView(): View {

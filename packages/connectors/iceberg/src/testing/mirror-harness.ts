@@ -55,7 +55,14 @@ export class MirrorHarness extends Harness {
     const text = { type: 'string' } as const
     const schema = structOf({ before: image, after: image, source: text, op: text })
     const headers: ConnectHeader[] = []
-    const zero = { table: 'public.t', version: 0, cleared: 0, rewritten: 0, reloaded: 0 }
+    const zero = {
+      server: 'p',
+      table: 'public.t',
+      version: 0,
+      cleared: 0,
+      rewritten: 0,
+      reloaded: 0,
+    }
     if (version !== undefined) headers.push(tableVersionHeader({ ...zero, ...version }))
     if (unknown.length > 0)
       headers.push({ key: '__naru.unavailable', schema: text, value: JSON.stringify(unknown) })

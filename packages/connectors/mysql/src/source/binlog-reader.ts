@@ -3,10 +3,10 @@ import {
   type EventSource,
   type LogCursor,
   type LogState,
-  type TableVersion,
   type TableVersions,
   type TransactionMetadata,
   tableVersionHeader,
+  type Versions,
 } from '@naru/relational'
 import type {
   BinlogEvent,
@@ -251,7 +251,10 @@ export class BinlogReader {
     for (const name of emptied) {
       // The event has no rows, so any version of the table can lend it a schema.
       const table = catalog.tableOf(name, await catalog.describe(name))
-      table.stamp(tableVersionHeader(this.#versions.stateOf(table.name) as TableVersion))
+      const state = this.#versions.stateOf(table.name) as Versions
+      table.stamp(
+        tableVersionHeader({ ...state, server: config['topic.prefix'], table: table.name }),
+      )
       table.change(this.#records, 't', null, null, this.#sourceOf(header, name))
     }
   }

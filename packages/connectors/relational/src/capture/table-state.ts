@@ -1,7 +1,7 @@
 /** Decides what a change of a table means for its version. See TABLE-VERSIONS.md. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Progress } from '../incremental/snapshot-queue.ts'
-import type { TableVersion } from './table-version.ts'
+import type { Versions } from './table-version.ts'
 
 export interface ShapeColumn {
   readonly name: string
@@ -34,7 +34,8 @@ export interface Due {
   readonly progress?: Progress | undefined
 }
 
-export interface TableState extends TableVersion {
+export interface TableState extends Versions {
+  readonly table: string
   /** Undefined until the table is first described. Only added columns have an `initial`. */
   readonly shape?: TableShape | undefined
   readonly due?: Due | undefined

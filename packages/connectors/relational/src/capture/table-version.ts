@@ -1,10 +1,8 @@
 /** Orders table-wide changes among events that are ordered only by key. See TABLE-VERSIONS.md. */
 import { type ConnectHeader, DataError } from '@naru/connect-api'
 
-/** The state of a source table at one of its events. Each number is a version, or 0 for never. */
-export interface TableVersion {
-  /** The qualified name in the source, which routing does not change. */
-  readonly table: string
+/** Each number is a version, or 0 for never. */
+export interface Versions {
   /** Rises with each table-wide change. It is at least the time of that, in epoch milliseconds. */
   readonly version: number
   /** The last version at which all earlier rows ceased to exist, as in a truncation. */
@@ -15,12 +13,26 @@ export interface TableVersion {
   readonly reloaded: number
 }
 
-const headerKey = '__naru.table'
+/** The state of a source table at one of its events. Routing changes neither of its names. */
+export interface TableVersion extends Versions {
+  /** The source's `topic.prefix`. */
+  readonly server: string
+  /** The qualified name in that server. */
+  readonly table: string
+}
 
-/** The value is `vVERSION CLEARED REWRITTEN RELOADED TABLE`, which no converter takes for JSON. */
+/** Identifies a source table in a sink, as `PREFIX:TABLE`. Empty for a record without a version. */
+export function sourceNameOf(version: TableVersion | undefined): string {
+  return version === undefined ? '' : `${version.server}:${version.table}`
+}
+
+const headerKey = '__naru.table'
+const headerPattern = /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15}) ([\w.-]+) (.+)$/s
+
+/** The value is `vVERSION CLEARED REWRITTEN RELOADED PREFIX TABLE`, which is never valid JSON. */
 export function tableVersionHeader(state: TableVersion): ConnectHeader {
-  const { version, cleared, rewritten, reloaded, table } = state
-  const value = `v${version} ${cleared} ${rewritten} ${reloaded} ${table}`
+  const { version, cleared, rewritten, reloaded, server, table } = state
+  const value = `v${version} ${cleared} ${rewritten} ${reloaded} ${server} ${table}`
   return { key: headerKey, schema: { type: 'string' }, value }
 }
 
@@ -33,12 +45,13 @@ export function tableVersionOf(
 ): TableVersion | undefined {
   const header = headers?.findLast(({ key }) => key === headerKey)
   if (header === undefined) return undefined
-  const match = /^v(\d{1,15}) (\d{1,15}) (\d{1,15}) (\d{1,15}) (.+)$/s.exec(String(header.value))
+  const match = headerPattern.exec(String(header.value))
   if (match === null) {
-    throw new DataError(`The header ${headerKey} must have four versions and a table name`)
+    throw new DataError(`The header ${headerKey} must have four versions, a prefix and a table`)
   }
-  const [, version, cleared, rewritten, reloaded, table = ''] = match
+  const [, version, cleared, rewritten, reloaded, server = '', table = ''] = match
   return {
+    server,
     table,
     version: Number(version),
     cleared: Number(cleared),
@@ -48,7 +61,7 @@ export function tableVersionOf(
 }
 
 /** Whether the events of this version cannot make a copy that has earlier rows equal the table. */
-export function lacksRows({ cleared, rewritten, reloaded }: TableVersion): boolean {
+export function lacksRows({ cleared, rewritten, reloaded }: Versions): boolean {
   return rewritten > Math.max(cleared, reloaded)
 }
 
@@ -56,10 +69,6 @@ export function lacksRows({ cleared, rewritten, reloaded }: TableVersion): boole
  * Whether a copy that has reached `copy` must omit an event, which another partition has overtaken.
  * A reload replaces earlier writes, but not earlier deletes: it does not name the missing rows.
  */
-export function isObsolete(
-  event: TableVersion,
-  op: 'write' | 'delete',
-  copy: TableVersion,
-): boolean {
+export function isObsolete(event: Versions, op: 'write' | 'delete', copy: Versions): boolean {
   return event.version < Math.max(copy.cleared, op === 'write' ? copy.reloaded : 0)
 }

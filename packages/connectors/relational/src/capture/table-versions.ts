@@ -136,7 +136,8 @@ export class TableVersions {
 
   #put(state: TableState, facts: unknown): void {
     const old = this.#entries.get(state.table)
-    const header = old?.state.version === state.version ? old.header : tableVersionHeader(state)
+    const server = this.#context.config['topic.prefix']
+    const header = old?.state.version === state.version ? old.header : tableVersionHeader({ ...state, server })
     this.#entries.set(state.table, { state, facts, header })
     if (state.due === undefined) this.#due.delete(state.table)
     else this.#due.add(state.table)

@@ -1,6 +1,6 @@
 /** Gives a copy the columns and the primary key of a transition. */
 import { ConnectError, RetriableError } from '@naru/connect-api'
-import { columnOf, rebuildHint, type Transition } from './copy-state.ts'
+import { columnOf, rebuildHint, retireHint, type Transition } from './copy-state.ts'
 import type { RowChange } from './row-change.ts'
 import type { Policy } from './sink-config.ts'
 import {
@@ -114,7 +114,7 @@ function obstacleTo(alteration: Alteration, table: Table, step: Transition, poli
   }
   if (!policy.evolves) return `${yourself}, or set auto.evolve=true.`
   if (step.isShared && (alteration.retyped.length > 0 || alteration.key !== undefined)) {
-    return `Other source tables or topics write to it too. ${yourself}.`
+    return `Other source tables or topics write to it too. ${yourself}. ${retireHint}`
   }
   if (alteration.key === undefined || step.oldKey === undefined) return undefined
   if (!step.oldKey.isEmpty) return `Its rows have the old key. ${rebuildHint}`

@@ -11,7 +11,14 @@ type Type = 'int32' | 'string'
 type Event = RowChange & Origin
 
 const mirror: Policy = { mirrors: true, truncates: true, creates: true, evolves: true }
-const initial: TableVersion = { table: 's.t', version: 1, cleared: 0, rewritten: 0, reloaded: 0 }
+const initial: TableVersion = {
+  server: 'p',
+  table: 's.t',
+  version: 1,
+  cleared: 0,
+  rewritten: 0,
+  reloaded: 0,
+}
 
 /** A table and its events. Key columns hold the row's id, and an added column starts as null. */
 class Source {
@@ -201,6 +208,7 @@ describe('a copy', () => {
 
   it.each([
     ['source table', write(1, { table: 's.other' })],
+    ['server', write(1, { server: 'other' })],
     ['topic', write(1, {}, { originalTopic: 'other' })],
     ['topic without versions', write(1, undefined, { originalTopic: 'other' })],
   ])('does not clear the rows or drop the columns of another %s', (_, other) => {
@@ -208,6 +216,21 @@ describe('a copy', () => {
     expect(copy.columns.has('a')).toBe(true)
     expect(() => copy.put(write(4, { version: 3, cleared: 3 }))).toThrow('also has the rows of')
     expect(() => copy.put(write(4, undefined, truncation))).toThrow('also has the rows of')
+  })
+
+  it('accepts the records of another server after a truncation', () => {
+    const copy = new Copy().put(write(1, { version: 9, cleared: 9 }), write(2, { server: 'b' }))
+    expect(idsOf(copy)).toEqual([1, 2])
+  })
+
+  it('follows a source under a new prefix once the state of the old one is deleted', () => {
+    const step = (states: CopyState[], event: Event) =>
+      transition(states, event, event, { policy: mirror, hasRows: true })
+    const old = step([], write(1, {})).state
+    const current = step([old], write(1, { server: 'new' })).state
+    const event = write(0, { server: 'new', version: 2, cleared: 2 }, truncation)
+    expect(() => step([old, current], event)).toThrow('the rows of p:s.t in topic')
+    expect(step([current], event).clears).toBe(true)
   })
 
   it('clears rows of unknown age only at the truncation itself', () => {

@@ -1,7 +1,7 @@
 /** Decides what the table version of a record means for a copy. See TABLE-VERSIONS.md. */
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
-import { isObsolete, lacksRows, type TableVersion } from '../capture/table-version.ts'
+import { isObsolete, lacksRows, sourceNameOf, type Versions } from '../capture/table-version.ts'
 import type { RecordField, RowChange } from './row-change.ts'
 import type { Policy } from './sink-config.ts'
 import { type SqlType, sqlType } from './sql-values.ts'
@@ -19,10 +19,12 @@ interface Fields {
 }
 
 /**
- * What a table has applied from one source table through one topic. `table` is empty for the
- * records without a version. The key has a version of its own, because a tombstone has no columns.
+ * What a table has applied from one source table through one topic. The key has a version of its
+ * own, because a tombstone has no columns.
  */
-export interface CopyState extends TableVersion {
+export interface CopyState extends Versions {
+  /** A result of `sourceNameOf`. */
+  readonly table: string
   readonly topic: string
   readonly key: Fields
   readonly columns: Fields
@@ -46,10 +48,13 @@ export interface Transition {
 export const rebuildHint =
   "To copy the table again, stop the sink, drop the table, reset the sink's offsets and resume it."
 
+export const retireHint =
+  'If the others no longer write, as after a change of topic.prefix, delete their rows from naru_table_versions, and restart the task.'
+
 const unseen: Fields = { version: -1, fields: [] }
 
 function stateOf(states: readonly CopyState[], origin: Origin, { version }: RowChange) {
-  const table = version?.table ?? ''
+  const table = sourceNameOf(version)
   return states.find((state) => state.topic === origin.originalTopic && state.table === table)
 }
 
@@ -142,13 +147,13 @@ export function transition(
   { policy, hasRows }: { readonly policy: Policy; readonly hasRows: boolean },
 ): Transition {
   const zero = {
-    table: change.version?.table ?? '',
+    table: sourceNameOf(change.version),
     version: 0,
     cleared: 0,
     rewritten: 0,
     reloaded: 0,
   }
-  const event = change.version ?? zero
+  const event = { ...(change.version ?? zero), table: zero.table }
   const stored = stateOf(states, origin, change)
   const old = stored ?? { ...zero, topic: origin.originalTopic, key: unseen, columns: unseen }
   const others = othersOf(states, origin.originalTopic, event.table)
@@ -246,12 +251,12 @@ function requireSoleWriter(others: readonly CopyState[], source: string): void {
   throw new ConnectError(
     `${source} was truncated or replaced, but the copy also has the rows of ${writers.join(', ')}`,
     {
-      hint: 'Delete its old rows yourself and set truncate.enabled=false, or give each source table its own copy. If the others no longer write, delete their rows from naru_table_versions.',
+      hint: `Delete its old rows yourself and set truncate.enabled=false, or give each source table its own copy. ${retireHint}`,
     },
   )
 }
 
-function notReloaded({ table }: TableVersion): ConnectError {
+function notReloaded({ table }: Pick<CopyState, 'table'>): ConnectError {
   return new ConnectError(
     `DDL changed the rows of ${table}, and the source did not read them again`,
     {

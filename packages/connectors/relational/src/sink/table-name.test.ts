@@ -9,7 +9,14 @@ it.each([
   ['sales.orders', `\${source.db}_\${source.table}`, undefined],
   ['sales.eu.orders', `\${source.table}`, undefined],
 ])('a tombstone of %s fills %s as %s', (table, format, name) => {
-  const header = tableVersionHeader({ table, version: 1, cleared: 0, rewritten: 0, reloaded: 0 })
+  const header = tableVersionHeader({
+    server: 'eu.shop',
+    table,
+    version: 1,
+    cleared: 0,
+    rewritten: 0,
+    reloaded: 0,
+  })
   const record = { topic: 't', value: nullData, headers: [header] } as unknown as SinkRecord
   expect(tableNameOf(format, record)).toBe(name)
 })
