@@ -43,6 +43,7 @@ export { type InitialValue, initialValueOf, unknownValue } from './capture/initi
 export { LogCursor } from './capture/log-cursor.ts'
 export { adjustName } from './capture/names.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
+export { isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
 export type { SnapshotTable } from './capture/snapshot-events.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'

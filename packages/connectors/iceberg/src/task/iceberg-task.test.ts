@@ -149,6 +149,17 @@ describe('schemas', () => {
     expect((await harness.catalog.rowsOf('db.t'))[0]).toMatchObject({ f: 0.1, s: null })
   })
 
+  it('are not appended again when a source repeats them', async () => {
+    const harness = new Harness()
+    for (const [id, value] of ['repeat', 'refill', 'new'].entries()) {
+      const headers = [{ key: '__naru.reread', schema: null, value }]
+      harness.send({ value: { schema: null, value: { id } }, headers })
+    }
+    await (await harness.start()).poll()
+    expect(await harness.idsOf()).toEqual([2])
+    expect(harness.dropped).toHaveLength(2)
+  })
+
   it('reject a field without a column, until another writer adds one', async () => {
     const harness = new Harness()
     harness.produce([{ id: 1 }, { id: 2, note: 'x' }, { id: 3, note: null }, null, 'text'])

@@ -9,6 +9,7 @@ import {
   sleep,
   type TopicPartition,
 } from '@naru/connect-api'
+import { isRepeat } from '@naru/relational'
 import { expireSnapshots } from '../commit/expiry.ts'
 import type { SourcePartition } from '../commit/offsets.ts'
 import type { TableContext } from '../commit/table.ts'
@@ -170,8 +171,11 @@ export class IcebergTask implements SinkTask {
   /** A record that does not fit one of its tables is written to none. */
   async #write(record: SinkRecord, source: Assignment, batch: unknown): Promise<void> {
     const { value: data, offset } = record
-    if (data.value === null && !isMirror(this.#context.config))
-      return this.#context.reportDropped(record, 'it is a tombstone')
+    if (!isMirror(this.#context.config)) {
+      if (data.value === null) return this.#context.reportDropped(record, 'it is a tombstone')
+      if (isRepeat(record.headers, { truncates: false }))
+        return this.#context.reportDropped(record, 'it repeats an earlier row')
+    }
     const writes: [TableWriter, PreparedWrite][] = []
     try {
       const names = this.#route(data.value)

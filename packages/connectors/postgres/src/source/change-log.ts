@@ -235,7 +235,7 @@ export class ChangeReader {
     this.#reselected = { messages, rows: found }
     if (found !== undefined) return
     // A reload brings the rows that the events will lack.
-    this.#log.versions.update(description.table.name, { rows: 'added' })
+    this.#log.versions.update(description.table.name, { rows: 'incomplete' })
     this.#log.versions.stamp(description.table)
   }
 

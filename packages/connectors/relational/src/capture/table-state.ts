@@ -1,6 +1,7 @@
 /** Decides what a change of a table means for its version. See TABLE-VERSIONS.md. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Progress } from '../incremental/snapshot-queue.ts'
+import type { Reread } from './reread.ts'
 import type { Versions } from './table-version.ts'
 
 export interface ShapeColumn {
@@ -31,6 +32,8 @@ export interface Due {
   readonly rows: 'all' | 'one'
   /** Whether a truncate event precedes the rows. */
   readonly truncates?: boolean
+  /** Default: `repeat`. */
+  readonly reread?: Reread
   readonly progress?: Progress | undefined
 }
 
@@ -49,10 +52,11 @@ export interface TableChange {
    * - `truncated`: none is left, and the log reader sends the truncate event.
    * - `recreated`: likewise, and the next shape has nothing to do with the last.
    * - `removed`, `added`: some rows, as those of a partition.
+   * - `incomplete`: they have events, but those lack values.
    * - `replaced`: nothing is known about them.
    * - `dropped`: the table is gone, and its copy stays.
    */
-  readonly rows?: 'truncated' | 'recreated' | 'removed' | 'added' | 'replaced' | 'dropped'
+  readonly rows?: 'truncated' | 'recreated' | 'removed' | 'added' | 'incomplete' | 'replaced' | 'dropped'
   /** The columns whose values may have changed. */
   readonly rewritten?: readonly string[]
 }
@@ -95,6 +99,7 @@ export function nextState(
   const needsReload =
     isReplaced ||
     rows === 'added' ||
+    rows === 'incomplete' ||
     difference === 'values' ||
     rewritten.length > 0 ||
     (old.due?.rows === 'all' && !canReload)
@@ -102,7 +107,12 @@ export function nextState(
     const clears = isReplaced && mayClear && previous !== undefined
     const truncates = clears || old.due?.truncates === true
     const cleared = clears ? version : old.cleared
-    const due = { version, rows: 'all', truncates } as const
+    // An unfinished reload still owes its rows.
+    const owed = old.due?.reread
+    const isNew =
+      previous === undefined || owed === 'new' || rows === 'added' || rows === 'replaced' || rows === 'recreated'
+    const reread = isNew ? 'new' : clears ? 'refill' : owed
+    const due: Due = { version, rows: 'all', truncates, ...(reread && { reread }) }
     return { ...state, version, cleared, rewritten: version, reloaded: version, due }
   }
   if (previous === undefined) return { ...state, version }

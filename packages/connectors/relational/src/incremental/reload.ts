@@ -1,12 +1,10 @@
 import { ConnectError, type ConnectRecord, RetriableError } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'
+import { rereadHeader } from '../capture/reread.ts'
 import type { Due } from '../capture/table-state.ts'
 import type { TableVersions } from '../capture/table-versions.ts'
 import type { ChunkTable } from './chunk-session.ts'
 import { type Progress, type QueuedTable, remainingSteps, type Step } from './snapshot-queue.ts'
-
-/** Lets a consumer such as an outbox router tell these rows from those of a signal. */
-const rereadHeader = { key: '__naru.reread', schema: { type: 'string' }, value: 'true' } as const
 
 /** DDL between the listing of a table and the reading of a chunk fails only one attempt. */
 const maxAttempts = 5
@@ -53,7 +51,7 @@ export class Reload {
   }
 
   mark(records: readonly ConnectRecord[]): ConnectRecord[] {
-    const headers = [...(records[0]?.headers ?? []), rereadHeader]
+    const headers = [...(records[0]?.headers ?? []), rereadHeader(this.#due.reread ?? 'repeat')]
     return records.map((record) => ({ ...record, headers }))
   }
 

@@ -1,6 +1,7 @@
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { DataSchema, SchemaAndValue, Value } from '@naru/data'
 import { countUnitOf } from '@naru/data/internal'
+import { isRepeat } from '../capture/reread.ts'
 import { type TableVersion, tableVersionOf } from '../capture/table-version.ts'
 import { isPlaceholder, unavailableFields } from '../capture/unavailable.ts'
 import { keyModeOf, policyOf, type SinkConfig } from './sink-config.ts'
@@ -52,6 +53,8 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
     return { op, key: [], cells: [], fields: undefined, version, isCaptured }
   }
   if (op === 'delete' && !config['delete.enabled']) return 'delete.enabled is false'
+  const appends = config['insert.mode'] === 'insert' || keyModeOf(config) === 'kafka'
+  if (appends && isRepeat(record.headers, policyOf(config))) return 'it repeats an earlier row'
   const values = op === 'delete' ? [] : fieldsOf(row)
   if (values === undefined) throw new DataError('The record value must be a struct or an object')
   const unknown = unknownFields(record)

@@ -1,0 +1,45 @@
+import type { ConnectRecord, SourcePosition } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
+import { expect, it } from 'vitest'
+import { Reload } from '../incremental/reload.ts'
+import { type CaptureContext, captureKeys } from './capture-config.ts'
+import { CapturedTable, type Column } from './captured-table.ts'
+import { primitiveTypes } from './column-types.ts'
+import type { TableChange } from './table-state.ts'
+import { TableVersions } from './table-versions.ts'
+
+const id = { name: 'id', type: primitiveTypes.int32, optional: false }
+const n = { name: 'n', type: primitiveTypes.int32, optional: true }
+
+async function start(raw: Record<string, string> = {}, stored?: SourcePosition) {
+  const context = {
+    config: parseConfig(captureKeys, { 'topic.prefix': 'p', ...raw }).config,
+    clock: { now: () => 0 },
+    logger: { info() {}, warn() {} },
+    offset: async () => stored,
+  } as unknown as CaptureContext
+  const versions = new TableVersions(context)
+  await versions.load('s.t')
+  const adopt = (...columns: Column<string>[]) => {
+    const sourceSchema = { type: 'struct', fields: [] } as const
+    const table = new CapturedTable(context, { name: 's.t', columns, primaryKey: ['id'], sourceSchema })
+    versions.adopt(table)
+    return table
+  }
+  return { context, versions, adopt }
+}
+
+it.each<[TableChange[], string]>([
+  [[{ rewritten: ['n'] }], 'repeat'],
+  [[{ rows: 'incomplete' }], 'repeat'],
+  [[{ rewritten: ['id'] }], 'refill'],
+  [[{ rows: 'removed' }, { rewritten: ['n'] }], 'refill'],
+  [[{ rows: 'added' }], 'new'],
+  [[{ rows: 'replaced' }, { rows: 'removed' }], 'new'],
+])('the reload after %j is marked as %s', async (changes, value) => {
+  const { context, versions, adopt } = await start()
+  adopt(id, n)
+  for (const change of changes) versions.update('s.t', change)
+  const [record] = new Reload(context, versions, versions.due!).mark([{} as ConnectRecord])
+  expect(record?.headers).toMatchObject([{ key: '__naru.reread', value }])
+})
