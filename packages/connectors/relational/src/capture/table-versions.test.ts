@@ -43,3 +43,13 @@ it.each<[TableChange[], string]>([
   const [record] = new Reload(context, versions, versions.due!).mark([{} as ConnectRecord])
   expect(record?.headers).toMatchObject([{ key: '__naru.reread', value }])
 })
+
+it('reads no row of a table that has a snapshot query', async () => {
+  const key = 'snapshot.select.statement.overrides'
+  const { versions, adopt } = await start({ [key]: 's.t', [`${key}.s.t`]: 'SELECT id FROM s.t' })
+  const { shape } = adopt(id)
+  adopt(id, n)
+  expect(versions.stateOf('s.t')).toMatchObject({ rewritten: 2, reloaded: 0, due: undefined })
+  versions.update('s.t', { shape })
+  expect(versions.stateOf('s.t')).toMatchObject({ version: 3, due: undefined })
+})

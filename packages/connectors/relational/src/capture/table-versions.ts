@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConnectHeader, SourceOffset, SourcePosition } from '@naru/connect-api'
 import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
+import { overrideOf } from './select-overrides.ts'
 import {
   compareShapes,
   type Due,
@@ -79,7 +80,8 @@ export class TableVersions {
     const state = nextState(name, previous, change, {
       nowMs: clock.now(),
       mayClear: !config['skipped.operations'].includes('t'),
-      mayReload: takesSnapshots(config),
+      // A reload would publish the rows and columns that a snapshot query withholds.
+      mayReload: takesSnapshots(config) && overrideOf(config, name) === undefined,
     })
     const stored = previous && formatState(previous, this.factsOf(name))
     if (isDeepStrictEqual(formatState(state, facts), stored)) return
@@ -137,7 +139,8 @@ export class TableVersions {
   #put(state: TableState, facts: unknown): void {
     const old = this.#entries.get(state.table)
     const server = this.#context.config['topic.prefix']
-    const header = old?.state.version === state.version ? old.header : tableVersionHeader({ ...state, server })
+    const header =
+      old?.state.version === state.version ? old.header : tableVersionHeader({ ...state, server })
     this.#entries.set(state.table, { state, facts, header })
     if (state.due === undefined) this.#due.delete(state.table)
     else this.#due.add(state.table)
