@@ -25,6 +25,7 @@ import {
   unknownValue,
   withInitialValue,
 } from './initial-value.ts'
+import { formatKeyTraits, KeySchema, keepsNull } from './key-schema.ts'
 import { adjustName } from './names.ts'
 import type { ShapeColumn, TableShape } from './table-state.ts'
 import { unavailableHeader } from './unavailable.ts'
@@ -83,7 +84,8 @@ export class CapturedTable<Raw> {
   readonly #keyColumns: readonly MappedColumn<Raw>[]
   readonly #valueColumns: readonly MappedColumn<Raw>[]
   readonly #skipped: readonly string[]
-  #schemas: { key: DataSchema; value: DataSchema }
+  #keySchema: KeySchema
+  #valueSchema: DataSchema
   /** The headers that every record has. */
   #common: readonly ConnectHeader[] = []
   #now = { ms: 0, ts_ms: 0n, ts_us: 0n, ts_ns: 0n }
@@ -122,9 +124,12 @@ export class CapturedTable<Raw> {
       if (definition.identity?.includes(name) !== false) continue
       logger.warn('key-outside-replica-identity', { table: definition.name, column: name })
     }
-    this.#schemas = this.#buildSchemas()
+    this.#keySchema = this.#buildKeySchema([])
+    this.#valueSchema = this.#buildValueSchema()
     this.shape = {
-      columns: columns.filter(({ name }) => this.includes(name)).map(shapeOf),
+      columns: columns
+        .filter(({ name }) => this.includes(name))
+        .map((column) => shapeOf(column, this.#keyColumns.includes(column))),
       key: definition.isKeyLocal ? undefined : this.#keyColumns.map(({ name }) => name),
       primaryKey: definition.primaryKey,
       omitted: definition.columns.map(({ name }) => name).filter((name) => !this.includes(name)),
@@ -141,7 +146,7 @@ export class CapturedTable<Raw> {
     return this.#common[0]
   }
 
-  /** Sets the table version, and the initial values that were known when columns were added. */
+  /** Sets the table version, and what was known when columns were added or joined the key. */
   stamp(header: ConnectHeader, columns: readonly ShapeColumn[] = []): void {
     if (header === this.header) return
     this.#common = [header]
@@ -150,7 +155,8 @@ export class CapturedTable<Raw> {
       if (!column) continue
       column.schema = withInitialValue(column.schema, parseInitialValue(column.schema, initial))
     }
-    this.#schemas = this.#buildSchemas()
+    this.#keySchema = this.#buildKeySchema(columns)
+    this.#valueSchema = this.#buildValueSchema()
   }
 
   get primaryKey(): readonly string[] {
@@ -255,7 +261,7 @@ export class CapturedTable<Raw> {
     }
     const { ts_ms, ts_us, ts_ns } = this.#now
     const value = { before, after, source, transaction: null, op, ts_ms, ts_us, ts_ns }
-    return { topic: this.#topic, key, value: { schema: this.#schemas.value, value }, headers }
+    return { topic: this.#topic, key, value: { schema: this.#valueSchema, value }, headers }
   }
 
   #headers(row: Row<Raw> | null, link?: ConnectHeader): readonly ConnectHeader[] {
@@ -281,9 +287,8 @@ export class CapturedTable<Raw> {
         hint: 'Log whole rows (REPLICA IDENTITY FULL), or correct message.key.columns.',
       })
     }
-    // A null changes the schemas, so the value comes first.
     const value = this.#struct(this.#keyColumns, row)
-    return { schema: this.#schemas.key, value }
+    return { schema: this.#keySchema.of(value), value }
   }
 
   #struct(columns: readonly MappedColumn<Raw>[], row: Row<Raw>, isAfter = false): Struct {
@@ -315,32 +320,42 @@ export class CapturedTable<Raw> {
   #allowNull(column: MappedColumn<Raw>): void {
     const schema = { ...column.type.schema, optional: true }
     column.schema = withInitialValue(schema, initialValueOf(column.schema))
-    this.#schemas = this.#buildSchemas()
+    this.#valueSchema = this.#buildValueSchema()
   }
 
-  #buildSchemas(): { key: DataSchema; value: DataSchema } {
+  get #schemaName(): string {
     const mode = this.#context.config['schema.name.adjustment.mode']
-    const name = this.#topic.replace(/[^.]+/g, (part) => adjustName(part, mode))
-    const fields = this.#valueColumns.map(({ field, schema }) => ({ name: field, schema }))
-    // A key's schema is part of the bytes that select its partition, so it has no initial values.
-    const keyFields = this.#keyColumns.map(({ field, schema, type }) => ({
-      name: field,
-      schema: { ...schema, parameters: type.schema.parameters },
+    return this.#topic.replace(/[^.]+/g, (part) => adjustName(part, mode))
+  }
+
+  #buildKeySchema(stored: readonly ShapeColumn[]): KeySchema {
+    const fields = this.#keyColumns.map((column) => ({
+      name: column.field,
+      schema: keySchemaOf(column),
+      traits: stored.find(({ name }) => name === column.name)?.keyTraits,
     }))
-    return {
-      key: { type: 'struct', name: `${name}.Key`, fields: keyFields },
-      value: envelopeSchema(name, fields, this.#definition.sourceSchema),
-    }
+    return new KeySchema(`${this.#schemaName}.Key`, fields)
+  }
+
+  #buildValueSchema(): DataSchema {
+    const fields = this.#valueColumns.map(({ field, schema }) => ({ name: field, schema }))
+    return envelopeSchema(this.#schemaName, fields, this.#definition.sourceSchema)
   }
 }
 
-function shapeOf<Raw>(column: MappedColumn<Raw>): ShapeColumn {
+/** Unlike `column.schema`, it depends neither on initial values nor on the rows so far. */
+function keySchemaOf<Raw>(column: MappedColumn<Raw>): DataSchema {
+  return { ...column.type.schema, optional: column.optional, default: column.default }
+}
+
+function shapeOf<Raw>(column: MappedColumn<Raw>, isKey: boolean): ShapeColumn {
   const { name, field, initial, type } = column
   const isKnown = initial !== undefined && initial !== unknownValue && !column.isInitialGuessed
   return {
     name,
     type: typeText(type.schema) + (field === name ? '' : ` as ${field}`),
     initial: isKnown ? formatInitialValue(type.schema, initial) : undefined,
+    keyTraits: isKey ? formatKeyTraits(keySchemaOf(column)) : undefined,
   }
 }
 
@@ -349,10 +364,6 @@ function typeText(schema: DataSchema): string {
   if (schema.type === 'array') return `${typeText(schema.items)}[]`
   if (schema.type === 'decimal') return `decimal${schema.precision ?? ''},${schema.scale}`
   return schema.name ?? schema.type
-}
-
-function keepsNull(schema: DataSchema): boolean {
-  return schema.optional === true && (schema.default ?? null) === null
 }
 
 function requireDistinctFields<Raw>(table: string, columns: readonly MappedColumn<Raw>[]): void {

@@ -10,6 +10,8 @@ export interface ShapeColumn {
   readonly type: string
   /** The value of the rows that are older than the column, as JSON. Undefined if it is unknown. */
   readonly initial?: string | undefined
+  /** The rest of a key column's schema (`key-schema.ts`). A stored shape keeps the first. */
+  readonly keyTraits?: string | undefined
 }
 
 /** What the events of a table consist of. */
@@ -56,7 +58,14 @@ export interface TableChange {
    * - `replaced`: nothing is known about them.
    * - `dropped`: the table is gone, and its copy stays.
    */
-  readonly rows?: 'truncated' | 'recreated' | 'removed' | 'added' | 'incomplete' | 'replaced' | 'dropped'
+  readonly rows?:
+    | 'truncated'
+    | 'recreated'
+    | 'removed'
+    | 'added'
+    | 'incomplete'
+    | 'replaced'
+    | 'dropped'
   /** The columns whose values may have changed. */
   readonly rewritten?: readonly string[]
 }
@@ -110,7 +119,11 @@ export function nextState(
     // An unfinished reload still owes its rows.
     const owed = old.due?.reread
     const isNew =
-      previous === undefined || owed === 'new' || rows === 'added' || rows === 'replaced' || rows === 'recreated'
+      previous === undefined ||
+      owed === 'new' ||
+      rows === 'added' ||
+      rows === 'replaced' ||
+      rows === 'recreated'
     const reread = isNew ? 'new' : clears ? 'refill' : owed
     const due: Due = { version, rows: 'all', truncates, ...(reread && { reread }) }
     return { ...state, version, cleared, rewritten: version, reloaded: version, due }
@@ -156,10 +169,15 @@ function holds(type: string, narrower: string): boolean {
 
 /** Keeps what an added column started with, which the catalog forgets and a sink may need late. */
 function mergeShapes(before: TableShape | undefined, after: TableShape): TableShape {
-  const columns = after.columns.map(({ name, type, initial }) => {
+  const columns = after.columns.map(({ name, type, initial, keyTraits }) => {
     const old = before?.columns.find((column) => column.name === name)
-    if (old === undefined) return { name, type, initial: before && initial }
-    return { name, type, initial: holds(type, old.type) ? old.initial : undefined }
+    if (old === undefined) return { name, type, initial: before && initial, keyTraits }
+    return {
+      name,
+      type,
+      initial: holds(type, old.type) ? old.initial : undefined,
+      keyTraits: (type === old.type ? old.keyTraits : undefined) ?? keyTraits,
+    }
   })
   const names = before?.columns.map(({ name }) => name) ?? []
   const omitted = new Set([...(before?.omitted ?? []), ...names, ...after.omitted])

@@ -1,10 +1,11 @@
 import type { ConnectRecord, SourcePosition } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
+import { jsonConverter } from '@naru/data'
 import { expect, it } from 'vitest'
 import { Reload } from '../incremental/reload.ts'
 import { type CaptureContext, captureKeys } from './capture-config.ts'
 import { CapturedTable, type Column } from './captured-table.ts'
-import { primitiveTypes } from './column-types.ts'
+import { enumType, primitiveTypes } from './column-types.ts'
 import type { TableChange } from './table-state.ts'
 import { TableVersions } from './table-versions.ts'
 
@@ -22,7 +23,12 @@ async function start(raw: Record<string, string> = {}, stored?: SourcePosition) 
   await versions.load('s.t')
   const adopt = (...columns: Column<string>[]) => {
     const sourceSchema = { type: 'struct', fields: [] } as const
-    const table = new CapturedTable(context, { name: 's.t', columns, primaryKey: ['id'], sourceSchema })
+    const table = new CapturedTable(context, {
+      name: 's.t',
+      columns,
+      primaryKey: ['id'],
+      sourceSchema,
+    })
     versions.adopt(table)
     return table
   }
@@ -52,4 +58,33 @@ it('reads no row of a table that has a snapshot query', async () => {
   expect(versions.stateOf('s.t')).toMatchObject({ rewritten: 2, reloaded: 0, due: undefined })
   versions.update('s.t', { shape })
   expect(versions.stateOf('s.t')).toMatchObject({ version: 3, due: undefined })
+})
+
+function keyBytesOf(table: CapturedTable<string>, value: string | null = '1') {
+  const records: ConnectRecord[] = []
+  table.read(records, [value], {})
+  return String(jsonConverter().serialize('t', records[0]!.key))
+}
+
+it.each<[string, Column<string>, Column<string>]>([
+  ['a new default', id, { ...id, default: 5 }],
+  ['a dropped default', { ...id, default: 5 }, id],
+  ['a dropped constraint', id, { ...id, optional: true }],
+  ['an enum label', { ...id, type: enumType(['1']) }, { ...id, type: enumType(['1', '2']) }],
+])('a key keeps its bytes and its version after %s and a restart', async (_, before, after) => {
+  const first = await start()
+  const bytes = keyBytesOf(first.adopt(before))
+  const stored = first.versions.takeOffsets()[0]?.offset as SourcePosition
+  for (const { versions, adopt } of [first, await start({}, stored)]) {
+    expect(keyBytesOf(adopt(after))).toBe(bytes)
+    expect(versions.takeOffsets()).toEqual([])
+  }
+  expect(keyBytesOf((await start()).adopt(after))).not.toBe(bytes)
+})
+
+it('a null in one key leaves the bytes of the others', async () => {
+  const table = (await start()).adopt({ ...id, optional: true, default: 5 })
+  const bytes = keyBytesOf(table)
+  expect(keyBytesOf(table, null)).not.toContain('default')
+  expect(keyBytesOf(table)).toBe(bytes)
 })
