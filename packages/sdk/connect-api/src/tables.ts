@@ -36,6 +36,8 @@ export interface SourceTable {
    * the operation and the time. They show where the table is routed, even if it is empty.
    */
   readonly samples: readonly [ConnectRecord, ConnectRecord]
+  /** The columns that its records lack, which are reported as not compared. */
+  readonly omittedColumns?: readonly string[]
   /** Why the table cannot be compared, if it cannot. */
   readonly problem?: string | undefined
   /**

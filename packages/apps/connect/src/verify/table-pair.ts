@@ -51,7 +51,8 @@ export class ConnectedTables implements TablePair {
     this.keyFields = copy.keyFields
     this.valueFields = copy.valueFields.filter(this.#isCompared)
     const metadata = copy.valueFields.filter((name, at) => !this.#isCompared(name, at))
-    this.ignoredColumns = [...metadata, ...copy.otherColumns]
+    const omitted = source.omittedColumns ?? []
+    this.ignoredColumns = [...new Set([...omitted, ...metadata, ...copy.otherColumns])]
     this.#source = source
     this.#route = route
     this.#copy = copy
