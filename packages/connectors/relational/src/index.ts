@@ -96,7 +96,7 @@ export {
   typeClause,
 } from './sink/sink-database.ts'
 export type { SqlType, SqlValue } from './sink/sql-values.ts'
-export { stateTableName } from './sink/state-table.ts'
+export { stateTableName } from './sink/table-name.ts'
 export { TableSink } from './sink/table-sink.ts'
 export { keyTextOf, type Storage } from './verify/canonical.ts'
 export { type CopyColumn, type CopyDatabase, sinkCopies } from './verify/sink-copies.ts'

@@ -3,9 +3,7 @@ import { ConnectError, RetriableError } from '@naru/connect-api'
 import type { Alteration } from './alteration.ts'
 import type { CopyState } from './copy-state.ts'
 import { quoteTable, type SinkDatabase, type TableName } from './sink-database.ts'
-
-/** Sources do not capture it, because a copy of it would overwrite the state of the next sink. */
-export const stateTableName = 'naru_table_versions'
+import { stateTableName } from './table-name.ts'
 
 export interface StoredState extends CopyState {
   /** DDL that may not have run, because MySQL commits it separately. It blocks all writes. */

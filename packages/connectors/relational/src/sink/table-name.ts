@@ -3,7 +3,9 @@ import { DataError, type SinkRecord } from '@naru/connect-api'
 import type { Value } from '@naru/data'
 import { getOwn } from '@naru/data/internal'
 import { tableVersionOf } from '../capture/table-version.ts'
-import { stateTableName } from './state-table.ts'
+
+/** Sources do not capture it, because a copy of it would overwrite the state of the next sink. */
+export const stateTableName = 'naru_table_versions'
 
 const placeholder = /\$\{(?:topic|source\.(\w+))\}/g
 
