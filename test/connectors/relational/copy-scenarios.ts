@@ -143,7 +143,8 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     const isPostgres = db.dialect.namespace === 'public'
     await db.sql(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret';
       CREATE TABLE test (id int PRIMARY KEY); GRANT ALL ON test TO ${user}`)
-    const sink = db.sink({ ...mirror, 'connection.user': user, 'connection.password': 'secret' })
+    const login = { 'connection.user': user, 'connection.password': 'secret' }
+    const sink = db.sink({ ...mirror, ...login, 'truncate.enabled': 'true' })
     await sink.put([at(1)('c', { id: 1 })])
     const truncated = at(2, { cleared: 2 })
     const records = [truncated('t', { id: 0 }), truncated('c', { id: 2 })]

@@ -225,12 +225,23 @@ describe('a copy', () => {
 
   it('follows a source under a new prefix once the state of the old one is deleted', () => {
     const step = (states: CopyState[], event: Event) =>
-      transition(states, event, event, { policy: mirror, hasRows: true })
+      transition(states, event, event, { policy: mirror, hasRows: states.length > 0 })
     const old = step([], write(1, {})).state
     const current = step([old], write(1, { server: 'new' })).state
     const event = write(0, { server: 'new', version: 2, cleared: 2 }, truncation)
     expect(() => step([old, current], event)).toThrow('the rows of p:s.t in topic')
     expect(step([current], event).clears).toBe(true)
+  })
+
+  it('clears the rows from before its first state only if truncate.enabled is set', () => {
+    const step = (states: CopyState[], event: Event, policy = mirror) =>
+      transition(states, event, event, { policy, hasRows: true })
+    const upgraded = step([], write(1, {})).state
+    const event = write(0, { version: 2, cleared: 2 }, truncation)
+    expect(() => step([upgraded], event)).toThrow('rows from before the sink kept table versions')
+    const { clears, state } = step([upgraded], event, { ...mirror, truncatesEarlierRows: true })
+    expect(clears).toBe(true)
+    expect(step([state], write(0, { version: 3, cleared: 3 }, truncation)).clears).toBe(true)
   })
 
   it('clears rows of unknown age only at the truncation itself', () => {

@@ -28,6 +28,8 @@ export interface CopyState extends Versions {
   readonly topic: string
   readonly key: Fields
   readonly columns: Fields
+  /** Whether the copy has rows from before its first state, which any table may have written. */
+  readonly hasEarlierRows?: true
 }
 
 export type Origin = Pick<SinkRecord, 'originalTopic' | 'timestamp'>
@@ -128,6 +130,7 @@ export function admit(
       othersOf(states, origin.originalTopic, state?.table ?? ''),
       origin.originalTopic,
     )
+    if (states.some((it) => it.hasEarlierRows)) requireConsent(policy, origin.originalTopic)
   }
   if (state === undefined || !policy.mirrors || change.op !== 'write') return change
   if (version < state.rewritten && lacksRows(state)) throw notReloaded(state)
@@ -165,6 +168,8 @@ export function transition(
       { hint: rebuildHint },
     )
   }
+  const hasEarlierRows = states.length === 0 ? hasRows : states.some((it) => it.hasEarlierRows)
+  if (clears && hasEarlierRows) requireConsent(policy, event.table)
   const isRewritten = event.rewritten > old.version && lacksRows(event)
   if (policy.mirrors && isRewritten && hasRows && !clears) throw notReloaded(event)
   // The numbers start again at 0 when the source's offsets are reset.
@@ -177,6 +182,7 @@ export function transition(
     cleared: Math.max(old.cleared, event.cleared),
     rewritten: Math.max(old.rewritten, event.rewritten),
     reloaded: Math.max(old.reloaded, event.reloaded),
+    ...(hasEarlierRows && !clears && { hasEarlierRows }),
   }
   const isShared = others.length > 0
   if (!policy.mirrors || change.version === undefined) {
@@ -252,6 +258,17 @@ function requireSoleWriter(others: readonly CopyState[], source: string): void {
     `${source} was truncated or replaced, but the copy also has the rows of ${writers.join(', ')}`,
     {
       hint: `Delete its old rows yourself and set truncate.enabled=false, or give each source table its own copy. ${retireHint}`,
+    },
+  )
+}
+
+/** A default must not delete rows that may be those of another source table. */
+function requireConsent({ truncatesEarlierRows }: Policy, source: string): void {
+  if (truncatesEarlierRows) return
+  throw new ConnectError(
+    `${source} was truncated or replaced, and the copy has rows from before the sink kept table versions`,
+    {
+      hint: 'Set truncate.enabled=true if they are all rows of that table. Otherwise delete its old rows yourself, and set truncate.enabled=false.',
     },
   )
 }

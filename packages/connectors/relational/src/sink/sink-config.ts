@@ -133,6 +133,8 @@ export interface Policy {
   readonly truncates: boolean
   readonly creates: boolean
   readonly evolves: boolean
+  /** Whether a truncation also deletes the rows that a copy had before its first table version. */
+  readonly truncatesEarlierRows?: boolean
 }
 
 export function policyOf(config: SinkConfig): Policy {
@@ -141,6 +143,7 @@ export function policyOf(config: SinkConfig): Policy {
   return {
     mirrors,
     truncates: config['truncate.enabled'] === '' ? mirrors : config['truncate.enabled'] === 'true',
+    truncatesEarlierRows: config['truncate.enabled'] === 'true',
     creates: config['auto.create'] || isBasic,
     evolves: config['auto.evolve'] || isBasic,
   }

@@ -214,7 +214,8 @@ export class TableCopies {
     return this.#database.atomically(async () => {
       // In MySQL, two tasks that locked the same gap and then inserted into it would deadlock.
       if (copy.states.length > 0) await copy.store.read([copy.table], 'FOR UPDATE')
-      const hasRows = exists && this.#needsState(change) && (await this.#hasRows(table))
+      const needsRows = copy.states.length === 0 || this.#needsState(change)
+      const hasRows = exists && needsRows && (await this.#hasRows(table))
       const step = transition(copy.states, record, change, { policy: this.#policy, hasRows })
       // The source may still have a field that the sink now omits.
       const dropped = step.dropped.filter((it) => isSelected(it, record.topic, this.#config))
