@@ -15,3 +15,8 @@ it('writes long doubles as SQL literals, and everything else as parameters', () 
       'JSON_UNQUOTE(CAST(<"b"> AS JSON)),-6.8e-69) AS JSON)',
   )
 })
+
+it.each(['18446744073709551616', '-9223372036854775809', '-54072843731265900000000000'])(
+  'writes %s, which exceeds 64 bits, as a double',
+  (text) => expect(expressionOf(text)).toBe(`CAST(${text}e0 AS JSON)`),
+)
