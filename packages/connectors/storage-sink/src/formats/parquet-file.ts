@@ -39,7 +39,7 @@ class DrainingWriter extends ByteWriter {
 export class ParquetFile {
   readonly #output = new DrainingWriter()
   readonly #writer: ParquetWriter
-  readonly #columns: readonly SchemaElement[]
+  readonly #columns: readonly Column[]
 
   /**
    * @param schema The schema tree, depth first.
@@ -67,12 +67,13 @@ export class ParquetFile {
 
   /** Returns the next bytes of the file. */
   writeRowGroup(rows: readonly Readonly<Record<string, unknown>>[]): Buffer {
-    const columnData = this.#columns.map(({ name, type }) => ({
-      name,
-      data: rows.map((row) => row[name]),
-      // Every reader supports plain booleans, while some vectorized ones reject RLE.
-      ...(type === 'BOOLEAN' && { encoding: 'PLAIN' as const }),
-    }))
+    const columnData = this.#columns.map(({ name, type, hasFloats }) => {
+      const data = rows.map((row) => row[name])
+      // Every reader supports plain booleans, while some vectorized ones reject RLE. The writer's
+      // dictionary has one entry for both 0 and -0.
+      const isPlain = type === 'BOOLEAN' || (hasFloats && hasNegativeZero(data))
+      return { name, data, ...(isPlain && { encoding: 'PLAIN' as const }) }
+    })
     void this.#writer.write({ columnData, rowGroupSize: rows.length })
     return this.#output.drain()
   }
@@ -84,11 +85,24 @@ export class ParquetFile {
   }
 }
 
-function topLevelOf(schema: readonly SchemaElement[]): SchemaElement[] {
+type Column = SchemaElement & { hasFloats: boolean }
+
+function topLevelOf(schema: readonly SchemaElement[]): Column[] {
+  const columns: Column[] = []
   let descendants = 0
-  return schema.slice(1).filter(({ num_children = 0 }) => {
-    const isTopLevel = descendants === 0
-    descendants += num_children - (isTopLevel ? 0 : 1)
-    return isTopLevel
-  })
+  for (const element of schema.slice(1)) {
+    if (descendants === 0) columns.push({ ...element, hasFloats: false })
+    else descendants--
+    descendants += element.num_children ?? 0
+    const column = columns.at(-1) as Column
+    column.hasFloats ||= element.type === 'FLOAT' || element.type === 'DOUBLE'
+  }
+  return columns
+}
+
+function hasNegativeZero(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return Object.is(value, -0)
+  if (value instanceof Uint8Array) return false
+  if (Array.isArray(value)) return value.some(hasNegativeZero)
+  return (value instanceof Map ? [...value] : Object.values(value)).some(hasNegativeZero)
 }
