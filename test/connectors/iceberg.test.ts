@@ -1,84 +1,31 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { text } from 'node:stream/consumers'
-import { SerialQueue } from '@naru/async'
 import type { RawConfig } from '@naru/connect-api'
 import { SinkDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-iceberg'
-import { type DataSchema, parseJson, type Value } from '@naru/data'
+import type { DataSchema, Value } from '@naru/data'
 import { tableVersionHeader } from '@naru/relational'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { isExtended } from '../support/run-length.ts'
 import { checkSinkContract } from './contract.ts'
-import { fromMaven, fromPyPi } from './servers/install.ts'
-import { startSeaweedFs } from './servers/seaweedfs.ts'
+import { type Lake, type Peer, startLake } from './lake.ts'
+import { fromMaven } from './servers/install.ts'
 import { smallJvm } from './servers/server.ts'
 
 const [icebergSink] = connectors
 const resources = new AsyncDisposableStack()
 const createProps = 'iceberg.tables.auto-create-props.'
 
-let server: Awaited<ReturnType<typeof startSeaweedFs>>
+let lake: Lake
 let config: RawConfig
-let properties: Record<string, string>
 let pyiceberg: Peer
 
-type Peer = (...call: unknown[]) => Promise<ReturnType<typeof JSON.parse>>
-
 beforeAll(async () => {
-  const installing = fromPyPi('pyiceberg==0.12.0', 'pyiceberg-core==0.11.0', 'pyarrow==27.0.0')
-  installing.catch(() => {})
-  server = resources.use(await startSeaweedFs())
-  await server.createBuckets()
-  properties = {
-    uri: await startGateway(server.catalogUrl),
-    prefix: 'lake',
-    's3.endpoint': server.url,
-    's3.region': 'us-east-1',
-    's3.access-key-id': server.credentials.accessKeyId,
-    's3.secret-access-key': server.credentials.secretAccessKey,
-  }
-  config = Object.fromEntries(
-    Object.entries(properties).map(([name, value]) => [`iceberg.catalog.${name}`, value]),
-  )
-  pyiceberg = startPeer(await installing, [join(import.meta.dirname, 'pyiceberg-peer.py')])
+  lake = resources.use(await startLake())
+  config = lake.config
+  pyiceberg = lake.pyiceberg
 })
 
 afterAll(() => resources.disposeAsync())
-
-/**
- * SeaweedFS 4.18 acknowledges concurrent commits to one snapshot, and keeps only one of them, which
- * would lose PyIceberg's rows. The gateway therefore forwards one request at a time. It also loses
- * the response to every fifth of the sink's appends.
- */
-async function startGateway(target: string): Promise<string> {
-  const queue = new SerialQueue()
-  let appends = 0
-  const gateway = createServer(async (request, response) => {
-    try {
-      const body = (await text(request)) || null
-      await queue.run(async () => {
-        const upstream = await fetch(target + request.url, {
-          method: request.method ?? 'GET',
-          body,
-        })
-        const content = await upstream.text()
-        if (body?.includes('naru.offsets') && ++appends % 5 === 0) response.destroy()
-        else
-          response.writeHead(upstream.status, { 'content-type': 'application/json' }).end(content)
-      })
-    } catch {
-      response.destroy()
-    }
-  }).listen(0, '127.0.0.1')
-  resources.defer(() => gateway.close().closeAllConnections())
-  await once(gateway, 'listening')
-  return `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`
-}
 
 async function startJava(): Promise<Peer> {
   const jars = await fromMaven(
@@ -89,24 +36,7 @@ async function startJava(): Promise<Peer> {
     ...['api', 'runtime'].map((name) => `org.apache.hadoop:hadoop-client-${name}:3.4.1`),
   )
   const source = join(import.meta.dirname, 'IcebergPeer.java')
-  return startPeer('java', [...smallJvm, '-cp', `${jars}/*`, source])
-}
-
-function startPeer(command: string, args: readonly string[]): Peer {
-  const child = spawn(command, [...args, JSON.stringify(properties)], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-    env: { ...process.env, no_proxy: '*', AWS_EC2_METADATA_DISABLED: 'true' },
-  })
-  resources.defer(() => void child.kill('SIGKILL'))
-  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
-  return async (...call) => {
-    child.stdin.write(`${JSON.stringify(call)}\n`)
-    const { result, failure } = Object(
-      parseJson((await lines.next()).value ?? '{"failure":"exited"}'),
-    )
-    if (failure !== undefined) throw new Error(failure)
-    return result
-  }
+  return lake.startPeer('java', [...smallJvm, '-cp', `${jars}/*`, source])
 }
 
 /** Commits each value as a snapshot of its own. */
@@ -159,7 +89,7 @@ it('PyIceberg reads every record once after faults, while it commits to the same
       [`${createProps}history.expire.max-snapshot-age-ms`]: '1000',
       [`${createProps}history.expire.min-snapshots-to-keep`]: '3',
     },
-    ...(isExtended && { restartServer: () => server.restart() }),
+    ...(isExtended && { restartServer: () => lake.server.restart() }),
     async read() {
       const ids = idsOf(await pyiceberg('scan', table))
       // PyIceberg's rows have negative ids. A commit may lose against the sink's.

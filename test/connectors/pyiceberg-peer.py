@@ -3,11 +3,13 @@ import json
 import sys
 import traceback
 import uuid
+import warnings
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 from pyiceberg import manifest as m
 from pyiceberg.catalog.rest import RestCatalog
+from pyiceberg.exceptions import NoSuchNamespaceError, NoSuchTableError
 from pyiceberg.expressions import EqualTo, GreaterThan, IsNull, LessThan
 from pyiceberg.schema import Schema
 from pyiceberg.table.refs import SnapshotRefType
@@ -94,6 +96,67 @@ def delete_first_row(name, row_filter):
 def scan(name, row_filter="true"):
     planned = catalog.load_table(name).scan(row_filter)
     return {"rows": planned.to_arrow().to_pylist(), "files": len(list(planned.plan_files()))}
+
+
+def text_of(scalar):
+    """A time is `@` and its microseconds, because Python's years end at 9999."""
+    if not scalar.is_valid:
+        return None
+    if pa.types.is_temporal(scalar.type):
+        return f"@{scalar.value * (86_400_000_000 if pa.types.is_date(scalar.type) else 1)}"
+    if isinstance(scalar, pa.ListScalar):
+        return json.dumps([text_of(item) for item in scalar.values])
+    value = scalar.as_py()
+    if isinstance(value, bytes):
+        return "\\x" + value.hex()
+    return json.dumps(value) if isinstance(value, bool) else str(value)
+
+
+def array_of(text, arrow_type):
+    """The inverse of `text_of`, as an array of one value."""
+    if text is None:
+        return pa.nulls(1, arrow_type)
+    if pa.types.is_temporal(arrow_type):
+        return pa.array([int(text[1:]) // (86_400_000_000 if pa.types.is_date(arrow_type) else 1)], arrow_type)
+    if pa.types.is_list(arrow_type) or pa.types.is_large_list(arrow_type):
+        items = [array_of(item, arrow_type.value_type)[0] for item in json.loads(text)]
+        return pa.array([items], arrow_type)
+    if pa.types.is_binary(arrow_type) or pa.types.is_large_binary(arrow_type):
+        return pa.array([bytes.fromhex(text[2:])], arrow_type)
+    return pa.array([text]).cast(arrow_type)
+
+
+def read_text(name):
+    try:
+        table = catalog.load_table(name)
+    except (NoSuchNamespaceError, NoSuchTableError):
+        return None
+    data = table.scan().to_arrow()
+    rows = [[[column, text_of(data[column][at])] for column in data.column_names] for at in range(len(data))]
+    return {"columns": data.column_names, "key": list(table.schema().identifier_field_names()), "rows": rows}
+
+
+def edit(name, edits, key):
+    """Applies the `Edit`s of differential/store.ts, and rewrites the table."""
+    table = catalog.load_table(name)
+    data = table.scan().to_arrow()
+    rows = {text_of(data["n"][at]): data.slice(at, 1) for at in range(len(data))}
+    for each in edits:
+        if each["op"] == "delete":
+            del rows[each["n"]]
+            continue
+        at = data.schema.get_field_index(each["column"])
+        field = data.schema.field(at)
+        try:
+            row = rows[each["n"]].set_column(at, field, array_of(each["value"], field.type))
+        except (ValueError, pa.ArrowException):
+            continue
+        others = [other for n, other in rows.items() if each["op"] == "duplicate" or n != each["n"]]
+        key_of = lambda it: [text_of(it[column][0]) for column in key]
+        if (field.nullable or each["value"] is not None) and key_of(row) not in map(key_of, others):
+            rows[each["n"] + ("+" if each["op"] == "duplicate" else "")] = row
+    with warnings.catch_warnings(action="ignore"):
+        table.overwrite(pa.concat_tables([data.slice(0, 0), *rows.values()]).combine_chunks())
 
 
 def history(name):

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import type { SeededRandom } from '@naru/fakes'
 import { components } from '@naru/simulator'
 import { mutations } from '../../packages/tools/simulator/src/mutations/mutations.ts'
-import { subjectServers } from '../connectors/differential/subjects.ts'
+import { targetsBySource } from '../connectors/differential/subjects.ts'
 import { importsOf, sourceFiles } from '../support/sources.ts'
 import { type Command, entryPointOf, formatCommand } from './command.ts'
 import type { Target } from './schedule.ts'
@@ -18,9 +18,9 @@ export interface SoakTarget extends Target {
 }
 
 /** Approximate rates on one core. The schedule compensates for their errors. */
-const perSecond = { requests: 300, queries: 10, schemas: 2 }
-/** Starting a database, a broker and a worker costs as much as this many schemas. */
-const minSchemas = 20
+const perSecond = { requests: 300, queries: 10, histories: 0.5 }
+/** Starting a database, a broker and a worker costs as much as this many histories. */
+const minHistories = 20
 
 /** The cheapest come first, so that a short soak reaches as many as possible. */
 export function soakTargets(random: SeededRandom): SoakTarget[] {
@@ -28,7 +28,7 @@ export function soakTargets(random: SeededRandom): SoakTarget[] {
     ...[...components.keys()].map(simulation),
     sqlFuzzer,
     ...[1, 3].map(protocolFuzzer),
-    ...Object.keys(subjectServers).map(connectFuzzer),
+    ...Object.keys(targetsBySource).map(connectFuzzer),
     ...[...mutations].map(([component, list]) =>
       mutationSample(
         component,
@@ -76,8 +76,8 @@ function connectFuzzer(database: string): SoakTarget {
     name: `fuzz:connect ${database}`,
     needs: ['micromamba', 'setpriv'],
     command({ seed, seconds }) {
-      const schemas = Math.max(minSchemas, Math.ceil(seconds * perSecond.schemas))
-      return npmRun('fuzz:connect', { database, schemas, seed })
+      const histories = Math.max(minHistories, Math.ceil(seconds * perSecond.histories))
+      return npmRun('fuzz:connect', { database, histories, seed })
     },
     narrow: (output) => captures(output, /^FAILED (npm run .*)/gm),
   }

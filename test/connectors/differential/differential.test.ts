@@ -1,24 +1,39 @@
 import { beforeAll, expect, it } from 'vitest'
 import { roundCount, seed } from '../../support/run-length.ts'
+import { installPyIceberg } from '../lake.ts'
 import { installMongoDb } from '../servers/mongodb.ts'
 import { installMySql } from '../servers/mysql.ts'
 import { installPostgres } from '../servers/postgres.ts'
+import { installSeaweedFs } from '../servers/seaweedfs.ts'
 import { describeFailure, runRound } from './round.ts'
-import { subjectServers } from './subjects.ts'
+import { seedsPerRound } from './settings.ts'
+import { Servers, targetsBySource } from './subjects.ts'
 
-beforeAll(() => Promise.all([installMongoDb(), installMySql(), installPostgres()]))
+const installers = [
+  installMongoDb,
+  installMySql,
+  installPostgres,
+  installSeaweedFs,
+  installPyIceberg,
+]
+
+beforeAll(() => Promise.all(installers.map((install) => install())))
 
 it(`copies and snapshots of generated tables equal their sources (seed ${seed})`, async () => {
-  const length = roundCount({ short: 25, extended: 150 })
+  const length = Math.min(roundCount({ short: 12, extended: seedsPerRound }), seedsPerRound)
   await using resources = new AsyncDisposableStack()
-  const starting = Object.values(subjectServers).map(async (start) =>
-    resources.use(await resources.use(await start()).createSubject()),
+  const servers = resources.use(new Servers())
+  const starting = Object.keys(targetsBySource).map(async (source) =>
+    resources.use(await servers.createSubject(source)),
   )
   await Promise.allSettled(starting)
-  const seeds = Array.from({ length }, (_, index) => seed + index)
-  const outcomes = await runRound(await Promise.all(starting), seeds)
-  const failed = outcomes.filter(({ failures }) => failures.length > 0)
-  expect(failed.map((outcome) => describeFailure(outcome))).toEqual([])
-  const compared = outcomes.filter(({ rows, isRejected }) => rows > 0 && !isRejected)
-  expect(compared.length).toBeGreaterThan(outcomes.length * 0.8)
+  const first = seed - (seed % seedsPerRound)
+  const seeds = Array.from({ length }, (_, index) => first + ((seed + index) % seedsPerRound))
+  const copies = await runRound(await Promise.all(starting), seeds, { maxRepairs: 1 })
+  const failed = copies.filter(({ failures }) => failures.length > 0)
+  expect(failed.map((copy) => describeFailure(copy))).toEqual([])
+  expect(copies.filter(({ stop }) => stop === undefined).length).toBeGreaterThan(
+    copies.length * 0.8,
+  )
+  expect(copies.some(({ planted }) => planted > 0)).toBe(true)
 })

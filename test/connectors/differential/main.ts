@@ -1,45 +1,62 @@
-/** `npm run fuzz:connect`: exits with 1 if a copy or a snapshot differs from its source. */
+/** `npm run fuzz:connect`: exits with 1 if a copy differs from its source, or too many stop. */
+import { appendFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { describeFailure, runRound } from './round.ts'
-import { subjectServers } from './subjects.ts'
-
-const schemasPerRound = 100
+import { featuresOf, seedsPerRound, settingsOf } from './settings.ts'
+import { Servers, targetsBySource } from './subjects.ts'
+import { Tally } from './tally.ts'
 
 const { values } = parseArgs({
   options: {
-    database: { type: 'string', default: '' },
-    schemas: { type: 'string', default: '100' },
-    seed: { type: 'string', default: '1' },
+    database: { type: 'string', default: 'postgres,mysql' },
+    target: { type: 'string' },
+    histories: { type: 'string', default: '100' },
+    seed: { type: 'string', default: '0' },
     without: { type: 'string' },
+    log: { type: 'string' },
   },
 })
-const [count, firstSeed] = [Number(values.schemas), Number(values.seed)]
-const startServer = subjectServers[values.database]
-if (!startServer || ![count, firstSeed].every((n) => Number.isSafeInteger(n) && n >= 0)) {
-  const databases = Object.keys(subjectServers).join('|')
+const [count, firstSeed] = [Number(values.histories), Number(values.seed)]
+const pairs = values.database.split(',').map((source) => {
+  const all = targetsBySource[source] ?? []
+  return { source, targets: all.filter((name) => values.target?.split(',').includes(name) ?? true) }
+})
+const isValid = [count, firstSeed].every((n) => Number.isSafeInteger(n) && n >= 0)
+if (!isValid || pairs.some(({ targets }) => targets.length === 0)) {
   console.error(
-    `usage: npm run fuzz:connect -- --database ${databases} [--schemas 100] [--seed 1] [--without FEATURE_REGEX]`,
+    'usage: npm run fuzz:connect -- [--database postgres,mysql,mongodb] [--target postgres,mysql,iceberg] [--histories 100] [--seed 0] [--without FEATURE_REGEX] [--log FILE]',
   )
   process.exit(2)
 }
-const excluded = values.without === undefined ? undefined : new RegExp(values.without)
+const options = {
+  excluded: values.without === undefined ? undefined : new RegExp(values.without),
+  log: (text: string) =>
+    values.log && appendFileSync(values.log, `${new Date().toISOString()} ${text}\n`),
+}
 
-await using server = await startServer()
-const totals = { equal: 0, rejected: 0, failed: 0, rows: 0 }
-for (let done = 0; done < count; done += schemasPerRound) {
-  const length = Math.min(schemasPerRound, count - done)
-  const seeds = Array.from({ length }, (_, index) => firstSeed + done + index)
-  console.log(`Seeds ${seeds[0]} to ${seeds.at(-1)}`)
-  await using subject = await server.createSubject()
-  for (const outcome of await runRound([subject], seeds, excluded)) {
-    const isFailed = outcome.failures.length > 0
-    // A case that runs alone prints its whole history.
-    if (isFailed) console.log(`${describeFailure(outcome, count === 1 ? Infinity : 1)}\n`)
-    totals[isFailed ? 'failed' : outcome.isRejected ? 'rejected' : 'equal']++
-    totals.rows += outcome.rows
+await using servers = new Servers()
+const tally = new Tally()
+for (const { source, targets } of pairs) {
+  // A history with native types counts for one target only, so the others need more seeds.
+  const missing = () => count - Math.min(...targets.map((it) => tally.histories(source, it)))
+  for (let seed = firstSeed; missing() > 0; ) {
+    const wanted = count === 1 ? 1 : Math.ceil(missing() * 1.4) + 5
+    const length = Math.min(wanted, seedsPerRound - (seed % seedsPerRound))
+    const seeds = Array.from({ length }, () => seed++)
+    const settings = featuresOf(settingsOf(seed - 1)).join(', ')
+    console.log(`${source}, seeds ${seeds[0]} to ${seed - 1}: ${settings}`)
+    await using subject = await servers.createSubject(source, targets)
+    const copies = await runRound([subject], seeds, options)
+    tally.add(copies)
+    for (const copy of copies) {
+      const { failures, stop, generated } = copy
+      // A case that runs alone prints its whole history.
+      if (failures.length > 0) console.log(`${describeFailure(copy, count === 1 ? Infinity : 0)}\n`)
+      else if (stop !== undefined)
+        console.log(`Seed ${generated.seed} stopped ${stop.slice(0, 300).split('\n')[0]}`)
+    }
+    if (count === 1) break
   }
 }
-console.log(
-  `${totals.equal} equal, ${totals.rejected} with a predicted rejection, ${totals.failed} failed (${totals.rows} rows)`,
-)
-process.exitCode = totals.failed === 0 ? 0 : 1
+console.log(String(tally))
+process.exitCode = tally.hasPassed ? 0 : 1

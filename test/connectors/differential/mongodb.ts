@@ -6,6 +6,7 @@ import { BSON, type Db, type Document, MongoClient } from 'mongodb'
 import type { Settings } from '../connect-cluster.ts'
 import type { startMongoDb } from '../servers/mongodb.ts'
 import { anyDocument, idKinds, unwritableValues } from './bson-values.ts'
+import { difference } from './difference.ts'
 import {
   type Case,
   type Choices,
@@ -70,6 +71,9 @@ const pipelines: Readonly<Record<string, Pipeline>> = {
   debezium: envelopes,
 }
 
+/** The sources cannot omit a collection, so a rejected record must not stop them. */
+const tolerant = { 'errors.tolerance': 'all' }
+
 let rounds = 0
 
 export async function mongodbSubject({
@@ -88,16 +92,25 @@ export async function mongodbSubject({
     name: 'mongodb',
     sources: entries.map(({ pipeline, database: { databaseName } }) => ({
       connector: connectors.find(({ name }) => name === pipeline.source) as SourceConnector,
-      config: { ...pipeline.config(uri, databaseName), 'topic.prefix': 'mongodb' },
+      config: () => ({
+        ...tolerant,
+        ...pipeline.config(uri, databaseName),
+        'topic.prefix': 'mongodb',
+      }),
       markerTopic: `mongodb.${databaseName}.${markerTable}`,
     })),
-    sinks: entries.map(({ pipeline, database }) => ({
-      ...pipeline.sink,
-      ...routeById,
-      'connector.class': 'MongoSink',
-      'connection.uri': uri,
-      database: copy.databaseName,
-      'topics.regex': `mongodb\\.${database.databaseName}\\.case.*`,
+    sinks: entries.map(({ name, pipeline, database }) => ({
+      name,
+      target: 'mongodb',
+      config: () => ({
+        ...tolerant,
+        ...pipeline.sink,
+        ...routeById,
+        'connector.class': 'MongoSink',
+        'connection.uri': uri,
+        database: copy.databaseName,
+        'topics.regex': `mongodb\\.${database.databaseName}\\.case.*`,
+      }),
     })),
     generate(choices) {
       const databases = Object.fromEntries(entries.map(({ name, database }) => [name, database]))
@@ -127,7 +140,7 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
   const suffix = choices.uses('odd collection name', 0.2) ? choices.pick(suffixes) : ''
   const name = choices.id + suffix
   const history = new History(choices, name)
-  const phases = Array.from({ length: phaseCount }, () => choices.times(1, 4, () => history.step()))
+  const phases = Array.from({ length: phaseCount }, () => choices.times(1, 2, () => history.step()))
   phases[0]?.unshift({ commands: [{ create: name }] })
   const run = async ({ commands, end }: Step) => {
     await using session = client.startSession()
@@ -143,6 +156,7 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
     return documents.map((bytes) => Buffer.from(bytes as never).toString('hex'))
   }
   return {
+    id: choices.id,
     seed: choices.seed,
     features: choices.features,
     predictedRejection: history.predictedRejection,
@@ -150,10 +164,11 @@ function collectionCase(choices: Choices, client: MongoClient, source: Db, copy:
       .flat()
       .map((step) => inspect(step, { depth: null, breakLength: Infinity, compact: true }))
       .join('\n'),
-    async run(phase) {
-      for (const step of phases[phase] ?? []) await run(step)
-    },
-    read: async () => ({ source: await read(source, name), copy: await read(copy, choices.id) }),
+    sinks: Object.keys(pipelines).filter((pipeline) => choices.features.has(pipeline)),
+    phases: phases.map((steps) => steps.map((step) => () => run(step))),
+    countRows: () => source.collection(name).countDocuments(),
+    compare: async () =>
+      difference(['table', await read(source, name)], ['copy', await read(copy, choices.id)]),
     async rewrite() {
       // `$out` and `$merge` pass the server's own bytes, which a driver could not write.
       const saved = { db: 'saved', coll: 'documents' }

@@ -1,195 +1,12 @@
-/** MySQL's types and statements. */
+/** MySQL's statements. */
 import { createMySqlDatabase } from '../relational/test-database.ts'
 import type { startMySql } from '../servers/mysql.ts'
-import * as literals from './literals.ts'
-import { sqlSubject } from './sql-subject.ts'
-import { type Dialect, definitionOf, type Literal, namesOf, type SqlType } from './sql-table.ts'
-import type { Choices, Subject } from './subject.ts'
-
-const { anyDecimal, anyText, anyTimestamp, quoted, texts } = literals
-
-const type = (sql: string, values: readonly Literal[], rest: Partial<SqlType> = {}): SqlType => ({
-  sql,
-  values,
-  ...rest,
-})
-
-const castTo = (target: string) => (column: string) => `CAST(CAST(${column} AS ${target}) AS CHAR)`
-const asHex = { render: (column: string) => `HEX(${column})` }
-/** The sink's columns have six fractional digits. */
-const asTime = { render: castTo('TIME(6)') }
-const asDateTime = { render: castTo('DATETIME(6)') }
-const asNumber = { render: (column: string) => `CAST(${column} + 0 AS CHAR)` }
-
-function integerOf(name: string, bits: bigint, rest: Partial<SqlType> = {}): SqlType {
-  const [min, max] = name.endsWith('unsigned')
-    ? [0n, 2n ** bits - 1n]
-    : [-(2n ** (bits - 1n)), 2n ** (bits - 1n) - 1n]
-  return type(name, [min, max, max / 2n + 1n, 0n].map(String), { default: String(max), ...rest })
-}
-
-const anyBytes = (maxLength: number) => (choices: Choices) =>
-  `x'${choices.bytes(choices.below(maxLength + 1)).toString('hex')}'`
-
-const bitsOf = (length: number) =>
-  type(
-    `bit(${length})`,
-    ['0', '1', String(2n ** BigInt(length) - 1n), String(2n ** BigInt(length - 1))],
-    {
-      render: (column) => `CAST(${column} + 0 AS CHAR)`,
-      renderCopy: (column) => `CONV(CONCAT('0', HEX(${column})), 16, 10)`,
-    },
-  )
-
-const timeOf = (precision: number) =>
-  type(
-    `time(${precision})`,
-    [
-      (choices) => quoted(choices.pick(['', '-']) + literals.clockTime(choices, precision, 838)),
-      (choices) => quoted(`-00:00:00.${choices.digits(precision)}0`),
-      ...texts('838:59:59', '-838:59:59', '00:00:00'),
-    ],
-    { ...asTime, default: "'-01:02:03'" },
-  )
-
-const zeroDates = texts('0000-00-00', '2020-00-10')
-
-const dateTimeOf = (precision: number, rest: Partial<SqlType> = {}) =>
-  type(
-    `datetime(${precision})`,
-    [anyTimestamp(precision), ...texts('0001-01-01', '9999-12-31 23:59:59', '1582-10-10')],
-    {
-      ...asDateTime,
-      default: "'2020-02-29 01:02:03'",
-      ...rest,
-    },
-  )
-
-const timestampOf = (precision: number) =>
-  type(
-    `timestamp(${precision})`,
-    [
-      (c) => quoted(`${literals.day(c, 1971, 66)} ${literals.clockTime(c, precision)}`),
-      ...texts('1970-01-01 00:00:01', '2038-01-19 03:14:07'),
-    ],
-    { ...asDateTime, default: "'2020-02-29 01:02:03'" },
-  )
-
-const inCharset = (charset: string, ...values: string[]) =>
-  type(`varchar(20) CHARACTER SET ${charset}`, texts('', 'a ', ...values))
-
-const geometryOf = (sql: string, ...shapes: string[]) =>
-  type(
-    sql,
-    shapes.map((shape) => `ST_GeomFromText('${shape}')`),
-    {
-      copySql: 'json',
-      render: (column) => `HEX(ST_AsBinary(${column}))`,
-      renderCopy: (column) => `HEX(FROM_BASE64(${column}->>'$.wkb'))`,
-    },
-  )
-
-const largeText = "REPEAT('long é🙂', 9000)"
-const bigint = integerOf('bigint', 64n, { key: literals.int64Keys })
-const integer = integerOf('int', 32n, { key: (index) => String(index - 3), wider: bigint })
-const labels = (count: number) => Array.from({ length: count }, (_, index) => `'v${index}'`)
-
-/** Values that only functions can put into a document. */
-const typedJson = [
-  "JSON_OBJECT('price', 12.50, 'small', -0.001)",
-  "JSON_ARRAY(DATE '2020-02-29', TIME '-01:02:03.5', TIMESTAMP '2020-02-29 01:02:03.000004')",
-  "JSON_ARRAY(x'00ff', b'101', CAST(1 AS UNSIGNED), 1e0)",
-]
-
-const types = [
-  ...[integer, bigint],
-  integerOf('tinyint', 8n, { wider: integer }),
-  integerOf('tinyint unsigned', 8n),
-  integerOf('smallint', 16n),
-  integerOf('smallint unsigned', 16n),
-  integerOf('mediumint', 24n),
-  integerOf('mediumint unsigned', 24n),
-  integerOf('int unsigned', 32n, { key: (index) => String(2 ** 32 - 1 - index) }),
-  integerOf('bigint unsigned', 64n, { key: (index) => String(2n ** 64n - 1n - BigInt(index)) }),
-  type('int(6) zerofill', ['0', '42', '4294967295'], asNumber),
-  type('boolean', ['true', 'false', '-7'], { default: 'true' }),
-  type('float', [literals.anyFloat, '0', '16777217', '1e-45', '3.402823e38'], {
-    default: '1.5',
-    render: castTo('DOUBLE'),
-  }),
-  type('double', [literals.anyDouble, '0', '-0e0', '5e-324', '1.7976931348623157e308'], {
-    default: '0.1',
-  }),
-  type('decimal(10, 2)', [anyDecimal(10, 2), '0', '-0.01', '1.28'], {
-    key: (index) => `${index}.50`,
-    default: '1.50',
-    wider: type('decimal(14, 4)', [anyDecimal(14, 4), '0.0049'], {
-      default: '1.50',
-      render: castTo('DECIMAL(14, 4)'),
-    }),
-  }),
-  type('decimal(65, 30)', [anyDecimal(65, 30), '0']),
-  type('decimal(18, 9)', [anyDecimal(18, 9), '-0.000000001']),
-  type('decimal(20, 0)', [anyDecimal(20, 0), '-128']),
-  type('decimal(5, 5)', [anyDecimal(5, 5)]),
-  ...[1, 11, 64].map(bitsOf),
-  type('char(5)', [anyText(5)], { default: "'a'" }),
-  type('char(100)', [anyText(100)]),
-  type('varchar(10) COLLATE utf8mb4_0900_bin', [anyText(10)], {
-    key: literals.textKeys,
-    default: "'it''s (a)'",
-    wider: type('varchar(300) COLLATE utf8mb4_0900_bin', [anyText(300)], {
-      default: "'it''s (a)'",
-    }),
-  }),
-  inCharset('latin1', 'é€ÿ', '\u0081\u009d'),
-  inCharset('utf8mb3', 'é漢'),
-  inCharset('utf16', 'é漢🙂'),
-  inCharset('cp1251', 'Привет'),
-  inCharset('gbk', '漢字'),
-  inCharset('sjis', '日本語'),
-  type('tinytext', [anyText(20), "CONCAT('a', CHAR(0 USING utf8mb4))"]),
-  type('text', [anyText(300)]),
-  type('longtext', [anyText(20)], { large: largeText }),
-  type('binary(4)', [anyBytes(4), "x'0100'", "x'20'"], asHex),
-  type('varbinary(300)', [anyBytes(300)], {
-    ...asHex,
-    key: (index) => `x'ff${String(index).padStart(4, '0')}'`,
-  }),
-  type('blob', [anyBytes(20)], asHex),
-  type('mediumblob', [anyBytes(20)], { ...asHex, large: largeText }),
-  type("enum('a', 'b''s', 'c,d', 'é', '', '2')", texts('a', "b's", 'c,d', 'é', '', '2'), {
-    default: "'a'",
-  }),
-  type(`enum(${labels(300)})`, texts('v0', 'v255', 'v299')),
-  type("set('a', 'b', 'é')", texts('', 'a', 'a,é'), { default: "'a,b'" }),
-  type(`set(${labels(64)})`, texts('v63', 'v0,v31,v32,v53,v63')),
-  // Text cannot say that a number is a DECIMAL, so both sides are parsed again.
-  type('json', [literals.anyJson, literals.anyJson, ...typedJson], {
-    // The server parses a number with more digits than a double has into a double.
-    inexact: ["JSON_OBJECT('big', 12345678901234567890.123456789)"],
-    large: `JSON_OBJECT('a', ${largeText}, 'b', JSON_ARRAY(1, 70000, 2.0))`,
-    render: (column) => `CAST(CAST(CAST(${column} AS CHAR) AS JSON) AS CHAR)`,
-  }),
-  type('year', ['1901', '2155', '0', '2000'], { ...asNumber, default: '2020' }),
-  type(
-    'date',
-    [(c) => quoted(literals.day(c)), ...texts('0001-01-01', '9999-12-31', '1582-10-10')],
-    {
-      key: literals.dateKeys,
-      default: "'2020-02-29'",
-      inexact: zeroDates,
-    },
-  ),
-  ...[0, 1, 3, 6].map(timeOf),
-  dateTimeOf(0, { wider: dateTimeOf(6), inexact: zeroDates }),
-  ...[2, 3, 4].map((precision) => dateTimeOf(precision)),
-  dateTimeOf(6, { key: literals.timestampKeys }),
-  ...[0, 3, 6].map(timestampOf),
-  geometryOf('point', 'POINT(1.5 -2)', 'POINT(0.1 1e300)'),
-  geometryOf('polygon', 'POLYGON((0 0,1 0,1 1,0 0))'),
-  geometryOf('geometry', 'POINT(1 2)', 'LINESTRING(0 0,1 1)', 'GEOMETRYCOLLECTION(POINT(1 1))'),
-]
+import { quoted } from './literals.ts'
+import { dateTimeOf, integer, longText, type, types } from './mysql-types.ts'
+import { addColumn } from './sql-migrations.ts'
+import { SqlStore } from './sql-store.ts'
+import type { SqlSource } from './sql-subject.ts'
+import { type Dialect, definitionOf, idsOf, type SqlTable, type Step } from './sql-table.ts'
 
 const noise: Record<string, readonly string[]> = {
   'noise with typed JSON': [
@@ -207,8 +24,10 @@ const noise: Record<string, readonly string[]> = {
     "SET binlog_row_value_options = ''",
   ],
   'noise in statement format': [
+    // Once its table is dropped, a source cannot tell that the statement was harmless.
+    'CREATE TABLE IF NOT EXISTS lasting_noise (id int)',
     "SET binlog_format = 'STATEMENT'",
-    'UPDATE noise SET id = id + 1',
+    'INSERT INTO lasting_noise VALUES (1)',
     "SET binlog_format = 'ROW'",
   ],
   'noise in a compressed transaction': [
@@ -219,22 +38,89 @@ const noise: Record<string, readonly string[]> = {
   'noise with a new log file': ['FLUSH BINARY LOGS'],
 }
 
+/** Only a partition by range can be dropped. */
+const hasRanges = ({ key }: SqlTable) => /^(big)?int$/.test(key.at(-1)?.type.sql ?? '')
+const ranges = '(PARTITION p0 VALUES LESS THAN (5), PARTITION p1 VALUES LESS THAN (MAXVALUE))'
+
+function partitioningOf(table: SqlTable): string {
+  if (!table.isPartitioned) return ''
+  if (!hasRanges(table)) return ' PARTITION BY KEY () PARTITIONS 2'
+  return ` PARTITION BY RANGE COLUMNS (${table.key.at(-1)?.id}) ${ranges}`
+}
+
+function partitionMigrations(table: SqlTable): Record<string, () => Step[]> {
+  const other = `other_${table.choices.id}`
+  return {
+    'truncate partition': () => [[table.alter(`TRUNCATE PARTITION p${table.choices.below(2)}`)]],
+    'exchange partition': () => [
+      // A table that has had an instant change of its columns cannot take part.
+      [table.alter('FORCE')],
+      [`CREATE TABLE ${other} LIKE ${table.id}`, `ALTER TABLE ${other} REMOVE PARTITIONING`],
+      [table.alter(`EXCHANGE PARTITION p1 WITH TABLE ${other}`)],
+      [`DROP TABLE ${other}`],
+    ],
+    ...(hasRanges(table) && {
+      'drop partition': () => [
+        [table.alter('DROP PARTITION p0')],
+        [table.alter(`REORGANIZE PARTITION p1 INTO ${ranges}`)],
+      ],
+    }),
+  }
+}
+
 const dialect: Dialect = {
-  types: Object.fromEntries(types.map((entry) => [entry.sql.slice(0, 40), entry])),
+  types,
   integer,
+  computed: [
+    { type: integer, default: '(n * 3)' },
+    {
+      type: type('datetime(6)', ["'2020-02-29'"]),
+      default: 'CURRENT_TIMESTAMP(6)',
+      isRandom: true,
+    },
+  ],
   capturesGenerated: true,
   omitsUnchanged: false,
+  hasTransactionalDdl: false,
   quote: (name) => `\`${name.replaceAll('`', '``')}\``,
-  create({ name, key, keyKind, isPartitioned }, definitions) {
-    const all = keyKind === 'unique' ? [...definitions, `UNIQUE (${namesOf(key)})`] : definitions
+  cast: (literal) => literal,
+  create(table, id, definitions) {
+    const unique = table.keyKind === 'unique' ? [`UNIQUE (${idsOf(table.key)})`] : []
     return [
-      `CREATE TABLE ${name} (${all.join(', ')})${isPartitioned ? ' PARTITION BY KEY () PARTITIONS 2' : ''}`,
+      `CREATE TABLE ${id} (${[...unique, ...definitions].join(', ')})${partitioningOf(table)}`,
     ]
   },
   // A partitioned table cannot have a spatial column.
   canPartition: ({ sql }) => !/^(point|polygon|geometry)$/.test(sql),
   changeType: (column) => `MODIFY ${definitionOf(column)}`,
-  requireValue: (column) => `MODIFY ${definitionOf(column)}`,
+  changeNullability: (column) => `MODIFY ${definitionOf(column)}`,
+  conversions: ({ type: { kind, sql } }) => ({
+    ...(/number|instant|time|text/.test(String(kind)) && {
+      'convert column to text': { type: longText },
+    }),
+    ...(/text$/.test(sql) && {
+      'convert column to number': { type: integer, fill: "CONCAT('0', n)" },
+    }),
+    ...(sql === 'decimal(10, 2)' && { 'round column': { type: type('decimal(10, 0)', ['-7']) } }),
+    ...(/^datetime\([3-6]/.test(sql) && { 'round column': { type: dateTimeOf(1) } }),
+  }),
+  dropKey: () => 'DROP PRIMARY KEY',
+  rename: (renames) => [`RENAME TABLE ${renames.map((names) => names.join(' TO ')).join(', ')}`],
+  orderBy: (rows) => ` ORDER BY FIELD(n, ${rows})`,
+  migrations: (table) => ({
+    'rewrite table': () => [[table.alter('FORCE')]],
+    'move column': () => [
+      [table.alter(`MODIFY ${definitionOf(table.choices.pick(table.columns))} AFTER n`)],
+    ],
+    'add required column without default': () => [
+      addColumn(table, {
+        ...table.newName(),
+        type: table.choices.pick([integer, longText]),
+        isRequired: true,
+      }),
+    ],
+    ...(table.isPartitioned && partitionMigrations(table)),
+  }),
   noise: (choices) => [
     'CREATE TABLE noise (id int PRIMARY KEY, doc json, at timestamp)',
     `INSERT INTO noise VALUES (1, '{"a": "long enough"}', NULL)`,
@@ -243,26 +129,37 @@ const dialect: Dialect = {
   ],
 }
 
-export async function mysqlSubject({
+const isBinary = (name: string) => /binary|blob/.test(name)
+
+export async function mysqlStore({
   connection,
-}: Awaited<ReturnType<typeof startMySql>>): Promise<Subject> {
-  const source = await createMySqlDatabase(connection)
-  const copy = await createMySqlDatabase(connection)
-  for (const database of [source, copy]) {
-    database.setUp = `SET NAMES utf8mb4, time_zone = '+00:00',
-      sql_mode = 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES'`
-    await database.sql(`ALTER DATABASE ${database.name} CHARACTER SET utf8mb4`)
-  }
-  return sqlSubject({
-    name: 'mysql',
-    dialect,
-    source,
-    copy,
-    sourceConfig: { 'bigint.unsigned.handling.mode': 'precise' },
-    snapshotConfig: { 'database.server.id': '999' },
-    render: (column) => `CAST(${column} AS CHAR)`,
-    rewrite: (table, columns) =>
-      `CREATE TEMPORARY TABLE saved SELECT ${columns} FROM ${table}; DELETE FROM ${table};
-       INSERT INTO ${table} (${columns}) SELECT * FROM saved; DROP TEMPORARY TABLE saved`,
+}: Awaited<ReturnType<typeof startMySql>>): Promise<SqlStore> {
+  const database = await createMySqlDatabase(connection)
+  database.setUp = `SET NAMES utf8mb4, time_zone = '+00:00',
+    sql_mode = 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES'`
+  await database.sql(`ALTER DATABASE ${database.name} CHARACTER SET utf8mb4`)
+  return new SqlStore('mysql', database, {
+    quote: dialect.quote,
+    columnsOf: (table) =>
+      `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, COLUMN_KEY = 'PRI' AS isKey
+       FROM information_schema.COLUMNS
+       WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = ${quoted(table)}`,
+    print(id, name) {
+      if (isBinary(name) || /^(point|polygon|geometry)$/.test(name))
+        return `CONCAT('\\x', HEX(${id}))`
+      const value = { float: `CAST(${id} AS DOUBLE)`, bit: `${id} + 0` }[name] ?? id
+      return `CAST(${value} AS CHAR)`
+    },
+    literal: (text, name) => (isBinary(name) ? `x'${text.slice(2)}'` : quoted(text)),
   })
+}
+
+export const mysqlSource: SqlSource = {
+  dialect,
+  config: { 'bigint.unsigned.handling.mode': 'precise' },
+  snapshotConfig: () => ({ 'database.server.id': '999' }),
+  render: (column) => `CAST(${column} AS CHAR)`,
+  rewrite: (table, columns) =>
+    `CREATE TEMPORARY TABLE saved SELECT ${columns} FROM ${table}; DELETE FROM ${table};
+     INSERT INTO ${table} (${columns}) SELECT * FROM saved; DROP TEMPORARY TABLE saved`,
 }

@@ -1,256 +1,113 @@
-/** PostgreSQL's types and statements. */
+/** PostgreSQL's statements. */
 import pg from 'pg'
 import { createPostgresDatabase } from '../relational/test-database.ts'
 import type { startPostgres } from '../servers/postgres.ts'
-import * as literals from './literals.ts'
-import { sqlSubject } from './sql-subject.ts'
-import { type Dialect, type Literal, namesOf, type SqlType } from './sql-table.ts'
-import type { Choices, Subject } from './subject.ts'
+import { quoted } from './literals.ts'
+import * as pgTypes from './postgres-types.ts'
+import { addColumn } from './sql-migrations.ts'
+import { SqlStore } from './sql-store.ts'
+import type { SqlSource } from './sql-subject.ts'
+import { type Dialect, idsOf, type SqlTable, type Step } from './sql-table.ts'
 
-const { anyDecimal, anyText, anyTimestamp, quoted, texts } = literals
+const { integer, text, timestamp, timestamptz, type } = pgTypes
 
-const type = (sql: string, values: readonly Literal[], rest: Partial<SqlType> = {}): SqlType => ({
-  sql,
-  values,
-  ...rest,
-})
+const partitionOf = ({ choices, generation }: SqlTable, index: number) =>
+  `part${index}_${choices.id}${generation}`
+const boundsOf = (index: number) => `FOR VALUES WITH (MODULUS 2, REMAINDER ${index})`
+const identityOf = (table: SqlTable, id: string) =>
+  table.hasFullIdentity ? [`ALTER TABLE ${id} REPLICA IDENTITY FULL`] : []
 
-/** A type that events carry as text, which the server parses again before it is compared. */
-const textual = (sql: string, ...values: string[]) =>
-  type(sql, texts(...values), { render: (column) => `${column}::${sql}::text` })
+const createPartition = (table: SqlTable, parent: string, index: number) => [
+  `CREATE TABLE ${partitionOf(table, index)} PARTITION OF ${parent} ${boundsOf(index)}`,
+  ...identityOf(table, partitionOf(table, index)),
+]
 
-/** Compression does not bring these below the size at which a value leaves its row. */
-const series = (aggregate: string, count: number) =>
-  `(SELECT ${aggregate} FROM generate_series(1, ${count}) i)`
-const largeText = series("string_agg(md5(i::text), '')", 200)
-const hashed = 'hashtext(i::text)'
-
-function arrayOf(item: SqlType, largeItem?: string, count = 1500): SqlType {
-  const element = (choices: Choices) => {
-    const literal = choices.chance(0.15) ? 'NULL' : choices.pick(item.values)
-    return `${typeof literal === 'string' ? literal : literal(choices)}::${item.sql}`
-  }
-  const sql = `${item.sql}[]`
-  const value = (choices: Choices) =>
-    `ARRAY[${choices.times(0, 4, () => element(choices))}]::${sql}`
-  const array = type(sql, [value], {
-    inexact: [
-      (choices) => `ARRAY[[${element(choices)}], [${element(choices)}]]`,
-      (choices) => `array_fill(${element(choices)}, ARRAY[2], ARRAY[0])`,
+function partitionMigrations(table: SqlTable): Record<string, () => Step[]> {
+  const index = table.choices.below(2)
+  const partition = partitionOf(table, index)
+  return {
+    'truncate partition': () => [[`TRUNCATE ${partition}`]],
+    'drop partition': () => [[`DROP TABLE ${partition}`], createPartition(table, table.id, index)],
+    'detach and attach partition': () => [
+      [table.alter(`DETACH PARTITION ${partition}`)],
+      [`DELETE FROM ${partition} WHERE n % 2 = 0`],
+      [table.alter(`ATTACH PARTITION ${partition} ${boundsOf(index)}`)],
     ],
-  })
-  if (largeItem === undefined) return array
-  return { ...array, large: series(`array_agg((${largeItem})::${item.sql})`, count) }
+  }
 }
 
-const bitsAsNumber = {
-  copySql: 'bytea',
-  render: (column: string) => `${column}::bigint::text`,
-  renderCopy: (column: string) =>
-    `('x' || lpad(encode(${column}, 'hex'), 16, '0'))::bit(64)::bigint::text`,
+function renameLabel(table: SqlTable): Step[] {
+  const column = table.newName()
+  const name = `enum_${table.choices.id}${table.nextSerial()}`
+  const values = ['first', 'last'].map((end) => `enum_${end}(NULL::${name})`)
+  return [
+    [`CREATE TYPE ${name} AS ENUM ('a', 'b')`],
+    addColumn(table, { ...column, type: type(name, values), isRequired: false }),
+    [`UPDATE ${table.id} SET ${column.id} = 'a' WHERE n % 2 = 0`],
+    [`ALTER TYPE ${name} RENAME VALUE 'a' TO 'z'`],
+  ]
 }
-const infinities = texts('infinity', '-infinity')
-const floatEdges = texts('0', '-0', 'NaN', 'Infinity', '-Infinity', '0.1')
-
-const bigint = type(
-  'bigint',
-  texts('9223372036854775807', '-9223372036854775808', '9007199254740993', '0'),
-  {
-    key: literals.int64Keys,
-    default: '9007199254740993',
-  },
-)
-const integer = type('integer', texts('2147483647', '-2147483648', '0', '7'), {
-  key: (index) => String(index - 3),
-  default: '-5',
-  wider: bigint,
-})
-const boolean = type('boolean', ['true', 'false'], { default: 'true' })
-const text = type('text', [anyText(20), "''", "'NULL'"], {
-  key: literals.textKeys,
-  default: "'it''s'",
-  large: largeText,
-})
-const numeric = type(
-  'numeric',
-  [anyDecimal(40, 20), anyDecimal(5, 2), ...texts('0.000', '1e40', '100')],
-  {
-    inexact: [...infinities, "'NaN'", `translate(${largeText}, 'abcdef', '123456')::numeric`],
-    // Like Debezium's, an event omits the trailing zeros of a number without a declared scale.
-    render: (column) => `trim_scale(${column})::text`,
-  },
-)
-const fixed = type('numeric(10, 2)', [anyDecimal(10, 2), ...texts('0', '-0.01', '1.28')], {
-  key: (index) => `${index}.50`,
-  default: '1.50',
-  inexact: ["'NaN'"],
-  wider: type('numeric(14, 4)', [anyDecimal(14, 4), "'0.0049'"], {
-    default: '1.50',
-    render: (column) => `trim_scale(${column})::text`,
-  }),
-})
-const double = type('double precision', [literals.anyDouble, "'5e-324'", ...floatEdges], {
-  default: '0.1',
-})
-const date = type(
-  'date',
-  [
-    (c) => quoted(literals.day(c)),
-    ...infinities,
-    ...texts('0001-01-01', '0044-03-15 BC', '1582-10-10', '12345-01-01'),
-  ],
-  { key: literals.dateKeys, default: "'2020-02-29'", inexact: ["'5874897-12-31'"] },
-)
-const timestampEdges = [
-  ...infinities,
-  ...texts(
-    '0001-01-01 00:00:00',
-    '0044-03-15 12:00:00 BC',
-    '1969-12-31 23:59:59.999',
-    '12345-01-01 00:00:00',
-  ),
-]
-const timestamp = type('timestamp', [anyTimestamp(6), ...timestampEdges], {
-  key: literals.timestampKeys,
-  default: "'2020-02-29 01:02:03.456789'",
-  inexact: ["'294276-12-31 23:59:59.999999'"],
-})
-const timestamptz = type(
-  'timestamptz',
-  [anyTimestamp(6), "'2024-02-29 12:00:00.5+05:45'", ...timestampEdges],
-  {
-    default: "'2020-02-29 01:02:03+02'",
-  },
-)
-const uuid = type('uuid', [(choices) => quoted(choices.bytes(16).toString('hex'))], {
-  key: (index) => quoted(String(index).padStart(32, '0')),
-  default: "'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'",
-})
-const bytea = type('bytea', [(c) => `'\\x${c.bytes(c.below(12)).toString('hex')}'`], {
-  key: (index) => `'\\xff${String(index).padStart(4, '0')}'`,
-  large: `decode(${largeText}, 'hex')`,
-})
-const jsonb = type('jsonb', [literals.anyJson], {
-  large: `to_jsonb(${largeText})`,
-  default: `'{"a": 1}'`,
-})
-const mood = type('mood', texts('sad', "it's ok", 'a,b'), { default: "'sad'" })
-
-const scalars = [
-  ...[boolean, integer, bigint, text, numeric, fixed, double, date, timestamp, timestamptz],
-  ...[uuid, bytea, jsonb, mood],
-  type('smallint', texts('32767', '-32768', '0'), { default: '0', wider: integer }),
-  type('oid', texts('4294967295', '0')),
-  type('real', [literals.anyFloat, ...floatEdges, "'3.4028235e38'", "'1e-45'"], { default: '1.1' }),
-  type('numeric(38, 0)', [anyDecimal(38, 0), ...texts('128', '-128', '-129')]),
-  type('numeric(5, -2)', texts('1234500', '-100', '0')),
-  type('numeric(3, 5)', texts('0.00123', '-0.00001')),
-  type('price', [anyDecimal(8, 2)]),
-  type('money', texts('92233720368547758.07', '-92233720368547758.08', '-0.01', '1234.5'), {
-    render: (column) => `trim_scale(${column}::numeric)::text`,
-  }),
-  type('char(5)', [anyText(5)], { render: (column) => `rpad(${column}::text, 5)` }),
-  type('varchar(10)', [anyText(10)], { key: literals.textKeys, default: "''", wider: text }),
-  type('citext', [anyText(10)], { large: largeText }),
-  type('bit(1)', ["B'0'", "B'1'"], { copySql: 'boolean', render: (c) => `${c}::integer::text` }),
-  type('bit(11)', ["B'10000000011'", "B'00000000001'", "B'00000000000'"], bitsAsNumber),
-  type('time', [(c) => quoted(literals.clockTime(c, 6)), "'24:00:00'"], { default: "'01:02:03'" }),
-  type('time(3)', [(c) => quoted(literals.clockTime(c, 3)), "'00:00:00'"]),
-  type('timetz', texts('12:34:56.789012+05:30', '23:00:00-08', '00:00:00+15:59', '01:02:03.5+00'), {
-    render: (column) => `(${column} AT TIME ZONE 'UTC')::text`,
-  }),
-  type('timestamp(3)', [anyTimestamp(3), ...timestampEdges], {
-    wider: type('timestamp', [anyTimestamp(6)]),
-  }),
-  type('timestamptz(0)', [anyTimestamp(0), ...infinities]),
-  type(
-    'interval',
-    texts(
-      '1 year 2 months 3 days 04:05:06.789012',
-      '-1 day +00:00:01.5',
-      '-0.000001 s',
-      '0',
-      '178000000 years',
-      '2562047788 hours',
-    ),
-    {
-      inexact: infinities,
-    },
-  ),
-  // The sink creates a jsonb column.
-  type('json', [literals.anyJson], {
-    large: `to_json(${largeText})`,
-    render: (column) => `${column}::jsonb::text`,
-  }),
-  type('xml', texts('<a b="c">d &amp; é</a>', 'text', ''), {
-    large: `xmlelement(name a, ${largeText})`,
-  }),
-  type('hstore', texts('a=>1, "b c"=>NULL', '', '"\\""=>"\\\\", __proto__=>x, 2=>"NULL"'), {
-    large: `hstore('a', ${largeText})`,
-    copySql: 'jsonb',
-    render: (column) => `hstore_to_jsonb(${column})::text`,
-    renderCopy: (column) => `${column}::text`,
-  }),
-  type('point', texts('(1.5,-2)', '(0.1,1e300)'), {
-    copySql: 'jsonb',
-    render: (column) => `${column}::text`,
-    renderCopy: (c) => `point((${c}->>'x')::float8, (${c}->>'y')::float8)::text`,
-  }),
-  textual('inet', '192.168.0.1/24', '::1', '10.0.0.1'),
-  textual('cidr', '10.0.0.0/8', '2001:db8::/32'),
-  textual('macaddr', '08:00:2b:01:02:03'),
-  textual('ltree', 'a.b.c', ''),
-  textual('tsvector', "a:1 'b c':2A", ''),
-  textual('int4range', '[1,10)', 'empty', '(,5]'),
-  textual('numrange', '[1.10,2.500]'),
-  textual('tstzrange', '[2024-01-01 00:00+02,infinity)'),
-]
-const arrays = [
-  arrayOf(boolean, `${hashed} > 0`, 20_000),
-  arrayOf(integer, hashed),
-  arrayOf(bigint, hashed),
-  arrayOf(double, hashed),
-  arrayOf(text, 'md5(i::text)', 200),
-  {
-    ...arrayOf(numeric, hashed),
-    render: (c: string) => `array_dims(${c}) || ARRAY(SELECT trim_scale(unnest(${c})))::text`,
-  },
-  arrayOf(fixed, `${hashed} / 100`),
-  arrayOf(date, `date '2000-01-01' + ${hashed} % 100000`),
-  arrayOf(timestamp, `to_timestamp(${hashed})`),
-  arrayOf(timestamptz, `to_timestamp(${hashed})`),
-  arrayOf(uuid, 'md5(i::text)', 300),
-  arrayOf(bytea, 'md5(i::text)', 200),
-  arrayOf(jsonb, 'to_jsonb(md5(i::text))', 200),
-  arrayOf(mood),
-]
 
 const dialect: Dialect = {
-  types: Object.fromEntries([...scalars, ...arrays].map((entry) => [entry.sql, entry])),
+  types: pgTypes.types,
   integer,
+  computed: [
+    { type: pgTypes.double, default: 'random()', isRandom: true },
+    { type: pgTypes.uuid, default: 'gen_random_uuid()', isRandom: true },
+    { type: timestamptz, default: 'clock_timestamp()', isRandom: true },
+    { type: timestamptz, default: 'now()', isRandom: true },
+  ],
   capturesGenerated: false,
   omitsUnchanged: true,
+  hasTransactionalDdl: true,
   quote: pg.escapeIdentifier,
-  create({ name, key, keyKind, isPartitioned, hasFullIdentity }, definitions, { id }) {
-    const partitioning = isPartitioned ? ` PARTITION BY HASH (${namesOf(key)})` : ''
-    const statements = [`CREATE TABLE ${name} (${definitions.join(', ')})${partitioning}`]
-    const partitions = isPartitioned ? [0, 1].map((index) => `part${index}_keyed_${id}`) : []
-    for (const [index, partition] of partitions.entries()) {
-      const bounds = `FOR VALUES WITH (MODULUS 2, REMAINDER ${index})`
-      statements.push(`CREATE TABLE ${partition} PARTITION OF ${name} ${bounds}`)
-    }
-    if (keyKind === 'unique') {
-      statements.push(
-        `CREATE UNIQUE INDEX ${id}_key ON ${name} (${namesOf(key)})`,
-        `ALTER TABLE ${name} REPLICA IDENTITY USING INDEX ${id}_key`,
-      )
-    }
-    for (const table of hasFullIdentity ? [name, ...partitions] : [])
-      statements.push(`ALTER TABLE ${table} REPLICA IDENTITY FULL`)
-    return statements
+  cast: (literal, { sql }) => `(${literal})::${sql}`,
+  create(table, id, definitions) {
+    const { key, keyName, isPartitioned } = table
+    const partitioning = isPartitioned ? ` PARTITION BY HASH (${idsOf(key)})` : ''
+    const unique = [
+      `CREATE UNIQUE INDEX ${keyName} ON ${id} (${idsOf(key)})`,
+      `ALTER TABLE ${id} REPLICA IDENTITY USING INDEX ${keyName}`,
+    ]
+    return [
+      `CREATE TABLE ${id} (${definitions.join(', ')})${partitioning}`,
+      ...identityOf(table, id),
+      ...(isPartitioned ? [0, 1] : []).flatMap((index) => createPartition(table, id, index)),
+      ...(table.keyKind === 'unique' ? unique : []),
+    ]
   },
-  changeType: ({ name, type: { sql } }) => `ALTER ${name} TYPE ${sql}`,
-  requireValue: ({ name }) => `ALTER ${name} SET NOT NULL`,
+  changeType: ({ id, type: { sql } }, using) =>
+    using === undefined
+      ? `ALTER ${id} TYPE ${sql}`
+      : `ALTER ${id} DROP DEFAULT, ALTER ${id} TYPE ${sql} USING ${using}`,
+  changeNullability: ({ id, isRequired }) => `ALTER ${id} ${isRequired ? 'SET' : 'DROP'} NOT NULL`,
+  conversions: ({ id, type: from }) => ({
+    'convert column to text': { type: text, using: `${id}::text` },
+    'convert column with USING': { type: integer, using: `length(${id}::text) + n` },
+    ...(from === text && { 'rewrite column with USING': { type: text, using: `${id} || n` } }),
+    ...(from === integer && { 'rewrite column with USING': { type: from, using: `${id} / 2` } }),
+    ...(from === pgTypes.fixed && {
+      'round column': { type: type('numeric(10, 0)', ['-7']), using: id },
+    }),
+    ...(from === timestamp && {
+      'round column': { type: pgTypes.date, using: id },
+      'give column a time zone': { type: timestamptz, using: `${id} AT TIME ZONE 'Etc/GMT+2'` },
+    }),
+  }),
+  dropKey: ({ keyName }) => `DROP CONSTRAINT ${keyName}`,
+  rename: (renames) => [
+    'BEGIN',
+    ...renames.map(([from, to]) => `ALTER TABLE ${from} RENAME TO ${to}`),
+    'COMMIT',
+  ],
+  migrations: (table) => ({
+    'rename enum label': () => renameLabel(table),
+    'rewrite table': () => [[`VACUUM FULL ${table.id}`]],
+    'roll back DDL': () => [
+      ['BEGIN', table.alter('ADD COLUMN undone integer'), `TRUNCATE ${table.id}`, 'ROLLBACK'],
+    ],
+    ...(table.isPartitioned && partitionMigrations(table)),
+  }),
   noise: (choices) => [
     'CREATE TYPE noise_pair AS (a integer, b text)',
     `CREATE TABLE noise (a numeric, b integer[], c noise_pair, d interval, e polygon)`,
@@ -264,26 +121,32 @@ const dialect: Dialect = {
   ],
 }
 
-const definitions = `
-  CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree;
-  CREATE TYPE mood AS ENUM ('sad', 'it''s ok', 'a,b'); CREATE DOMAIN price AS numeric(8, 2)`
-
-export async function postgresSubject({
+export async function postgresStore({
   connection,
-}: Awaited<ReturnType<typeof startPostgres>>): Promise<Subject> {
-  const source = await createPostgresDatabase(connection)
-  const copy = await createPostgresDatabase(connection)
-  for (const database of [source, copy]) await database.sql(definitions)
-  return sqlSubject({
-    name: 'postgres',
-    dialect,
-    source,
-    copy,
-    sourceConfig: { 'interval.handling.mode': 'string' },
-    snapshotConfig: { 'slot.name': `${source.name}_snapshot` },
-    render: (column) => `${column}::text`,
-    rewrite: (table, columns) =>
-      `BEGIN; CREATE TEMPORARY TABLE saved ON COMMIT DROP AS SELECT ${columns} FROM ${table};
-       TRUNCATE ${table}; INSERT INTO ${table} (${columns}) SELECT * FROM saved; COMMIT`,
+}: Awaited<ReturnType<typeof startPostgres>>): Promise<SqlStore> {
+  const database = await createPostgresDatabase(connection)
+  database.setUp = "SET TimeZone = 'UTC'"
+  await database.sql(pgTypes.definitions)
+  return new SqlStore('postgres', database, {
+    quote: dialect.quote,
+    columnsOf: (table) =>
+      `SELECT attname AS name, '' AS type, attnum = ANY (
+         SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p'
+       ) AS "isKey" FROM pg_attribute
+       WHERE attrelid = to_regclass(${quoted(dialect.quote(table))})
+       AND attnum > 0 AND NOT attisdropped`,
+    // Unlike a cast, concat() prints a value as its type does.
+    print: (id) => `CASE WHEN ${id} IS NOT NULL THEN concat(${id}) END`,
+    literal: quoted,
   })
+}
+
+export const postgresSource: SqlSource = {
+  dialect,
+  config: { 'interval.handling.mode': 'string' },
+  snapshotConfig: (database) => ({ 'slot.name': `${database}_snapshot` }),
+  render: (column) => `${column}::text`,
+  rewrite: (table, columns) =>
+    `BEGIN; CREATE TEMPORARY TABLE saved ON COMMIT DROP AS SELECT ${columns} FROM ${table};
+     TRUNCATE ${table}; INSERT INTO ${table} (${columns}) SELECT * FROM saved; COMMIT`,
 }

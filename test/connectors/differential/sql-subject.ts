@@ -2,61 +2,70 @@
 import type { SourceConnector } from '@naru/connect-api'
 import type { DataSchema } from '@naru/data'
 import type { Settings } from '../connect-cluster.ts'
-import { eventOf, type TestDatabase } from '../relational/test-database.ts'
-import { type Column, type Dialect, namesOf, SqlTable } from './sql-table.ts'
-import { type Case, type Choices, markerTable, routeById, type Subject } from './subject.ts'
+import { eventOf } from '../relational/test-database.ts'
+import { plant } from './planting.ts'
+import { sqlHistory } from './sql-history.ts'
+import { damageOf, printerOf, rowDifference, shapeDifference } from './sql-oracle.ts'
+import type { SqlStore } from './sql-store.ts'
+import { type Dialect, idsOf, SqlTable } from './sql-table.ts'
+import type { Store, StoredTable } from './store.ts'
+import { type Case, type Choices, markerTable, type Sink, type Subject } from './subject.ts'
 
-export interface SqlSubjectOptions {
-  readonly name: string
+export interface SqlSource {
   readonly dialect: Dialect
-  readonly source: TestDatabase
-  readonly copy: TestDatabase
-  readonly sourceConfig: Settings
-  readonly snapshotConfig: Settings
+  readonly config: Settings
+  snapshotConfig(database: string): Settings
   /** The default of `SqlType.render`. */
   render(column: string): string
   rewrite(table: string, columns: string): string
 }
 
-const keepNulls = { 'value.converter.replace.null.with.default': 'false' }
+/** After these, a copy may be empty until the source has sent its rows again. */
+const clearing = /truncate|swap for|drop and create|(primary|rename|widen) key|\w partition|deferr/
 
-export async function sqlSubject(options: SqlSubjectOptions): Promise<Subject> {
-  const { name, source, copy, snapshotConfig } = options
-  await source.sql(`CREATE TABLE ${markerTable} (id integer PRIMARY KEY)`)
+/** Takes ownership of the stores. */
+export async function sqlSubject(
+  options: SqlSource,
+  source: SqlStore,
+  stores: readonly Store[],
+): Promise<Subject> {
+  const { name, database } = source
+  const { namespace, sourceConfig, connectors } = database.dialect
+  await database.sql(`CREATE TABLE ${markerTable} (id integer PRIMARY KEY)`)
   let markers = 0
-  const config = {
-    ...source.dialect.sourceConfig,
-    ...keepNulls,
-    'topic.prefix': name,
-    'table.include.list': `${source.dialect.namespace}\\.((keyed|plain)_.*|${markerTable})`,
-    'skipped.operations': 'none',
-    ...options.sourceConfig,
-  }
-  const connector = source.dialect.connectors.find(({ type }) => type === 'source')
-  const sink = {
-    ...copy.dialect.sinkConfig,
-    ...keepNulls,
-    ...routeById,
-    'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector',
-    'insert.mode': 'upsert',
-    'schema.evolution': 'basic',
-  }
-  const markerTopic = `${name}.${source.dialect.namespace}.${markerTable}`
+  const sinkOf = (store: Store, prefix: string, more?: Settings): Sink => ({
+    name: prefix === 'keyed' ? store.name : prefix,
+    target: store.name,
+    isVerified: prefix === 'keyed',
+    config: (ids) => ({
+      ...store.sinkConfig(ids),
+      ...more,
+      'topics.regex': `${name}\\..*${prefix}_(${ids.join('|')}).*`,
+    }),
+  })
+  const appending = { 'pk.mode': 'kafka', 'delete.enabled': 'false' }
   return {
     name,
-    sources: [{ connector: connector as SourceConnector, config, snapshotConfig, markerTopic }],
-    sinks: [
+    sources: [
       {
-        ...sink,
-        'topics.regex': `${name}\\..*keyed_.*`,
-        'pk.mode': 'record_key',
-        'delete.enabled': 'true',
-        'truncate.enabled': 'true',
+        connector: connectors.find(({ type }) => type === 'source') as SourceConnector,
+        config: (ids) => ({
+          ...sourceConfig,
+          ...options.config,
+          'topic.prefix': name,
+          'table.include.list': `${namespace}\\.((keyed|plain)_(${ids.join('|')}).*|${markerTable})`,
+        }),
+        isRelational: true,
+        snapshotConfig: options.snapshotConfig(database.name),
+        markerTopic: `${name}.${namespace}.${markerTable}`,
       },
-      { ...sink, 'topics.regex': `${name}\\..*plain_.*`, 'pk.mode': 'kafka' },
     ],
-    generate: (choices) => sqlCase(options, choices),
-    mark: async () => void (await source.sql(`INSERT INTO ${markerTable} VALUES (${++markers})`)),
+    sinks: stores.flatMap((store) => [
+      sinkOf(store, 'keyed'),
+      ...(store.name === name ? [sinkOf(store, 'plain', appending)] : []),
+    ]),
+    generate: (choices) => sqlCase(options, source, stores, choices),
+    mark: async () => void (await database.sql(`INSERT INTO ${markerTable} VALUES (${++markers})`)),
     rowOf(record) {
       const after = eventOf(record)?.after
       return after
@@ -64,8 +73,7 @@ export async function sqlSubject(options: SqlSubjectOptions): Promise<Subject> {
         : undefined
     },
     async [Symbol.asyncDispose]() {
-      await source[Symbol.asyncDispose]()
-      await copy[Symbol.asyncDispose]()
+      for (const store of [source, ...stores]) await store[Symbol.asyncDispose]()
     },
   }
 }
@@ -80,44 +88,105 @@ function columnsOf(envelope: DataSchema | null): unknown {
   })
 }
 
-function sqlCase(options: SqlSubjectOptions, choices: Choices): Case {
-  const { source, copy } = options
+function sqlCase(
+  options: SqlSource,
+  source: SqlStore,
+  stores: readonly Store[],
+  choices: Choices,
+): Case {
+  const { id, seed, features } = choices
   const table = new SqlTable(options.dialect, choices)
-  const select = async (db: TestDatabase, from: string, render: (column: Column) => string) => {
-    const { copied } = table
-    const list = copied.map((column, index) => `${render(column)} AS v${index}`).join(', ')
-    const rows = await db.sql(`SELECT ${list} FROM ${from}`)
-    const cell = (value: unknown, index: number) =>
-      `${copied[index]?.name}=${JSON.stringify(value)}`
-    return rows.map((row) => Object.values(row).map(cell).join(' '))
+  const { phases, pastColumns } = sqlHistory(table)
+  const isKeyed = table.keyKind !== 'none'
+  const alike = stores.find(({ name }) => name === source.name) as SqlStore | undefined
+  const storeOf = (sink: string) => (stores.find(({ name }) => name === sink) ?? alike) as Store
+  const names = table.copied.map(({ name }) => name)
+  const key = table.key.map(({ name }) => name)
+  const hasLaterKey = [...features].some((it) => /(primary|rename|widen) key/.test(it))
+  const run = (statement: string) =>
+    source.database.sql(statement).catch((cause) => {
+      throw new Error(`Seed ${seed} has an invalid statement: ${statement.slice(0, 500)}: ${cause}`)
+    })
+
+  /** In its own kind of database, the server renders both sides, and so compares every type. */
+  async function read(store: Store) {
+    if (store !== alike) return [await source.read(table.name), await store.read(id)]
+    const renderer = (isCopy: boolean) => (name: string) => {
+      const column = table.copied.find((each) => each.name === name)
+      const { render = options.render, renderCopy = render } = column?.type ?? {}
+      return column && (isCopy ? renderCopy : render)(column.id)
+    }
+    return [await source.read(table.name, renderer(false)), await alike.read(id, renderer(true))]
   }
-  const render = ({ name, type }: Column) => (type.render ?? options.render)(name)
-  const renderCopy = (column: Column) => column.type.renderCopy?.(column.name) ?? render(column)
-  return {
-    seed: choices.seed,
-    features: choices.features,
-    predictedRejection: table.predictedRejection,
-    script: table.phases
-      .map((statements) => statements.map((text) => `${text.replaceAll('\n', '\\n')};`).join('\n'))
-      .join('\n-- next phase\n'),
-    async run(phase) {
-      if (phase === 0 && table.createCopy !== undefined) await copy.sql(table.createCopy)
-      for (const statement of table.phases[phase] ?? []) {
-        await source.sql(statement).catch((cause) => {
-          throw new Error(`Seed ${choices.seed} has an invalid statement: ${statement}: ${cause}`)
-        })
+
+  /** Runs the history again, and reads the table after each statement. */
+  async function replay() {
+    const states: (StoredTable | undefined)[] = []
+    let reached: number | undefined
+    await run(`DROP TABLE ${table.id}`)
+    for (const [phase, steps] of phases.entries()) {
+      if (phase === 2 && ![...features].some((it) => clearing.test(it))) reached = states.length - 1
+      for (const statement of steps.flat()) {
+        const type = /^CREATE TYPE (enum_\w+)/.exec(statement)?.[1]
+        if (type !== undefined) await run(`DROP TYPE ${type}`)
+        await run(statement)
+        states.push(await source.read(table.name))
       }
+    }
+    return { states, reached, columns: pastColumns }
+  }
+  let past: ReturnType<typeof replay> | undefined
+
+  const targets = table.isNative ? (alike ? [alike] : []) : stores
+  return {
+    id,
+    seed,
+    features,
+    predictedRejection: table.predictedRejection,
+    script: phases
+      .map((steps) => steps.flat().map((text) => `${text.replaceAll('\n', '\\n')};`))
+      .map((statements) => statements.join('\n'))
+      .join('\n-- next phase\n'),
+    sinks: targets.map(({ name }) => (isKeyed ? name : 'plain')),
+    phases: phases.map((steps, phase) =>
+      steps.map((step, at) => async () => {
+        if (phase + at === 0 && table.createCopy) await alike?.database.sql(table.createCopy)
+        for (const statement of step) await run(statement)
+      }),
+    ),
+    countRows: async () => (await source.database.sql(`SELECT n FROM ${table.id}`)).length,
+    async compare(sink, { isExactlyOnce }) {
+      const store = storeOf(sink)
+      const [original, copy] = await read(store)
+      const print = printerOf(store === alike ? [] : table.copied)
+      let rows = copy?.rows ?? []
+      // Without a key, a sink cannot recognize a row that the source has repeated.
+      if (!isKeyed && !isExactlyOnce)
+        rows = [
+          ...new Map(rows.map((row) => [names.map((it) => print(it, row)).join(), row])).values(),
+        ]
+      // Iceberg cannot make an optional column an identifier field, so a later key may have none.
+      const hasNoKey = store.name === 'iceberg' && copy?.key.length === 0 && hasLaterKey
+      // No event has the columns of an empty table.
+      const hasShape = isKeyed && copy !== undefined && original?.rows.length !== 0
+      return (
+        (hasShape ? shapeDifference(names, hasNoKey ? [] : key, copy) : undefined) ??
+        rowDifference(names, print, original?.rows ?? [], rows)
+      )
     },
-    async read() {
-      const rows = await select(source, table.name, render)
-      // A table without rows may lack its copy, or some columns in it.
-      const copied = await select(copy, choices.id, renderCopy).catch(async (error) => {
-        const found = await copy.sql(`SELECT 1 FROM ${choices.id}`).catch(() => [])
-        return found.map(() => String(error))
-      })
-      return { source: rows, copy: copied }
+    async findDamage(sink, wasComplete) {
+      past ??= replay()
+      const { reached, ...rest } = await past
+      const copy = await storeOf(sink).read(id)
+      const rows = copy?.rows.map(
+        (row) => new Map([...row].filter(([it]) => !/^__connect_/.test(it))),
+      )
+      return damageOf(
+        { ...rest, reached: wasComplete ? reached : undefined },
+        copy && { ...copy, rows: rows ?? [] },
+      )
     },
-    rewrite: async () =>
-      void (await source.sql(options.rewrite(table.name, namesOf(table.writable)))),
+    plant: (sink) => plant(storeOf(sink), id, table.copied, key, choices),
+    rewrite: async () => void (await run(options.rewrite(table.id, idsOf(table.writable)))),
   }
 }

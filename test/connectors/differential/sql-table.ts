@@ -1,292 +1,299 @@
-/** Generates a table and its history, for PostgreSQL or MySQL. */
-import { type Choices, phaseCount } from './subject.ts'
+/** The state of a generated table, for PostgreSQL or MySQL. */
+import type { Kind } from './canonical.ts'
+import type { Choices } from './subject.ts'
 
 /** An SQL expression, or a generator of one. */
 export type Literal = string | ((choices: Choices) => string)
 
+/** Statements that run without those of another table between them. */
+export type Step = readonly string[]
+
 export interface SqlType {
   readonly sql: string
+  /** How values compare with those of another system. Without it, only this database has them. */
+  readonly kind?: Kind | undefined
   readonly values: readonly Literal[]
+  /** Values that only a copy in the same kind of database must be able to store. */
+  readonly native?: readonly Literal[]
   /** Values that a change event or the sink cannot represent, and may reject. */
   readonly inexact?: readonly Literal[]
   /** A value that is stored outside of its row. */
   readonly large?: Literal
   /** A different value for each index, if the type can be a key. */
-  readonly key?: (index: number) => string
+  readonly key?: ((index: number) => string) | undefined
   /** A constant default. */
   readonly default?: string
   /** The type that a column may be altered to. */
   readonly wider?: SqlType
   /** The column's type in a copy that is created by hand, if events cannot restore `sql`. */
   readonly copySql?: string
-  /** An expression for the text of a column, in the table and by default in the copy. */
+  /** An expression for the text of a column, in the table and by default in a copy like it. */
   readonly render?: (column: string) => string
   readonly renderCopy?: (column: string) => string
 }
 
 export interface Column {
-  /** Quoted. */
-  readonly name: string
+  name: string
+  /** The name, quoted. */
+  id: string
   type: SqlType
   isRequired: boolean
   default?: string | undefined
   readonly isAdded?: boolean
+  /** Whether its values differ each time the history runs. */
+  isRandom?: boolean
+}
+
+/** A type change that converts values. */
+export interface Conversion {
+  readonly type: SqlType
+  readonly using?: string
+  /** A value that every row must get first. */
+  readonly fill?: string
 }
 
 export interface Dialect {
   readonly types: Readonly<Record<string, SqlType>>
   readonly integer: SqlType
+  /** Columns whose default the server computes for each existing row. */
+  readonly computed: readonly Pick<Column, 'type' | 'default' | 'isRandom'>[]
   /** Whether change events have generated columns. */
   readonly capturesGenerated: boolean
   /** Whether the log omits large values that an update leaves unchanged. */
   readonly omitsUnchanged: boolean
+  /** Whether transactions may have DDL, and keys may be deferrable. */
+  readonly hasTransactionalDdl: boolean
   quote(name: string): string
-  /** The statements that create a table, whose `definitions` include its key. */
-  create(table: TableShape, definitions: readonly string[], choices: Choices): string[]
+  cast(literal: string, type: SqlType): string
+  /** Creates a table of this shape under the name `id`. The `definitions` include its key. */
+  create(table: SqlTable, id: string, definitions: readonly string[]): string[]
   canPartition?(type: SqlType): boolean
   /** The clause of ALTER TABLE that gives a column its new type. */
-  changeType(column: Column): string
-  requireValue(column: Column): string
+  changeType(column: Column, using?: string): string
+  changeNullability(column: Column): string
+  conversions(column: Column): Record<string, Conversion>
+  /** The clause of ALTER TABLE that removes the primary key. */
+  dropKey(table: SqlTable): string
+  /** Renames tables atomically. */
+  rename(renames: readonly (readonly [from: string, to: string])[]): string[]
+  /** The clause that makes an UPDATE visit rows in this order, if there is one. */
+  orderBy?(rows: readonly number[]): string
+  /** Migrations that only this database has. */
+  migrations(table: SqlTable): Record<string, () => Step[]>
   /** Statements on tables that are not captured. */
   noise(choices: Choices): string[]
 }
 
-export interface TableShape {
-  readonly name: string
-  readonly key: readonly Column[]
-  readonly keyKind: 'none' | 'primary' | 'unique'
-  readonly isPartitioned: boolean
-  /** Whether the log has whole old rows, which in MySQL it always has. */
-  readonly hasFullIdentity: boolean
-}
-
-const oddColumns = ['Mixed Case', 'select', 'a"b', 'a`b', "it's", 'größe', 'a.b', '1']
+/** The names that are also valid in Avro come first. */
+const oddColumns = ['MixedCase', 'select', '__proto__']
+const odderColumns = ['Mixed Case', 'a"b', 'a`b', "it's", 'größe', 'a.b', '1']
 const oddTables = ['_Mixed', ' space', '-dash', '$', '_é', '"q', '`q']
 
 /**
  * Every table has the column `n`, the serial number of a row. Statements select rows by it, and so
- * are valid whichever earlier transactions were rolled back.
+ * are valid whichever rows still exist.
  */
-export class SqlTable implements TableShape {
+export class SqlTable {
+  readonly dialect: Dialect
+  readonly choices: Choices
   readonly name: string
-  readonly keyKind: TableShape['keyKind']
-  readonly key: readonly Column[]
+  /** The name, quoted. */
+  readonly id: string
+  /** Whether it has types or values that only its own kind of database can store. */
+  readonly isNative: boolean
+  readonly keyKind: 'none' | 'primary' | 'unique'
+  /** The columns of the first key. The last one is unique by itself. */
+  readonly keyColumns: readonly Column[]
+  readonly serial: Column
   readonly isPartitioned: boolean
+  /** Whether the log has whole old rows, which in MySQL it always has. */
   readonly hasFullIdentity: boolean
-  /** The columns that are neither the key, `n`, `u` nor `g`. */
-  readonly columns: Column[]
-  /** The statements of each phase. */
-  readonly phases: string[][] = []
-  /** Creates the copy, unless the sink is to. */
-  readonly createCopy: string | undefined
-  predictedRejection: string | undefined
-  readonly #dialect: Dialect
-  readonly #choices: Choices
+  readonly isDeferrable: boolean
+  readonly hasLarge: boolean
   /** Whether the table and its copy have the unique column `u`. */
-  readonly #hasSecondKey: boolean
+  readonly hasSecondKey: boolean
+  /** The columns that are neither `keyColumns`, `n`, `u` nor `g`. */
+  readonly columns: Column[]
+  /** Creates the copy in the same kind of database, unless the sink is to. */
+  readonly createCopy: string | undefined
+  readonly droppedNames: string[] = []
+  key: readonly Column[]
+  /** For the `n` of each row that may exist, the index of its value in the last key column. */
+  rows = new Map<number, number>()
+  /** The number of tables that have had this name. */
+  generation = 0
+  predictedRejection: string | undefined
+  readonly #types: Readonly<Record<string, SqlType>>
   readonly #hasGenerated: boolean
   readonly #hasInexact: boolean
-  readonly #hasLarge: boolean
   readonly #unusedNames: string[]
-  #serial = 0
+  #lastSerial = -1
   #columnCount = 0
 
   constructor(dialect: Dialect, choices: Choices) {
-    this.#dialect = dialect
-    this.#choices = choices
-    this.#unusedNames = [...oddColumns, ...(choices.uses('__proto__', 0.5) ? ['__proto__'] : [])]
-    this.keyKind = choices.uses('no key', 0.12)
-      ? 'none'
-      : choices.uses('unique key', 0.12)
-        ? 'unique'
-        : 'primary'
+    this.dialect = dialect
+    this.choices = choices
+    this.isNative = choices.uses('native types', 0.25)
+    const typesWhere = (test: (type: SqlType) => unknown) =>
+      Object.fromEntries(Object.entries(dialect.types).filter(([, type]) => test(type)))
+    this.#unusedNames = [...oddColumns, ...(choices.allows('non-Avro name') ? odderColumns : [])]
+    this.keyKind =
+      this.isNative && choices.uses('no key', 0.25)
+        ? 'none'
+        : choices.uses('unique key', 0.1)
+          ? 'unique'
+          : 'primary'
     const isKeyed = this.keyKind !== 'none'
     const suffix = choices.uses('odd table name', 0.15) ? choices.pick(oddTables) : ''
-    this.name = dialect.quote(`${isKeyed ? 'keyed' : 'plain'}_${choices.id}${suffix}`)
-    const keyTypes = Object.entries(dialect.types).filter(([, type]) => type.key)
+    this.name = `${isKeyed ? 'keyed' : 'plain'}_${choices.id}${suffix}`
+    this.id = dialect.quote(this.name)
+    this.serial = this.#integer('n')
     const keyLength = !isKeyed ? 0 : choices.uses('composite key', 0.3) ? 2 : 1
-    this.key = choices.times(keyLength, keyLength, () => ({
-      name: this.#columnName(),
-      type: choices.oneOf(Object.fromEntries(keyTypes)),
+    this.keyColumns = choices.times(keyLength, keyLength, () => ({
+      ...this.newName(),
+      type: choices.oneOf(typesWhere(({ key }) => key)),
       isRequired: true,
     }))
-    this.isPartitioned = this.keyKind === 'primary' && choices.uses('partitions', 0.12)
-    this.columns = choices.times(2, 8, () => this.#column())
+    this.key = this.keyColumns
+    this.isPartitioned = this.keyKind === 'primary' && choices.uses('partitions', 0.15)
+    this.#types = typesWhere(
+      (type) =>
+        (this.isNative || type.kind !== undefined) &&
+        !(this.isPartitioned && dialect.canPartition?.(type) === false),
+    )
+    this.columns = choices.times(this.isNative ? 5 : 2, this.isNative ? 12 : 6, () =>
+      this.newColumn(),
+    )
+    this.hasLarge = choices.uses('large values', dialect.omitsUnchanged ? 0.3 : 0.1)
+    if (this.hasLarge)
+      this.columns.push(this.newColumn(choices.oneOf(typesWhere((t) => t.large && t.kind))))
     this.hasFullIdentity =
       !dialect.omitsUnchanged || (this.keyKind !== 'unique' && choices.uses('full identity', 0.3))
-    const isCopyByHand = isKeyed && choices.uses('existing copy', 0.35)
-    this.#hasSecondKey = isCopyByHand && !this.isPartitioned && choices.uses('second key', 0.4)
+    const mayDefer = dialect.hasTransactionalDdl && this.hasFullIdentity && isKeyed
+    this.isDeferrable = mayDefer && choices.uses('deferrable key', 0.25)
+    const isCopyByHand = isKeyed && choices.uses('existing copy', 0.2)
+    this.hasSecondKey = isCopyByHand && !this.isPartitioned && choices.uses('second key', 0.15)
     // PostgreSQL rejects a full identity that has an unpublished column.
     const mayGenerate = dialect.capturesGenerated || !this.hasFullIdentity
     this.#hasGenerated = mayGenerate && choices.uses('generated column', 0.15)
-    this.#hasInexact = choices.uses('inexact values', 0.08)
-    this.#hasLarge = choices.uses('large values', 0.3)
+    this.#hasInexact = choices.uses('inexact values', 0.04)
     this.createCopy = isCopyByHand ? this.#createCopy() : undefined
-    this.phases.push([...this.#create(), ...choices.times(0, 3, () => this.#insert())])
-    while (this.phases.length < phaseCount)
-      this.phases.push(choices.times(1, 4, () => this.#step()).flat())
   }
 
   /** The columns that statements can write. */
   get writable(): Column[] {
-    const serials = this.#hasSecondKey ? ['n', 'u'] : ['n']
-    return [...serials.map((name) => this.#integer(name)), ...this.key, ...this.columns]
+    const second = this.hasSecondKey ? [this.#integer('u')] : []
+    return [this.serial, ...second, ...this.keyColumns, ...this.columns]
   }
 
   /** The columns that the copy must have. */
   get copied(): Column[] {
-    const hasGenerated = this.#hasGenerated && this.#dialect.capturesGenerated
+    const hasGenerated = this.#hasGenerated && this.dialect.capturesGenerated
     return [...this.writable, ...(hasGenerated ? [this.#integer('g')] : [])]
   }
 
-  #integer(name: string): Column {
-    return { name, type: this.#dialect.integer, isRequired: false }
+  get keyName(): string {
+    return `${this.choices.id}_key${this.generation}`
   }
 
-  #columnName(): string {
-    const names = this.#unusedNames
-    const isOdd = names.length > 0 && this.#choices.uses('odd column name', 0.08)
-    const [odd] = isOdd ? names.splice(this.#choices.below(names.length), 1) : []
-    return this.#dialect.quote(odd ?? `c${++this.#columnCount}`)
+  get keyDefinition(): string {
+    const timing = this.isDeferrable ? ' DEFERRABLE' : ''
+    return `CONSTRAINT ${this.keyName} PRIMARY KEY (${idsOf(this.key)})${timing}`
   }
 
-  #column(): Column {
-    const choices = this.#choices
-    const type = choices.oneOf(this.#dialect.types)
-    if (this.isPartitioned && this.#dialect.canPartition?.(type) === false) return this.#column()
-    const hasDefault = type.default !== undefined && choices.uses('default', 0.4)
-    const isRequired = choices.chance(0.2)
+  /** A number that no row has had, as its `n`, its `u` or the index of its key. */
+  nextSerial(): number {
+    return ++this.#lastSerial
+  }
+
+  newName(): Pick<Column, 'name' | 'id'> {
+    const { choices } = this
+    const take = (names: string[], feature: string, probability: number) =>
+      names.length > 0 && choices.uses(feature, probability)
+        ? names.splice(choices.below(names.length), 1)[0]
+        : undefined
+    const name =
+      take(this.droppedNames, 'reuse the name of a column', 0.5) ??
+      take(this.#unusedNames, 'odd column name', 0.08) ??
+      `c${++this.#columnCount}`
+    return { name, id: this.dialect.quote(name) }
+  }
+
+  newColumn(type = this.choices.oneOf(this.#types)): Column {
+    const hasDefault = type.default !== undefined && this.choices.uses('default', 0.4)
     return {
-      name: this.#columnName(),
+      ...this.newName(),
       type,
-      isRequired,
+      isRequired: this.choices.chance(0.2),
       default: hasDefault ? type.default : undefined,
     }
   }
 
-  #create(): string[] {
+  create(id = this.id): string[] {
+    this.generation++
     const definitions = this.writable.map(definitionOf)
     if (this.#hasGenerated) definitions.push('g integer GENERATED ALWAYS AS (n * 2) STORED')
-    if (this.keyKind === 'primary') definitions.push(`PRIMARY KEY (${namesOf(this.key)})`)
-    if (this.#hasSecondKey) definitions.push('UNIQUE (u)')
-    return this.#dialect.create(this, definitions, this.#choices)
+    if (this.keyKind === 'primary') definitions.push(this.keyDefinition)
+    if (this.hasSecondKey) definitions.push('UNIQUE (u)')
+    return this.dialect.create(this, id, definitions)
   }
 
-  #createCopy(): string {
-    const definitions = this.copied.map(({ name, type }) => `${name} ${type.copySql ?? type.sql}`)
-    definitions.push(`PRIMARY KEY (${namesOf(this.key)})`)
-    if (this.#hasSecondKey) definitions.push('UNIQUE (u)')
-    return `CREATE TABLE ${this.#choices.id} (${definitions.join(', ')})`
+  alter(clause: string): string {
+    return `ALTER TABLE ${this.id} ${clause}`
   }
 
-  #step(): string[] {
-    const choices = this.#choices
-    if (choices.uses('noise', 0.1)) return this.#dialect.noise(choices)
-    if (choices.chance(0.2)) return this.#alter()
-    if (this.keyKind !== 'none' && !this.isPartitioned && choices.uses('truncate', 0.015))
-      return [`TRUNCATE TABLE ${this.name}`]
-    const writes = () => choices.times(1, 3, () => this.#write()).flat()
-    if (choices.chance(0.4)) return writes()
-    if (choices.uses('rollback', 0.2)) return ['BEGIN', ...writes(), 'ROLLBACK']
-    if (!choices.uses('savepoint', 0.2)) return ['BEGIN', ...writes(), 'COMMIT']
-    return ['BEGIN', ...writes(), 'SAVEPOINT s', ...writes(), 'ROLLBACK TO SAVEPOINT s', 'COMMIT']
-  }
-
-  #write(): string[] {
-    const choices = this.#choices
-    if (this.keyKind === 'none' || this.#serial === 0 || choices.chance(0.35))
-      return [this.#insert()]
-    const [row, other] = [choices.below(this.#serial), choices.below(this.#serial)]
-    const update = (set: string, where: string) => `UPDATE ${this.name} SET ${set} WHERE ${where}`
-    const keyIs = (index: number) => this.key.map((c) => `${c.name} = ${c.type.key?.(index)}`)
-    if (this.#hasSecondKey && choices.chance(0.5)) {
-      // A redelivered change can meet the later owner of its value.
-      this.predictedRejection ??= 'a redelivery that violates the second key'
-      return [
-        update(`u = ${this.#serial++}`, `n = ${row}`),
-        update(`u = ${this.#serial++}`, `u = ${other}`),
-        update(`u = ${other}`, `n = ${row}`),
-      ]
-    }
-    if (choices.uses('delete', 0.15)) return [`DELETE FROM ${this.name} WHERE n = ${row}`]
-    if (choices.uses('key reuse', 0.1))
-      return [`DELETE FROM ${this.name} WHERE ${keyIs(row).join(' AND ')}`, this.#insert(row)]
-    if (choices.uses('key change', 0.2)) {
-      if (this.#hasLarge && !this.hasFullIdentity)
-        this.predictedRejection ??= 'a new key for a row whose large value is not in the log'
-      return [update(keyIs(this.#serial++).join(', '), `n = ${row}`)]
-    }
-    const changed = this.columns.filter(() => choices.chance(0.4))
-    const set = changed.map((column) => `${column.name} = ${this.#value(column)}`).join(', ')
-    return [update(set || 'n = n', choices.chance(0.5) ? `n = ${row}` : `n % 3 = ${row % 3}`)]
-  }
-
-  #insert(keyIndex?: number): string {
-    const rows = this.#choices.times(1, keyIndex === undefined ? 3 : 1, () => {
-      const serial = this.#serial++
+  /** Inserts a row for each index of a key. */
+  insert(keys: readonly number[] = this.newKeys(1, 3), into = this.id): string {
+    const tuples = keys.map((index) => {
+      const serial = this.nextSerial()
+      this.rows.set(serial, index)
       const values = [
-        ...(this.#hasSecondKey ? [serial, serial] : [serial]),
-        ...this.key.map(({ type }) => type.key?.(keyIndex ?? serial)),
-        ...this.columns.map((column) => this.#value(column)),
+        ...(this.hasSecondKey ? [serial, serial] : [serial]),
+        ...this.keyColumns.map(({ type }, at) =>
+          type.key?.(at === this.keyColumns.length - 1 ? index : index % 3),
+        ),
+        ...this.columns.map((column) => this.value(column, keys.length > 3 ? 0.05 : 0.6)),
       ]
       return `(${values.join(', ')})`
     })
-    return `INSERT INTO ${this.name} (${namesOf(this.writable)}) VALUES ${rows.join(', ')}`
+    return `INSERT INTO ${into} (${idsOf(this.writable)}) VALUES ${tuples.join(', ')}`
   }
 
-  #value(column: Column): string {
-    const choices = this.#choices
-    const { values, inexact, large, sql } = column.type
+  /** Indexes that no row has. The first ones are edge values. */
+  newKeys(min: number, max: number): number[] {
+    return this.choices.times(min, max, () => this.nextSerial())
+  }
+
+  value(column: Column, largeProbability = 0.4): string {
+    const { choices } = this
+    const { values, native = [], inexact = [], large, sql } = column.type
     if (!column.isRequired && choices.chance(0.15)) return 'NULL'
     if (column.default !== undefined && choices.chance(0.15)) return 'DEFAULT'
-    let literal = choices.pick(values)
-    if (large !== undefined && this.#hasLarge && choices.chance(0.4)) literal = large
-    if (inexact !== undefined && this.#hasInexact && choices.chance(0.3)) {
+    let literal = choices.pick(this.isNative ? [...values, ...native] : values)
+    if (large !== undefined && this.hasLarge && choices.chance(largeProbability)) literal = large
+    const risky = this.isNative ? inexact : [...inexact, ...native]
+    if (risky.length > 0 && this.#hasInexact && choices.chance(0.2)) {
       this.predictedRejection ??= `a value of ${sql} that has no representation`
-      literal = choices.pick(inexact)
+      literal = choices.pick(risky)
     }
     return typeof literal === 'string' ? literal : literal(choices)
   }
 
-  /** A row follows each change, because a sink learns of a column only from an event. */
-  #alter(): string[] {
-    const choices = this.#choices
-    const alter = (clause: string) => [`ALTER TABLE ${this.name} ${clause}`, this.#insert()]
-    const column = choices.pick(this.columns)
-    const { name, type } = column
-    if (type.wider !== undefined && choices.uses('widen column', 0.5)) {
-      this.predictedRejection ??= 'a value that is too wide for the column of the copy'
-      column.type = type.wider
-      return alter(this.#dialect.changeType(column))
-    }
-    // No event says which of its defaults an added column has given to the existing rows.
-    if (type.default !== undefined && !column.isAdded && choices.uses('change default', 0.4)) {
-      column.default = column.default === undefined ? type.default : undefined
-      if (column.default !== undefined) return alter(`ALTER ${name} SET DEFAULT ${column.default}`)
-      return alter(`ALTER ${name} DROP DEFAULT`)
-    }
-    if (this.keyKind !== 'none' && !column.isRequired && choices.uses('set not null', 0.2)) {
-      column.isRequired = true
-      const fill = `UPDATE ${this.name} SET ${name} = ${this.#value(column)} WHERE ${name} IS NULL`
-      return [fill, ...alter(this.#dialect.requireValue(column))]
-    }
-    if (this.columns.length > 1 && choices.uses('drop column', 0.4)) {
-      this.columns.splice(this.columns.indexOf(column), 1)
-      return alter(`DROP COLUMN ${name}`)
-    }
-    if (!choices.uses('add column')) return []
-    const added = { ...this.#column(), isAdded: true }
-    if (added.default !== undefined && !choices.uses('add column with default'))
-      added.default = undefined
-    added.isRequired &&= added.default !== undefined
-    this.columns.push(added)
-    return alter(`ADD COLUMN ${definitionOf(added)}`)
+  #integer(name: string): Column {
+    return { name, id: name, type: this.dialect.integer, isRequired: false }
+  }
+
+  #createCopy(): string {
+    const definitions = this.copied.map(({ id, type }) => `${id} ${type.copySql ?? type.sql}`)
+    definitions.push(`PRIMARY KEY (${idsOf(this.key)})`)
+    if (this.hasSecondKey) definitions.push('UNIQUE (u)')
+    return `CREATE TABLE ${this.choices.id} (${definitions.join(', ')})`
   }
 }
 
-export const namesOf = (columns: readonly Column[]) => columns.map(({ name }) => name).join(', ')
+export const idsOf = (columns: readonly Column[]) => columns.map(({ id }) => id).join(', ')
 
 export function definitionOf(column: Column): string {
   const fallback = column.default === undefined ? '' : ` DEFAULT ${column.default}`
-  return `${column.name} ${column.type.sql}${column.isRequired ? ' NOT NULL' : ''}${fallback}`
+  return `${column.id} ${column.type.sql}${column.isRequired ? ' NOT NULL' : ''}${fallback}`
 }

@@ -3,42 +3,81 @@ import type { ConnectRecord, SourceConnector } from '@naru/connect-api'
 import { SeededRandom } from '@naru/fakes'
 import type { Settings } from '../connect-cluster.ts'
 
-/** Phase 0 creates and fills a table. The others change it while the connectors run. */
-export const phaseCount = 4
+/**
+ * Phase 0 creates and fills a table, and phase 1 races with the snapshot. Each of the others has a
+ * fault.
+ */
+export const phaseCount = 7
 
 /** The table whose rows show how far a source has read. Its name sorts last. */
 export const markerTable = 'zz_marker'
 
-/** One generated table or collection, and its history. The seed alone determines both. */
+/** A row that `verify` reports. */
+export interface Finding {
+  readonly kind: string
+  readonly key: Readonly<Record<string, string>>
+  readonly columns?: readonly string[]
+}
+
+export interface Planted {
+  /** One line for each row that differs. */
+  readonly expected: readonly string[]
+  describeFinding(finding: Finding): string
+}
+
+/** One generated table or collection, and its history, which its `Choices` determine. */
 export interface Case {
+  readonly id: string
   readonly seed: number
   readonly features: ReadonlySet<string>
   /** Why a connector may reject some of its records, if it may. */
   readonly predictedRejection: string | undefined
   /** The statements, for the report of a failure. */
   readonly script: string
-  run(phase: number): Promise<void>
-  /** The rows of the table and of its copy, as the server renders them. */
-  read(): Promise<{ source: string[]; copy: string[] }>
+  /** The names of the sinks that copy it. */
+  readonly sinks: readonly string[]
+  /** The steps of each phase. It may end early. */
+  readonly phases: readonly (readonly (() => Promise<void>)[])[]
+  countRows(): Promise<number>
+  /** Describes how a copy differs from the table. */
+  compare(sink: string, delivery: { isExactlyOnce: boolean }): Promise<string | undefined>
+  /**
+   * Describes what is wrong with a copy that has stopped. This may recreate the table.
+   * @param wasComplete Whether the copy had caught up after phase 1.
+   */
+  findDamage?(sink: string, wasComplete: boolean): Promise<string | undefined>
+  /** Makes some rows of an equal copy differ, or none. */
+  plant?(sink: string): Promise<Planted>
   /** Deletes every row and inserts it again, so that the log has what a snapshot has. */
   rewrite(): Promise<void>
 }
 
 export interface Source {
   readonly connector: SourceConnector
-  readonly config: Settings
+  /** Captures at least the cases with these ids. */
+  config(ids: readonly string[]): Settings
+  readonly isRelational?: boolean
   /** Overrides for a second instance, which takes a new snapshot. */
   readonly snapshotConfig?: Settings
   /** The topic of `markerTable`. */
   readonly markerTopic: string
 }
 
-/** An empty database, an empty one for its copy, and the connectors between them. */
+export interface Sink {
+  readonly name: string
+  /** The kind of system that it writes to. */
+  readonly target: string
+  /** Whether `naru connect verify` can check its copies. */
+  readonly isVerified?: boolean
+  /** Copies the cases with these ids. */
+  config(ids: readonly string[]): Settings
+}
+
+/** An empty database, empty targets for its copies, and the connectors between them. */
 export interface Subject extends AsyncDisposable {
   readonly name: string
   readonly sources: readonly Source[]
-  /** Each has `topics.regex`. */
-  readonly sinks: readonly Settings[]
+  readonly sinks: readonly Sink[]
   generate(choices: Choices): Case
   /** Inserts a row into the `markerTable` of every source. */
   mark(): Promise<void>
@@ -50,9 +89,9 @@ export interface Subject extends AsyncDisposable {
 export class Choices extends SeededRandom {
   readonly seed: number
   readonly features = new Set<string>()
-  readonly #excluded: RegExp | undefined
+  readonly #excluded: readonly RegExp[]
 
-  constructor(seed: number, excluded?: RegExp) {
+  constructor(seed: number, excluded: readonly RegExp[] = []) {
     super(seed)
     this.seed = seed
     this.#excluded = excluded
@@ -63,23 +102,32 @@ export class Choices extends SeededRandom {
     return `case${this.seed}x`
   }
 
+  allows(feature: string): boolean {
+    return !this.#excluded.some((pattern) => pattern.test(feature))
+  }
+
   /** Whether to use a feature. */
   uses(feature: string, probability = 1): boolean {
-    const isUsed = this.chance(probability) && !this.#excluded?.test(feature)
+    const isUsed = this.chance(probability) && this.allows(feature)
     if (isUsed) this.features.add(feature)
     return isUsed
   }
 
-  /** Picks an entry, whose name is a feature. */
+  /** Picks an entry, whose name is a feature. It is an allowed one, unless there is none. */
   oneOf<T>(entries: Readonly<Record<string, T>>): T {
-    const allowed = Object.entries(entries).filter(([name]) => !this.#excluded?.test(name))
-    const [name, value] = this.pick(allowed)
+    const allowed = Object.entries(entries).filter(([name]) => this.allows(name))
+    const [name, value] = this.pick(allowed.length > 0 ? allowed : Object.entries(entries))
     this.features.add(name)
     return value
   }
 
   times<T>(min: number, max: number, create: (index: number) => T): T[] {
     return Array.from({ length: min + this.below(max - min + 1) }, (_, index) => create(index))
+  }
+
+  shuffled<T>(items: readonly T[]): T[] {
+    const ranked = items.map((item) => ({ item, rank: this.uint32() }))
+    return ranked.sort((a, b) => a.rank - b.rank).map(({ item }) => item)
   }
 
   digits(count: number): string {

@@ -1,31 +1,59 @@
 import { startMongoDb } from '../servers/mongodb.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { startPostgres } from '../servers/postgres.ts'
+import { startIceberg } from './iceberg.ts'
 import { mongodbSubject } from './mongodb.ts'
-import { mysqlSubject } from './mysql.ts'
-import { postgresSubject } from './postgres.ts'
+import { mysqlSource, mysqlStore } from './mysql.ts'
+import { postgresSource, postgresStore } from './postgres.ts'
+import { sqlSubject } from './sql-subject.ts'
 import type { Subject } from './subject.ts'
 
-/** A running server, on which each round gets new databases. */
-export interface SubjectServer extends AsyncDisposable {
-  createSubject(): Promise<Subject>
+const sqlTargets = ['postgres', 'mysql', 'iceberg']
+
+/** For each kind of source, the kinds of targets. */
+export const targetsBySource: Readonly<Record<string, readonly string[]>> = {
+  postgres: sqlTargets,
+  mysql: sqlTargets,
+  mongodb: ['mongodb'],
 }
 
-const serverOf =
-  <Server extends AsyncDisposable>(
-    start: () => Promise<Server>,
-    create: (server: Server) => Promise<Subject>,
-  ) =>
-  async (): Promise<SubjectServer> => {
-    const server = await start()
-    return {
-      createSubject: () => create(server),
-      [Symbol.asyncDispose]: async () => server[Symbol.asyncDispose](),
-    }
+/** Starts each server when it is first needed. Each subject gets new databases. */
+export class Servers implements AsyncDisposable {
+  readonly #starting = new Set<Promise<AsyncDisposable>>()
+  readonly #postgres = this.#once(startPostgres)
+  readonly #mysql = this.#once(startMySql)
+  readonly #mongodb = this.#once(startMongoDb)
+  readonly #iceberg = this.#once(startIceberg)
+
+  async createSubject(source: string, targets = targetsBySource[source] ?? []): Promise<Subject> {
+    if (source === 'mongodb') return mongodbSubject(await this.#mongodb())
+    const [database, stores] = await Promise.all([
+      this.#createSqlStore(source),
+      Promise.all(
+        targets.map(async (name) =>
+          name === 'iceberg' ? (await this.#iceberg()).createStore() : this.#createSqlStore(name),
+        ),
+      ),
+    ])
+    return sqlSubject(source === 'postgres' ? postgresSource : mysqlSource, database, stores)
   }
 
-export const subjectServers: Readonly<Record<string, () => Promise<SubjectServer>>> = {
-  postgres: serverOf(startPostgres, postgresSubject),
-  mysql: serverOf(startMySql, mysqlSubject),
-  mongodb: serverOf(startMongoDb, mongodbSubject),
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const result of await Promise.allSettled(this.#starting))
+      if (result.status === 'fulfilled') await result.value[Symbol.asyncDispose]()
+  }
+
+  async #createSqlStore(name: string) {
+    if (name === 'postgres') return postgresStore(await this.#postgres())
+    return mysqlStore(await this.#mysql())
+  }
+
+  #once<Server extends AsyncDisposable>(start: () => Promise<Server>): () => Promise<Server> {
+    let server: Promise<Server> | undefined
+    return () => {
+      server ??= start()
+      this.#starting.add(server)
+      return server
+    }
+  }
 }

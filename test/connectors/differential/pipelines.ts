@@ -1,0 +1,241 @@
+/** The connectors of a round. A case that stops one is taken out of it, so the others continue. */
+import { setTimeout as pause } from 'node:timers/promises'
+import { eventually } from '../../support/eventually.ts'
+import type { ConnectCluster, Settings, TaskStatus } from '../connect-cluster.ts'
+import { type RoundSettings, sinkConfig, sourceConfig } from './settings.ts'
+import { type Case, type Sink, type Subject, seedIn } from './subject.ts'
+import { TopicEnds } from './topic-ends.ts'
+
+export interface Run {
+  readonly subject: Subject
+  readonly cases: readonly Case[]
+}
+
+/** The copy of a case by one sink. */
+export interface Copy {
+  readonly subject: Subject
+  readonly generated: Case
+  readonly sink: Sink
+  /** The name of the sink's connector. */
+  readonly connector: string
+  /** The first failure of a task, or the first skipped record, that names the case. */
+  stop?: string
+  readonly failures: string[]
+  planted: number
+}
+
+interface Connector {
+  readonly name: string
+  readonly type: 'source' | 'sink'
+  readonly copies: readonly Copy[]
+  readonly markerTopic?: string
+  config(ids: readonly string[]): Settings
+  /** The ids of the cases that have not made it fail. */
+  readonly ids: Set<string>
+}
+
+/** Whether to stop waiting for a connector. */
+type Excuse = (name: string) => boolean
+
+const timeoutMs = 180_000
+const pollIntervalMs = 150
+
+export class Pipelines {
+  readonly copies: Copy[] = []
+  /** The number of markers that each source has been given. */
+  markers = 0
+  readonly #cluster: ConnectCluster
+  readonly #subjects: readonly Subject[]
+  readonly #connectors: Connector[] = []
+  readonly #ends: TopicEnds
+  readonly #moved = new Set<string>()
+
+  constructor(
+    cluster: ConnectCluster,
+    runs: readonly Run[],
+    settings: RoundSettings,
+    registryUrl: string | undefined,
+  ) {
+    this.#cluster = cluster
+    this.#subjects = runs.map(({ subject }) => subject)
+    this.#ends = new TopicEnds(cluster.client)
+    const idsOf = (copies: readonly Copy[]) => new Set(copies.map(({ generated }) => generated.id))
+    for (const { subject, cases } of runs) {
+      const isRelational = subject.sources.some((source) => source.isRelational)
+      const url = isRelational ? registryUrl : undefined
+      const all = subject.sinks.flatMap((sink) => {
+        const name = `${subject.name}-to-${sink.name}`
+        const copies = cases
+          .filter(({ sinks }) => sinks.includes(sink.name))
+          .map((generated) => ({
+            subject,
+            generated,
+            sink,
+            connector: name,
+            failures: [],
+            planted: 0,
+          }))
+        const config = (ids: readonly string[]) => ({
+          ...sinkConfig(settings, url),
+          ...sink.config(ids),
+        })
+        if (copies.length > 0)
+          this.#connectors.push({ name, type: 'sink', copies, config, ids: idsOf(copies) })
+        return copies
+      })
+      this.copies.push(...all)
+      for (const [index, { connector, config, markerTopic }] of subject.sources.entries()) {
+        this.#connectors.push({
+          name: `${subject.name}-source-${index}`,
+          type: 'source',
+          copies: all,
+          markerTopic,
+          config: (ids) => ({
+            ...sourceConfig(settings, isRelational, url),
+            ...config(ids),
+            'connector.class': connector.name,
+          }),
+          ids: idsOf(all),
+        })
+      }
+    }
+  }
+
+  async create(): Promise<void> {
+    for (const connector of this.#connectors) await this.#put(connector)
+  }
+
+  /** Resolves when the tasks of all sources, or of all sinks, have paused. */
+  async pause(type: Connector['type']): Promise<void> {
+    for (const { name } of this.#of(type)) await this.#cluster.call(`PUT /connectors/${name}/pause`)
+    await this.#waitFor(type, async ({ name }) =>
+      (await this.#cluster.tasks(name)).every(({ state }) => /PAUSED|FAILED/.test(state)),
+    )
+  }
+
+  async resume(type: Connector['type']): Promise<void> {
+    for (const { name } of this.#of(type))
+      await this.#cluster.call(`PUT /connectors/${name}/resume`)
+  }
+
+  /**
+   * Resolves when the sources have read everything that was written before the call, and have no
+   * rows left to send again.
+   */
+  async waitForSources(
+    options: { isExcused?: Excuse; ignoresReloads?: boolean } = {},
+  ): Promise<void> {
+    for (const subject of this.#subjects) await subject.mark()
+    const count = ++this.markers
+    await this.#waitFor('source', async ({ name, markerTopic = '' }) => {
+      if (options.isExcused?.(name)) return true
+      // A copy that is no snapshot can have a marker that the log repeats.
+      const keys = (await this.#cluster.records(markerTopic)).map(({ key }) => String(key))
+      if (new Set(keys).size < count) return false
+      return options.ignoresReloads || !(await this.#isReloading(name))
+    })
+  }
+
+  async waitForSinks(isExcused?: Excuse): Promise<void> {
+    for (const topic of await this.#ends.update()) this.#moved.add(topic)
+    await this.#waitFor('sink', async ({ name, config, ids }) => {
+      if (isExcused?.(name) || ids.size === 0) return true
+      const pattern = new RegExp(`^${config([...ids])['topics.regex']}$`)
+      return (await this.#ends.unconsumed(`connect-${name}`, pattern)).length === 0
+    })
+  }
+
+  /** Waits until no new record appears. Returns the copies that got some since the last call. */
+  async settle(): Promise<Set<Copy>> {
+    const topics: string[] = []
+    do {
+      topics.push(...this.#moved)
+      this.#moved.clear()
+      await this.waitForSources()
+      await this.waitForSinks()
+    } while (this.#moved.size > 0)
+    this.#noteSkippedRecords()
+    const hasMoved = ({ subject, generated }: Copy) =>
+      topics.some((topic) => topic.startsWith(subject.name) && seedIn(topic) === generated.seed)
+    return new Set(this.copies.filter(hasMoved))
+  }
+
+  /** The result tells whether a task of a connector has restarted since this call. */
+  watchRestarts(): Excuse {
+    const counts = new Map(
+      this.#connectors.map(({ name }) => [name, this.#restartsOf(name).length]),
+    )
+    return (name) => this.#restartsOf(name).length !== counts.get(name)
+  }
+
+  #restartsOf(name: string) {
+    return this.#cluster.worker.events('task-restarting').filter((it) => it['connector'] === name)
+  }
+
+  #of(type: Connector['type']): Connector[] {
+    return this.#connectors.filter((connector) => connector.type === type)
+  }
+
+  #put({ name, config, ids }: Connector): Promise<void> {
+    return this.#cluster.put(name, config(ids.size === 0 ? ['none'] : [...ids]))
+  }
+
+  async #isReloading(name: string): Promise<boolean> {
+    const { body } = await this.#cluster.call(`GET /connectors/${name}/offsets`)
+    const { ids } = this.#connectors.find((connector) => connector.name === name) as Connector
+    const offsets: { partition: { table?: string }; offset: { due?: string } }[] =
+      body.offsets ?? []
+    return offsets.some(
+      ({ partition, offset }) => offset.due && ids.has(`case${seedIn(partition.table ?? '')}x`),
+    )
+  }
+
+  async #waitFor(
+    type: Connector['type'],
+    isDone: (connector: Connector) => Promise<boolean>,
+  ): Promise<void> {
+    const pending = this.#of(type)
+    const check = async () => {
+      await this.#removeFailedCases()
+      while (pending[0] !== undefined && (await isDone(pending[0]))) pending.shift()
+      if (pending.length === 0) return true
+      await pause(pollIntervalMs)
+      return undefined
+    }
+    const describe = () => {
+      const name = pending[0]?.name ?? ''
+      return `${name}, whose last restart is ${JSON.stringify(this.#restartsOf(name).at(-1))}`
+    }
+    await eventually(describe, check, timeoutMs)
+  }
+
+  async #removeFailedCases(): Promise<void> {
+    const { body } = await this.#cluster.call('GET /connectors?expand=status')
+    for (const connector of this.#connectors) {
+      const { name, copies, ids } = connector
+      const tasks: TaskStatus[] = body[name]?.status.tasks ?? []
+      const traces = tasks.flatMap(({ state, trace = '' }) => (state === 'FAILED' ? trace : []))
+      const size = ids.size
+      for (const trace of traces) {
+        const stopped = copies.filter(({ generated }) => generated.seed === seedIn(trace))
+        if (stopped.length === 0) throw new Error(`${name} failed, and names no table: ${trace}`)
+        for (const copy of stopped) {
+          copy.stop ??= `${name}: ${trace}`
+          ids.delete(copy.generated.id)
+        }
+      }
+      // A new config restarts the tasks.
+      if (ids.size < size) await this.#put(connector)
+    }
+  }
+
+  #noteSkippedRecords(): void {
+    for (const entry of this.#cluster.workers.flatMap((it) => it.events('record-skipped'))) {
+      const message = `${entry['connector']}: Cannot process ${entry['record']}: ${entry['reason']}`
+      const { copies = [] } = this.#connectors.find(({ name }) => name === entry['connector']) ?? {}
+      const skipped = copies.filter(({ generated }) => generated.seed === seedIn(message))
+      if (skipped.length === 0) throw new Error(`A skipped record names no table: ${message}`)
+      for (const copy of skipped) copy.stop ??= message
+    }
+  }
+}
