@@ -23,8 +23,7 @@ const punctuation: Readonly<Record<string, string>> = {
 /** @param bind Adds a parameter, and returns its marker. */
 export function jsonExpression(text: string, bind: (value: string) => string): string {
   // The server rejects malformed text. Only valid text may become SQL.
-  if (text.matchAll(token).every(([each]) => isSafe(each)) || !isJson(text))
-    return bind(text)
+  if (text.matchAll(token).every(([each]) => isSafe(each)) || !isJson(text)) return bind(text)
   const expression = text.replace(token, (each, string?: string, colon?: string) => {
     if (string !== undefined && colon !== undefined)
       return `JSON_UNQUOTE(CAST(${bind(string)} AS JSON)),`

@@ -11,6 +11,8 @@ export interface ColumnFacts {
   readonly revision: string
   /** The rows of its enum's labels. Renaming a label changes its row. */
   readonly labels?: readonly string[]
+  /** Whether a label was added or renamed after its enum was created. */
+  readonly hasAlteredLabels?: boolean
 }
 
 /** A table with storage: the table itself, or one of its partitions. */
@@ -66,12 +68,14 @@ const factsQuery = `
     'columns', (SELECT coalesce(json_agg(json_build_object(
         'number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
         'revision', coalesce('d' || d.oid, a.xmin::text),
-        'labels', CASE WHEN atttypid >= 16384 THEN (
-          WITH RECURSIVE types (oid) AS (SELECT atttypid UNION SELECT unnest(ARRAY[typelem, typbasetype])
-            FROM pg_type t JOIN types ON t.oid = types.oid)
-          SELECT json_agg(e.oid || ':' || e.xmin ORDER BY e.oid)
-          FROM pg_enum e JOIN types ON enumtypid = types.oid) END) ORDER BY attnum), '[]')
+        'labels', labels, 'hasAlteredLabels', nullif(is_altered, false)) ORDER BY attnum), '[]')
       FROM pg_attribute a LEFT JOIN pg_attrdef d ON adrelid = attrelid AND adnum = attnum
+      CROSS JOIN LATERAL (
+        WITH RECURSIVE types (oid) AS (SELECT atttypid WHERE atttypid >= 16384
+          UNION SELECT unnest(ARRAY[typelem, typbasetype]) FROM pg_type t JOIN types ON t.oid = types.oid)
+        SELECT json_agg(e.oid || ':' || e.xmin ORDER BY e.oid) AS labels,
+          count(DISTINCT e.xmin || ':' || e.cmin) > 1 OR bool_or(NOT e.xmin = t.xmin) AS is_altered
+        FROM pg_enum e JOIN types ON enumtypid = types.oid JOIN pg_type t ON t.oid = enumtypid) enums
       WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
     'columnCount', relnatts,
     'key', (SELECT indkey::text FROM pg_index WHERE indrelid = c.oid
@@ -139,7 +143,9 @@ export function compareFacts(
   const isRewritten = (column: ColumnFacts) => {
     const old = before.columns.find(({ name }) => name === column.name)
     // A rewrite erases the value that ADD COLUMN gave the rows.
-    if (old === undefined) return column.number <= before.columnCount || moved.length > 0
+    // The log may also have given a new column a label that has since been renamed.
+    if (old === undefined)
+      return column.number <= before.columnCount || moved.length > 0 || column.hasAlteredLabels
     const isText = textTypes.includes(old.type) && textTypes.includes(column.type)
     return (
       old.number !== column.number ||
