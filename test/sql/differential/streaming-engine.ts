@@ -123,8 +123,7 @@ export async function runStreaming(
     simulator.reconfigure({ idleWatermarkLagMs: spanMs })
     await simulator.run()
   }
-  // The results of one query end the idleness of the next.
-  for (const _ of closing ? queries : []) await simulator.advanceWallClockTime(dayMs)
+  if (closing) await closeWindows(simulator, queries.length)
   if (problems.length > 0) throw new Error(problems[0])
   const sink = queries.at(-1)!.sink!
   const records = simulator.records(sink.topic)
@@ -140,6 +139,16 @@ export async function runStreaming(
     simulator.kills.betweenSlices > 0 ? 'kills between slices' : [],
   ].flat()
   return { rows, reports: reportsOf(simulator, events), followsClock, conditions }
+}
+
+async function closeWindows(simulator: TaskSimulator, queryCount: number): Promise<void> {
+  const kills = simulator.kills.total
+  // The results of one query end the idleness of the next.
+  for (let day = 0; day < queryCount; day++) await simulator.advanceWallClockTime(dayMs)
+  if (simulator.kills.total === kills) return
+  // A task that has restarted waits for the whole lag again before it follows the clock.
+  simulator.stopKills()
+  await closeWindows(simulator, queryCount)
 }
 
 function declare(source: Source, { hasWatermarks, disorderMs }: Workload): string {

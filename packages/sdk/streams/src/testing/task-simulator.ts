@@ -153,6 +153,11 @@ export class TaskSimulator implements Disposable {
     this.#isStale = true
   }
 
+  /** No task is killed from now on. Unlike `reconfigure`, this restarts none. */
+  stopKills(): void {
+    this.#options = { ...this.#options, killRate: 0 }
+  }
+
   /**
    * Runs until all input is processed and committed. Rejects if a task fails, or the tasks are
    * deadlocked.
