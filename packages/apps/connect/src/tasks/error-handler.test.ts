@@ -70,7 +70,7 @@ it('a record that a built-in transform cannot parse is skipped', async () => {
 })
 
 const localConverters = converters.filter(
-  ({ name, keys }) => !('schema.registry.url' in keys) && name !== 'CloudEventsConverter',
+  ({ keys }) => !Object.keys(keys).some((key) => key.endsWith('registry.url')),
 )
 
 it.each(localConverters)('$name blames the record for all that it rejects', async ({ name }) => {
