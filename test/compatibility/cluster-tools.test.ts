@@ -47,21 +47,26 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
     }
   }
 
+  /** Followers lag while a metadata record is in flight, which can be at any moment. */
+  async function describeQuorum(broker: ClusterBroker, flag: string): Promise<string[]> {
+    const text = await javaTool('metadata-quorum', [...bootstrapArgs(broker), 'describe', flag])
+    return text.trim().split('\n')
+  }
+
   it('metadata-quorum: every broker reports the same three voters, leader and epoch', () =>
     withStableLeader(async () => {
       const quorum = await cluster.quorumSeenBy(controller)
       for (const broker of cluster.brokers) {
-        const text = await javaTool('metadata-quorum', [
-          ...bootstrapArgs(broker),
-          'describe',
-          '--status',
-        ])
-        const lines = Object.fromEntries(text.trim().split('\n').map(splitLabel))
+        const lines = await eventually('the followers have no lag', async () => {
+          const status = Object.fromEntries(
+            (await describeQuorum(broker, '--status')).map(splitLabel),
+          )
+          return status['MaxFollowerLag'] === '0' ? status : undefined
+        })
         expect(lines).toMatchObject({
           ClusterId: expect.stringMatching(/^[\w-]{22}$/),
           LeaderId: String(controller.id),
           LeaderEpoch: String(quorum?.leaderEpoch),
-          MaxFollowerLag: '0',
           CurrentObservers: '[]',
         })
         expect(Number(lines['HighWatermark'])).toBeGreaterThan(0)
@@ -78,16 +83,13 @@ describe.skipIf(!hasJavaTools())("Kafka's tools on three brokers", () => {
 
   it('metadata-quorum: reports the role and lag of each replica', () =>
     withStableLeader(async () => {
-      const text = await javaTool('metadata-quorum', [
-        ...bootstrapArgs(other),
-        'describe',
-        '--replication',
-      ])
-      const rows = text.trim().split('\n').slice(1)
-      const cells = rows.map((row) => row.split(/\s+/).filter((cell) => cell !== ''))
-      const roles = cells.map(([id, , , lag, , , role]) => `${id} ${role} ${lag}`)
-      expect(roles.sort()).toEqual(
-        [1, 2, 3].map((id) => `${id} ${id === controller.id ? 'Leader' : 'Follower'} 0`),
+      const replicas = await eventually('the followers have no lag', async () => {
+        const rows = (await describeQuorum(other, '--replication')).slice(1)
+        const cells = rows.map((row) => row.trim().split(/\s+/))
+        return cells.every(([, , , lag]) => lag === '0') ? cells : undefined
+      })
+      expect(replicas.map(([id, , , , , , role]) => `${id} ${role}`).sort()).toEqual(
+        [1, 2, 3].map((id) => `${id} ${id === controller.id ? 'Leader' : 'Follower'}`),
       )
     }))
 
