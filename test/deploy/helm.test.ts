@@ -1,6 +1,8 @@
 // The Helm chart, installed into a real API server. Its containers run as local processes.
 import { once } from 'node:events'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { createConnection } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, connect } from '@naru/client'
 import { services } from '@naru/launcher/services'
@@ -169,6 +171,39 @@ it('runs three voters, an observer and every service in plaintext', async () => 
   await kubernetes.helm([...upgrade, '--set', 'broker.replicas=5,zones.enabled=true'])
 })
 
+it('delays the stop of a broker while another is down, but not after an uninstall', async () => {
+  await using pods = await install('stopping', {})
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-hook-'))
+  const logFile = join(directory.path, 'log')
+  await startReady(pods, ['naru-0', 'naru-1', 'naru-2'])
+  const last = pods.pod('naru-2')
+  await using client = await connect(`${last.ip}:9092`)
+  await client.admin.createTopic('orders', { partitions: 3, replicas: 3 })
+  await client.admin.createTopic('scratch', { partitions: 3, replicas: 1 })
+  await pods.preStop(last)
+
+  await pods.stop(pods.pod('naru-0'))
+  const probe = () => curl(`http://${last.ip}:9392/healthz/may-stop`)
+  await expect.poll(probe, poll).toMatch(/no majority.*replicas: 3.*Waiting for nodes 0/)
+  // The resolver rejects an empty label without asking a server.
+  await pods.preStop(last, { guard: 'deleted..invalid' })
+  let isDone = false
+  const hook = pods.preStop(last, { logFile }).then(() => {
+    isDone = true
+  })
+  await expect.poll(() => readFileSync(logFile, 'utf8'), poll).toContain('stop-delayed')
+  expect(isDone).toBe(false)
+  await startReady(pods, ['naru-0'])
+  await hook
+  expect(readFileSync(logFile, 'utf8')).not.toContain('stop-forced')
+
+  const upgrade = ['upgrade', 'naru', chart, '-n', 'stopping', '--reuse-values', '--set']
+  const services = () => kubernetes.kubectl(['get', '-n', 'stopping', '-o', 'name', 'services'])
+  expect(await services()).toContain('naru-stop-guard')
+  await kubernetes.helm([...upgrade, 'recovery.stopBrokers=true,broker.updateStrategy=OnDelete'])
+  expect(await services()).not.toContain('naru-stop-guard')
+})
+
 it('runs a new cluster on dedicated controllers, with TLS and users', async () => {
   const values = {
     quorum: 'controllers',
@@ -273,6 +308,9 @@ it('runs hosts of shards with TLS, users and zones, and a registry with HTTPS', 
   expect(await curl('-u', 'admin:secret', metrics)).toMatch(/node_id="1".*rack="zone-1"/)
   const sharded = () => curl('-u', 'admin:secret', metrics)
   await expect.poll(sharded, poll).toMatch(/node_id="10001".*rack="zone-1",shard="1"/)
+  await pods.preStop(pods.pod('naru-1'))
+  const mayStop = () => curl(`https://${ip}:9392/healthz/may-stop`)
+  await expect.poll(mayStop, poll).toMatch(/ 200$/)
   const { ports } = pods.pod('naru-1').spec.containers[0]
   expect(ports).toHaveLength(9)
   for (const { containerPort } of ports) {

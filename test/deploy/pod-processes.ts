@@ -25,6 +25,7 @@ interface Container {
   }[]
   readonly volumeMounts: readonly { name: string; mountPath: string }[]
   readonly ports: readonly { name: string; containerPort: number }[]
+  readonly lifecycle?: { preStop: { exec: { command: readonly string[] } } }
   readonly readinessProbe: { httpGet: { path: string; port: string; scheme: string } }
 }
 
@@ -108,7 +109,7 @@ export class PodProcesses implements AsyncDisposable {
 
   /** Pod N runs on the node `node-N`. Replaces a running one, and resolves with its probe's URL. */
   async start(pod: Pod): Promise<string> {
-    await this.#processes.get(pod.name)?.terminate('SIGTERM')
+    await this.stop(pod)
     for (const container of pod.spec.initContainers ?? []) {
       const { args, env } = await this.#prepare(pod, container)
       const script = container.command?.[1]?.replace('/opt/naru', root) as string
@@ -123,6 +124,20 @@ export class PodProcesses implements AsyncDisposable {
     const { scheme, port, path } = container.readinessProbe.httpGet
     const number = container.ports.find(({ name }) => name === port)?.containerPort
     return `${scheme.toLowerCase()}://${pod.ip}:${number}${path}`
+  }
+
+  async stop(pod: Pod): Promise<void> {
+    await this.#processes.get(pod.name)?.terminate('SIGTERM')
+  }
+
+  /** Runs the preStop hook. `guard` replaces the Service's name, and `logFile` the pod's log. */
+  async preStop(pod: Pod, { guard = 'localhost', logFile = '/dev/null' } = {}): Promise<void> {
+    const [, script = '', url = '', , seconds = ''] =
+      pod.spec.containers[0].lifecycle?.preStop.exec.command ?? []
+    const args = [url.replace('127.0.0.1', pod.ip), guard, seconds, logFile]
+    await run(process.execPath, [script.replace('/opt/naru', root), ...args], {
+      timeoutMs: 240_000,
+    })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -110,7 +110,7 @@ describe('every handler has a rule', () => {
   it.for(Object.keys(httpRoutes))('HTTP %s', async (path) => {
     const get = async (headers = {}) =>
       (await fetch(`http://${broker.addresses.HTTP}${path}`, { headers })).status
-    const isProbe = ['/healthz/live', '/healthz/ready', '/healthz/caught-up'].includes(path)
+    const isProbe = /^\/healthz\/(live|ready|caught-up|may-stop)$/.test(path)
     expect([await get(), await get(basicAuth('guest'))]).toEqual(isProbe ? [200, 200] : [401, 403])
     expect([200, 503]).toContain(await get(basicAuth('owner')))
   })

@@ -28,6 +28,10 @@ broker:
     requests: { cpu: 1, memory: 1Gi }
   # RollingUpdate, or OnDelete to restart the brokers yourself.
   updateStrategy: RollingUpdate
+  # How long a deleted broker or controller keeps running while the cluster cannot do without it.
+  # 0 stops it at once, also if it is already waiting.
+  maxStopDelaySeconds: 86400
+  # The time for the shutdown that follows.
   terminationGracePeriodSeconds: 120
   # Whether two brokers must not share a node. Otherwise that is only avoided.
   requireDistinctNodes: true

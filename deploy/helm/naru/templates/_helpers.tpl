@@ -71,7 +71,10 @@ affinity:
     {{- end }}
 {{- end }}
 
-{{/* Takes (list WHETHER_PORT_HTTP_USES_TLS READINESS_PROBE). */}}
+{{/*
+The probes have their own grace period, because that of a broker's pod includes the wait for a safe
+stop. Takes (list WHETHER_PORT_HTTP_USES_TLS READINESS_PROBE).
+*/}}
 {{- define "naru.probes" -}}
 {{- $scheme := ternary "HTTPS" "HTTP" (first .) -}}
 startupProbe:
@@ -79,10 +82,12 @@ startupProbe:
   periodSeconds: 2
   timeoutSeconds: 2
   failureThreshold: 150
+  terminationGracePeriodSeconds: 30
 livenessProbe:
   httpGet: { path: /healthz/live, port: http, scheme: {{ $scheme }} }
   timeoutSeconds: 5
   failureThreshold: 6
+  terminationGracePeriodSeconds: 30
 readinessProbe:
   httpGet: { path: /healthz/{{ last . }}, port: http, scheme: {{ $scheme }} }
   periodSeconds: 5

@@ -50,7 +50,7 @@ spec:
   replicas: {{ (.Values.recovery).stopBrokers | empty | ternary $broker.replicas 0 }}
   # No broker is ready until the other voters run.
   podManagementPolicy: Parallel
-  updateStrategy: { type: {{ $broker.updateStrategy }} }
+  {{- include "naru.updateStrategy" $broker.updateStrategy | nindent 2 }}
   selector:
     matchLabels: {{ $selector }}
   template:
@@ -59,7 +59,7 @@ spec:
       annotations: {{ merge (dict "checksum/config" (sha256sum $config)) $broker.podAnnotations | toJson }}
     spec:
       {{- include "naru.pod" (list . $broker) | nindent 6 }}
-      terminationGracePeriodSeconds: {{ $broker.terminationGracePeriodSeconds }}
+      {{- include "naru.gracePeriod" (list . $broker.terminationGracePeriodSeconds) | nindent 6 }}
       {{- include "naru.antiAffinity" (list $selector $broker) | nindent 6 }}
       {{- if $zones.enabled }}
       serviceAccountName: {{ $name }}
@@ -107,6 +107,7 @@ spec:
             - { name: http, containerPort: 9392 }
           # Readiness paces restarts: Parallel may ignore minReadySeconds (kubernetes#119234).
           {{- include "naru.probes" (list (ne .Values.tls.secretName "") "caught-up") | nindent 10 }}
+          {{- include "naru.stopHook" . | nindent 10 }}
           resources: {{ toJson $broker.resources }}
           volumeMounts:
             - { name: data, mountPath: /data }

@@ -47,7 +47,7 @@ spec:
   ordinals: { start: {{ include "naru.firstControllerId" . }} }
   # No controller is ready until the other voters run.
   podManagementPolicy: Parallel
-  updateStrategy: { type: {{ $controllers.updateStrategy }} }
+  {{- include "naru.updateStrategy" $controllers.updateStrategy | nindent 2 }}
   selector:
     matchLabels: {{ $selector }}
   template:
@@ -56,6 +56,7 @@ spec:
       annotations: {{ merge (dict "checksum/config" (sha256sum $config)) $controllers.podAnnotations | toJson }}
     spec:
       {{- include "naru.pod" (list . $controllers) | nindent 6 }}
+      {{- include "naru.gracePeriod" (list . 30) | nindent 6 }}
       {{- include "naru.antiAffinity" (list $selector $controllers) | nindent 6 }}
       {{- if .Values.zones.enabled }}
       topologySpreadConstraints:
@@ -81,6 +82,7 @@ spec:
             - { name: internal, containerPort: 9292 }
             - { name: http, containerPort: 9392 }
           {{- include "naru.probes" (list (ne .Values.tls.secretName "") "caught-up") | nindent 10 }}
+          {{- include "naru.stopHook" . | nindent 10 }}
           resources: {{ toJson $controllers.resources }}
           volumeMounts:
             - { name: data, mountPath: /data }

@@ -24,12 +24,14 @@ beforeEach(async () => {
   reports = {
     readiness: () => healthy,
     catchUp: () => recovering,
+    mayStop: () => recovering,
     clusterHealth: async () => healthy,
     checkSafeToStop: async () => healthy,
   }
   const health: Health = {
     readiness: () => reports.readiness(),
     catchUp: () => reports.catchUp(),
+    mayStop: () => reports.mayStop(),
     clusterHealth: () => reports.clusterHealth(),
     checkSafeToStop: () => reports.checkSafeToStop(),
   }
@@ -67,6 +69,7 @@ it('disconnects the oldest of many scrapers that do not read', async () => {
 it('responds 200 when healthy, and otherwise 503 with the reasons', async () => {
   expect((await request('/healthz/ready?from=probe')).status).toBe(200)
   expect((await request('/healthz/caught-up')).status).toBe(503)
+  expect((await request('/healthz/may-stop')).status).toBe(503)
   reports = { ...reports, readiness: () => recovering }
   const response = await request('/healthz/ready')
   expect(response.status).toBe(503)

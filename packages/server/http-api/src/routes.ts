@@ -9,6 +9,7 @@ export interface Health {
   readonly liveness?: Check
   readonly readiness: Check
   readonly catchUp: Check
+  readonly mayStop: Check
   readonly clusterHealth: Check
   readonly checkSafeToStop: BrokerHealth['checkSafeToStop']
 }
@@ -50,6 +51,10 @@ export const routes: Readonly<Record<string, Route>> = {
   '/healthz/caught-up': {
     actions: unrestricted,
     handle: async ({ health }) => toReply(await health.catchUp()),
+  },
+  '/healthz/may-stop': {
+    actions: unrestricted,
+    handle: async ({ health }) => toReply(await health.mayStop()),
   },
   '/healthz/cluster': {
     actions: describeCluster,

@@ -113,7 +113,7 @@ export const quorumKeys = [
     ...list,
     default: '',
     documentation:
-      'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/caught-up`, `/healthz/cluster`, `/healthz/safe-to-stop`, `/healthz/host-safe-to-stop`) and `/metrics`; an empty host binds every address. Opens before log recovery. Disabled if not set.',
+      'The host:port to bind for HTTP health checks (`/healthz/live`, `/healthz/ready`, `/healthz/caught-up`, `/healthz/may-stop`, `/healthz/cluster`, `/healthz/safe-to-stop`, `/healthz/host-safe-to-stop`) and `/metrics`; an empty host binds every address. Opens before log recovery. Disabled if not set.',
   },
   {
     name: 'naru.shards',

@@ -291,6 +291,54 @@ describe('checkSafeToStop()', () => {
   })
 })
 
+describe('mayStop()', () => {
+  const reasons = async () => (await health.mayStop()).reasons
+
+  beforeEach(() => register(false))
+
+  it('waits for the replicas without which partitions would reject writes', async () => {
+    addPartition(0, [1, 2, 3], [1, 2, 3])
+    join()
+    expect(await health.mayStop()).toEqual({ isHealthy: true, status: 'may-stop', reasons: [] })
+    addPartition(1, [1, 2, 3], [1, 2])
+    addPartition(2, [1, 4], [1])
+    expect(await health.mayStop()).toEqual({
+      isHealthy: false,
+      status: 'needed',
+      reasons: ['Partitions that would be below min.insync.replicas: 2', 'Waiting for nodes 3, 4'],
+    })
+  })
+
+  it('waits for the voters without which the quorum would have no majority', async () => {
+    join(quorumOf({ 1: 0, 2: 0, 3: 0 }, 3))
+    expect(await reasons()).toEqual(['The quorum would have no majority', 'Waiting for nodes 3'])
+    join(quorumOf({ 1: 0, 2: 0, 3: 0, 4: 0, 5: 0 }, 3))
+    expect(await reasons()).toEqual([])
+  })
+
+  it('waits while the quorum has no leader', async () => {
+    join(kafkaErrors.REQUEST_TIMED_OUT)
+    expect(await reasons()).toEqual(['The quorum has no reachable leader'])
+  })
+
+  it('does not wait for what every stop makes unavailable', async () => {
+    addPartition(0, [1], [1], 1)
+    addPartition(1, [1, 2], [1, 2])
+    join(quorumOf({ 1: 0, 2: 0 }))
+    expect(await reasons()).toEqual([])
+  })
+
+  it('lets a broker stop that is behind or not ready, so that it can be repaired', async () => {
+    expect(await reasons()).toEqual([])
+    addPartition(0, [1, 2, 3], [2])
+    join(quorumOf({ 1: 0, 2: 0, 3: 0 }, 1))
+    expect(await reasons()).toEqual([])
+    join(kafkaErrors.REQUEST_TIMED_OUT)
+    register(true)
+    expect(await reasons()).toEqual([])
+  })
+})
+
 describe('a sick broker', () => {
   const disk = { directoryId: topicId, path: '/data', isFull: false, latencyMs: 1, stalledMs: 0 }
   const byOperator: Demotion = { ...wholeBroker, reason: 'operator' }

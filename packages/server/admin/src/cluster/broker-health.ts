@@ -1,5 +1,5 @@
 /** The health of this broker, for orchestrators, load balancers and rolling restarts. */
-import { type Clock, capitalize } from '@naru/base'
+import { type Clock, capitalize, sleep } from '@naru/base'
 import type { IsolationMonitor, MetadataRuntime } from '@naru/consensus'
 import type { RecoveryProgress } from '@naru/log'
 import {
@@ -13,7 +13,7 @@ import {
 import { describeImpairedVoter, type ImpairedVoter, isError } from '@naru/model'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import { describeDemotions } from './demotion-reasons.ts'
-import { shutdownBlockers } from './stop-safety.ts'
+import { reasonsToDelayStop, shutdownBlockers } from './stop-safety.ts'
 import {
   type Coordinators,
   describeFailedCoordinators,
@@ -45,6 +45,9 @@ const controllerStages: Readonly<Partial<Record<keyof typeof stages, string>>> =
   joining: 'The controller is waiting to be registered',
   stopping: 'The controller is shutting down',
 }
+
+/** Shorter than the time that a supervisor waits for the report of a shard. */
+const quorumTimeoutMs = 2_000
 
 interface BrokerHealthOptions {
   readonly nodeId: number
@@ -80,6 +83,7 @@ export class BrokerHealth {
   #recovery: (RecoveryProgress & { readonly sinceMs: number }) | undefined
   #access: ClusterAccess | undefined
   #hasCaughtUp = false
+  #stopCheck: Promise<HealthReport> | undefined
 
   constructor({
     nodeId,
@@ -182,6 +186,35 @@ export class BrokerHealth {
     reasons.push(...problems.map((problem) => `Node ${nodeId} is not ready to restart: ${problem}`))
     const isHealthy = reasons.length === 0
     return { isHealthy, status: isHealthy ? 'safe' : 'unsafe', reasons }
+  }
+
+  /**
+   * Whether a stop of this host that is already decided should proceed. It fails only while waiting
+   * for other nodes would help, so a node that is not ready may always stop, as for its repair.
+   * Concurrent callers share one check, because they need no credentials.
+   */
+  mayStop(): Promise<HealthReport> {
+    this.#stopCheck ??= this.#reasonsToDelayStop()
+      .then((reasons) => {
+        const isHealthy = reasons.length === 0
+        return { isHealthy, status: isHealthy ? 'may-stop' : 'needed', reasons }
+      })
+      .finally(() => {
+        this.#stopCheck = undefined
+      })
+    return this.#stopCheck
+  }
+
+  async #reasonsToDelayStop(): Promise<string[]> {
+    if (this.#access === undefined || !this.readiness().isHealthy) return []
+    const { metadata, cluster } = this.#access
+    const settled = new AbortController()
+    const timeout = sleep(this.#clock, quorumTimeoutMs, settled.signal)
+    const quorum = await Promise.race([cluster.quorum(), timeout]).finally(() => settled.abort())
+    // Without a controller, no other broker can take over the partitions of this one.
+    if (quorum === undefined || isError(quorum)) return ['The quorum has no reachable leader']
+    const { image } = metadata
+    return reasonsToDelayStop([this.#nodeId, ...siblingsOf(image, this.#nodeId)], { image, quorum })
   }
 
   /** The faults that this broker has measured, and for which no broker is demoted. */

@@ -27,17 +27,56 @@ export function shutdownBlockers(
   return [...blockers, ...describeDemotions(cluster.image, outOfSync)]
 }
 
+/**
+ * Like `shutdownBlockers`, but only the harm that waiting for other nodes avoids. It omits what is
+ * unavailable during any stop, such as an unreplicated partition or the only voter, and what these
+ * nodes do not contribute to now. Names no topic, because the caller is not authenticated.
+ */
+export function reasonsToDelayStop(
+  nodeIds: readonly NodeId[],
+  { image, quorum }: { readonly image: MetadataImage; readonly quorum: QuorumStatus },
+): string[] {
+  const isOwn = (id: NodeId) => nodeIds.includes(id)
+  const awaited = new Set<NodeId>()
+  /** Whether the group depends on these nodes, and would do so less with its other members. */
+  const isAtRisk = (members: readonly NodeId[], current: readonly NodeId[], needed: number) => {
+    if (!current.some(isOwn) || current.filter((id) => !isOwn(id)).length >= needed) return false
+    const missing = members.filter((id) => !isOwn(id) && !current.includes(id))
+    for (const id of missing) awaited.add(id)
+    return missing.length > 0
+  }
+  const reasons: string[] = []
+  const voters = quorum.voters.map(({ nodeId }) => nodeId)
+  if (isAtRisk(voters, caughtUpVoters(quorum), majorityOf(quorum)))
+    reasons.push('The quorum would have no majority')
+  let count = 0
+  for (const { partitions } of image.topics.values()) {
+    for (const { leader, replicas, isr, minIsr } of partitions)
+      if (leader >= 0 && isAtRisk(replicas, isr, minIsr)) count++
+  }
+  if (count > 0) reasons.push(`Partitions that would be below min.insync.replicas: ${count}`)
+  if (reasons.length === 0) return reasons
+  return [...reasons, `Waiting for nodes ${[...awaited].sort((a, b) => a - b).join(', ')}`]
+}
+
 /** How many caught-up voters would be missing for a majority without those nodes. */
-function votersMissing(nodeIds: readonly NodeId[], { leaderId, voters }: QuorumStatus): number {
-  if (!voters.some((voter) => nodeIds.includes(voter.nodeId))) return 0
+function votersMissing(nodeIds: readonly NodeId[], quorum: QuorumStatus): number {
+  if (!quorum.voters.some((voter) => nodeIds.includes(voter.nodeId))) return 0
+  const others = caughtUpVoters(quorum).filter((id) => !nodeIds.includes(id))
+  return Math.max(0, majorityOf(quorum) - others.length)
+}
+
+const majorityOf = ({ voters }: QuorumStatus) => Math.floor(voters.length / 2) + 1
+
+function caughtUpVoters({ leaderId, voters }: QuorumStatus): NodeId[] {
   // The leader's own entry carries its current time.
   const nowMs = voters.find((voter) => voter.nodeId === leaderId)?.lastFetchMs ?? 0
-  const others = voters.filter((voter) => {
+  const caughtUp = voters.filter((voter) => {
     const sinceLastContactMs = nowMs - voter.lastFetchMs
     const sinceCaughtUpMs = nowMs - voter.lastCaughtUpMs
-    return !nodeIds.includes(voter.nodeId) && isCaughtUp({ sinceLastContactMs, sinceCaughtUpMs })
+    return isCaughtUp({ sinceLastContactMs, sinceCaughtUpMs })
   })
-  return Math.max(0, Math.floor(voters.length / 2) + 1 - others.length)
+  return caughtUp.map(({ nodeId }) => nodeId)
 }
 
 /**

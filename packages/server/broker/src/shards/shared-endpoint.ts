@@ -10,6 +10,7 @@ import { mergeShardMetrics } from '@naru/metrics'
 interface Reports {
   readiness: HealthReport
   catchUp: HealthReport
+  mayStop: HealthReport
   metrics: string
 }
 
@@ -22,6 +23,11 @@ export function hostSources({ health }: RouteSources, supervisor: Supervisor): R
       liveness: async () => combineLiveness(await gather('readiness')),
       readiness: async () => combineHealth(await gather('readiness')),
       catchUp: async () => combineHealth(await gather('catchUp')),
+      // A ready shard responds for the whole host, but this one may not be ready.
+      mayStop: async () => {
+        const reports = (await gather('mayStop')).flatMap(({ report }) => report ?? [])
+        return reports.find(({ isHealthy }) => !isHealthy) ?? reports[0] ?? health.mayStop()
+      },
       // Both are the same on every shard. Shards can be stopped only together.
       clusterHealth: () => health.clusterHealth(),
       checkSafeToStop: () => health.checkSafeToStop({ wholeHost: true }),
@@ -33,6 +39,7 @@ export function hostSources({ health }: RouteSources, supervisor: Supervisor): R
 /** This shard's part of a `gather`. */
 export async function localReport({ health, metrics }: RouteSources, kind: string) {
   if (kind === 'metrics') return (await metrics.scrape()).toString()
+  if (kind === 'mayStop') return health.mayStop()
   return kind === 'catchUp' ? health.catchUp() : health.readiness()
 }
 
