@@ -1,5 +1,5 @@
 import { Decimal, type StructSchema } from '@naru/data'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { currentSchema, type Update } from '../spec/metadata.ts'
 import { columnsOf } from '../spec/schema.ts'
 import { Harness } from '../testing/harness.ts'
@@ -387,6 +387,26 @@ describe('routing', () => {
     expect(await harness.idsOf('db.t0')).toEqual([0])
     await task.close()
     expect(await harness.idsOf('db.t0')).toEqual([0, 257])
+  })
+
+  it('reads back only the tables that have received records', async () => {
+    const harness = new Harness({
+      'iceberg.tables': 'db.a,db.b',
+      'iceberg.tables.route-field': 'meta.to',
+      'iceberg.table.db.a.route-regex': 'a',
+      'iceberg.table.db.b.route-regex': 'b',
+    })
+    await harness.write([to('a'), to('b')])
+    const task = await harness.start([0])
+    await task.poll()
+    harness.clock.timeMs += 10_000
+    await task.poll()
+    const load = vi.spyOn(harness.catalog, 'load')
+    harness.produce([to('a', 1)])
+    await task.poll()
+    harness.clock.timeMs += 10_000
+    await task.poll()
+    expect(new Set(load.mock.calls.flat())).toEqual(new Set(['db.a']))
   })
 
   it('fails for a missing table, or rejects the record that names one', async () => {

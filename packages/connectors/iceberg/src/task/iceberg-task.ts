@@ -41,6 +41,8 @@ interface Assignment extends SourcePartition {
 interface Checkpoint {
   readonly timeMs: number
   readonly last: ReadonlyMap<Assignment, bigint>
+  /** The tables to which records were routed since the previous checkpoint. */
+  readonly tables: ReadonlySet<string>
 }
 
 /**
@@ -60,6 +62,7 @@ export class IcebergTask implements SinkTask {
   readonly #route: Router
   readonly #assignments = new Map<string, Map<number, Assignment>>()
   #checkpoints: Checkpoint[] = []
+  #routedTo = new Set<string>()
   #commitAtMs = Infinity
   #confirmAtMs = Infinity
   /** After a failed write or commit, the buffers no longer match the offsets. */
@@ -183,6 +186,7 @@ export class IcebergTask implements SinkTask {
       for (const name of names) {
         const writer = this.#tables.get(name) ?? (await this.#tables.loadOrCreate(name, record))
         if (writer === undefined) continue
+        this.#routedTo.add(writer.table.name)
         if (!writer.knows(source)) await writer.check(source, this.#context)
         if (offset >= (writer.storedOffset(source) ?? 0n))
           writes.push([writer, await writer.prepare(record, batch)])
@@ -206,7 +210,8 @@ export class IcebergTask implements SinkTask {
     for (const writer of this.#tables.writers) if (writer.hasPendingRecords) await writer.commit()
     const timeMs = this.#context.clock.monotonic()
     const last = new Map(this.#sources.map((source) => [source, source.last]))
-    this.#checkpoints.push({ timeMs, last })
+    this.#checkpoints.push({ timeMs, last, tables: this.#routedTo })
+    this.#routedTo = new Set()
     this.#commitAtMs = Infinity
     this.#confirmAtMs = Math.min(this.#confirmAtMs, timeMs + confirmationDelayMs)
   }
@@ -214,15 +219,19 @@ export class IcebergTask implements SinkTask {
   async #confirm(): Promise<void> {
     const { clock, config } = this.#context
     const untilMs = clock.monotonic() - confirmationDelayMs
-    for (const writer of this.#tables.writers) await writer.verify()
+    const active = this.#tables.writers.filter(({ table }) =>
+      this.#checkpoints.some(({ tables }) => tables.has(table.name)),
+    )
+    for (const writer of active) await writer.verify()
     const confirmed = this.#checkpoints.findLast(({ timeMs }) => timeMs <= untilMs)
     for (const [source, last] of confirmed?.last ?? []) {
       if (last === source.last) source.firstUnconfirmed = undefined
       else if (last >= (source.firstUnconfirmed ?? 0n)) source.firstUnconfirmed = last + 1n
     }
     this.#checkpoints = this.#checkpoints.filter(({ timeMs }) => timeMs > untilMs)
+    if (config['naru.iceberg.expire-snapshots'])
+      for (const { table } of active) await expireSnapshots(table)
     for (const writer of this.#tables.writers) {
-      if (config['naru.iceberg.expire-snapshots']) await expireSnapshots(writer.table)
       const isIdle = !writer.hasPendingRecords && this.#checkpoints.length === 0
       if (isIdle && config['iceberg.tables.dynamic-enabled']) await this.#tables.close(writer)
     }
