@@ -29,7 +29,8 @@ it(`copies and snapshots of generated tables equal their sources (seed ${seed})`
   await Promise.allSettled(starting)
   const first = seed - (seed % seedsPerRound)
   const seeds = Array.from({ length }, (_, index) => first + ((seed + index) % seedsPerRound))
-  const copies = await runRound(await Promise.all(starting), seeds, { maxRepairs: 1 })
+  const limits = { plants: 1, repairs: 1 }
+  const copies = await runRound(await Promise.all(starting), seeds, { limits })
   const failed = copies.filter(({ failures }) => failures.length > 0)
   expect(failed.map((copy) => describeFailure(copy))).toEqual([])
   expect(copies.filter(({ stop }) => stop === undefined).length).toBeGreaterThan(

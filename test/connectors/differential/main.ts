@@ -29,6 +29,7 @@ if (!isValid || pairs.some(({ targets }) => targets.length === 0)) {
   process.exit(2)
 }
 const options = {
+  limits: { plants: Infinity, repairs: 3 },
   excluded: values.without === undefined ? undefined : new RegExp(values.without),
   log: (text: string) =>
     values.log && appendFileSync(values.log, `${new Date().toISOString()} ${text}\n`),

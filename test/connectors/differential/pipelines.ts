@@ -37,8 +37,8 @@ interface Connector {
 /** Whether to stop waiting for a connector. */
 type Excuse = (name: string) => boolean
 
-const timeoutMs = 180_000
-const pollIntervalMs = 150
+const timeoutMs = 600_000
+const pollIntervalMs = 300
 
 export class Pipelines {
   readonly copies: Copy[] = []

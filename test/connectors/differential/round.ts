@@ -7,13 +7,13 @@ import { Registry } from './registry.ts'
 import { type Fault, type RoundSettings, settingsOf } from './settings.ts'
 import { objectionTo } from './stops.ts'
 import { type Case, Choices, type Subject } from './subject.ts'
-import { plantAndRepair } from './verification.ts'
+import { type Limits, plantAndRepair } from './verification.ts'
 
 export interface RoundOptions {
   /** The features to omit. */
   readonly excluded?: RegExp | undefined
-  /** The most copies of a sink that get differences. Each repair takes seconds. */
-  readonly maxRepairs?: number
+  /** Each copy with differences takes a second to verify, and several to repair. */
+  readonly limits: Limits
   /** Receives each stage, and in the end the log of the workers. */
   readonly log?: ((text: string) => void) | undefined
 }
@@ -24,6 +24,13 @@ export interface RoundOptions {
  */
 const quietMs = { equal: 2500, different: 12_000 }
 
+/** With a hundred partitions for each sink, shorter intervals would cost most of a round's CPU. */
+const workerSettings = {
+  'session.timeout.ms': '3000',
+  'heartbeat.interval.ms': '700',
+  'offset.flush.interval.ms': '400',
+}
+
 /**
  * The seeds must have the same settings.
  * @throws if a task fails without naming a table, or does not catch up.
@@ -31,7 +38,7 @@ const quietMs = { equal: 2500, different: 12_000 }
 export async function runRound(
   subjects: readonly Subject[],
   seeds: readonly number[],
-  options: RoundOptions = {},
+  options: RoundOptions,
 ): Promise<Copy[]> {
   const settings = settingsOf(seeds[0] ?? 0)
   const excluded = [options.excluded ?? [], settings.isAvro ? /non-Avro name/ : []].flat()
@@ -64,7 +71,7 @@ async function copyAndCompare(
   const { log = () => {} } = options
   const support = settings.isExactlyOnce ? 'enabled' : 'disabled'
   await using cluster = await ConnectCluster.start({
-    settings: { 'exactly.once.source.support': support },
+    settings: { ...workerSettings, 'exactly.once.source.support': support },
   })
   await using registry = settings.isAvro ? await Registry.start(cluster.brokers.bootstrap) : null
   using cleanup = new DisposableStack()
@@ -87,15 +94,16 @@ async function copyAndCompare(
   await compare(round, running, '')
   const isEqual = ({ sink, failures }: Copy) => sink.isVerified && failures.length === 0
   const verified = options.excluded?.test('verify') ? [] : running().filter(isEqual)
+  const restored: Copy[] = []
   for (const [target, group] of Map.groupBy(verified, ({ sink }) => sink.name)) {
     log(`Verifying the copies in ${target}`)
     const sinks = [...Map.groupBy(group, ({ connector }) => connector)]
-    const { maxRepairs: max = Infinity } = options
-    await Promise.all(sinks.map(([sink, copies]) => plantAndRepair(cluster, sink, copies, max)))
+    const repairs = sinks.map(([sink, all]) => plantAndRepair(cluster, sink, all, options.limits))
+    restored.push(...(await Promise.all(repairs)).flat())
     await pipelines.settle()
   }
   log('Comparing')
-  await compare(round, () => verified, 'after the repair, ')
+  await compare(round, () => restored, 'after the repair, ')
   for (const { stop, failures } of verified)
     if (stop !== undefined) failures.push(`it stopped during the repair: ${stop}`)
   return { copies: pipelines.copies, markers: pipelines.markers, complete }

@@ -92,7 +92,7 @@ export function sinkConfig(settings: RoundSettings, registryUrl: string | undefi
   return {
     ...commonConfig(settings, registryUrl),
     'tasks.max': String(settings.tasks),
-    'consumer.override.metadata.max.age.ms': '500',
+    'consumer.override.metadata.max.age.ms': '1500',
     ...(settings.hasSmallBatches && { 'consumer.override.max.poll.records': '3' }),
   }
 }

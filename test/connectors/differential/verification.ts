@@ -23,20 +23,28 @@ async function verify(cluster: ConnectCluster, sink: string, request: object): P
   return lines.flatMap(({ table }) => table ?? [])
 }
 
-/** `copies` are equal copies of one sink. A repair also reaches the others, so sinks take turns. */
+/** The most copies of a sink that get differences, and the most of those that are repaired. */
+export interface Limits {
+  readonly plants: number
+  readonly repairs: number
+}
+
+const hasDifferences = (planted: Planted | undefined) => Boolean(planted?.expected.length)
+
+/**
+ * `copies` are equal copies of one sink. Returns those that must be equal afterwards. A repair also
+ * reaches the other sinks, so they take turns.
+ */
 export async function plantAndRepair(
   cluster: ConnectCluster,
   sink: string,
   copies: readonly Copy[],
-  maxRepairs: number,
-): Promise<void> {
+  limits: Limits,
+): Promise<Copy[]> {
   const planted = new Map<Copy, Planted | undefined>()
-  let repairCount = 0
   for (const copy of copies) {
-    const { generated } = copy
-    const plants = repairCount < maxRepairs ? await generated.plant?.(copy.sink.name) : undefined
-    if (plants?.expected.length) repairCount++
-    planted.set(copy, plants)
+    const isSpared = limits.plants <= [...planted.values()].filter(hasDifferences).length
+    planted.set(copy, isSpared ? undefined : await copy.generated.plant?.(copy.sink.name))
   }
   const reportOf = (reports: readonly Report[], { generated }: Copy) =>
     reports.find(({ table }) => seedIn(table) === generated.seed)
@@ -55,7 +63,10 @@ export async function plantAndRepair(
     if (report !== undefined && expected.length > 0) different.set(copy, report.table)
     copy.planted = expected.length
   }
-  if (different.size === 0) return
-  const repairs = await verify(cluster, sink, { repair: true, tables: [...different.values()] })
-  for (const copy of different.keys()) check(copy, reportOf(repairs, copy), 'repaired')
+  const repaired = new Map([...different].slice(0, limits.repairs))
+  if (repaired.size > 0) {
+    const repairs = await verify(cluster, sink, { repair: true, tables: [...repaired.values()] })
+    for (const copy of repaired.keys()) check(copy, reportOf(repairs, copy), 'repaired')
+  }
+  return copies.filter((copy) => repaired.has(copy) || !different.has(copy))
 }
