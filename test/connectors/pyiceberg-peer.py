@@ -149,7 +149,7 @@ def edit(name, edits, key):
         field = data.schema.field(at)
         try:
             row = rows[each["n"]].set_column(at, field, array_of(each["value"], field.type))
-        except (ValueError, pa.ArrowException):
+        except (TypeError, ValueError, pa.ArrowException):
             continue
         others = [other for n, other in rows.items() if each["op"] == "duplicate" or n != each["n"]]
         key_of = lambda it: [text_of(it[column][0]) for column in key]
