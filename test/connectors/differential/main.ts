@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { describeFailure, runRound } from './round.ts'
 import { featuresOf, seedsPerRound, settingsOf } from './settings.ts'
+import type { Subject } from './subject.ts'
 import { Servers, targetsBySource } from './subjects.ts'
 import { Tally } from './tally.ts'
 
@@ -37,27 +38,28 @@ const options = {
 
 await using servers = new Servers()
 const tally = new Tally()
-for (const { source, targets } of pairs) {
-  // A history with native types counts for one target only, so the others need more seeds.
-  const missing = () => count - Math.min(...targets.map((it) => tally.histories(source, it)))
-  for (let seed = firstSeed; missing() > 0; ) {
-    const wanted = count === 1 ? 1 : Math.ceil(missing() * 1.4) + 5
-    const length = Math.min(wanted, seedsPerRound - (seed % seedsPerRound))
-    const seeds = Array.from({ length }, () => seed++)
-    const settings = featuresOf(settingsOf(seed - 1)).join(', ')
-    console.log(`${source}, seeds ${seeds[0]} to ${seed - 1}: ${settings}`)
-    await using subject = await servers.createSubject(source, targets)
-    const copies = await runRound([subject], seeds, options)
-    tally.add(copies)
-    for (const copy of copies) {
-      const { failures, stop, generated } = copy
-      // A case that runs alone prints its whole history.
-      if (failures.length > 0) console.log(`${describeFailure(copy, count === 1 ? Infinity : 0)}\n`)
-      else if (stop !== undefined)
-        console.log(`Seed ${generated.seed} stopped ${stop.slice(0, 300).split('\n')[0]}`)
-    }
-    if (count === 1) break
+// A history with native types counts for one target only, so the others need more seeds.
+const missingFor = ({ source, targets }: (typeof pairs)[number]) =>
+  count - Math.min(...targets.map((target) => tally.histories(source, target)))
+for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
+  const wanted = count === 1 ? 1 : Math.ceil(Math.max(...pairs.map(missingFor)) * 1.4) + 5
+  const length = Math.min(wanted, seedsPerRound - (seed % seedsPerRound))
+  const seeds = Array.from({ length }, () => seed++)
+  console.log(`Seeds ${seeds[0]} to ${seed - 1}: ${featuresOf(settingsOf(seed - 1)).join(', ')}`)
+  await using resources = new AsyncDisposableStack()
+  const subjects: Subject[] = []
+  for (const { source, targets } of pairs.filter((pair) => missingFor(pair) > 0))
+    subjects.push(resources.use(await servers.createSubject(source, targets)))
+  const copies = await runRound(subjects, seeds, options)
+  tally.add(copies)
+  for (const copy of copies) {
+    const { failures, stop, generated } = copy
+    // A case that runs alone prints its whole history.
+    if (failures.length > 0) console.log(`${describeFailure(copy, count === 1 ? Infinity : 0)}\n`)
+    else if (stop !== undefined)
+      console.log(`Seed ${generated.seed} stopped ${stop.slice(0, 300).split('\n')[0]}`)
   }
+  if (count === 1) break
 }
 console.log(String(tally))
 process.exitCode = tally.hasPassed ? 0 : 1
