@@ -18,23 +18,24 @@ const createProps = 'iceberg.tables.auto-create-props.'
 let lake: Lake
 let config: RawConfig
 let pyiceberg: Peer
+let jars: string
 
 beforeAll(async () => {
   lake = resources.use(await startLake())
   config = lake.config
   pyiceberg = lake.pyiceberg
-})
-
-afterAll(() => resources.disposeAsync())
-
-async function startJava(): Promise<Peer> {
-  const jars = await fromMaven(
+  jars = await fromMaven(
     ...['core', 'data', 'parquet', 'aws', 'aws-bundle'].map(
       (name) => `org.apache.iceberg:iceberg-${name}:1.9.2`,
     ),
     'org.apache.parquet:parquet-avro:1.15.2',
     ...['api', 'runtime'].map((name) => `org.apache.hadoop:hadoop-client-${name}:3.4.1`),
   )
+})
+
+afterAll(() => resources.disposeAsync())
+
+function startJava(): Peer {
   const source = join(import.meta.dirname, 'IcebergPeer.java')
   return lake.startPeer('java', [...smallJvm, '-cp', `${jars}/*`, source])
 }
@@ -228,13 +229,15 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
       'iceberg.tables.upsert-mode-enabled': 'true',
       'iceberg.tables.auto-create-enabled': 'true',
       'iceberg.tables.evolve-schema-enabled': 'true',
-      'iceberg.tables.default-partition-by': 'region',
+      'iceberg.tables.default-partition-by': '__proto__,region',
       'iceberg.control.commit.interval-ms': '0',
     }),
   )
   const [int, string] = [{ type: 'int32' }, { type: 'string' }] as const
   const columns: Record<string, DataSchema> = {
     id: int,
+    // Other engines keep this name in their files.
+    ['__proto__']: int,
     region: string,
     tags: { type: 'array', items: string },
   }
@@ -243,7 +246,8 @@ async function checkMirror(table: string, peers: readonly [Peer, ...Peer[]]) {
   /** A number deletes its row. A row that lacks `tags` has them as unchanged TOAST values. */
   async function change(...changes: (number | ({ id: number } & Record<string, Value>))[]) {
     const fields = Object.entries(columns).map(([name, schema]) => ({ name, schema }))
-    const records = changes.map((row) => {
+    const records = changes.map((given) => {
+      const row = typeof given === 'number' ? given : { ['__proto__']: given.id % 2, ...given }
       const id = typeof row === 'number' ? row : row.id
       const key = { schema: null, value: { id } }
       const headers = [tableVersionHeader(version)]
@@ -283,19 +287,22 @@ it('PyIceberg reads a mirror after upserts, deletes, DDL and its own compaction'
   await checkMirror('db.mirror', [pyiceberg])
 })
 
-it.runIf(isExtended)(
-  "Iceberg's Java library reads a mirror, and its compaction cannot undo a delete",
-  async () => {
-    const table = 'db.java'
-    const java = await startJava()
-    const change = await checkMirror(table, [java, pyiceberg])
-    await java('start_compaction', table)
-    await change(11)
-    expect(await java('commit_compaction', table)).toBe(false)
-    await java('start_compaction', table)
-    await change({ id: 99, region: 'r0', tags: [] })
-    expect(await java('commit_compaction', table)).toBe(true)
-    await java('maintain', table)
-    await change(12, { id: 13, region: 'r0' })
-  },
-)
+it("Iceberg's Java library reads a mirror, and its compaction cannot undo a delete", async () => {
+  const table = 'db.java'
+  const java = startJava()
+  const change = await checkMirror(table, [java, pyiceberg])
+  await java('start_compaction', table)
+  await change(11)
+  expect(await java('commit_compaction', table)).toBe(false)
+  await java('start_compaction', table)
+  await change({ id: 99, region: 'r0', tags: [] })
+  expect(await java('commit_compaction', table)).toBe(true)
+  await change(12, { id: 13, region: 'r0' })
+  // Each engine compacts and expires the files in which a commit has just found its rows.
+  for (const [index, peer] of [java, pyiceberg].entries()) {
+    lake.overtakeCommit(() => peer('maintain', table))
+    await change(14 + index, { id: 16 + index, region: 'moved' })
+    const writers = (await historyOf(table)).map(({ connector }) => connector !== null)
+    expect(writers, "the engine's snapshot, and then the sink's").toEqual([false, true])
+  }
+}, 120_000)

@@ -14,6 +14,8 @@ import { startSeaweedFs } from './servers/seaweedfs.ts'
 /** Calls a function of another engine, such as `pyiceberg-peer.py`. */
 export type Peer = (...call: unknown[]) => Promise<ReturnType<typeof JSON.parse>>
 
+type Overtaker = () => Promise<unknown>
+
 export type Lake = Awaited<ReturnType<typeof startLake>>
 
 export const installPyIceberg = () =>
@@ -25,8 +27,9 @@ export async function startLake() {
   installing.catch(() => {})
   const server = resources.use(await startSeaweedFs())
   await server.createBuckets()
+  const overtakers: Overtaker[] = []
   const properties = {
-    uri: await startGateway(resources, server.catalogUrl),
+    uri: await startGateway(resources, server.catalogUrl, overtakers),
     prefix: 'lake',
     's3.endpoint': server.url,
     's3.region': 'us-east-1',
@@ -45,6 +48,8 @@ export async function startLake() {
     config,
     pyiceberg: start(python, [join(import.meta.dirname, 'pyiceberg-peer.py')]),
     startPeer: start,
+    /** Runs an action while the sink's next commit is on its way to the catalog. */
+    overtakeCommit: (action: Overtaker) => void overtakers.push(action),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   }
 }
@@ -54,12 +59,17 @@ export async function startLake() {
  * would lose PyIceberg's rows. The gateway therefore forwards one request at a time. It also loses
  * the response to every fifth of the sink's appends.
  */
-async function startGateway(resources: AsyncDisposableStack, target: string): Promise<string> {
+async function startGateway(
+  resources: AsyncDisposableStack,
+  target: string,
+  overtakers: Overtaker[],
+): Promise<string> {
   const queue = new SerialQueue()
   let appends = 0
   const gateway = createServer(async (request, response) => {
     try {
       const body = (await text(request)) || null
+      if (body?.includes('naru.offsets')) await overtakers.shift()?.()
       await queue.run(async () => {
         const upstream = await fetch(target + request.url, {
           method: request.method ?? 'GET',

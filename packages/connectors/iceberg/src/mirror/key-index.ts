@@ -74,17 +74,22 @@ export class KeyIndex implements Disposable {
     const matches = new Map<number, string>()
     const batches = this.#files.get(file.file_path) ?? new Map<number, Float64Array>()
     this.#files.set(file.file_path, batches)
-    const excluded = new Set<number>()
+    const excluded = new Map<number, number>()
     let excludedRows = 0
     for (const [start, hashes] of batches) {
       if (intersects(hashes, keys.hashes)) continue
-      excluded.add(start)
+      excluded.set(start, start + hashes.length)
       excludedRows += hashes.length
     }
     if (excludedRows === Number(file.record_count)) return matches
     const names = keys.columns.map(({ name }) => name)
     const columnIds = keys.columns.map(({ field }) => field.id)
-    const options = { columnIds, isNeeded: (start: number) => !excluded.has(start) }
+    const isNeeded = (start: number, end: number) => {
+      let next = start
+      while (next < end && excluded.has(next)) next = excluded.get(next) as number
+      return next < end
+    }
+    const options = { columnIds, isNeeded }
     for await (const { start, rows } of readRows(this.#table, file, keys.schema, options)) {
       const texts = rows.map((row) => keyText(row, names))
       for (const [index, text] of texts.entries())

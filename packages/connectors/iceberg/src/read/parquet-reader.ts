@@ -1,10 +1,7 @@
 import { ConnectError } from '@naru/connect-api'
-import { parquetDecompressors } from '@naru/storage-sink/containers'
 import {
-  type AsyncBuffer,
-  type FileMetaData,
+  type ColumnMetaData,
   parquetMetadataAsync,
-  parquetReadObjects,
   parquetSchema,
   type SchemaTree,
 } from 'hyparquet'
@@ -13,8 +10,10 @@ import { mappedNames } from '../records/names.ts'
 import { fileContent } from '../spec/manifest.ts'
 import type { Row } from '../spec/partitioning.ts'
 import { type Field, fileNamesOf, type StructType } from '../spec/schema.ts'
+import { ColumnCursor } from './column-cursor.ts'
 import type { LiveFile } from './live-files.ts'
-import { type ColumnFinder, memberDecoder } from './parquet-values.ts'
+import { PageReader } from './parquet-pages.ts'
+import { Assembler, type ColumnFinder, structReader } from './parquet-values.ts'
 
 export interface RowBatch {
   /** The position of the first row in its file. */
@@ -32,15 +31,14 @@ export interface ReadOptions {
 /** A file of at most this size is fetched with one request. */
 const smallFileBytes = 1 << 20
 const footerBytes = 64 << 10
-/** What is decoded at once. The row groups of other engines are far larger. */
-const maxBatchBytes = 8 << 20
-const maxBatchValues = 150_000
-
-const parsers = { timestampFromNanoseconds: (nanos: bigint) => nanos }
+const readAheadBytes = 256 << 10
+/** On average in a row group. */
+const maxBatchValues = 32_768
 
 /**
- * Reads the rows of a data or delete file, in the form in which the sink writes them. It holds the
- * compressed columns of one row group, and one decoded batch.
+ * Reads the rows of a data or delete file, in the form in which the sink writes them. It holds a
+ * page and the dictionary of each column, and one batch, whatever the size of a row group. The
+ * same columns of a file always have the same batches.
  *
  * @throws MissingFileError
  */
@@ -50,33 +48,37 @@ export async function* readRows(
   schema: StructType,
   { columnIds, isNeeded = () => true }: ReadOptions = {},
 ): AsyncGenerator<RowBatch> {
-  const { source, annotated } = await open(table, file)
-  const { columns, project } = projectionOf(table, file, annotated, schema, columnIds)
-  // With annotations, the library would round decimals and timestamps, and stringify map keys.
-  const plain = annotated.schema.map(({ converted_type: _, logical_type: __, ...rest }) => rest)
-  const options = { metadata: { ...annotated, schema: plain }, columns, parsers, utf8: false }
+  const { source, metadata } = await open(table, file)
+  const root = parquetSchema(metadata)
+  const find = finderOf(table, file, root)
+  const leaves = new Map(metadata.schema.filter((it) => it.type).map((it, index) => [it, index]))
+  const isRead = ({ id }: Field) => columnIds?.includes(id) !== false
+  const fields = schema.fields.filter(isRead)
+  const names = fileNamesOf(schema.fields).filter((_, at) => isRead(schema.fields[at] as Field))
   let groupEnd = 0
-  for (const group of annotated.row_groups) {
-    const groupStart = groupEnd
-    groupEnd += Number(group.num_rows)
-    let [bytes, values] = [0, 0]
-    for (const { meta_data: chunk } of group.columns) {
-      if (!columns.includes(chunk?.path_in_schema[0] ?? '')) continue
-      bytes += Number(chunk?.total_uncompressed_size)
-      values += Number(chunk?.num_values)
-    }
-    const batches = Math.ceil(Math.max(bytes / maxBatchBytes, values / maxBatchValues, 1))
-    const step = Math.ceil((groupEnd - groupStart) / batches)
-    const chunks = cached(source)
-    for (let rowStart = groupStart; rowStart < groupEnd; rowStart += step) {
-      const rowEnd = Math.min(rowStart + step, groupEnd)
-      if (!isNeeded(rowStart, rowEnd)) continue
-      const range = { file: chunks, rowStart, rowEnd, compressors: parquetDecompressors }
-      // Without an offset index, the library decodes all pages of a nested column for each batch.
-      const decoded = await parquetReadObjects({ ...options, ...range, useOffsetIndex: true })
-      if (decoded.length !== rowEnd - rowStart)
-        throw new ConnectError(`The file ${file.file_path} lacks rows after position ${rowStart}`)
-      yield { start: rowStart, rows: decoded.map(project) }
+  for (const group of metadata.row_groups) {
+    const [groupStart, size] = [groupEnd, Number(group.num_rows)]
+    groupEnd += size
+    let values = 0
+    const assembler = new Assembler(find, (leaf) => {
+      const chunk = group.columns[leaves.get(leaf.element) ?? -1]?.meta_data as ColumnMetaData
+      values += Number(chunk.num_values)
+      return new ColumnCursor(new PageReader(source, leaf, chunk), leaf)
+    })
+    const readers = fields.map((it) => assembler.member(root, it) ?? constantOf(table, file, it))
+    const readRow = structReader(names, readers)
+    const { cursors } = assembler
+    const step = Math.ceil((maxBatchValues * size) / Math.max(values, size))
+    for (let row = 0, end = 0; row < size && isNeeded(groupStart + row, groupEnd); row = end) {
+      const start = groupStart + row
+      const reached = await Promise.all(cursors.map((cursor) => cursor.reach(row)))
+      end = Math.min(row + step, size, ...reached)
+      if (end <= row)
+        throw new ConnectError(`The file ${file.file_path} lacks rows after position ${start}`)
+      if (isNeeded(start, groupStart + end)) {
+        await Promise.all(cursors.map((cursor) => cursor.seek(row)))
+        yield { start, rows: Array.from({ length: end - row }, readRow) }
+      }
       await table.pause()
     }
   }
@@ -89,62 +91,22 @@ async function open(table: Table, { file_path, file_format, file_size_in_bytes }
     })
   const whole = file_size_in_bytes <= smallFileBytes ? await table.read(file_path) : undefined
   const byteLength = whole?.length ?? Number(file_size_in_bytes)
-  const source: AsyncBuffer = {
-    byteLength,
-    async slice(start, end = byteLength) {
-      if (start >= end) return new ArrayBuffer(0)
-      const bytes = whole?.subarray(start, end) ?? (await table.read(file_path, [start, end]))
-      return new Uint8Array(bytes).buffer
-    },
+  async function read(start: number, end = byteLength): Promise<Uint8Array> {
+    if (start >= end) return new Uint8Array()
+    return whole?.subarray(start, end) ?? table.read(file_path, [start, end])
   }
+  const slice = async (start: number, end?: number) => new Uint8Array(await read(start, end)).buffer
   const options = { geoparquet: false, initialFetchSize: footerBytes }
-  return { source, annotated: await parquetMetadataAsync(source, options) }
+  const metadata = await parquetMetadataAsync({ byteLength, slice }, options)
+  return { source: { path: file_path, readAheadBytes, read }, metadata }
 }
 
-function cached(source: AsyncBuffer): AsyncBuffer {
-  const ranges = new Map<string, ReturnType<AsyncBuffer['slice']>>()
-  return {
-    byteLength: source.byteLength,
-    slice(start, end) {
-      const range = ranges.get(`${start}-${end}`) ?? source.slice(start, end)
-      ranges.set(`${start}-${end}`, range)
-      return range
-    },
-  }
-}
-
-function projectionOf(
-  table: Table,
-  file: LiveFile,
-  metadata: FileMetaData,
-  { fields }: StructType,
-  columnIds: readonly number[] | undefined,
-) {
-  const root = parquetSchema(metadata)
-  const find = finderOf(table, file, root)
+/** An imported file need not store the values that its partition has. */
+function constantOf(table: Table, file: LiveFile, { id }: Field): () => unknown {
   const spec = table.metadata['partition-specs'].find((each) => each['spec-id'] === file.specId)
-  // An imported file need not store the values that its partition has.
-  const constantOf = ({ id }: Field) => {
-    const index = spec?.fields.findIndex((f) => f['source-id'] === id && f.transform === 'identity')
-    const value = file.partition[index ?? -1] ?? null
-    return () => value
-  }
-  const names = fileNamesOf(fields)
-  const members = fields.flatMap((field, index) => {
-    if (columnIds?.includes(field.id) === false) return []
-    const stored = find(root, field)?.element.name
-    const decode = stored === undefined ? constantOf(field) : memberDecoder(root, field, find)
-    return { name: names[index] as string, stored, decode }
-  })
-  const empty = Object.fromEntries(members.map(({ name }) => [name, null]))
-  return {
-    columns: members.flatMap(({ stored }) => stored ?? []),
-    project(decoded: Row): Row {
-      const row: Row = { ...empty }
-      for (const { name, decode } of members) row[name] = decode(decoded)
-      return row
-    },
-  }
+  const index = spec?.fields.findIndex((f) => f['source-id'] === id && f.transform === 'identity')
+  const value = file.partition[index ?? -1] ?? null
+  return () => value
 }
 
 function finderOf(table: Table, file: LiveFile, root: SchemaTree): ColumnFinder {

@@ -8,7 +8,7 @@ import { Positions } from './positions.ts'
 
 /**
  * Yields batches of the rows at the head of a branch, as of `table.metadata`, in no order. The rows
- * have the form of `Layout.prepare`. Memory is bounded by one row group and the list of files.
+ * have the form of `Layout.prepare`. It holds a page of each column, and the list of files.
  *
  * @param columns The names of the top-level columns to read. Default: all.
  * @throws MissingFileError if the snapshot expires meanwhile.

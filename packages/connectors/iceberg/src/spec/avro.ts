@@ -74,10 +74,14 @@ export class AvroWriter<Item> {
   }
 }
 
-/** The writer's schema, and the records, which are decoded on demand. */
-export async function readAvro<Item>(bytes: Buffer) {
+/**
+ * The writer's schema, and the records, which are decoded on demand.
+ *
+ * @param revive Changes the nodes of the schema, as in `JSON.parse`.
+ */
+export async function readAvro<Item>(bytes: Buffer, revive?: Parameters<typeof JSON.parse>[1]) {
   const { schema: text, blocks } = await readContainer(Readable.from([bytes]))
-  const schema: AvroRecordSchema = JSON.parse(text)
+  const schema: AvroRecordSchema = JSON.parse(text, revive)
   const type = compile(schema)
   async function* items(): AsyncGenerator<Item> {
     for await (const { count, datums } of blocks) {

@@ -138,7 +138,7 @@ export class ManifestFormat {
 
   /** Reads a manifest of this spec from any writer. Format version 1 has no `content`. */
   async *decode(bytes: Buffer): AsyncGenerator<ManifestEntry> {
-    for await (const entry of (await readAvro<ManifestEntry>(bytes)).items) {
+    for await (const entry of (await readAvro<ManifestEntry>(bytes, numberPartitionFields)).items) {
       const file = entry.data_file
       const stored = Object.values(file.partition)
       const partition = this.#types.map((type, index) => {
@@ -148,6 +148,14 @@ export class ManifestFormat {
       yield { ...entry, data_file: { ...file, content: file.content ?? 0, partition } }
     }
   }
+}
+
+/** The library loses a field named `__proto__`, and the later values would take its place. */
+function numberPartitionFields(_: string, node: unknown): unknown {
+  const { name, type } = Object(node)
+  if (name !== 'partition' || !Array.isArray(type?.fields)) return node
+  const fields = type.fields.map((field: object, at: number) => ({ ...field, name: `p${at}` }))
+  return { ...Object(node), type: { ...type, fields } }
 }
 
 /** A partition value as Avro has decoded it, perhaps from before its column was promoted. */
