@@ -263,7 +263,8 @@ class Planner {
     if (evolves) {
       const identifiers = isStale && { 'identifier-field-ids': identifierIdsOf(keyColumns) }
       const base = { ...this.#schema, fields, ...identifiers }
-      return evolveSchema(this.#table, this.#neededColumns(), this.#options, base)
+      const finish = this.#awaitsKey ? (schema: Schema) => this.#withKey(schema, key) : undefined
+      return evolveSchema(this.#table, this.#neededColumns(), this.#options, base, finish)
     }
     const mustHaveColumns = this.#event.version !== undefined && !ignoresUnknownFields
     const added = changes?.columns.find((it) => it.type && !this.#columnOf(it.name))
@@ -273,6 +274,26 @@ class Planner {
     throw new ConnectError(`The ${subject} of ${name} has changed in its source`, {
       hint: 'Set iceberg.tables.evolve-schema-enabled, or make the same change in the table.',
     })
+  }
+
+  /** Whether the table has seen only truncations, which have no key, and has never had a row. */
+  get #awaitsKey(): boolean {
+    const { snapshots = [] } = this.#table
+    const hasSeenNoKey = this.#known !== undefined && this.#state.key.length === 0
+    return hasSeenNoKey && snapshots.every(({ summary }) => summary?.['total-records'] === '0')
+  }
+
+  /** Makes the key the identifier fields, as in a table that its first row has created. */
+  #withKey(schema: Schema, key: readonly string[]): Schema {
+    const keyFields = fieldsOf(this.#event.key) ?? []
+    const isRequired = (name: string) =>
+      keyFields.some((it) => it.name === name && it.schema !== null && !it.schema.optional)
+    if (this.#options.forcesOptional || key.length === 0 || !key.every(isRequired)) return schema
+    const columns = key.map(columnFinder(schema, this.#options))
+    const ids = identifierIdsOf(columns.map((it) => it && { ...it, required: true }))
+    if (ids.length === 0) return schema
+    const fields = schema.fields.map((it) => (ids.includes(it.id) ? { ...it, required: true } : it))
+    return { ...schema, fields, 'identifier-field-ids': ids }
   }
 
   /** Only a schemaless event of an earlier version can have the first value of a column. */

@@ -82,15 +82,21 @@ export function checkPartitionField({ schema, value }: SchemaAndValue, column: s
  * or its schema lets be null. Returns undefined if there is no such change to make.
  *
  * @param base The schema to extend, which may lack columns of the current one.
+ * @param finish Changes the result, once all of its columns have ids.
  */
 export function evolveSchema(
   table: TableMetadata,
   data: SchemaAndValue,
   options: EvolutionOptions,
   base = currentSchema(table),
+  finish = (schema: Schema) => schema,
 ): Evolution | undefined {
   const identifiersOf = (schema: Schema) => schema['identifier-field-ids'] ?? []
-  const merged = new SchemaMerger(data, options, identifiersOf(base)).extend(base, true)
+  const extended = new SchemaMerger(data, options, identifiersOf(base)).extend(base, true)
+  const { schema: numbered, lastId } = hasSameColumns(extended, currentSchema(table))
+    ? { schema: extended, lastId: table['last-column-id'] }
+    : assignIds(extended, table['last-column-id'])
+  const merged = finish(numbered)
   const isSame = (other: Schema) =>
     hasSameColumns(merged, other) &&
     isDeepStrictEqual(new Set(identifiersOf(merged)), new Set(identifiersOf(other)))
@@ -103,7 +109,7 @@ export function evolveSchema(
     return { schema: earlier, change: { requirements, updates: [update] } }
   }
   const id = table.schemas.reduce((max, each) => Math.max(max, each['schema-id']), 0) + 1
-  const { schema, lastId } = assignIds({ ...merged, 'schema-id': id }, table['last-column-id'])
+  const schema = { ...merged, 'schema-id': id }
   const mapping = extendMapping(table.properties, schema)
   const updates: Update[] = [
     { action: 'add-schema', schema, 'last-column-id': lastId },

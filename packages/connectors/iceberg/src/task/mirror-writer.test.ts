@@ -54,6 +54,20 @@ describe('rows', () => {
     })
   })
 
+  it('have identifier fields in a table that a truncation has created', async () => {
+    const harness = new MirrorHarness()
+    const origin = { ...plain, version: { version: 2, cleared: 2 } }
+    harness.emit(origin, 't')
+    await harness.drain()
+    harness.emit(origin, 'c', { id: 1, v: 'a' })
+    await harness.drain()
+    expect(currentSchema(harness.catalog.metadataOf('db.t'))).toMatchObject({
+      fields: [{ id: 1, name: 'id', required: true }, { required: false }],
+      'identifier-field-ids': [1],
+    })
+    expect(await harness.rows()).toEqual([{ id: 1, v: 'a' }])
+  })
+
   it('move to another partition, with their unavailable values of every type', async () => {
     const optional = (schema: DataSchema) => ({ ...schema, optional: true })
     const members = [{ name: 'a b', schema: text }]
