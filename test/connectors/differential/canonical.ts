@@ -55,15 +55,26 @@ function microsOf(time: string): bigint | undefined {
   return BigInt(whole * 1e6 + Number(fraction.padEnd(6, '0'))) * (sign ? -1n : 1n)
 }
 
+const microsPerDay = 86_400_000_000n
+const icebergInfinities = new Set(
+  [2n ** 63n - 1n, -(2n ** 63n), 2_146_033_979n * microsPerDay, -2_147_472_691n * microsPerDay].map(
+    (micros) => `@${micros}`,
+  ),
+)
+
 /** `@` and the microseconds since 1970, which is how the Iceberg reader prints them. */
 function instant(text: string): string {
+  if (icebergInfinities.has(text)) return text.startsWith('@-') ? '-infinity' : 'infinity'
   const [, year, month, day, time = '00:00:00', era] =
     /^(\d+)-(\d\d)-(\d\d)(?:[ T]([\d:.]+)(?:\+00|Z)?)?( BC)?$/.exec(text) ?? []
   const date = new Date(0)
-  date.setUTCFullYear(era ? 1 - Number(year) : Number(year), Number(month) - 1, Number(day))
+  const fullYear = era ? 1 - Number(year) : Number(year)
+  // The calendar repeats every 400 years, and a `Date` ends before PostgreSQL's dates do.
+  date.setUTCFullYear(fullYear % 400, Number(month) - 1, Number(day))
   const micros = microsOf(time)
   if (micros === undefined || date.getUTCDate() !== Number(day)) return text
-  return `@${BigInt(date.getTime()) * 1000n + micros}`
+  const cycles = BigInt(Math.trunc(fullYear / 400)) * 146_097n * microsPerDay
+  return `@${cycles + BigInt(date.getTime()) * 1000n + micros}`
 }
 
 /** A JSON number, as it was written. */

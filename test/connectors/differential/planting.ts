@@ -58,11 +58,13 @@ export async function plant(
   if (before === undefined || choices.chance(0.8)) return { expected: [], describeFinding }
   await store.edit(table, editsOf({ ...before, key }, choices), key)
   const after = new Map((await store.read(table))?.rows.map((row) => [keyOf(row), row]))
+  // Iceberg keeps JSON and unbounded numbers as strings, in which every character counts.
+  const stored = store.name === 'iceberg' ? (name: string, row: Row) => row.get(name) : print
   const expected = before.rows.flatMap((row) => {
     const now = after.get(keyOf(row))
     if (now === undefined) return describe('missing', row)
     after.delete(keyOf(row))
-    const changed = before.columns.filter((name) => print(name, row) !== print(name, now))
+    const changed = before.columns.filter((name) => stored(name, row) !== stored(name, now))
     return changed.length === 0 ? [] : describe('changed', row, changed)
   })
   for (const row of after.values()) expected.push(describe('extra', row))

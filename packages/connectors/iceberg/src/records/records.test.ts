@@ -77,6 +77,19 @@ describe('a column', () => {
     expect(timestamp(5n, 'Date')).toBeUndefined()
   })
 
+  it.each([
+    ['int64', 'Timestamp', 9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n],
+    ['int64', 'MicroTimestamp', 2n ** 63n - 1n, -(2n ** 63n)],
+    ['string', 'ZonedTimestamp', 'infinity', '-infinity'],
+  ] as const)(
+    'stores the infinities of a %s %s as the ends of the range',
+    (type, name, ...ends) => {
+      const schema = { type, name: `io.debezium.time.${name}` }
+      const stored = ends.map(scalarConverter(parsePrimitive('timestamptz'), schema))
+      expect(stored).toEqual([2n ** 63n - 1n, -(2n ** 63n)])
+    },
+  )
+
   it.each(['time', 'timestamp', 'timestamptz'])('of type %s guesses no unit', (type) => {
     expect(() => convert(type, 30_000_000)).toThrow('has no unit')
   })

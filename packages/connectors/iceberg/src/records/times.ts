@@ -1,11 +1,13 @@
 /** Converts dates and times. Each function returns undefined unless its result is exact. */
 import { ConnectError } from '@naru/connect-api'
 import { type DataSchema, Temporal, toEpochDays, toMillisOfDay, type Value } from '@naru/data'
-import { civilDateOf, countUnitOf, nanosOf } from '@naru/data/internal'
+import { civilDateOf, countUnitOf, nanosOf, semanticTimeOf } from '@naru/data/internal'
 
 const microsPerDay = 86_400_000_000n
 /** The end of the year 9999. */
 const maxEpochMs = 253_402_300_799_999
+/** Iceberg has no infinities. These are what Debezium's `MicroTimestamp` has for them. */
+const infiniteMicros = [2n ** 63n - 1n, -(2n ** 63n)]
 const datePattern = /^(\d{4})-(\d\d)-(\d\d)$/
 const timePattern = /^([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,6})0*)?)?$/
 const timestampPattern = /^(.{10})[T ]([\d:.]+)(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)?$/
@@ -39,6 +41,9 @@ export function toTimestamp(
   hasZone: boolean,
 ): bigint | undefined {
   if (value instanceof Temporal.Instant) return nanosToMicros(value.epochNanoseconds)
+  const unit = source && semanticTimeOf(source)
+  const infinity = infiniteMicros[unit?.infinities?.indexOf(value) ?? -1]
+  if (infinity !== undefined && unit?.unit !== 'days') return infinity
   if (typeof value !== 'string') return countToMicros(value, 'timestamp', source)
   const [, date = '', time = '', sign, hours = 0, minutes = 0] = timestampPattern.exec(value) ?? []
   const days = parseDate(date)
