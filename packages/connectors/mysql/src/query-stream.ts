@@ -10,7 +10,7 @@ export function streamRows<Value>(
 ): AsyncGenerator<Value[][], void> {
   const queue = new ReceiveQueue<Value[]>(context, connection)
   const sizeOf = (value: unknown) => (value as { length?: number } | null)?.length ?? 8
-  const fail = (error: Error) => queue.fail(error)
+  const fail = (error: Error) => queue.reject(error)
   // A lost connection is not reported to a query without a callback.
   connection.on('error', fail)
   connection

@@ -21,7 +21,7 @@ export function streamRows(
     ),
   )
   query.on('end', () => queue.end())
-  query.on('error', (error) => queue.fail(error))
+  query.on('error', (error) => queue.reject(error))
   client.query(query)
   return queue.batches()
 }

@@ -49,6 +49,13 @@ export class ReceiveQueue<T> {
     this.#wake?.()
   }
 
+  /** Like `fail`, for a statement that has ended. Its connection must be able to run the next. */
+  reject(error: Error): void {
+    this.#outcome ??= error
+    this.#resume()
+    this.#wake?.()
+  }
+
   /** Yields an empty batch twice a second while idle. A failure follows the items before it. */
   async *batches(): AsyncGenerator<T[], void> {
     for (;;) {
@@ -61,10 +68,7 @@ export class ReceiveQueue<T> {
       const items = this.#items
       this.#items = []
       this.#bytes = 0
-      if (this.#isPaused && !(this.#outcome instanceof Error)) {
-        this.#isPaused = false
-        this.#connection.resume()
-      }
+      if (!(this.#outcome instanceof Error)) this.#resume()
       yield items
     }
   }
@@ -72,6 +76,12 @@ export class ReceiveQueue<T> {
   #pause(): void {
     if (!this.#isPaused) this.#connection.pause()
     this.#isPaused = true
+  }
+
+  #resume(): void {
+    if (!this.#isPaused) return
+    this.#isPaused = false
+    this.#connection.resume()
   }
 
   #wait(): Promise<void> {
