@@ -119,6 +119,7 @@ export const keys = {
       pattern: /^(\s*[\w.-]+:[a-z\d.][a-z\d_.+-]*\s*(,|$))*$/,
       description: 'a list of topic:index',
     },
+    aliases: ['topic.to.external.resource.mapping'],
     documentation: 'The topics whose index has another name, each as `topic:index`.',
   },
   ...ignoredKeys('Mapping types no longer exist.', 'type.name'),

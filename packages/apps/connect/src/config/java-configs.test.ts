@@ -29,6 +29,7 @@ const transform = (type: string, option: string) => ({
   [`transforms.t.${option}`]: 'x',
 })
 const unwrap = 'io.debezium.transforms.ExtractNewRecordState'
+const unwrapDocument = 'io.debezium.connector.mongodb.transforms.ExtractNewDocumentState'
 const avro = {
   ...sink,
   'value.converter': 'io.confluent.connect.avro.AvroConverter',
@@ -49,6 +50,7 @@ describe('a config for a Java class', () => {
     [{ ...sink, 'consumer.override.session.timeout.ms': '1' }, 'is ignored'],
     [{ ...avro, 'value.converter.specific.avro.reader': 'false' }, 'is ignored'],
     [transform(unwrap, 'add.field'), 'did you mean transforms.t.add.fields?'],
+    [transform(unwrapDocument, 'operation.header'), 'is ignored'],
   ])('%j is valid, with a warning', async (config, warning) => {
     const { problems, warnings, plan } = await planner.validate(config)
     expect(problems).toEqual([])
