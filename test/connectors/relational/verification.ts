@@ -1,7 +1,8 @@
 /** `naru connect verify`, from one database to another. */
 import type { TableReport } from '@naru/connect'
 import { expect } from 'vitest'
-import { naru } from '../../support/naru.ts'
+import { eventually } from '../../support/eventually.ts'
+import { naru, startNaruOnTerminal } from '../../support/naru.ts'
 import { ConnectCluster, longTimeouts } from '../connect-cluster.ts'
 import type { Config, TestDatabase } from './test-database.ts'
 
@@ -14,6 +15,30 @@ export interface VerifiedTypes {
   readonly damage: Readonly<Record<string, string>>
   /** A table `keyed` with the key `(s, b, at)` and `n`, and an expression for each key column. */
   readonly keyed: { readonly table: string; bytes(hex: string): string }
+}
+
+interface ServerStatements {
+  readonly analyze: string
+  readonly lock: string
+  readonly unlock: string
+  /** The `id` of each connection to the database, and whether it is `waiting` for a table. */
+  readonly connections: string
+}
+
+const postgresStatements: ServerStatements = {
+  analyze: 'ANALYZE types',
+  lock: 'BEGIN; LOCK types',
+  unlock: 'COMMIT',
+  connections: `SELECT pid AS id, wait_event = 'relation' AS waiting FROM pg_stat_activity
+    WHERE datname = current_database() AND backend_type = 'client backend'`,
+}
+
+const mysqlStatements: ServerStatements = {
+  analyze: 'ANALYZE TABLE types',
+  lock: 'LOCK TABLES types WRITE',
+  unlock: 'UNLOCK TABLES',
+  connections: `SELECT ID AS id, STATE LIKE 'Waiting for table%' AS waiting
+    FROM information_schema.PROCESSLIST WHERE DB = DATABASE()`,
 }
 
 export async function checkVerification(
@@ -90,10 +115,46 @@ export async function checkVerification(
   expect(kept.map(({ s }) => s).sort()).toEqual(['a', 'b', 'busy', "c'"])
 
   const types = `${source.dialect.namespace}.types`
-  await target.sql(`ALTER TABLE types DROP ${Object.keys(damage)[0]}`)
-  const { code, stdout } = await run(types)
-  expect(stdout).toContain(`${types}: id=1 changed (${Object.keys(damage)[0]})\n`)
+  const [first, second] = Object.keys(damage)
+  const statements = sourceClass === 'PostgresSource' ? postgresStatements : mysqlStatements
+  const locker = await target.session()
+  /** Starts a verification, and resolves when its read of the copy waits for a lock. */
+  async function startBlocked() {
+    await locker(statements.lock)
+    const command = startNaruOnTerminal(['connect', 'verify', 'copy', types], { env })
+    const { id } = await eventually('the scan waits', async () =>
+      (await target.sql(statements.connections)).find(({ waiting }) => waiting),
+    )
+    return { ...command, id }
+  }
+
+  await source.sql(statements.analyze)
+  const interrupted = await startBlocked()
+  await interrupted.until(`% ${types}: comparing checksums`)
+  interrupted.child.stdin.write('\x03')
+  expect((await interrupted.exited).code).toBe(130)
+  await eventually('the worker closes its connection', async () => {
+    const connections = await target.sql(statements.connections)
+    return connections.every(({ id }) => id !== interrupted.id) || undefined
+  })
+  await locker(statements.unlock)
+
+  const migrated = await startBlocked()
+  await source.sql(`ALTER TABLE types DROP ${second}, ADD added int NOT NULL DEFAULT 7`)
+  await locker(statements.unlock)
+  expect(await migrated.exited).toMatchObject({ code: 0 })
+  expect(await verify(types)).toEqual([0, 'types equal'])
+
+  const altered = await startBlocked()
+  await locker(`ALTER TABLE types DROP ${first}; ${statements.unlock}`)
+  const { code, stdout } = await altered.exited
+  expect(stdout).toContain(`${types}: id=1 changed (${first})`)
+  expect(stdout).toContain(`${types}: not in the copy: ${first}`)
   expect(code).toBe(10)
+  expect(await run(`${source.dialect.namespace}.idle`)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('idle: not in the copy: id\n'),
+  })
 
   const headers = { 'content-type': 'application/json' }
   const start = () =>

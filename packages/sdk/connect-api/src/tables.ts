@@ -81,6 +81,8 @@ export interface SinkTable {
   readonly valueFields: readonly string[]
   /** The columns that no field is written to. */
   readonly otherColumns: readonly string[]
+  /** The fields that have no column. All of them if the table does not exist. */
+  readonly missingColumns: readonly string[]
   /**
    * Returns the row that a record must result in, or undefined if it concerns no row of this table.
    * @throws DataError if the record is invalid.

@@ -34,11 +34,13 @@ const view: View<TableReport> = {
     { name: 'result', type: 'string', value: ({ result }) => result },
     { name: 'reason', type: 'string', in: 'json', value: ({ reason }) => reason },
     { name: 'ignoredColumns', type: 'string[]', in: 'wide', value: (it) => it.ignoredColumns },
+    { name: 'missingColumns', type: 'string[]', in: 'wide', value: (it) => it.missingColumns },
     { name: 'differences', type: 'object[]', in: 'json', value: (it) => it.differences },
   ],
 }
 
-function details({ table, differences, reason, ignoredColumns }: TableReport, limit: number) {
+function details(report: TableReport, limit: number) {
+  const { table, differences, reason, ignoredColumns, missingColumns } = report
   const lines = differences.slice(0, limit).map((difference) => {
     const { kind, columns, repaired } = difference
     const changed = columns.length > 0 ? ` (${columns.join(', ')})` : ''
@@ -47,6 +49,7 @@ function details({ table, differences, reason, ignoredColumns }: TableReport, li
   if (differences.length > limit) {
     lines.push(`${pluralize(differences.length - limit, 'more key')} with --format wide or --json`)
   }
+  if (missingColumns.length > 0) lines.push(`not in the copy: ${missingColumns.join(', ')}`)
   if (ignoredColumns.length > 0) lines.push(`not compared: ${ignoredColumns.join(', ')}`)
   if (reason !== null) lines.push(reason)
   return lines.map((line) => `${escapeLine(`${table}: ${line}`)}\n`)

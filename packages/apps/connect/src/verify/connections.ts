@@ -4,7 +4,7 @@ import type { ConfigKeys, TaskContext } from '@naru/connect-api'
 import { confine } from '../config/allowed-paths.ts'
 import type { Environment, Planned } from './pipeline.ts'
 
-/** A connector's connections for a verification. They open on demand, also after a disposal.. */
+/** A connector's connections for a verification. They open on demand, also after a disposal. */
 export class Connections<Tables> implements AsyncDisposable {
   readonly #environment: Environment
   readonly #connector: Planned

@@ -22,6 +22,7 @@ class Tally {
 export class Findings {
   rows = 0
   ignoredColumns: readonly string[] = []
+  missingColumns: readonly string[] = []
   /** Whether rows were sent again. */
   hasResent = false
   readonly #repaired = new Tally()
@@ -63,6 +64,7 @@ export class Findings {
       changed: total('changed'),
       repaired: repaired.differing,
       ignoredColumns: this.ignoredColumns,
+      missingColumns: this.missingColumns,
       differences: [...open.listed, ...repaired.listed].slice(0, defaultLimits.differences),
     }
   }

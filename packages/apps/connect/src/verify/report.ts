@@ -25,6 +25,8 @@ export interface TableReport {
   readonly repaired: number
   /** The columns of the copy that do not come from the source's rows, and were not compared. */
   readonly ignoredColumns: readonly string[]
+  /** The fields for which the copy has no column. They change every row, if there is one. */
+  readonly missingColumns: readonly string[]
   readonly differences: readonly Difference[]
 }
 

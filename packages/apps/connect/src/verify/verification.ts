@@ -204,6 +204,7 @@ export class Verification implements AsyncDisposable {
     const transport = this.#transportOf(subject, tables, findings)
     const pair = new ConnectedTables(source, route, copy, transport)
     findings.ignoredColumns = pair.ignoredColumns
+    findings.missingColumns = copy.missingColumns
     let hasExtraRows = false
     const comparison: Comparison = new Comparison(pair, {
       onProgress: (phase, rows) => {

@@ -86,6 +86,7 @@ it('has no rows before the table exists, and no value for a missing column', asy
   const [row] = (await Array.fromAsync(copy.scan())).flat()
   expect(row?.values).toEqual(Object.keys(values).map(() => false))
   expect(copy.otherColumns).toEqual(['own'])
+  expect(copy.missingColumns).toEqual(Object.keys(values))
 })
 
 it('rejects a sink that only appends', async () => {

@@ -35,7 +35,7 @@ interface Binding {
   readonly converted: string
 }
 
-/** A batch of the reader can have 100,000 rows. */
+/** A batch of the reader can have 30,000 rows. */
 const maxRows = 1024
 /** The text of a value that is unavailable, or that its column cannot hold. No column has it. */
 const unknownText = '\ud800'
@@ -71,6 +71,7 @@ class IcebergCopy implements SinkTable {
   readonly keyFields: readonly string[]
   readonly valueFields: readonly string[]
   readonly otherColumns: readonly string[]
+  readonly missingColumns: readonly string[]
   readonly #context: Context
   readonly #target: Target
   readonly #options: EventOptions
@@ -129,6 +130,7 @@ class IcebergCopy implements SinkTable {
     this.valueFields = this.#values.map(({ field }) => field)
     this.#columns = fields.flatMap((field) => columns[indexOf(field.name) ?? -1]?.name ?? [])
     this.otherColumns = columns.flatMap((it) => (this.#columns.includes(it.name) ? [] : it.name))
+    this.missingColumns = bindings.flatMap(({ field, stored }) => (stored ? [] : field))
     this.#convert = rowConverter(
       { type: 'struct', fields },
       {

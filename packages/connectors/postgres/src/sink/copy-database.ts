@@ -49,6 +49,9 @@ export async function openCopyDatabase(
     abortable(operation, context.signal).catch((error) => Promise.reject(explain(error)))
   const client = await run(connect(context, settings))
   await run(client.query(sessionSettings))
+  // Otherwise a statement that waits for a lock outlives its verification. Servers before version
+  // 14, and those on Windows, reject the setting.
+  await run(client.query('SET client_connection_check_interval = 1000').catch(() => {}))
   if (currentSchema) {
     await run(client.query("SELECT set_config('search_path', $1, false)", [currentSchema]))
   }

@@ -87,6 +87,7 @@ class SqlCopy implements SinkTable {
   readonly keyFields: readonly string[]
   readonly valueFields: readonly string[]
   readonly otherColumns: readonly string[]
+  readonly missingColumns: readonly string[]
   readonly #config: SinkConfig
   readonly #database: CopyDatabase
   readonly #name: string
@@ -110,9 +111,11 @@ class SqlCopy implements SinkTable {
     this.#values = sample.cells.map((cell) => bind(cell, findColumn(table, cell.name)))
     this.keyFields = this.#key.map(({ field }) => field)
     this.valueFields = this.#values.map(({ field }) => field)
-    const numbers = [...this.#key, ...this.#values].filter((it) => it.column?.storage === 'number')
+    const bindings = [...this.#key, ...this.#values]
+    this.missingColumns = bindings.flatMap(({ field, column }) => (column ? [] : field))
+    const numbers = bindings.filter((it) => it.column?.storage === 'number')
     this.#numberFields = new Set(numbers.map(({ field }) => field))
-    const bound = new Set([...this.#key, ...this.#values].map(({ column }) => column))
+    const bound = new Set(bindings.map(({ column }) => column))
     this.otherColumns = table.columns.flatMap((column) => (bound.has(column) ? [] : column.name))
   }
 
@@ -127,11 +130,27 @@ class SqlCopy implements SinkTable {
   }
 
   async *scan(keys?: readonly RowKey[]): AsyncGenerator<SinkRow[]> {
+    await this.#requireUnaltered()
+    if (this.#table.columns.length === 0) return
+    // DDL just before a statement makes that fail, or return values of another type.
+    try {
+      yield* this.#read(keys)
+    } catch (error) {
+      const isRejected = error instanceof ConnectError && !(error instanceof RetriableError)
+      if (isRejected) await this.#requireUnaltered()
+      throw error
+    }
+    await this.#requireUnaltered()
+  }
+
+  async #requireUnaltered(): Promise<void> {
     const current = await describe(this.#config, this.#database, this.#name)
     if (JSON.stringify(current) !== JSON.stringify(this.#table)) {
       throw new RetriableError(`Table ${this.#name} was altered during the verification`)
     }
-    if (current.columns.length === 0) return
+  }
+
+  async *#read(keys: readonly RowKey[] | undefined): AsyncGenerator<SinkRow[]> {
     const conditions = keys && this.#conditionsOf(keys)
     if (conditions === undefined) return yield* this.#select('')
     const queries = conditions.map((condition) => () => this.#select(` WHERE ${condition}`))
