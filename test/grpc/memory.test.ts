@@ -1,10 +1,13 @@
 // gRPC readers of highly compressed records, against a broker with the smallest memory budget.
+import { execFile } from 'node:child_process'
 import http2 from 'node:http2'
+import { promisify } from 'node:util'
 import { connect } from '@naru/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { GrpcStub } from '../support/grpc-stub.ts'
+import type { Report } from '../support/overload.ts'
 
 const topic = 'compressed'
 const position = { earliest: {} }
@@ -98,4 +101,12 @@ it('Fetch delivers the records before an oversized batch, then names the next of
   await expect(stub.call('Fetch', { topic: 'oversized', offset: 1 })).rejects.toMatchObject({
     details: expect.stringContaining('next batch starts at offset 2'),
   })
+})
+
+it('an overload by clients of both protocols loses no acknowledged record', async () => {
+  const offset = Number(broker.grpcAddress.split(':')[1]) - broker.port
+  const script = `${import.meta.dirname}/../support/overload.ts`
+  const args = [script, broker.bootstrap, '--seconds=2', '--clients=4', `--grpc-offset=${offset}`]
+  const report: Report = JSON.parse((await promisify(execFile)(process.execPath, args)).stdout)
+  expect(report.lost).toBe(0)
 })

@@ -62,7 +62,12 @@ const acknowledgedEnds = new Map<number, bigint>()
 const counts = { acknowledgedBatches: 0, disconnects: 0 }
 
 const int = (bytes: number, value: number) =>
-  Buffer.from(BigInt.asUintN(8 * bytes, BigInt(value)).toString(16).padStart(2 * bytes, '0'), 'hex')
+  Buffer.from(
+    BigInt.asUintN(8 * bytes, BigInt(value))
+      .toString(16)
+      .padStart(2 * bytes, '0'),
+    'hex',
+  )
 const text = (value: string) => Buffer.concat([int(2, value.length), Buffer.from(value)])
 const sized = (...parts: Buffer[]) => {
   const content = Buffer.concat(parts)
@@ -127,11 +132,14 @@ function produce({ host, port, partition }: Target, batch: Buffer): Promise<void
   const fields = [int(2, -1), int(2, -1), int(4, 30_000)]
   flood(socket, request(0, 3, fields, int(4, partition), sized(batch)))
   const errorPosition = 22 + topic.length
-  socket.on('readable', () => {
-    for (let response: Buffer | null; (response = socket.read(errorPosition + 22)); ) {
-      if (response.length < errorPosition + 10 || response.readInt16BE(errorPosition)) continue
+  const responseBytes = errorPosition + 22
+  let received = Buffer.alloc(0)
+  socket.on('data', (chunk) => {
+    received = Buffer.concat([received, chunk])
+    for (; received.length >= responseBytes; received = received.subarray(responseBytes)) {
+      if (received.readInt16BE(errorPosition) !== 0) continue
       counts.acknowledgedBatches++
-      const end = response.readBigInt64BE(errorPosition + 2) + 1n
+      const end = received.readBigInt64BE(errorPosition + 2) + 1n
       if (end > (acknowledgedEnds.get(partition) ?? 0n)) acknowledgedEnds.set(partition, end)
     }
   })
@@ -162,14 +170,18 @@ async function grpcCall(target: Target, method: string, message: Buffer, isRead:
     if (isRead) call.resume()
     await Promise.race([once(call, 'close').catch(() => {}), closed])
     call.on('error', () => {}).destroy()
-    await sleep(100)
+    await sleep(500)
   }
   socket.destroy()
 }
 
 function grpcProduce(target: Target): Promise<void> {
   const partition = Buffer.concat([Buffer.of(16), varint(target.partition)])
-  const message = Buffer.concat([field(1, Buffer.from(topic)), partition, field(3, field(4, value))])
+  const message = Buffer.concat([
+    field(1, Buffer.from(topic)),
+    partition,
+    field(3, field(4, value)),
+  ])
   return grpcCall(target, 'ProducerService/Produce', message, true)
 }
 

@@ -26,6 +26,8 @@ broker:
     className: ''
   resources:
     requests: { cpu: 1, memory: 1Gi }
+    # Includes the page cache. The memory bounds derive from it: see docs/guides/MEMORY.md.
+    limits: { memory: 4Gi }
   # RollingUpdate, or OnDelete to restart the brokers yourself.
   updateStrategy: RollingUpdate
   # How long a deleted broker or controller keeps running while the cluster cannot do without it.
@@ -54,6 +56,7 @@ controllers:
     className: ''
   resources:
     requests: { cpu: 500m, memory: 512Mi }
+    limits: { memory: 2Gi }
   updateStrategy: RollingUpdate
   # Whether two controllers must not share a node. Otherwise that is only avoided.
   requireDistinctNodes: true
@@ -110,6 +113,7 @@ serviceDefaults:
   tlsSecret: ''
   resources:
     requests: { cpu: 100m, memory: 256Mi }
+    limits: { memory: 1Gi }
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
@@ -123,11 +127,13 @@ services:
     links: { registry: schema.registry.url }
   connect:
     port: 8083
+    resources: { limits: { memory: 2Gi } }
     links: { registry: schema.registry.url }
   mirror:
     port: 8084
   sql:
     port: 8088
+    resources: { limits: { memory: 2Gi } }
     links: { registry: ksql.schema.registry.url, connect: ksql.connect.url }
     config: { ksql.streams.state.dir: /data/sql }
   console:

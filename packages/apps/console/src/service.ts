@@ -20,6 +20,7 @@ export function webConsole(supervisor?: Supervisor) {
     keys: consoleKeys,
     keyOf: keyOfCluster,
     otherClusters,
+    memoryBounds: { records: { max: 128 << 20, min: 32 << 20, cost: 2, percent: 40 } },
     // A page reports a failure sooner than an application would, and then tries again.
     // Looking at a record must not add to its trace.
     clientOptions: { retryTimeoutMs: 10_000, unknownTopicTimeoutMs: 2000, tracing: false },
@@ -53,7 +54,10 @@ async function addCluster(
 ): Promise<Logins> {
   const { anonymousFetch, app, config, clock, resources, signal } = service
   const logins = new Logins(service, name === undefined)
-  const memory = new RecordMemory(clock, { sharePercent: config['principal.share.percent'] })
+  const memory = new RecordMemory(clock, {
+    capacity: service.memoryBounds['records'],
+    sharePercent: config['principal.share.percent'],
+  })
   const monitors = new Monitors(clock)
   const streams = new EventStreams(new CallerLimit(config, 'max.streams', 'streams'), clock, signal)
   const context = {

@@ -16,6 +16,7 @@ export const restProxy = defineService({
   title: 'Naru REST Proxy',
   environmentPrefix: 'KAFKA_REST',
   keys: proxyKeys,
+  memoryBounds: { 'max.in.flight.bytes': { max: 128 << 20, min: 16 << 20, cost: 3, percent: 50 } },
   aliases: securityAliases('client.'),
   // The proxy acts as the caller, so the brokers authorize. A write is also checked in advance,
   // because it may first register a schema or claim an idempotency key.

@@ -32,6 +32,8 @@ export { readInt64BE, readInt64LE, writeInt64BE, writeInt64LE } from './int64.ts
 export { LinkLog } from './link-log.ts'
 export type { LogFields, Logger } from './logger.ts'
 export { silentLogger } from './logger.ts'
+export type { MemoryBound, MemoryProfile } from './memory-budget.ts'
+export { deriveBounds, logMemoryBudget, requiredBytes } from './memory-budget.ts'
 export { type MemoryKind, type MemoryLease, MemoryPool } from './memory-pool.ts'
 export type {
   AcceptStream,
@@ -60,7 +62,7 @@ export {
   type SharedLimitOptions,
 } from './shared-limit.ts'
 export { sleep } from './sleep.ts'
-export type { MemoryHolder } from './slow-client-monitor.ts'
+export type { EvictionCause, MemoryHolder } from './slow-client-monitor.ts'
 export type { AttachedShard, ShardStatus, Supervisor } from './supervisor.ts'
 export { TimeSlicer } from './time-slicer.ts'
 export { TransientSet } from './transient-set.ts'

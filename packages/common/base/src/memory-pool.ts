@@ -75,6 +75,11 @@ export class MemoryPool {
     return kinds.reduce((sum, kind) => sum + this.#accounts[kind].usedBytes, 0)
   }
 
+  /** Whether any kind is under pressure. */
+  get isScarce(): boolean {
+    return kinds.some((kind) => this.isUnderPressure(kind))
+  }
+
   /** Bytes that can be taken now without overtaking a waiter. */
   available(kind: MemoryKind): number {
     const account = this.#accounts[kind]
@@ -149,6 +154,11 @@ export class MemoryPool {
   /** Makes `client` subject to eviction until the returned function is called. */
   watch(client: MemoryHolder<MemoryKind>): () => void {
     return this.#monitor.watch(client)
+  }
+
+  /** Evicts some of the clients that have a backlog. For when the process is short of memory. */
+  shed(): void {
+    this.#monitor.shed()
   }
 
   #freeBytes({ usedBytes }: Account): number {

@@ -1,13 +1,17 @@
 import type { Clock } from './clock.ts'
 
+export type EvictionCause = 'slow' | 'shed'
+
 /** A connection or call that holds memory for as long as its client chooses. */
 export interface MemoryHolder<Kind> {
   /** Bytes that wait for the client. Excludes those that wait for the broker, such as its disk. */
   heldBytes(kind: Kind): number
   /** Total bytes that the client has sent or read. */
   readonly transferredBytes: number
+  /** Whether its socket is not being read or cannot be written, so that the kernel buffers fill. */
+  readonly hasBacklog?: boolean
   /** Disconnects the client, which releases its memory. */
-  evict(): void
+  evict(cause: EvictionCause): void
 }
 
 /** Samples are counted rather than timed, so that a stalled event loop is not blamed on clients. */
@@ -15,6 +19,8 @@ const sampleIntervalMs = 250
 const graceSamples = 6
 /** The share of its memory that a client must transfer within the grace period. */
 const minProgress = 1 / 8
+/** The share of the clients with a backlog that one `shed` evicts. */
+const shedShare = 1 / 8
 
 interface Progress {
   transferredBytes: number
@@ -45,6 +51,16 @@ export class SlowClientMonitor<Kind> {
     this.#clock.setTimer(sampleIntervalMs, () => this.#sample())
   }
 
+  /** The kernel grows a socket's buffers with its traffic, so the busiest clients go first. */
+  shed(): void {
+    const clients = [...this.#clients.keys()].filter(({ hasBacklog }) => hasBacklog)
+    clients.sort((a, b) => b.transferredBytes - a.transferredBytes)
+    for (const client of clients.slice(0, Math.ceil(clients.length * shedShare))) {
+      this.#clients.delete(client)
+      client.evict('shed')
+    }
+  }
+
   #sample(): void {
     this.#isRunning = false
     const underPressure = this.#kindsUnderPressure()
@@ -56,7 +72,7 @@ export class SlowClientMonitor<Kind> {
         progress.samples = 0
       } else if (++progress.samples >= graceSamples) {
         this.#clients.delete(client)
-        client.evict()
+        client.evict('slow')
       }
     }
   }

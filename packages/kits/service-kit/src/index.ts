@@ -5,6 +5,7 @@ export { commonKeys, environmentSettings, resolveConfig, securityAliases } from 
 export { GroupMember } from './group-member.ts'
 export { HttpError } from './http-error.ts'
 export { createHttpServer } from './http-server.ts'
+export { memorySettings } from './memory.ts'
 export { addCounter, addGauge } from './metrics.ts'
 export { compileParser } from './parser.ts'
 export {

@@ -1,6 +1,6 @@
 import type { AddressInfo } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import { type Clock, type Logger, type Random, silentLogger } from '@naru/base'
+import { type Clock, type Logger, type MemoryBound, type Random, silentLogger } from '@naru/base'
 import { type Client, type ConnectOptions, connect } from '@naru/client'
 import { createClient, logErrors, parseAddresses } from '@naru/client/internal'
 import { systemClock, systemRandom } from '@naru/platform'
@@ -14,6 +14,7 @@ import {
   type ServiceKeys,
 } from './config.ts'
 import { createHttpServer } from './http-server.ts'
+import { applyMemoryBounds } from './memory.ts'
 import type { HttpApp, HttpRequest } from './routes.ts'
 import {
   type AccessRules,
@@ -38,6 +39,8 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
   /** The title of the OpenAPI document. */
   readonly title: string
   readonly clientOptions?: ConnectOptions
+  /** Bounds that shrink under a memory limit. One that has the name of a key sets its default. */
+  readonly memoryBounds?: Readonly<Record<string, MemoryBound>>
   /** A resource type without a rule, except `topic` and `cluster`, needs ALTER on the cluster. */
   readonly accessRules?: AccessRules
   /**
@@ -53,6 +56,8 @@ export interface ServiceDefinition<Keys extends ServiceKeys = ServiceKeys>
 export interface ServiceContext<Keys = unknown> {
   readonly app: HttpApp
   readonly config: ServiceConfig<Keys>
+  /** The values of the definition's `memoryBounds`. */
+  readonly memoryBounds: Readonly<Record<string, number>>
   /** Has the service's own permissions, unlike the client of `request.caller`. */
   readonly client: Client
   /** Opens another client with the same settings, which the caller must close. */
@@ -88,6 +93,8 @@ export interface ServiceOptions<Keys> {
   readonly config: Partial<ServiceConfig<Keys>>
   /** Resolves the config again, for the secrets that it has from files. */
   readonly reread?: () => Promise<ServiceConfig>
+  /** The limit from which `memorySettings` has derived the defaults of `config`. */
+  readonly memoryLimitBytes?: number
   readonly logger?: Logger
   readonly clock?: Clock
   readonly random?: Random
@@ -114,6 +121,8 @@ export async function startService<Keys extends ServiceKeys>(
   const { logger = silentLogger, clock = systemClock, random = systemRandom } = options
   const { name, title } = definition
   const config = { ...resolveConfig(definition, []), ...options.config }
+  const { memoryLimitBytes: limitBytes = Number.POSITIVE_INFINITY } = options
+  const memoryBounds = applyMemoryBounds(definition, config, { limitBytes, logger })
   const withDeadline = async (closing: PromiseLike<unknown>, force: () => void) => {
     const timer = clock.setTimer(config['shutdown.graceful.ms'], force)
     await closing
@@ -159,6 +168,7 @@ export async function startService<Keys extends ServiceKeys>(
   const hooks: ServiceHooks = await definition.start({
     ...context,
     audit,
+    memoryBounds,
     openClient,
     authenticate: (request, header) => authenticate(access, request, header),
     fetch: withCredentials(tls.fetch, ownHeaders(config)),

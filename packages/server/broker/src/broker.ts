@@ -32,11 +32,12 @@ import { startHttpListener } from './listeners/http-listener.ts'
 import { resetIfNetworkDemoted, startKafkaListeners } from './listeners/kafka-listeners.ts'
 import { createLogDirAdmin } from './log-dir-admin.ts'
 import { joinCluster } from './membership.ts'
-import { createMemoryPool } from './memory.ts'
+import { createMemoryPool, logMemoryBounds } from './memory.ts'
 import { openMetadata } from './metadata.ts'
 import { startPartitions } from './partitions.ts'
 import { yieldToRunningRecovery } from './recovery/first-start.ts'
 import { assertNotSuperseded } from './recovery/superseded-file.ts'
+import { startMemoryGuard } from './resources/memory-guard.ts'
 import { createResources } from './resources/resources.ts'
 import { BrokerRole } from './roles/broker-role.ts'
 import { ControllerRole } from './roles/controller-role.ts'
@@ -121,6 +122,13 @@ async function startNode(options: BrokerContext, components: BrokerComponents): 
   disposables.use(metrics)
   if (config.ignoredKeys.length > 0) {
     logger.warn('configs-ignored', { keys: config.ignoredKeys })
+  }
+  logMemoryBounds(config, logger)
+  const { readMemoryUsage: readUsage } = options
+  if (readUsage !== undefined) {
+    disposables.use(
+      startMemoryGuard({ ...options, limitBytes: config.memoryLimitBytes, readUsage }),
+    )
   }
   const schemas = await createSchemaValidator(options, disposables)
   const { storage, identity } = await acquireStorage(options, disposables)

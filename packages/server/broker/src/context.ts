@@ -14,6 +14,7 @@ import type { Compactor } from '@naru/log'
 import type { SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
 import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
+import type { MemoryUsage } from '@naru/platform'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import type { ClientPolicy } from './access/client-policy.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -36,6 +37,8 @@ export interface BrokerOptions extends PipelineOptions {
   readonly bootId: string
   /** The process's file descriptor limit. */
   readonly maxDescriptors: number
+  /** Reads the memory usage of the container. Undefined without a limit. */
+  readonly readMemoryUsage?: (() => Promise<MemoryUsage>) | undefined
   /** Feature levels that this build supports. */
   readonly features: readonly SupportedFeature[]
   readonly logger: Logger

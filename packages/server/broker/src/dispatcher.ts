@@ -12,6 +12,7 @@ import {
   rackAwareSelector,
 } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
+import { memoryBoundsOf } from './memory.ts'
 import type { Services } from './services.ts'
 
 /** Creates the Kafka request handlers. `gate` holds requests until the broker has joined. */
@@ -23,6 +24,7 @@ export function createDispatcher(
   const { config, clock, random, logger } = options
   const { metadata } = services
   const slots = config.get('max.incremental.fetch.session.cache.slots')
+  const maxBytes = memoryBoundsOf(config).fetchSessions
   const sharePercent = config.get('naru.principal.share.percent')
   const isRackAware = config.get('replica.selector.class') === replicaSelectors.rackAware
   const deflector = new Deflector({ isolation: services.isolation, image: metadata.image, clock })
@@ -34,7 +36,7 @@ export function createDispatcher(
     fetchAllowance: options.policy.meter.fetchAllowance,
     ...services,
     logger: logger.child('topics'),
-    fetchSessions: new FetchSessions({ clock, random, slots, sharePercent }),
+    fetchSessions: new FetchSessions({ clock, random, slots, maxBytes, sharePercent }),
     fetchSlicers: new FetchSlicers(clock),
     replicaSelector: isRackAware
       ? rackAwareSelector(config.nodeId, metadata.image)

@@ -1,8 +1,12 @@
-import { type Clock, MemoryPool } from '@naru/base'
+import { type Clock, deriveBounds, type Logger, logMemoryBudget, MemoryPool } from '@naru/base'
 import type { BrokerConfig } from './config/config.ts'
-
-const defaultBytes = 256 << 20
-export const minMemoryPoolBytes = 16 << 20
+import {
+  brokerLimitBytes,
+  brokerMemory,
+  defaultMemoryPoolBytes,
+  memoryKeys,
+  minMemoryPoolBytes,
+} from './config/memory-bounds.ts'
 
 export function createMemoryPool(config: BrokerConfig, clock: Clock): MemoryPool {
   const isTiered = config.get('remote.log.storage.system.enable')
@@ -18,5 +22,21 @@ export function remoteCacheBytes(config: BrokerConfig): number {
 /** Kafka's default of -1 means unlimited; here it selects a safe limit. */
 export function memoryPoolBytes(config: BrokerConfig): number {
   const bytes = config.get('queued.max.request.bytes')
-  return bytes > 0 ? Math.max(bytes, minMemoryPoolBytes) : defaultBytes
+  return bytes > 0 ? Math.max(bytes, minMemoryPoolBytes) : defaultMemoryPoolBytes
+}
+
+/** The bounds of one broker or shard, including those that have no key. */
+export function memoryBoundsOf(config: BrokerConfig) {
+  const bounds = deriveBounds(brokerMemory, limitOf(config))
+  for (const name of memoryKeys) bounds[name] = config.get(name)
+  return { ...bounds, 'queued.max.request.bytes': memoryPoolBytes(config) }
+}
+
+export function logMemoryBounds(config: BrokerConfig, logger: Logger): void {
+  const budget = { limitBytes: limitOf(config), values: memoryBoundsOf(config) }
+  logMemoryBudget(logger, brokerMemory, budget)
+}
+
+function limitOf(config: BrokerConfig): number {
+  return brokerLimitBytes(config.memoryLimitBytes, config.get('naru.shards'))
 }

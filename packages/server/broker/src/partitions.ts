@@ -22,6 +22,7 @@ import { DynamicConfig } from './config/dynamic-config.ts'
 import type { BrokerContext } from './context.ts'
 import { type CoordinatorComponents, createCoordinators } from './coordinators.ts'
 import { openLogDirectories } from './log-directories.ts'
+import { memoryBoundsOf } from './memory.ts'
 import { createReplication, type Replication, type ReplicationOptions } from './replication.ts'
 import type { BrokerStorage } from './storage/broker-storage.ts'
 import type { StorageStamps } from './storage/storage-stamps.ts'
@@ -191,6 +192,7 @@ function replicationOptions({
     clock,
     logger: logger.child('replication'),
     memory,
+    recentBatchBytes: memoryBoundsOf(config).recentBatches,
     maxLagMs: config.get('replica.lag.time.max.ms'),
     peerAddresses: config.peerAddresses,
   }

@@ -57,6 +57,8 @@ export interface ReplicationOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly memory: MemoryPool
+  /** The cache from which leaders serve the followers and consumers that keep up. */
+  readonly recentBatchBytes: number
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   /** Overrides for the advertised addresses of other brokers. */
@@ -97,7 +99,7 @@ export function createReplication(
     clock,
     logger,
     maxLagMs,
-    recentBytes: new BatchCacheBudget(),
+    recentBytes: new BatchCacheBudget(options.recentBatchBytes),
     ...appendDependencies(options),
     isTrusted: () => metadata.membership.hasValidLease,
     brokers: brokersOf(metadata),

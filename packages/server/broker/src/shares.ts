@@ -19,6 +19,7 @@ import {
 } from '@naru/shares'
 import type { CoordinatorHosting, ShareComponents } from './components.ts'
 import type { BrokerContext } from './context.ts'
+import { memoryBoundsOf } from './memory.ts'
 
 interface Dependencies {
   readonly metadata: MetadataRuntime
@@ -78,6 +79,7 @@ export function createShares(
       deadLetters,
       retention: new RetentionHolds({ metadata, clock, logger }),
       settingsOf: (groupId) => groupConfigs.shareSettings(groupId),
+      batchCacheBytes: memoryBoundsOf(config).shareBatches,
       maxSessions: config.get('group.share.max.share.sessions'),
       sharePercent,
       clock,

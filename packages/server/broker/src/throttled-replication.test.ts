@@ -152,6 +152,7 @@ class TestEnvironment {
         clock,
         logger: silentLogger,
         maxLagMs: 5_000,
+        recentBatchBytes: 32 << 20,
         peerAddresses: new Map(),
         memory: new MemoryPool(64 << 20, clock),
       },

@@ -420,6 +420,20 @@ describe('Connection memory', () => {
     expect(clients.map(({ socket }) => socket.state)).toEqual(['open', 'open'])
   })
 
+  it('sheds the busiest client with a backlog, and none without', () => {
+    const { memory, open } = createPool()
+    memory.charge('large-request', 32 << 20)
+    const [idle, light, busy] = [open(), open(), open()]
+    light.send(largeWrite.subarray(0, 100_000))
+    busy.send(largeWrite)
+    const states = () => [idle, light, busy].map(({ socket }) => socket.state)
+    memory.shed()
+    expect(states()).toEqual(['open', 'open', 'reset'])
+    memory.shed()
+    memory.shed()
+    expect(states()).toEqual(['open', 'reset', 'reset'])
+  })
+
   it('holds a retained write beyond its response and its connection', async () => {
     const { memory, open } = createPool()
     const { send, contexts, complete, reset } = open()

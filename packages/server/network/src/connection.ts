@@ -2,6 +2,7 @@ import {
   type ByteSocket,
   type Clock,
   DecodeError,
+  type EvictionCause,
   type Logger,
   type MemoryHolder,
   type MemoryKind,
@@ -32,6 +33,11 @@ export interface ConnectionOptions {
   /** Bytes of in-flight requests that this connection may hold. */
   readonly maxInFlightBytes: number
   readonly onClose: () => void
+}
+
+const evictionReasons: Readonly<Record<EvictionCause, string>> = {
+  slow: 'Slow client evicted under memory pressure (queued.max.request.bytes)',
+  shed: 'Client with a backlog evicted, because the container is near its memory limit',
 }
 
 /** `draining` reads no more requests. `closing` also starts none, and drops further responses. */
@@ -114,11 +120,12 @@ export class Connection implements MemoryHolder<MemoryKind> {
     return frameBytes + this.#requests.heldBytes(kind)
   }
 
-  evict(): void {
-    this.#warn(
-      'connection-evicted',
-      'Slow client evicted under memory pressure (queued.max.request.bytes)',
-    )
+  get hasBacklog(): boolean {
+    return this.#reader.isWaitingForMemory || this.#requests.isFull || this.#writer.isBlocked
+  }
+
+  evict(cause: EvictionCause): void {
+    this.#warn('connection-evicted', evictionReasons[cause])
     this.reset()
   }
 

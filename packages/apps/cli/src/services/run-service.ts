@@ -5,6 +5,7 @@ import { flushSpans } from '@naru/client/internal'
 import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import type { ServiceEntry } from '@naru/launcher/services'
 import { ConfigError } from '@naru/model'
+import { memoryLimitBytes } from '@naru/platform'
 import { type ServiceConfig, startService } from '@naru/service-kit'
 import { createLogger, stopRequested } from '../server-process.ts'
 import { serviceConfigReader } from './service-config.ts'
@@ -33,7 +34,8 @@ async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<v
   const reread = serviceConfigReader(definition, entry.defaultPort, options)
   const config = await reread()
   const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
-  const starting = startService(definition, { config, reread, logger }).catch((error) => {
+  const serviceOptions = { config, reread, logger, memoryLimitBytes: memoryLimitBytes() }
+  const starting = startService(definition, serviceOptions).catch((error) => {
     throw startupFailure(error, entry, config)
   })
   await using service = await Promise.race([starting, stop.reason.then(() => undefined)])

@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net'
 import { flagSetting, readConfigFile, resolveUserPath } from '@naru/cli-kit'
 import { bootstrapOf, clientConfig, jaasFileSettings } from '@naru/cli-kit/client'
 import { ConfigError, type Setting } from '@naru/model'
+import { memoryLimitBytes } from '@naru/platform'
 import {
   directoryProvider,
   environmentProvider,
@@ -14,6 +15,7 @@ import {
 import {
   environmentSettings,
   listenerPort,
+  memorySettings,
   resolveConfig,
   type ServiceDefinition,
 } from '@naru/service-kit'
@@ -33,6 +35,7 @@ export function serviceConfigReader(
   const settings = [
     { name: 'bootstrap.servers', value: bootstrapOf({}).addresses, where: 'default' },
     { name: 'listeners', value: `http://127.0.0.1:${defaultPort}`, where: 'default' },
+    ...memorySettings(definition, memoryLimitBytes()),
     ...clientConfig({}).securitySettings,
     ...(file?.settings ?? []),
     ...environmentSettings(definition, process.env),

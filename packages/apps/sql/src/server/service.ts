@@ -8,6 +8,7 @@ import { addStatementRoute } from './http/statement-route.ts'
 import { addStatusRoutes } from './http/status-routes.ts'
 import { Session } from './session.ts'
 import { changeCatalog } from './statements/catalog-change.ts'
+import { defaultThreads } from './threads/thread-pool.ts'
 
 export const sqlServer = defineService({
   name: 'sql',
@@ -15,6 +16,11 @@ export const sqlServer = defineService({
   environmentPrefix: 'KSQL',
   keys: sqlKeys,
   aliases,
+  // Persistent queries and the others each have threads, in which one query may reach its limit.
+  memoryBounds: {
+    'ksql.query.threads': { max: defaultThreads, min: 2, cost: 2 * (32 << 20), percent: 20 },
+    'ksql.query.max.memory.bytes': { max: 512 << 20, min: 64 << 20, cost: 2, percent: 60 },
+  },
   async start(context) {
     const { app, logger } = context
     const backend = await openBackend(context)

@@ -19,7 +19,7 @@ export const networkKeys = [
     ...long,
     default: '-1',
     documentation:
-      'Memory for all clients together: requests, pending writes, decompressed records and unsent responses. Zero or less selects 256 MiB; other values are raised to at least 16 MiB.',
+      'Memory for all clients together: requests, pending writes, decompressed records and unsent responses. Zero or less selects 256 MiB, or less under a memory limit; other values are raised to at least 16 MiB.',
   },
   {
     name: 'naru.connection.max.inflight.bytes',

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { SerialQueue } from '@naru/async'
 import type { Clock, Timer } from '@naru/base'
+import { memoryLimitBytes } from '../container-memory.ts'
 import { type TaskRequest, type TaskResponse, workerPath } from './sandbox-worker.ts'
 import { ResourceLimitError } from './watchdog.ts'
 
@@ -37,7 +38,9 @@ export class Sandbox<Tasks extends Record<string, (input: never) => unknown>>
   #isClosed = false
 
   constructor(options: SandboxOptions) {
-    this.#options = { maxHeapMiB: 512, nodeFlags: [], ...options }
+    // The child shares the container, which the kernel may kill as a whole.
+    const maxHeapMiB = Math.min(512, Math.max(64, Math.floor(memoryLimitBytes() / 2 ** 20 / 4)))
+    this.#options = { maxHeapMiB, nodeFlags: [], ...options }
   }
 
   /**

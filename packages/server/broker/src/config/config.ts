@@ -38,6 +38,7 @@ import {
 import { validateGroupTimeouts } from './group-timeouts.ts'
 import { isKafkaOnlyKey, unsupportedReason } from './kafka-only-keys.ts'
 import { isListenerKey, resolveSecurity, type SecurityConfig } from './listener-security.ts'
+import { loweredDefaults } from './memory-bounds.ts'
 import {
   type QuorumConfig,
   type Role,
@@ -88,6 +89,8 @@ export interface BrokerConfig extends BrokerLookup {
   readonly storeLocation: StoreLocation | undefined
   /** Infinite if `connections.max.idle.ms` is negative. */
   readonly connectionsMaxIdleMs: number
+  /** The limit of the host's container, from which defaults derive. Infinite without one. */
+  readonly memoryLimitBytes: number
   /** Keys that are set but ignored. */
   readonly ignoredKeys: readonly string[]
   /** The values of config providers, which no error may quote. */
@@ -133,7 +136,11 @@ export function nearestBrokerKey(mistyped: string): string | undefined {
 }
 
 /** Later settings win. `hostname` is advertised for wildcard listeners. Throws ConfigError. */
-export function resolveConfig(settings: readonly Setting[], hostname = 'localhost'): BrokerConfig {
+export function resolveConfig(
+  settings: readonly Setting[],
+  hostname = 'localhost',
+  memoryLimitBytes = Number.POSITIVE_INFINITY,
+): BrokerConfig {
   const explicit = new Map<string, Setting>()
   for (const setting of settings) {
     // Kafka's default for broker.id, which defers to node.id.
@@ -141,7 +148,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     const name = aliases.get(setting.name) ?? setting.name
     explicit.set(name, { ...setting, name })
   }
-  const { values, known } = resolveValues(withDefaultListeners(explicit))
+  const { values, known } = resolveValues(withDefaultListeners(explicit), memoryLimitBytes)
   const text = (name: BrokerKeyName) => known.get(name)?.value ?? byName.get(name)?.default ?? ''
   validateZooKeeperUnused(explicit.get('zookeeper.connect'), known)
   const getSetting = (name: BrokerKeyName) => ({
@@ -176,6 +183,7 @@ export function resolveConfig(settings: readonly Setting[], hostname = 'localhos
     metadataDir: text('metadata.log.dir') || (logDirs[0] as string),
     storeLocation: resolveStoreLocation(getSetting, network.role === 'controller'),
     connectionsMaxIdleMs: idleMs < 0 ? Number.POSITIVE_INFINITY : idleMs,
+    memoryLimitBytes,
     ignoredKeys: [...explicit.keys()].filter(
       (name) => byName.get(name)?.effect !== 'supported' && !isListenerKey(security, name),
     ),
@@ -203,20 +211,29 @@ function withDefaultListeners(explicit: ReadonlyMap<string, Setting>): Setting[]
 }
 
 /** `known` has the canonical settings of the keys that Naru defines. */
-function resolveValues(settings: readonly Setting[]) {
+function resolveValues(settings: readonly Setting[], memoryLimitBytes: number) {
   const resolved = resolveSettings(keyTable, settings)
   for (const { key, setting, message } of resolved.problems) {
     if (key !== undefined) throw new ConfigError('NARU-CFG-003', { message, where: setting.where })
     validateIgnorable(setting)
   }
-  const values = resolved.values as BrokerValues
-  // Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval.
-  const name = 'broker.session.timeout.ms'
-  const timeoutMs = Math.ceil(heartbeatsPerSession * values['broker.heartbeat.interval.ms'])
+  const values = { ...resolved.values } as BrokerValues
   const known = new Map(resolved.explicit)
-  if (known.has(name) || timeoutMs <= values[name]) return { values, known }
-  known.set(name, { name, value: String(timeoutMs), where: 'default' })
-  return { values: { ...values, [name]: timeoutMs }, known }
+  const setDefault = (name: BrokerKeyName, value: number) => {
+    if (known.has(name)) return
+    known.set(name, { name, value: String(value), where: 'default' })
+    Object.assign(values, { [name]: value })
+  }
+  // Our default session is shorter than Kafka's, so it grows with a configured heartbeat interval.
+  const sessionKey = 'broker.session.timeout.ms'
+  const timeoutMs = Math.ceil(heartbeatsPerSession * values['broker.heartbeat.interval.ms'])
+  if (timeoutMs > values[sessionKey]) setDefault(sessionKey, timeoutMs)
+  // Kafka's configs spell out this key's default, which selects no size.
+  if (values['queued.max.request.bytes'] <= 0 && Number.isFinite(memoryLimitBytes)) {
+    known.delete('queued.max.request.bytes')
+  }
+  for (const [name, value] of loweredDefaults(values, memoryLimitBytes)) setDefault(name, value)
+  return { values, known }
 }
 
 /** Resolves all listeners and addresses. */

@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { ConfigError, type Setting } from '@naru/model'
+import { memoryLimitBytes } from '@naru/platform'
 import {
   followSecrets,
   isRenewableSecret,
@@ -77,6 +78,7 @@ async function withHostDefaults(
   const config = resolveConfig(
     [...settings, ...logDirs],
     isAdvertised ? await canonicalHostname(host) : host,
+    memoryLimitBytes(),
   )
   return {
     ...config,

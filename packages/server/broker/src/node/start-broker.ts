@@ -3,6 +3,7 @@ import { ConfigError } from '@naru/model'
 import {
   bootId,
   maxDescriptors,
+  memoryUsageReader,
   nodeFileSystem,
   systemClock,
   systemRandom,
@@ -54,6 +55,7 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       objectStore,
       bootId: bootId(),
       maxDescriptors: maxDescriptors(),
+      readMemoryUsage: Number.isFinite(config.memoryLimitBytes) ? memoryUsageReader() : undefined,
       openCompactor: () => new CompactionThread(),
     })
   } catch (error) {

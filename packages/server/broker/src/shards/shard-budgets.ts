@@ -1,7 +1,8 @@
 /** Divides the limits of a host among its shards. */
 import { type BrokerKeyName, brokerConfigKeys, ConfigError, type ConfigKey } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
-import { memoryPoolBytes, minMemoryPoolBytes } from '../memory.ts'
+import { minMemoryPoolBytes } from '../config/memory-bounds.ts'
+import { memoryPoolBytes } from '../memory.ts'
 
 /**
  * Limits on what the shards of a host draw from together. `naru.log.dir.reserved.bytes` is not one:

@@ -74,14 +74,14 @@ const finalEpoch = -1
 const initialEpoch = 0
 /** A session that was used this recently is not evicted for a new one. */
 const minIdleMs = 120_000
-/** Shared by all sessions. Clients that get no session fall back to full fetch requests. */
-const maxCacheBytes = 64 << 20
 
 export interface FetchSessionsOptions {
   readonly clock: Clock
   readonly random: Random
   /** `max.incremental.fetch.session.cache.slots` */
   readonly slots: number
+  /** Shared by all sessions. Clients that get no session fall back to full fetch requests. */
+  readonly maxBytes?: number
   /** `naru.principal.share.percent` */
   readonly sharePercent?: number
 }
@@ -94,11 +94,11 @@ export class FetchSessions {
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>()
 
-  constructor({ clock, random, slots, sharePercent }: FetchSessionsOptions) {
+  constructor({ clock, random, slots, maxBytes = 64 << 20, sharePercent }: FetchSessionsOptions) {
     this.#clock = clock
     this.#random = random
     this.#slots = new SharedLimit({ subject: 'fetch sessions', capacity: slots, sharePercent })
-    this.#bytes = new SharedLimit({ subject: 'bytes', capacity: maxCacheBytes, sharePercent })
+    this.#bytes = new SharedLimit({ subject: 'bytes', capacity: maxBytes, sharePercent })
   }
 
   get size(): number {

@@ -39,7 +39,6 @@ import { RateLimitedWarnings } from './warnings.ts'
 /** Per broker. Both are shared among the principals. */
 const maxSessionPartitions = 200_000
 const maxLoadedPartitions = 50_000
-const batchCacheBytes = 32 << 20
 const loading = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.withMessage(
   'The locks of the partition are being loaded',
 )
@@ -55,6 +54,7 @@ export interface SharePartitionsOptions {
   readonly settingsOf: (groupId: string) => ShareGroupSettings
   /** `group.share.max.share.sessions` */
   readonly maxSessions: number
+  readonly batchCacheBytes: number
   /** `naru.principal.share.percent` */
   readonly sharePercent: number
 }
@@ -105,13 +105,14 @@ export class SharePartitions implements Disposable {
   readonly #leaders = new Map<string, Map<string, ShareLeader>>()
   readonly #loaded: SharedLimit
   readonly #warnings: RateLimitedWarnings
-  readonly #batches = new BatchCache(batchCacheBytes)
+  readonly #batches: BatchCache
   #isStopping = false
   #isDisposed = false
 
   constructor(options: SharePartitionsOptions) {
     const { sharePercent } = options
     this.#options = options
+    this.#batches = new BatchCache(options.batchCacheBytes)
     this.#sessions = new ShareSessions({ ...options, maxPartitions: maxSessionPartitions })
     const subject = 'share-partitions on this broker'
     this.#loaded = new SharedLimit({ subject, capacity: maxLoadedPartitions, sharePercent })

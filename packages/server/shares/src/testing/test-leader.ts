@@ -114,6 +114,7 @@ export class TestLeader {
   hold: (delay: { dueAtMs: number }) => Promise<KafkaError | undefined> | undefined = () =>
     undefined
   readonly shares = new SharePartitions({
+    batchCacheBytes: 32 << 20,
     clock: this.clock,
     logger: { ...silentLogger, warn: (event) => this.warnings.push(event) },
     metadata: { image: emptyImage(), isCurrent: async () => true },

@@ -13,7 +13,8 @@ import { writeLine } from './thread-logger.ts'
 export type ThreadGroup = 'persistent' | 'transient' | 'slow'
 
 /** Each thread has its own heap and its own copy of the code. */
-const maxDefaultThreads = 4
+/** `ksql.query.threads` if it is 0. */
+export const defaultThreads = Math.min(Math.max(2, availableParallelism()), 4)
 /** A job whose threads end for no known reason may be that reason. */
 const maxAttempts = 3
 
@@ -32,9 +33,7 @@ export class ThreadPool implements AsyncDisposable {
     const dispatch = async (name: string, input: unknown, call: Call<unknown>) =>
       host[name as keyof HostCalls](input as never, call)
     this.#options = { context, counters, dispatch }
-    this.#maxThreads =
-      context.config['ksql.query.threads'] ||
-      Math.min(Math.max(2, availableParallelism()), maxDefaultThreads)
+    this.#maxThreads = context.config['ksql.query.threads'] || defaultThreads
   }
 
   get size(): number {
