@@ -1,7 +1,8 @@
 // What MariaDB does differently from MySQL.
 import type { ConnectRecord } from '@naru/connect-api'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startMariaDb } from '../servers/mariadb.ts'
+import { cascadeScenarios } from './mysql-cascades.ts'
 import { replicaConfig } from './sink-scenarios.ts'
 import { createMySqlDatabase, eventOf, readSnapshot, summarize } from './test-database.ts'
 import { checkVerification } from './verification.ts'
@@ -134,3 +135,5 @@ it('stops at a system-versioned table, whose log has its history too', async () 
   await db.sql('CREATE TABLE t (id int PRIMARY KEY) WITH SYSTEM VERSIONING')
   await expect(readSnapshot(db.source())).rejects.toThrow('SYSTEM VERSIONED')
 })
+
+describe('with foreign keys', () => cascadeScenarios(createDatabase))

@@ -9,6 +9,7 @@ import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
 import { migrationScenarios, mysqlMigrations } from './migration-scenarios.ts'
 import { binlogScenarios } from './mysql-binlog.ts'
+import { cascadeScenarios } from './mysql-cascades.ts'
 import { mysqlDialect, mysqlPolling } from './mysql-polling.ts'
 import { mysqlSignalDialect, mysqlSignals } from './mysql-signals.ts'
 import { valueScenarios } from './mysql-values.ts'
@@ -111,6 +112,7 @@ describe('MySqlSource', () => {
   sourceScenarios(createDatabase)
   valueScenarios(createDatabase)
   binlogScenarios(createDatabase)
+  describe('with foreign keys', () => cascadeScenarios(createDatabase))
   migrationScenarios(createDatabase, mysqlMigrations)
 
   it('maps all common types alike in the snapshot and the binlog', async () => {

@@ -29,7 +29,10 @@ export async function startMariaDb() {
     const bootstrap = `mkdir data && cat first.sql ${tables.join(' ')} | "$@" --bootstrap`
     await server.run(['sh', '-c', bootstrap, 'sh', ...mariadbd])
     const { user, password } = credentials
-    await writeFile(file('init.sql'), `GRANT ALL ON *.* TO ${user} IDENTIFIED BY '${password}';\n`)
+    await writeFile(
+      file('init.sql'),
+      `GRANT ALL ON *.* TO ${user} IDENTIFIED BY '${password}' WITH GRANT OPTION;\n`,
+    )
     const options = [
       `--bind-address=${host}`,
       `--port=${connection.port}`,

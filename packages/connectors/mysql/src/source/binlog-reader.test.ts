@@ -45,7 +45,8 @@ function setUp(log: readonly object[], tables = ['t']) {
   const metadata = { begin: ignore, end: ignore, flush: () => [] }
   const versions = { names: [], unchecked: new Set(), adopt: () => false }
   const state = { cursor, transactions: metadata, versions }
-  const reader = new BinlogReader(context, lookups as never, state as never)
+  const cascades = new Proxy({}, { get: (_, name) => (name === 'state' ? undefined : ignore) })
+  const reader = new BinlogReader(context, lookups as never, state as never, cascades as never)
   const countErrors = async (end?: number) => {
     await Array.fromAsync(reader.read(batchOf(0, end)))
     return errors.length

@@ -18,6 +18,7 @@ import type {
 import { GtidSet } from './binlog/gtid-set.ts'
 import { RowImages } from './binlog/rows.ts'
 import { binlogPosition } from './binlog-position.ts'
+import type { Cascades } from './cascades/cascades.ts'
 import { qualifiedName } from './catalog.ts'
 import { DdlFollower } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
@@ -46,6 +47,7 @@ export class BinlogReader {
   readonly #metadata: TransactionMetadata
   readonly #versions: TableVersions
   readonly #ddl: DdlFollower
+  readonly #cascades: Cascades
   /** The end of the last transaction on this server, once the log has shown where it is. */
   #position: FilePosition | undefined
   readonly #gtids: GtidSet | undefined
@@ -63,7 +65,9 @@ export class BinlogReader {
     context: SourceContext,
     lookups: Lookups,
     { cursor, transactions, versions }: LogState,
+    cascades: Cascades,
   ) {
+    this.#cascades = cascades
     this.#context = context
     this.#lookups = lookups
     this.#cursor = cursor
@@ -75,6 +79,7 @@ export class BinlogReader {
   }
 
   async *read(batches: AsyncIterable<BinlogEvent[]>): AsyncGenerator<ConnectRecord[]> {
+    yield* this.#pollCascades()
     for await (const events of batches) {
       for (const event of events) {
         if (event.kind === 'statement') {
@@ -88,7 +93,17 @@ export class BinlogReader {
       }
       if (this.#versions.unchecked.size > 0) await this.#check()
       yield this.#metadata.flush(this.#records)
+      yield* this.#pollCascades()
     }
+  }
+
+  /** The offset forgets a missed action only after the state with its reload has been committed. */
+  async *#pollCascades(): AsyncGenerator<ConnectRecord[]> {
+    await this.#cascades.poll()
+    if (this.#versions.needsCommit) yield []
+    const { cascades, ...position } = this.#cursor.position
+    if (cascades === undefined || this.#cursor.isInTransaction) return
+    this.#cursor.advance({ ...position, ...this.#cascades.state })
   }
 
   async #check(): Promise<void> {
@@ -141,19 +156,20 @@ export class BinlogReader {
         const table = tables.cached(event.body)
         return table ? map(table) : this.#load(event.body, header).then(map)
       }
-      case 'rows':
-        this.#rows(event)
-        break
+      case 'rows': {
+        const logged = this.#rows(event)
+        return this.#cascades.concerns(event, logged) ? this.#cascade(event, logged) : undefined
+      }
       case 'savepoint':
         this.#savepoints.set(savepointKey(event.name), this.#capturedEvents)
         break
       case 'rollbackTo':
         this.#rollBack(this.#savepoints.get(savepointKey(event.name)) ?? 0, header)
-        break
+        return this.#cascades.forget()
       case 'rollback':
         this.#rollBack(0, header)
         this.#commit(header)
-        break
+        return this.#cascades.forget()
       case 'commit':
       case 'xaPrepare':
       case 'xaCommit':
@@ -179,7 +195,7 @@ export class BinlogReader {
     this.#report('A rollback', header, 'undoes rows that were already read', snapshotHint)
   }
 
-  #rows(event: RowsEvent): void {
+  #rows(event: RowsEvent): LoggedTable {
     const { header, op } = event
     const logged = this.#tables.get(event.tableId)
     if (logged === undefined) {
@@ -192,7 +208,7 @@ export class BinlogReader {
       let isNew = false
       for (let rows = images?.skipAll() ?? 1; rows > 0; rows--) isNew = this.#cursor.admit()
       if (capture !== undefined && isNew) this.#reportUnreadable(event, logged)
-      return
+      return logged
     }
     this.#capturedEvents++
     const { table, decoders } = capture
@@ -201,6 +217,17 @@ export class BinlogReader {
       const before = op === 'c' ? null : images.read(decoders)
       const after = op === 'd' ? null : images.read(decoders)
       if (this.#cursor.admit()) table.change(this.#records, op, before, after, { ...source, row })
+    }
+    return logged
+  }
+
+  /** These events share a batch with those of their parents, so offsets need not count them. */
+  async #cascade(event: RowsEvent, logged: LoggedTable): Promise<void> {
+    const changes = await this.#cascades.follow(event, logged)
+    if (changes.length > 0) this.#capturedEvents++
+    for (const [row, { table, before, after }] of changes.entries()) {
+      const source = Object.assign(this.#sourceOf(event.header, table), { row })
+      table.capture?.change(this.#records, after ? 'u' : 'd', before, after, source)
     }
   }
 
@@ -219,7 +246,9 @@ export class BinlogReader {
     const { header, accessedDatabases } = event
     const findDrops = () => laterDdl.drops(this.#startOf(header))
     const isElsewhere = accessedDatabases?.every((db) => !catalog.mayCapture(db))
-    const statement = isElsewhere && isPlainWrite(event.sql) ? undefined : await parse(event)
+    const isIrrelevant = isElsewhere && !this.#cascades.hasTableIn(accessedDatabases ?? [])
+    const statement = isIrrelevant && isPlainWrite(event.sql) ? undefined : await parse(event)
+    if (statement?.kind === 'write') await this.#cascades.followStatement(statement.targets)
     if (statement?.kind === 'definition') {
       this.#hasBegun ||= statement.startsTransaction === true
       yield* this.#definition(statement, header)
@@ -242,6 +271,7 @@ export class BinlogReader {
     // Only CREATE TABLE ... SELECT continues after its statement.
     const isRepeated = this.#cursor.isRepeating
     const emptied = isRepeated ? [] : await this.#ddl.follow(definition, end)
+    await this.#cascades.followDefinition(definition)
     if (this.#versions.needsCommit) yield this.#metadata.flush(this.#records)
     if (config['include.schema.changes'] && this.#cursor.admit()) {
       const sourceOf = (table: TableName) => this.#sourceOf(header, table)
@@ -269,7 +299,8 @@ export class BinlogReader {
   #advance(file: string, pos: number): void {
     this.#position = { file, pos }
     const gtids = this.#gtids && { gtids: this.#gtids.toString() }
-    this.#cursor.advance({ file, pos, ...gtids, ...this.#lookups.tables.state })
+    const state = { ...this.#lookups.tables.state, ...this.#cascades.state }
+    this.#cursor.advance({ file, pos, ...gtids, ...state })
   }
 
   #report(subject: string, { file, pos }: EventHeader, problem: string, hint: string): void {

@@ -29,6 +29,10 @@ export const qualifiedName = ({ db, name }: TableName) => `${db}.${name}`
 const systemDatabases = ['mysql', 'sys', 'information_schema', 'performance_schema']
 const noSuchTableErrors = [1049, 1146]
 
+function ifHidden(error: { errno: number }): undefined {
+  if (![...noSuchTableErrors, ...privilegeErrors].includes(error.errno)) throw error
+}
+
 const tablesQuery = `
   SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
   WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') ORDER BY 1, 2`
@@ -59,10 +63,10 @@ interface ColumnRow {
   readonly expression: string | null
 }
 
-const cascadesQuery = `
-  SELECT CONSTRAINT_SCHEMA AS db, TABLE_NAME AS name, CONSTRAINT_NAME AS \`constraint\`
-  FROM information_schema.REFERENTIAL_CONSTRAINTS
-  WHERE UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL')`
+/** MariaDB hides REFERENTIAL_CONSTRAINTS from a user who may only select. */
+const childTablesQuery = `
+  SELECT DISTINCT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.KEY_COLUMN_USAGE
+  WHERE REFERENCED_TABLE_NAME IS NOT NULL ORDER BY 1, 2`
 
 const programsQuery = `
   SELECT 'table' AS kind, TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
@@ -122,21 +126,20 @@ export class Catalog {
     reportUnmatchedFilters(this.#context, 'database', filtered)
   }
 
-  /** InnoDB applies a foreign key's action itself, so the binlog lacks the rows that it changes. */
-  async reportCascades(tables: readonly TableName[]): Promise<void> {
-    const names = new Set(tables.map(qualifiedName))
-    const rows = await this.#session.query<(TableName & { constraint: string })[]>(cascadesQuery)
-    for (const { constraint, ...child } of rows) {
-      const table = qualifiedName(child)
-      if (names.has(table)) this.#context.logger.warn('cascade-not-logged', { table, constraint })
-    }
+  /** The tables that have a foreign key. */
+  childTables(): Promise<TableName[]> {
+    return this.#session.query<TableName[]>(childTablesQuery)
+  }
+
+  /** Undefined if the table does not exist, or the user may not see it. */
+  async showCreate(table: TableName): Promise<string | undefined> {
+    const rows = await this.#session.query(`SHOW CREATE TABLE ${quoteTable(table)}`).catch(ifHidden)
+    return rows?.[0]?.['Create Table']
   }
 
   /** DDL is logged before the catalog shows it. Its lock lasts until then. */
   async awaitDdl(table: TableName): Promise<void> {
-    await this.#session.query(`SHOW INDEX FROM ${quoteTable(table)}`).catch((error) => {
-      if (![...noSuchTableErrors, ...privilegeErrors].includes(error.errno)) throw error
-    })
+    await this.#session.query(`SHOW INDEX FROM ${quoteTable(table)}`).catch(ifHidden)
   }
 
   /** A table that does not exist has no columns. */

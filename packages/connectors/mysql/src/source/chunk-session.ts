@@ -72,7 +72,13 @@ export async function openChunkSession(
   }
 }
 
-async function selectRows({ connection }: Session, sql: string): Promise<unknown[][]> {
+/** Its result tells whether the log has delivered all that is visible now. It writes nothing. */
+export function highWatermark(session: Session, cursor: LogCursor) {
+  const hasGtids = binlogPosition(cursor.position).gtids !== undefined
+  return (hasGtids ? gtidWatermarks : lockWatermarks)(session, cursor).watermark()
+}
+
+export async function selectRows({ connection }: Session, sql: string): Promise<unknown[][]> {
   const options = { sql, rowsAsArray: true, typeCast: exactValues }
   return (await connection.promise().query(options))[0] as unknown[][]
 }

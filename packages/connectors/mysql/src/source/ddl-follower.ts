@@ -85,7 +85,6 @@ export class DdlFollower {
       await this.#versions.load(name)
       this.#versions.update(name, { shape, facts: factsOf(description) })
     }
-    await catalog.reportCascades(names)
   }
 
   #drop(name: string): void {

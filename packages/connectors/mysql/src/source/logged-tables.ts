@@ -63,6 +63,20 @@ export class LoggedTables {
     return table
   }
 
+  /** Decodes only these columns, of any table. Undefined if the map does not name them all. */
+  async project({ layout, metadata }: TableMap, names: readonly string[]) {
+    const columns = (layout && describeColumns(layout, metadata, this.#catalog.isMariaDb))?.columns
+    const logged = columns?.map(({ name }) => name.toLowerCase()) ?? []
+    const indexes = names.map((name) => logged.indexOf(name.toLowerCase()))
+    if (columns === undefined || indexes.includes(-1)) return undefined
+    const decoders: ValueDecoder[] = columns.map(() => () => undefined)
+    for (const [at, column] of columns.entries()) {
+      if (!indexes.includes(at)) continue
+      decoders[at] = codecOf(column, await this.#charsets.decoderOf(column.collation)).decode
+    }
+    return { decoders, indexes }
+  }
+
   /** Call this for each DDL statement in the log. */
   apply(definition: Definition): void {
     this.#catalog.invalidate()

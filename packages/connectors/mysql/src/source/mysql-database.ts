@@ -46,9 +46,7 @@ export class MySqlDatabase implements ChangeSource<unknown> {
         hint: `Set ${name} in the server's configuration, and reconnect the sessions that write.`,
       })
     }
-    const catalog = new Catalog(context, session)
-    await catalog.reportUnmatchedFilters()
-    await catalog.reportCascades(await catalog.capturedTables())
+    await new Catalog(context, session).reportUnmatchedFilters()
     return new MySqlDatabase(context, session, settings.lower_case_table_names === '1')
   }
 

@@ -4,6 +4,7 @@ import { undecodable } from '../errors.ts'
 import { binlogPosition } from './binlog-position.ts'
 import { BinlogReader } from './binlog-reader.ts'
 import { Binlog } from './binlog-stream.ts'
+import { Cascades } from './cascades/cascades.ts'
 import { CommittedEvents } from './committed-events.ts'
 import { createLookups } from './lookups.ts'
 import type { SourceContext } from './source-config.ts'
@@ -19,7 +20,8 @@ export function openLog(
   const binlog = new Binlog(context, session)
   const lookups = createLookups(context, session, binlog, cursor.position, foldsNames)
   const committed = new CommittedEvents(binlog, (error) => context.reportError(error))
-  const reader = new BinlogReader(context, lookups, log)
+  const cascades = new Cascades(context, session, lookups, log)
+  const reader = new BinlogReader(context, lookups, log, cascades)
   const events = committed.filter(binlog.follow(binlogPosition(cursor.position)))
   return { batches: explained(reader.read(events)) }
 }

@@ -9,7 +9,7 @@ export interface Token {
   readonly start: number
 }
 
-const sqlModes = { ansiQuotes: 1 << 2, noBackslashEscapes: 1 << 20 }
+export const sqlModes = { ansiQuotes: 1 << 2, noBackslashEscapes: 1 << 20 }
 
 /** Skips the markers of a versioned comment, whose content the server executes. */
 const tokenPattern =

@@ -38,6 +38,8 @@ export interface RowsEvent {
   readonly tableId: number
   /** Whether JSON values may be differences (`binlog_row_value_options=PARTIAL_JSON`). */
   readonly hasJsonDiffs: boolean
+  /** False if the session had `foreign_key_checks=0`, which also disables the keys' actions. */
+  readonly checksForeignKeys: boolean
   /** Starts at the number of columns. */
   readonly body: Buffer
 }
@@ -101,6 +103,7 @@ const v1RowsTypes: Readonly<Record<number, RowsEvent['op']>> = { 23: 'c', 24: 'u
 const irrelevantTypes = new Set([3, 5, 9, 11, 13, 14, 17, 27, 28, 29, 35, 36, 37, 41])
 irrelevantTypes.add(mariaDbTypes.annotateRows).add(mariaDbTypes.startEncryption)
 const ignorableFlag = 0x80
+const noForeignKeyChecksFlag = 0x2
 
 /** Decodes the events of one stream, in order. */
 export class EventDecoder {
@@ -196,10 +199,12 @@ function readTableId(reader: ByteReader): number {
 }
 
 function readRows(reader: ByteReader, header: EventHeader, op: RowsEvent['op'], type: number) {
-  const tableId = readTableId(reader)
+  const tableId = reader.uint(6)
+  const checksForeignKeys = (reader.uint(2) & noForeignKeyChecksFlag) === 0
   if (type >= types.writeRows) reader.skip(reader.uint(2) - 2)
   const hasJsonDiffs = type === types.partialUpdateRows
-  return { kind: 'rows', header, op, tableId, hasJsonDiffs, body: reader.rest() } as const
+  const body = reader.rest()
+  return { kind: 'rows', header, op, tableId, hasJsonDiffs, checksForeignKeys, body } as const
 }
 
 function formatUuid(bytes: Buffer): string {

@@ -1,0 +1,122 @@
+import type { Session } from '../../connection.ts'
+import { selectRows } from '../chunk-session.ts'
+import { openSession, type SourceContext } from '../source-config.ts'
+import type { Select } from './find-children.ts'
+import { RecentRows } from './recent-rows.ts'
+
+/** Tells whether the log has delivered all that was visible when it was taken. */
+export type Watermark = () => Promise<boolean>
+
+interface View {
+  readonly session: Session
+  readonly isReached: Watermark
+  readonly generation: number
+  /** Whether `recent` has every change that the log has delivered since the view was opened. */
+  isComplete: boolean
+}
+
+const renewalIntervalMs = 1000
+/** The server ends the view of a task that is paused, because a view holds back the purge. */
+const idleTimeoutSeconds = 600
+
+/**
+ * Shows the tables as of the log's position: a consistent read that began before it, and the rows
+ * that have changed since. A newer view replaces that one as soon as the log has reached it.
+ */
+export class ReadViews {
+  readonly recent = new RecentRows()
+  readonly #context: SourceContext
+  readonly #watermark: () => Promise<Watermark>
+  readonly #idle: Session[] = []
+  #active: View | undefined
+  #next: View | undefined
+  #dueMs = 0
+  /** The number of views that have been opened. */
+  generation = 0
+
+  constructor(context: SourceContext, watermark: () => Promise<Watermark>) {
+    this.#context = context
+    this.#watermark = watermark
+  }
+
+  /** Whether the active view and `recent` are known to add up to the tables. */
+  get isExact(): boolean {
+    return this.#active?.isComplete === true
+  }
+
+  /** Opens the next view if that is due. */
+  async renew(): Promise<void> {
+    await this.#activate()
+    const now = this.#context.clock.monotonic()
+    if (this.#next !== undefined || (this.isExact && now < this.#dueMs)) return
+    this.#dueMs = now + renewalIntervalMs
+    const session = await this.#begin()
+    const isReached = await this.#watermark()
+    this.#next = { session, isReached, generation: ++this.generation, isComplete: true }
+    await this.#activate()
+  }
+
+  /** Undefined if the log has not reached a view. */
+  async reader(): Promise<Select | undefined> {
+    if (!this.isExact) await this.#activate()
+    const session = this.#active?.session
+    if (session === undefined) return undefined
+    return async (sql) => {
+      const rows = await selectRows(session, sql)
+      // Releases the metadata lock, which would block DDL.
+      await session.query('ROLLBACK TO SAVEPOINT unlocked')
+      return rows
+    }
+  }
+
+  /** Call this after a change that `recent` cannot record. Only a later view is sure to have it. */
+  async invalidate(): Promise<void> {
+    this.recent.clear()
+    if (this.#next !== undefined) this.#next.isComplete = false
+    await this.#end(this.#active)
+    this.#active = undefined
+  }
+
+  /** Call this after the tables' definitions have changed. */
+  async reset(): Promise<void> {
+    await this.invalidate()
+    await this.#end(this.#next)
+    this.#next = undefined
+  }
+
+  async #activate(): Promise<void> {
+    const next = this.#next
+    if (next === undefined || !(await next.isReached())) return
+    await this.#end(this.#active)
+    this.#active = next
+    this.#next = undefined
+    // The log can deliver a transaction before it is visible, so the changes of the generation
+    // before the view are kept too.
+    if (next.isComplete) this.recent.prune(next.generation - 1)
+  }
+
+  async #begin(): Promise<Session> {
+    const reused = this.#idle.pop()
+    const session = reused ?? (await openSession(this.#context))
+    try {
+      if (reused === undefined) {
+        await session.query(`SET lock_wait_timeout = 1, wait_timeout = ${idleTimeoutSeconds}`)
+        await session.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+      }
+      await session.query('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')
+      await session.query('SAVEPOINT unlocked')
+      return session
+    } catch (error) {
+      if (reused === undefined) throw error
+      session.connection.destroy()
+      return this.#begin()
+    }
+  }
+
+  async #end(view: View | undefined): Promise<void> {
+    await view?.session.query('ROLLBACK').then(
+      () => this.#idle.push(view.session),
+      () => view.session.connection.destroy(),
+    )
+  }
+}
