@@ -137,6 +137,19 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     )
   })
 
+  it('runs no SQL from its state table', async () => {
+    await using db = await createDatabase()
+    await db.sink(evolving).put([at(1)('c', { id: 1 })])
+    const [stored] = await db.sql('SELECT state FROM naru_table_versions')
+    const added = [{ name: 'a', type: 'int, ADD injected int', isKey: false }]
+    const pending = { dropped: [], retyped: [], added }
+    const state = JSON.stringify({ ...JSON.parse(String(stored?.['state'])), pending })
+    await db.sql(`UPDATE naru_table_versions SET state = '${state}'`)
+    const put = db.sink(evolving, tolerant).put([at(1)('c', { id: 2 })])
+    await expect(put).rejects.toMatchObject(stopped('did not write'))
+    expect(await db.sql(rows)).toEqual([{ id: 1 }])
+  })
+
   it('needs no table for its state until a table-wide change', async () => {
     await using db = await createDatabase()
     const user = `${db.name}_user`

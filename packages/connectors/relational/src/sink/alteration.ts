@@ -11,6 +11,7 @@ import {
   typeClause,
 } from './sink-database.ts'
 import { findColumn, type SinkTables, type Table } from './sink-tables.ts'
+import { requireOwnDefinition } from './stored-definition.ts'
 
 /** One ALTER TABLE, which can be repeated until rows are written. The names are of columns. */
 export interface Alteration {
@@ -132,6 +133,9 @@ export async function alter(
   alteration: Alteration,
   { database, policy }: Context,
 ): Promise<void> {
+  for (const column of [...alteration.retyped, ...alteration.added]) {
+    requireOwnDefinition(database, column)
+  }
   let failure: ConnectError | undefined
   const mayDiscard = alteration.retyped.length > 0 && policy.truncates
   for (const values of mayDiscard ? (['cast', 'discard'] as const) : (['cast'] as const)) {
