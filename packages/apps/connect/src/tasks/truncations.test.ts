@@ -26,3 +26,26 @@ it('drops only the truncate events of compacted topics', async () => {
   ])
   expect(dropped).toEqual(['a truncate event for topic state'])
 })
+
+it('gives a truncate event its spare key only in a compacted topic', async () => {
+  const schema = { type: 'struct', name: 't.Envelope', fields: [] } as const
+  const headers = [{ key: '__naru.truncate.key', schema: null, value: 'spare' }]
+  const value = { schema, value: { op: 't' } }
+  const records = await encodeWritable(
+    ['log', 'state'].map((topic) => ({ topic, key: nullData, value, headers })),
+    {
+      encode: async (all: readonly ConnectRecord[]) =>
+        all.map(({ topic, key, headers }) => ({
+          topic,
+          key: key.value as string | null,
+          value: `${headers?.length} headers`,
+        })),
+      isCompacted: async (topic) => topic === 'state',
+      drop: () => expect.unreachable(),
+    },
+  )
+  expect(records.map(({ key, value }) => `${key}, ${value}`)).toEqual([
+    'null, 0 headers',
+    'spare, 0 headers',
+  ])
+})

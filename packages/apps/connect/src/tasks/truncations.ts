@@ -14,24 +14,33 @@ function isTruncation({ key, value: { schema, value } }: ConnectRecord): boolean
   return value['op'] === 't' && schema?.name?.endsWith('.Envelope') === true
 }
 
-/**
- * Encodes a batch without the truncate events that would fail the task. A made-up key could be that
- * of a row, whose last event compaction would then remove.
- */
+/** Has the table's key with nulls for values. Compaction therefore confuses it with no row's. */
+const keyHeader = '__naru.truncate.key'
+
+/** Encodes a batch. A truncate event for a compacted topic gets a key, or else is dropped. */
 export async function encodeWritable(
   records: readonly ConnectRecord[],
   { encode, isCompacted, drop }: TruncationContext,
 ): Promise<ProducerRecord[]> {
   if (!records.some(isTruncation)) return encode(records)
   const writable: ProducerRecord[] = []
-  for (const record of records) {
+  const hasKey = ({ key = null }: ProducerRecord) => key !== null
+  for (const original of records) {
+    if (!isTruncation(original)) {
+      writable.push(...(await encode([original])))
+      continue
+    }
+    const spare = original.headers?.find(({ key }) => key === keyHeader)
+    const record = { ...original, headers: original.headers?.filter((it) => it !== spare) ?? [] }
     for (const encoded of await encode([record])) {
-      const { topic, key = null } = encoded
-      if (key === null && isTruncation(record) && (await isCompacted(topic))) {
-        drop(`a truncate event for topic ${topic}`, 'a compacted topic requires a key')
-      } else {
+      if (hasKey(encoded) || !(await isCompacted(encoded.topic))) {
         writable.push(encoded)
+        continue
       }
+      const key = spare && { schema: spare.schema, value: spare.value }
+      const [keyed] = key ? await encode([{ ...record, key }]) : []
+      if (keyed !== undefined && hasKey(keyed)) writable.push(keyed)
+      else drop(`a truncate event for topic ${encoded.topic}`, 'a compacted topic requires a key')
     }
   }
   return writable

@@ -200,7 +200,18 @@ export class CapturedTable<Raw> {
     source: EventSource,
   ): void {
     if (this.#skipped.includes(op)) return
-    this.#append(out, op, before, after, source)
+    if (op === 't') out.push(this.#event(op, absent, null, null, source, this.#truncateHeaders()))
+    else this.#append(out, op, before, after, source)
+  }
+
+  /** The worker removes the header, and makes it the key if a compacted topic requires one. */
+  #truncateHeaders(): readonly ConnectHeader[] {
+    if (this.#keyColumns.length === 0) return this.#common
+    const value = Object.fromEntries(this.#keyColumns.map(({ field }) => [field, null]))
+    return [
+      ...this.#common,
+      { key: '__naru.truncate.key', schema: this.#keySchema.of(value), value },
+    ]
   }
 
   #append(
