@@ -56,6 +56,11 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     this.#foldsNames = foldsNames
   }
 
+  async now(): Promise<number> {
+    const [row] = await this.#session.query('SELECT UNIX_TIMESTAMP(NOW(3)) * 1000 AS ms')
+    return Number(row?.['ms'])
+  }
+
   async findGap(position: SourcePosition): Promise<ConnectError | undefined> {
     const reason = await findMissing(this.#session, binlogPosition(position))
     return reason === undefined ? undefined : new ConnectError(reason, { hint: lostBinlogHint })

@@ -82,6 +82,11 @@ export class PostgresDatabase implements ChangeSource<string> {
     this.#slotName = context.config['slot.name']
   }
 
+  async now(): Promise<number> {
+    const select = 'SELECT extract(epoch FROM clock_timestamp()) * 1000 AS ms'
+    return Number((await this.#client.query(select)).rows[0].ms)
+  }
+
   async findGap(position: SourcePosition): Promise<ConnectError | undefined> {
     const slot = await this.#findSlot()
     const gap = (reason: string) =>

@@ -42,6 +42,8 @@ export interface LogState {
 
 /** A database. Its connections belong to the task's resources. */
 export interface ChangeSource<Raw> {
+  /** The server's time, in epoch milliseconds. */
+  now(): Promise<number>
   /** Returns the reason if the log cannot be resumed from `position`. */
   findGap(position: SourcePosition): Promise<ConnectError | undefined>
   /** Where to start without a snapshot. */
@@ -66,7 +68,8 @@ export async function* captureChanges<Raw>(
 ): AsyncGenerator<SourceBatch> {
   try {
     const source = await abortable(connect(), context.signal)
-    const versions = new TableVersions(context)
+    const serverMs = await abortable(source.now(), context.signal)
+    const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
     const offset = yield* prepare(context, source, versions)
     if (context.config['snapshot.mode'] !== 'initial_only')
       yield* stream(context, source, versions, offset, explain)

@@ -31,6 +31,7 @@ interface Entry {
  */
 export class TableVersions {
   readonly #context: Context
+  readonly #lagMs: number
   /** Undefined for a table that has no stored state. */
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #unstored = new Set<string>()
@@ -39,7 +40,9 @@ export class TableVersions {
   readonly unchecked = new Set<string>()
   #needsCommit = false
 
-  constructor(context: Context) {
+  /** `lagMs` is how far the worker's clock is behind the database's. */
+  constructor(context: Context, lagMs = 0) {
+    this.#lagMs = lagMs
     this.#context = context
   }
 
@@ -78,7 +81,7 @@ export class TableVersions {
     const { clock, config } = this.#context
     const previous = this.stateOf(name)
     const state = nextState(name, previous, change, {
-      nowMs: clock.now(),
+      nowMs: clock.now() + this.#lagMs,
       mayClear: !config['skipped.operations'].includes('t'),
       // A reload would publish the rows and columns that a snapshot query withholds.
       mayReload: takesSnapshots(config) && overrideOf(config, name) === undefined,
