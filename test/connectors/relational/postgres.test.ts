@@ -6,6 +6,7 @@ import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { startPostgres } from '../servers/postgres.ts'
+import { checkCompactedTruncation } from './compacted-topic.ts'
 import { faultContracts } from './contracts.ts'
 import { copyScenarios } from './copy-scenarios.ts'
 import { migrationScenarios, postgresMigrations } from './migration-scenarios.ts'
@@ -14,6 +15,7 @@ import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
 import { postgresSignalDialect, postgresSignals } from './postgres-signals.ts'
 import { createTypesTable, insertTypes, toastedText } from './postgres-types.ts'
+import { unseenScenarios } from './postgres-unseen.ts'
 import { signalScenarios } from './signal-scenarios.ts'
 import { record, replicaConfig, sinkScenarios, upsert } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
@@ -40,6 +42,7 @@ describe('PostgresSource', () => {
   sourceScenarios(createDatabase)
   descriptionScenarios(createDatabase)
   migrationScenarios(createDatabase, postgresMigrations)
+  unseenScenarios(createDatabase)
 
   it.each(['SQL_ASCII', 'WIN1252'])(
     'needs valid text only in the captured columns of a %s database',
@@ -468,6 +471,12 @@ describe('PostgresSink', () => {
 })
 
 describe('in a Connect cluster', () => {
+  it('follows a truncation through a compacted topic', async () => {
+    await using source = await createDatabase()
+    await using target = await createDatabase()
+    await checkCompactedTruncation(source, target, 'PostgresSource')
+  })
+
   it('verify finds and repairs the differences of a copy, and reports no lag', async () => {
     await using source = await createDatabase()
     await using target = await createDatabase()

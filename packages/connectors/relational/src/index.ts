@@ -11,6 +11,7 @@ export {
   isExactlyOnceMode,
   isSignalTable,
   listKey,
+  takesSnapshots,
   validateFilters,
 } from './capture/capture-config.ts'
 export { CapturedTable, type Column, type Row } from './capture/captured-table.ts'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'
-import type { LogState, TableShape } from '@naru/relational'
+import { type LogState, type TableChange, type TableShape, takesSnapshots } from '@naru/relational'
 import type pg from 'pg'
 import { Catalog, type Description } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
@@ -10,11 +10,13 @@ import type { SourceContext } from './source-config.ts'
 import {
   attachedParts,
   compareFacts,
+  movedParts,
   readDigest,
   readFacts,
   type TableFacts,
 } from './table-facts.ts'
 import { capturedTables, type ListedTable, qualifiedName, tableFilter } from './table-list.ts'
+import { findRenamed, mayHaveBeenUnlogged } from './unseen-steps.ts'
 import { readWatermark } from './visibility.ts'
 
 const minIntervalMs = 1000
@@ -88,6 +90,8 @@ export class CatalogWatcher {
     this.#digest = undefined
     const facts = (await this.#readFacts([name.oid])).get(name.oid)
     if (facts === undefined) return { oid: name.oid, columns: [], columnCount: 0, parts: [] }
+    if ((await this.#findRenamed([[table, facts]])).size > 0)
+      return { ...facts, hasEarlierRows: true }
     const isAltered =
       facts.columnCount > facts.columns.length || facts.parts.some(({ oid, file }) => oid !== file)
     return isAltered && laterColumns.length > 0 ? { ...facts, doubtful: laterColumns } : facts
@@ -100,7 +104,11 @@ export class CatalogWatcher {
     if (known !== undefined && known !== name) {
       this.#amend(known, (facts) => (facts.oid === relation.oid ? { ...facts, oid: 0 } : facts))
     }
-    if (name === undefined || part === description?.name.oid) return
+    if (name === undefined) return
+    // Another table has the name, and may give it back.
+    const oids = [0, description?.name.oid]
+    this.#amend(name, (facts) => (oids.includes(facts.oid) ? facts : { ...facts, oid: 0 }))
+    if (part === description?.name.oid) return
     this.#amend(name, (facts) =>
       facts.parts.some(({ oid }) => oid === part)
         ? facts
@@ -110,6 +118,7 @@ export class CatalogWatcher {
 
   onTruncate(name: string, xid: number): void {
     this.#truncatedBy.set(name, xid)
+    this.#amend(name, (facts) => ({ ...facts, truncatedBy: xid }))
   }
 
   #amend(name: string, amend: (facts: TableFacts) => TableFacts): void {
@@ -124,8 +133,13 @@ export class CatalogWatcher {
     const { versions } = this.#log
     const readings = await this.#readAll()
     const tables = new Map<string, Reading | undefined>()
+    for (const name of readings.keys()) await versions.load(name)
+    const renamed = await this.#findRenamed([...readings].map(([name, it]) => [name, it.facts]))
     for (const [name, reading] of readings) {
-      await versions.load(name)
+      // The evidence goes when the slot advances.
+      if (renamed.has(reading.facts.oid)) {
+        versions.update(name, { facts: { ...reading.facts, hasEarlierRows: true } })
+      }
       const isSame = isDeepStrictEqual(reading.facts, versions.factsOf(name))
       if (!isSame || versions.unchecked.has(name) || this.#arrived.has(name)) {
         tables.set(name, reading)
@@ -164,20 +178,36 @@ export class CatalogWatcher {
     }
   }
 
-  async #compare(name: string, { facts, listed }: Reading) {
+  /** Returns the OIDs of the tables that are new to the source, and have just got their names. */
+  async #findRenamed(tables: readonly (readonly [string, TableFacts])[]): Promise<Set<number>> {
+    const { config } = this.#context
+    const { versions } = this.#log
+    const isNew = (name: string) =>
+      !versions.factsOf(name) && !versions.stateOf(name)?.isDropped && takesSnapshots(config)
+    const oids = tables.flatMap(([name, { oid }]) => (isNew(name) ? oid : []))
+    return findRenamed(this.#client, config['slot.name'], oids)
+  }
+
+  async #compare(name: string, { facts, listed }: Reading): Promise<TableChange> {
     const before = this.#log.versions.factsOf<TableFacts>(name)
-    const arrival = this.#arrived.has(name) ? ({ rows: 'added' } as const) : {}
+    const hasArrived = this.#arrived.has(name) || before?.hasEarlierRows
+    const arrival = hasArrived ? ({ rows: 'added' } as const) : {}
     if (!before) return arrival
     const emptyParts = new Set<number>()
     for (const { oid } of before.oid === facts.oid ? attachedParts(before, facts) : []) {
       if (await this.#isEmpty(oid)) emptyParts.add(oid)
     }
     const hidesTruncations = listed.some(({ isPartitioned }) => isPartitioned)
-    const truncatedBy = this.#truncatedBy.get(name)
-    return {
-      ...arrival,
-      ...compareFacts(before, facts, { hidesTruncations, truncatedBy, emptyParts }),
+    const truncatedBy = this.#truncatedBy.get(name) ?? before.truncatedBy
+    const change = compareFacts(before, facts, { hidesTruncations, truncatedBy, emptyParts })
+    const isExplained =
+      change.rows === 'replaced' || change.rows === 'removed' || change.rewritten?.length
+    for (const { oid, tablespace } of isExplained ? [] : movedParts(before, facts)) {
+      if (before.parts.some((it) => it.oid === oid && it.tablespace !== tablespace)) continue
+      if (await mayHaveBeenUnlogged(this.#client, oid, truncatedBy)) return { rows: 'replaced' }
     }
+    const { addedParts, ...forAllParts } = change
+    return hasArrived ? { ...arrival, ...forAllParts } : change
   }
 
   /** Tools such as pg_partman create each partition as a table, and then attach it. */
@@ -193,7 +223,7 @@ export class CatalogWatcher {
     const successor = this.#seen
       ?.entries()
       .find(([oid, table]) => table.name === name && oid !== old)
-    if (!old || successor === undefined) return
+    if (old === undefined || successor === undefined) return
     const publication = config['publication.name']
     throw new ConnectError(
       `Table ${name} was replaced by one that is not in publication ${publication}`,

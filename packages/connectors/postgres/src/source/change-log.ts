@@ -196,7 +196,7 @@ export class ChangeReader {
     return [...byName].flatMap(([name, { description, isWhole }]) => {
       // An event for some partitions would stand for the rows of the others too.
       this.#log.versions.update(name, { rows: isWhole ? 'truncated' : 'removed' })
-      if (isWhole) this.#watcher.onTruncate(name, this.#xid)
+      this.#watcher.onTruncate(name, this.#xid)
       return isWhole ? description : []
     })
   }

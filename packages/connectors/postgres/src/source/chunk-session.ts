@@ -126,6 +126,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
     return {
       table,
       from: fromItem(listed),
+      part: 'tableoid',
       where: current.published?.rowfilter ?? 'true',
       columns: new Map(
         columns.map((name) => [name, table.includes(name) ? this.quote(name) : 'NULL']),

@@ -20,6 +20,8 @@ export interface PartFacts {
   readonly oid: number
   /** Changes with a rewrite or a truncation. Absent if only the log has shown the part. */
   readonly file?: number
+  /** Absent for the database's default. */
+  readonly tablespace?: number
   /** The transaction that last changed the part. */
   readonly xid?: number
   /** The transaction that made it a partition. */
@@ -39,6 +41,10 @@ export interface TableFacts {
   readonly parts: readonly PartFacts[]
   /** The columns that may have been rewritten between the first event and these facts. */
   readonly doubtful?: readonly string[]
+  /** Whether the table got its name after it had rows, which the log has under another. */
+  readonly hasEarlierRows?: boolean
+  /** The transaction whose truncation the log has shown since these facts were read. */
+  readonly truncatedBy?: number
 }
 
 /** Changes with any DDL on a permanent table, an enum or a publication. */
@@ -85,6 +91,7 @@ const factsQuery = `
         JOIN pg_inherits i ON inhparent = tree.oid WHERE c.relkind = 'p')
       SELECT coalesce(json_agg(json_build_object(
         'oid', m.oid::bigint, 'file', m.relfilenode::bigint, 'link', link,
+        'tablespace', nullif(m.reltablespace::bigint, 0),
         'xid', CASE WHEN link IS NOT NULL THEN m.xmin::text::bigint END,
         'isAttached', CASE WHEN link IS NOT NULL THEN NOT EXISTS (
           SELECT FROM pg_attribute a JOIN pg_attribute s ON s.attrelid = a.attrelid AND s.attnum = -1
@@ -127,6 +134,12 @@ export function attachedParts(before: TableFacts, after: TableFacts): PartFacts[
   return after.parts.filter(({ oid, isAttached }) => isAttached && !known.has(oid))
 }
 
+/** The parts that have other files than they had. */
+export function movedParts(before: TableFacts, after: TableFacts): PartFacts[] {
+  const files = new Map(before.parts.map(({ oid, file }) => [oid, file ?? oid]))
+  return after.parts.filter(({ oid, file }) => file !== (files.get(oid) ?? file))
+}
+
 /** Returns what may have happened to the rows, however many statements lie between the facts. */
 export function compareFacts(
   before: TableFacts,
@@ -136,10 +149,7 @@ export function compareFacts(
   const isRepublished = before.memberships?.some((oid) => !after.memberships?.includes(oid))
   if (before.oid !== after.oid || isRepublished) return { rows: 'replaced' }
   const parts = new Map(after.parts.map((part) => [part.oid, part]))
-  const moved = before.parts.flatMap(({ oid, file }) => {
-    const part = parts.get(oid)
-    return part !== undefined && part.file !== (file ?? oid) ? part : []
-  })
+  const moved = movedParts(before, after)
   const isRewritten = (column: ColumnFacts) => {
     const old = before.columns.find(({ name }) => name === column.name)
     // A rewrite erases the value that ADD COLUMN gave the rows.
@@ -162,7 +172,8 @@ export function compareFacts(
     !parts.has(oid) || (file !== undefined && parts.get(oid)?.link !== link)
   const hasLost =
     before.parts.some(isLost) || (hidesTruncations && moved.some(({ xid }) => xid !== truncatedBy))
-  const hasGained = attachedParts(before, after).some(({ oid }) => !emptyParts.has(oid))
-  if (hasLost) return { rewritten, rows: hasGained ? 'replaced' : 'removed' }
-  return hasGained ? { rewritten, rows: 'added' } : { rewritten }
+  const gained = attachedParts(before, after).filter(({ oid }) => !emptyParts.has(oid))
+  if (hasLost) return { rewritten, rows: gained.length > 0 ? 'replaced' : 'removed' }
+  const addedParts = gained.map(({ oid }) => String(oid))
+  return gained.length > 0 ? { rewritten, rows: 'added', addedParts } : { rewritten }
 }

@@ -36,6 +36,8 @@ export interface Due {
   readonly truncates?: boolean
   /** Default: `repeat`. */
   readonly reread?: Reread
+  /** The partitions whose rows are `new`, whatever `reread` says of the others. */
+  readonly newParts?: readonly string[]
   readonly progress?: Progress | undefined
 }
 
@@ -66,6 +68,8 @@ export interface TableChange {
     | 'incomplete'
     | 'replaced'
     | 'dropped'
+  /** With `added`, the partitions that have brought the rows, if that is known. */
+  readonly addedParts?: readonly string[]
   /** The columns whose values may have changed. */
   readonly rewritten?: readonly string[]
 }
@@ -121,11 +125,13 @@ export function nextState(
     const isNew =
       previous === undefined ||
       owed === 'new' ||
-      rows === 'added' ||
+      (rows === 'added' && change.addedParts === undefined) ||
       rows === 'replaced' ||
       rows === 'recreated'
-    const reread = isNew ? 'new' : clears ? 'refill' : owed
-    const due: Due = { version, rows: 'all', truncates, ...(reread && { reread }) }
+    const reread: Reread | undefined = isNew ? 'new' : clears ? 'refill' : owed
+    const newParts = isNew ? [] : [...(old.due?.newParts ?? []), ...(change.addedParts ?? [])]
+    const marks = { ...(reread && { reread }), ...(newParts.length > 0 && { newParts }) }
+    const due: Due = { version, rows: 'all', truncates, ...marks }
     return { ...state, version, cleared, rewritten: version, reloaded: version, due }
   }
   if (previous === undefined) return { ...state, version }

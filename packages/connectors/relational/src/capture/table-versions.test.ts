@@ -41,13 +41,15 @@ it.each<[TableChange[], string]>([
   [[{ rewritten: ['id'] }], 'refill'],
   [[{ rows: 'removed' }, { rewritten: ['n'] }], 'refill'],
   [[{ rows: 'added' }], 'new'],
+  [[{ rows: 'added', addedParts: ['8'] }], 'repeat'],
+  [[{ rows: 'added', addedParts: ['7'] }, { rows: 'removed' }], 'new'],
   [[{ rows: 'replaced' }, { rows: 'removed' }], 'new'],
 ])('the reload after %j is marked as %s', async (changes, value) => {
   const { context, versions, adopt } = await start()
   adopt(id, n)
   for (const change of changes) versions.update('s.t', change)
-  const [record] = new Reload(context, versions, versions.due!).mark([{} as ConnectRecord])
-  expect(record?.headers).toMatchObject([{ key: '__naru.reread', value }])
+  const record = new Reload(context, versions, versions.due!).mark({} as ConnectRecord, '7')
+  expect(record.headers).toMatchObject([{ key: '__naru.reread', value }])
 })
 
 it('reads no row of a table that has a snapshot query', async () => {

@@ -22,6 +22,8 @@ export interface ChunkTable<Raw> {
   /** The names of the columns, and the expressions that select them. */
   readonly columns: ReadonlyMap<string, string>
   readonly key: readonly KeyColumn[]
+  /** Selects the id of a row's partition, as a `TableChange` has it. */
+  readonly part?: string
 }
 
 /** A connection that reads chunks, and relates them to the log. */

@@ -185,14 +185,13 @@ export class IncrementalSnapshots<Raw> {
     if (run.held === undefined) {
       const chunk = await this.#read(run.session, step, reload.chunkSize)
       if (chunk === 'later') return undefined
-      run.held = this.#hold(chunk)
+      run.held = this.#hold(chunk, reload)
       const truncation = reload.takeTruncation(chunk.from)
       if (truncation.length > 0) return truncation
     }
-    const records = await this.#release(run, ({ rest, isEmpty }) =>
+    return this.#release(run, ({ rest, isEmpty }) =>
       reload.advance({ table: advance(run, rest), range: rest }, isEmpty),
     )
-    return records && reload.mark(records)
   }
 
   async #startRun(id: string): Promise<Run<Raw>> {
@@ -206,12 +205,13 @@ export class IncrementalSnapshots<Raw> {
     return { session: this.#session, steps }
   }
 
-  #hold(chunk: Chunk<Raw> & Watermark): Held {
+  #hold(chunk: Chunk<Raw> & Watermark, reload?: Reload): Held {
     const { from, rows, rest, isClosed } = chunk
     const versionOf = () => this.#versions.stateOf(from.table.name)?.version
     const version = versionOf()
     const isCurrent = () => versionOf() === version
-    return { window: windowOf(chunk), rest, isClosed, isCurrent, isEmpty: rows.length === 0 }
+    const window = windowOf(chunk, reload)
+    return { window, rest, isClosed, isCurrent, isEmpty: rows.length === 0 }
   }
 
   /** Returns the held rows once their window has closed, and none if they must be read again. */
@@ -282,12 +282,16 @@ function advance<Raw>({ steps }: Run<Raw>, rest: KeyRange | undefined): string {
   return step.table
 }
 
-function windowOf<Raw>(chunk: Chunk<Raw>): ChunkWindow {
+function windowOf<Raw>(chunk: Chunk<Raw>, reload: Reload | undefined): ChunkWindow {
   const records: ConnectRecord[] = []
   for (const { from, rows, absent = [] } of [chunk, ...(chunk.siblings ?? [])]) {
     const source = { ...from.source, snapshot: 'incremental' }
     for (const row of absent) from.table.change(records, 'd', row, null, source)
-    for (const row of rows) from.table.read(records, row, source)
+    for (const row of rows) {
+      const reads: ConnectRecord[] = []
+      from.table.read(reads, row, source)
+      records.push(...reads.map((read) => reload?.mark(read, row[from.columns.size]) ?? read))
+    }
   }
   return new ChunkWindow(chunk.keyFields, records)
 }

@@ -8,6 +8,7 @@ import type { ChunkKey, KeyRange, Step } from './snapshot-queue.ts'
 export interface Chunk<Raw> {
   readonly from: ChunkTable<Raw>
   readonly keyFields: readonly string[]
+  /** The columns, then the `part` unless keys were requested, then the text of the key. */
   readonly rows: readonly Row<Raw>[]
   /** Undefined after the table's last chunk. */
   readonly rest: KeyRange | undefined
@@ -48,7 +49,8 @@ export async function readChunk<Raw>(
     ...(range === undefined ? [] : [compareKey(session, key, '>', range.after)]),
     compareKey(session, key, '<=', end),
   ]
-  const select = `SELECT ${[...columns.values(), ...texts]} FROM ${from.from}
+  const part = from.part === undefined ? [] : [from.part]
+  const select = `SELECT ${[...columns.values(), ...part, ...texts]} FROM ${from.from}
     WHERE ${conditions.join(' AND ')} ORDER BY ${order('ASC')}`
   const result = session.queryChunk
     ? await session.queryChunk(select, size)

@@ -50,9 +50,11 @@ export class Reload {
     return records
   }
 
-  mark(records: readonly ConnectRecord[]): ConnectRecord[] {
-    const headers = [...(records[0]?.headers ?? []), rereadHeader(this.#due.reread ?? 'repeat')]
-    return records.map((record) => ({ ...record, headers }))
+  /** `part` is the partition of the record's row. */
+  mark(record: ConnectRecord, part?: unknown): ConnectRecord {
+    const { reread = 'repeat', newParts } = this.#due
+    const header = rereadHeader(newParts?.includes(String(part)) ? 'new' : reread)
+    return { ...record, headers: [...(record.headers ?? []), header] }
   }
 
   advance(progress: Progress, isEmpty: boolean): void {

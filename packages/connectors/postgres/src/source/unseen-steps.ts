@@ -1,0 +1,58 @@
+/** The traces of DDL that was undone, or completed, before the source first read the catalog. */
+import pg from 'pg'
+
+/**
+ * RENAME and SET SCHEMA update the table's row type, whose system columns are as old as the table.
+ * So does OWNER TO, along with a dependency. The slot's `catalog_xmin` precedes the unread log.
+ */
+const renamedQuery = `
+  SELECT c.oid FROM pg_class c JOIN pg_type t ON t.oid = reltype
+  JOIN pg_attribute a ON attrelid = c.oid AND attnum = -1
+  WHERE c.oid = ANY ($1::oid[]) AND NOT (t.xmin = a.xmin AND t.cmin = a.cmin)
+    AND age(t.xmin) BETWEEN -1000000
+      AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $2)
+    AND NOT EXISTS (SELECT FROM pg_shdepend d WHERE classid = 'pg_class'::regclass
+      AND objid = c.oid AND deptype = 'o' AND d.xmin = t.xmin
+      AND NOT (d.xmin = a.xmin AND d.cmin = a.cmin))`
+
+/** Returns the tables that may have had another name in the log that is yet to be read. */
+export async function findRenamed(
+  client: pg.Client,
+  slot: string,
+  oids: readonly number[],
+): Promise<Set<number>> {
+  if (oids.length === 0) return new Set()
+  return new Set((await client.query(renamedQuery, [oids, slot])).rows.map(({ oid }) => oid))
+}
+
+/** A rewrite updates the rows of the table and of all its indexes, so the oldest is closest to it. */
+const rewriterQuery = `
+  SELECT xmin::text AS xid, $1::oid::regclass::text AS name FROM pg_class
+  WHERE oid = $1::oid OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = $1::oid)
+  ORDER BY age(xmin) DESC LIMIT 1`
+
+/** The table is gone, or the user may read only some of its columns. */
+const unreadableStates = ['42P01', '42601', '42501']
+
+/**
+ * Whether the last rewrite of a table may have been SET LOGGED, before which its writes were not
+ * logged. ALTER TABLE inserts the rows anew, whereas VACUUM FULL and CLUSTER keep their `xmin`.
+ * `truncatedBy` is a transaction whose truncation the log has shown.
+ */
+export async function mayHaveBeenUnlogged(
+  client: pg.Client,
+  oid: number,
+  truncatedBy: number | undefined,
+): Promise<boolean> {
+  const [rewriter] = (await client.query(rewriterQuery, [oid])).rows
+  if (rewriter === undefined || truncatedBy === Number(rewriter.xid)) return false
+  const older = `SELECT FROM (SELECT xmin FROM ONLY ${rewriter.name} LIMIT 10000) sample
+    WHERE age(xmin) NOT BETWEEN -1000000 AND age($1::xid) LIMIT 1`
+  try {
+    return (await client.query(older, [rewriter.xid])).rowCount === 0
+  } catch (error) {
+    if (error instanceof pg.DatabaseError && unreadableStates.includes(error.code ?? ''))
+      return false
+    throw error
+  }
+}
