@@ -118,6 +118,12 @@ export class PostgresChunkSession implements ChunkSession<string> {
     return async () => lsnOf(this.#cursor.position) >= lsn
   }
 
+  /** A user who may select only some columns cannot tell the partitions apart. */
+  async #partColumn({ oid }: ListedTable): Promise<string> {
+    const select = "SELECT has_column_privilege($1::oid, 'tableoid', 'SELECT') AS granted"
+    return (await this.#client.query(select, [oid])).rows[0].granted ? 'tableoid' : 'NULL'
+  }
+
   /** The log's catalog must not learn of a version that the log has not reached. */
   async #describe(listed: ListedTable): Promise<Omit<ChunkTable<string>, 'source'>> {
     const catalog = new Catalog(this.#context, this.#client)
@@ -126,7 +132,7 @@ export class PostgresChunkSession implements ChunkSession<string> {
     return {
       table,
       from: fromItem(listed),
-      part: 'tableoid',
+      part: listed.isPartitioned ? await this.#partColumn(listed) : String(listed.oid),
       where: current.published?.rowfilter ?? 'true',
       columns: new Map(
         columns.map((name) => [name, table.includes(name) ? this.quote(name) : 'NULL']),

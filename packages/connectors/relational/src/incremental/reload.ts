@@ -50,10 +50,11 @@ export class Reload {
     return records
   }
 
-  /** `part` is the partition of the record's row. */
+  /** `part` is the partition of the record's row, or null if that is unknown. */
   mark(record: ConnectRecord, part?: unknown): ConnectRecord {
     const { reread = 'repeat', newParts } = this.#due
-    const header = rereadHeader(newParts?.includes(String(part)) ? 'new' : reread)
+    const isNew = newParts?.some((id) => part === null || id === String(part))
+    const header = rereadHeader(isNew ? 'new' : reread)
     return { ...record, headers: [...(record.headers ?? []), header] }
   }
 
