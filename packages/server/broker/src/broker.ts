@@ -27,7 +27,7 @@ import type { BrokerContext, BrokerOptions } from './context.ts'
 import { createDispatcher } from './dispatcher.ts'
 import { HealthMonitor } from './health-monitor.ts'
 import { checkListenAddresses } from './listeners/check-addresses.ts'
-import { startGrpcListener } from './listeners/grpc-listener.ts'
+import { seenFrom, startGrpcListener } from './listeners/grpc-listener.ts'
 import { startHttpListener } from './listeners/http-listener.ts'
 import { resetIfNetworkDemoted, startKafkaListeners } from './listeners/kafka-listeners.ts'
 import { createLogDirAdmin } from './log-dir-admin.ts'
@@ -217,7 +217,7 @@ async function startBroker(
   health.stage = 'joining'
   await joinCluster(options, metadata, {
     listeners: addresses.listeners,
-    grpc: addresses.grpc?.advertised,
+    grpc: addresses.grpc,
     directories: services.directories,
     offlineIds: storage.offlineIds,
     stamps,
@@ -275,7 +275,7 @@ async function startClientListeners(
     nodeId: options.config.nodeId,
     metadata: services.metadata,
     cordons: services.logDirs.cordons,
-    describeStatic: () => options.config.describe(bound),
+    describeStatic: (listener) => options.config.describe(bound && seenFrom(listener, bound)),
   })
   const dispatcher = createDispatcher(options, gate, { ...services, brokerConfigs })
   const kafka = await startKafkaListeners(options, dispatcher, disposables)

@@ -1,11 +1,12 @@
 /** Registers the broker once its listeners are up, and records the session on its disks. */
 import type { Address, FileSystem } from '@naru/base'
 import { internalListener, type MetadataRuntime } from '@naru/consensus'
-import { grpcListener } from '@naru/grpc-api'
+import { grpcListener, grpcListenerFor } from '@naru/grpc-api'
 import type { LogDirectory } from '@naru/log'
 import type { RegisteredDirectory } from '@naru/metadata'
 import { toRoutable } from './config/addresses.ts'
 import type { Endpoint } from './config/endpoints.ts'
+import type { GrpcAddresses } from './config/grpc-addresses.ts'
 import type { BrokerOptions } from './context.ts'
 import {
   type RegistrationAttempt,
@@ -24,7 +25,7 @@ export async function joinCluster(
   metadata: MetadataRuntime,
   components: {
     readonly listeners: readonly Endpoint[]
-    readonly grpc: Address | undefined
+    readonly grpc: GrpcAddresses | undefined
     readonly directories: Directories
     /** Log directories that were not opened. */
     readonly offlineIds: readonly string[]
@@ -38,7 +39,11 @@ export async function joinCluster(
   const internal = config.internal === undefined ? undefined : metadata.internalAddress
   const endpoints = [
     ...advertisedEndpoints(config, listeners),
-    ...optionalEndpoint(grpcListener, grpc),
+    ...optionalEndpoint(grpcListener, grpc?.advertised),
+    ...(grpc?.named ?? []).map(({ listener, advertised }) => ({
+      listener: grpcListenerFor(listener),
+      ...advertised,
+    })),
     ...optionalEndpoint(internalListener, internal),
   ]
   const { incarnationId } = metadata

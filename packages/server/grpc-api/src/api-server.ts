@@ -25,6 +25,7 @@ export interface ApiPorts
     LimitedServerOptions,
     Pick<DataPorts, 'localMetadata' | 'acceptKafka' | 'maxStreams' | 'sharePercent'> {
   readonly pipeline: PipelinePorts['pipeline']
+  readonly listener?: string
   readonly authenticator?: PipelinePorts['authenticator']
   readonly connections?: PipelinePorts['connections']
 }

@@ -1,10 +1,9 @@
 /** The endpoints in a broker's registration. */
 import { formatAddress } from '@naru/client/internal'
 import type { BrokerImage } from '@naru/metadata'
-import { grpcListener } from './grpc-listener.ts'
 
-/** Returns an empty string if the broker has no gRPC listener. */
-export function grpcAddressOf(broker: BrokerImage | undefined): string {
+/** Returns an empty string if the broker lacks `grpcListener`, the one that the caller uses. */
+export function grpcAddressOf(broker: BrokerImage | undefined, grpcListener: string): string {
   const endpoint = broker?.endpoints.find(({ listener }) => listener === grpcListener)
   return endpoint === undefined ? '' : formatAddress(endpoint)
 }

@@ -83,14 +83,14 @@ export const quorumKeys = [
     ...list,
     default: '',
     documentation:
-      'The host:port to bind for gRPC; an empty host binds every address. Disabled if not set.',
+      'The host:port to bind for gRPC; an empty host binds every address. Disabled if not set. A further entry `NAME://host:port` binds a port for the clients of the Kafka listener NAME, such as those on another network.',
   },
   {
     name: 'naru.grpc.advertised.listeners',
     ...list,
     default: '',
     documentation:
-      'The host:port advertised to gRPC clients; defaults to `naru.grpc.listeners`. Kafka clients discover it through DescribeConfigs, and replace an empty host, as in `:9192`, with the host they connected to.',
+      'The host:port advertised to gRPC clients; defaults to `naru.grpc.listeners`. Kafka clients discover it through DescribeConfigs, and replace an empty host, as in `:9192`, with the host they connected to. An entry `NAME://host:port` is the only one that the clients of that listener and of its gRPC port see.',
   },
   {
     name: 'naru.grpc.max.streams',
@@ -98,7 +98,7 @@ export const quorumKeys = [
     default: '1000',
     min: 1,
     documentation:
-      'Maximum concurrent gRPC streams, applied separately to consumers, queue workers and producers. A stalled stream holds up to 1 MB. Further streams fail with RESOURCE_EXHAUSTED.',
+      'Maximum concurrent gRPC streams, applied separately to consumers, queue workers and producers. Several gRPC ports get equal parts. A stalled stream holds up to 1 MB. Further streams fail with RESOURCE_EXHAUSTED.',
   },
   {
     name: 'naru.grpc.keepalive.ms',

@@ -23,7 +23,9 @@ export interface BrokerConfigsOptions {
   readonly metadata: MetadataRuntime
   readonly cordons: Pick<DirectoryCordons, 'normalize' | 'validate' | 'report'>
   /** Static configs, from the properties file and the environment. */
-  readonly describeStatic: () => readonly (DescribedConfig & { readonly isSensitive: boolean })[]
+  readonly describeStatic: (
+    listener?: string,
+  ) => readonly (DescribedConfig & { readonly isSensitive: boolean })[]
 }
 
 export class BrokerConfigs {
@@ -33,15 +35,15 @@ export class BrokerConfigs {
     this.#options = options
   }
 
-  /** Describes every key, with dynamic values overriding static ones. */
-  describe(): DescribedBrokerConfig[] {
+  /** Describes every key, with dynamic values overriding static ones, for a client of `listener`. */
+  describe(listener?: string): DescribedBrokerConfig[] {
     const { nodeId, describeStatic } = this.#options
     const dynamicConfigs = this.#describeDynamic([
       [String(nodeId), configSources.dynamicBroker],
       ['', configSources.dynamicAllBrokers],
     ])
     const dynamicByName = new Map(dynamicConfigs.map((config) => [config.name, config]))
-    const staticConfigs = describeStatic()
+    const staticConfigs = describeStatic(listener)
     const synonymsOf = new Map(staticConfigs.map(({ name, synonyms }) => [name, synonyms]))
     const merged = staticConfigs.map((config) => {
       const { name } = config

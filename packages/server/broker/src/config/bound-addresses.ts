@@ -2,11 +2,12 @@
 import { listOf } from '@naru/model'
 import { formatAddress, isWildcardHost, type ListenAddress } from './addresses.ts'
 import type { Endpoint } from './endpoints.ts'
+import { formatGrpcAddresses, type GrpcAddresses } from './grpc-addresses.ts'
 
 export interface BoundAddresses {
   /** Kafka listeners. */
   readonly listeners: readonly Endpoint[]
-  readonly grpc: ListenAddress | undefined
+  readonly grpc: GrpcAddresses | undefined
   readonly http: ListenAddress | undefined
 }
 
@@ -21,7 +22,7 @@ export function boundValue(
     case 'advertised.listeners':
       return value === undefined ? undefined : listOf(value).map(withPort).join()
     case 'naru.grpc.listeners':
-      return value && grpc !== undefined ? formatAddress(grpc.listen) : value
+      return value && grpc ? formatGrpcAddresses(grpc, ({ listen }) => listen) : value
     case 'naru.http.listeners':
       return value && http !== undefined ? formatAddress(http.listen) : value
     case 'naru.grpc.advertised.listeners':

@@ -36,6 +36,7 @@ import {
   resolveListeners,
 } from './endpoints.ts'
 import { validateGroupTimeouts } from './group-timeouts.ts'
+import { type GrpcAddresses, resolveGrpcAddresses } from './grpc-addresses.ts'
 import { isKafkaOnlyKey, unsupportedReason } from './kafka-only-keys.ts'
 import { isListenerKey, resolveSecurity, type SecurityConfig } from './listener-security.ts'
 import { loweredDefaults } from './memory-bounds.ts'
@@ -43,7 +44,6 @@ import {
   type QuorumConfig,
   type Role,
   rejectPortConflicts,
-  resolveListenAddress,
   resolveQuorum,
   roleOf,
   validateSessionTimeout,
@@ -75,7 +75,7 @@ export interface BrokerConfig extends BrokerLookup {
   readonly quorum: QuorumConfig
   /** Listener for Raft and replication traffic. Undefined for a standalone broker. */
   readonly internal: ListenAddress | undefined
-  readonly grpc: ListenAddress | undefined
+  readonly grpc: GrpcAddresses | undefined
   readonly http: ListenAddress | undefined
   /** Overrides for the advertised addresses of other brokers, by node id. */
   readonly peerAddresses: ReadonlyMap<number, Address>
@@ -249,7 +249,7 @@ function resolveNetwork(
     controllers: listOf(getSetting('controller.listener.names').text || 'CONTROLLER'),
   }
   const clients = resolveClientListeners(role, listenerSettings, getSetting)
-  const { listeners, advertised: configured, interBrokerListener, grpc } = clients
+  const { listeners, advertised: configured, interBrokerListener } = clients
   const controllerListener = () => resolveControllerListener(listenerSettings)
   const hostOf = (endpoints: readonly Endpoint[]) =>
     endpoints.find(({ listener }) => listener === interBrokerListener)?.host ?? ''
@@ -267,10 +267,15 @@ function resolveNetwork(
     const isLocal = endpoint.host !== '' && quorum.isStandalone
     return { ...endpoint, host: isLocal ? 'localhost' : hostname }
   })
+  const grpcSetting = getSetting('naru.grpc.listeners')
+  const grpc =
+    role === 'controller'
+      ? undefined
+      : resolveGrpcAddresses(grpcSetting, getSetting('naru.grpc.advertised.listeners'), advertised)
   const http = resolveHttp(getSetting('naru.http.listeners'))
   rejectPortConflicts(listeners, [
     [getSetting('naru.internal.listeners'), internal],
-    [getSetting('naru.grpc.listeners'), grpc],
+    ...[grpc, ...(grpc?.named ?? [])].map((port) => [grpcSetting, port] as const),
     [getSetting('naru.http.listeners'), http],
   ])
   validateSessionTimeout(
@@ -314,7 +319,7 @@ function resolveClientListeners(
 ) {
   if (role === 'controller') {
     rejectClientListeners(settings)
-    return { listeners: [], advertised: [], interBrokerListener: '', grpc: undefined }
+    return { listeners: [], advertised: [], interBrokerListener: '' }
   }
   const { listeners, advertised } = resolveListeners(settings)
   const named = getSetting('inter.broker.listener.name')
@@ -323,11 +328,7 @@ function resolveClientListeners(
     named.text === '' && byProtocol.text.toUpperCase() !== 'PLAINTEXT' ? byProtocol : named,
     listeners,
   )
-  const grpc = resolveListenAddress(
-    getSetting('naru.grpc.listeners'),
-    getSetting('naru.grpc.advertised.listeners'),
-  )
-  return { listeners, advertised, interBrokerListener, grpc }
+  return { listeners, advertised, interBrokerListener }
 }
 
 /** The HTTP listener has no advertised config: probes are configured with its address. */

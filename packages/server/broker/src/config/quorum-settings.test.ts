@@ -251,6 +251,30 @@ it('describes the advertised gRPC address', () => {
   ).toBe('[::1]:1')
 })
 
+describe('a gRPC port for a Kafka listener', () => {
+  const kafka = ['listeners=IN://:1,OUT://:2', 'advertised.listeners=IN://in:1,OUT://out:20']
+  const ports = 'naru.grpc.listeners=:3,out://:4'
+
+  it("is advertised as configured, or with that listener's host", () => {
+    const named = (...lines: string[]) => parse(...kafka, ports, ...lines).grpc?.named
+    const port = { listener: 'OUT', listen: hostPort('', 4) }
+    expect(named()).toEqual([{ ...port, advertised: hostPort('out', 4) }])
+    expect(named('naru.grpc.advertised.listeners=in:3,OUT://[::1]:40')).toEqual([
+      { ...port, advertised: hostPort('::1', 40) },
+    ])
+  })
+
+  it.for([
+    ['naru.grpc.listeners=OUT://:4', 'must have an entry without a listener name'],
+    ['naru.grpc.listeners=:3,OTHER://:4', 'must name a listener (IN, OUT), got OTHER'],
+    ['naru.grpc.listeners=:3,OUT://:4,OUT://:5', 'must be a single address'],
+    ['naru.grpc.listeners=:3,OUT://:3', 'uses port 3'],
+    ['naru.grpc.advertised.listeners=in:3,IN://a:5', 'a:5 has no matching listener'],
+  ] as const)('rejects %s', ([line, message]) => {
+    expect(() => parse(...kafka, ports, line)).toThrow(message)
+  })
+})
+
 it('describes the bound ports of listeners configured with port 0', () => {
   const lines = [
     'listeners=PLAINTEXT://:0,inside://[::1]:0,OTHER://a:7',

@@ -8,7 +8,8 @@ export async function checkListenAddresses(options: BrokerOptions): Promise<void
   const { listeners, grpc, internal } = config
   // A supervisor has bound the HTTP port.
   const http = supervisor === undefined ? config.http : undefined
-  const configured = [...listeners, grpc?.listen, http?.listen].filter((it) => it !== undefined)
+  const others = [grpc, ...(grpc?.named ?? []), http].flatMap((port) => port?.listen ?? [])
+  const configured = [...listeners, ...others]
   const addresses: Address[] = []
   for (const { host, port } of configured) {
     for (const bindAddress of await addressesOf(host, transport))

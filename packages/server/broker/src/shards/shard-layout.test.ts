@@ -66,6 +66,17 @@ it('derives the id, ports and directories of a later shard, which is no voter', 
   expect(shard.get('process.roles')).toEqual(['broker'])
 })
 
+it('shifts the gRPC port of another network', () => {
+  const [, shard] = shardsOf(2, {
+    ...cluster,
+    'naru.grpc.listeners': ':9192,EXTERNAL://:9592',
+    'naru.grpc.advertised.listeners': 'b:9192,EXTERNAL://example.com:30002',
+  })
+  expect(shard?.grpc?.named).toMatchObject([
+    { listen: { port: 9602 }, advertised: { host: 'example.com', port: 30_012 } },
+  ])
+})
+
 it('joins the shards of a single host through loopback, with its advertised name', () => {
   const [first, second] = shardsOf(2, { listeners: 'PLAINTEXT://0.0.0.0:9092' })
   const address = { host: 'localhost', port: 9292 }

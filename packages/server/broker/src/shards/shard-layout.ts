@@ -4,6 +4,7 @@ import { ConfigError, listOf, nodeIdStride, type Setting } from '@naru/model'
 import { formatAddress, isWildcardHost, type ListenAddress } from '../config/addresses.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Endpoint } from '../config/endpoints.ts'
+import { formatGrpcAddresses } from '../config/grpc-addresses.ts'
 import { internalPortBase } from '../config/quorum-settings.ts'
 import { divideBudgets } from './shard-budgets.ts'
 
@@ -81,6 +82,8 @@ function laterShard(
   const hasQuorum =
     host.quorum.voters.length > 0 || host.get('controller.quorum.bootstrap.servers').length > 0
   const { grpc } = host
+  const grpcPorts = (side: keyof ListenAddress) =>
+    grpc === undefined ? '' : formatGrpcAddresses(grpc, (port) => shift(port[side], offset))
   return {
     'node.id': String(nodeIdOf(host.nodeId, shardId)),
     'process.roles': 'broker',
@@ -98,9 +101,9 @@ function laterShard(
     ...(!hasQuorum && {
       'controller.quorum.bootstrap.servers': formatAddress(internal.advertised),
     }),
-    ...(grpc && { 'naru.grpc.listeners': address(grpc.listen) }),
+    ...(grpc && { 'naru.grpc.listeners': grpcPorts('listen') }),
     ...(grpc &&
-      hasAdvertisedGrpc(host) && { 'naru.grpc.advertised.listeners': address(grpc.advertised) }),
+      hasAdvertisedGrpc(host) && { 'naru.grpc.advertised.listeners': grpcPorts('advertised') }),
   }
 }
 
@@ -180,6 +183,7 @@ function portUses(
       ...kafka,
       { ...internal[side], listener: 'internal' },
       ...(hasGrpc ? [{ ...grpc[side], listener: 'gRPC' }] : []),
+      ...(grpc?.named ?? []).map((port) => ({ ...port[side], listener: `${port.listener} gRPC` })),
     ]
     return shardIds.flatMap((shardId) =>
       listeners.map((endpoint) => ({

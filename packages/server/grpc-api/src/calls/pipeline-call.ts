@@ -29,6 +29,8 @@ export interface PipelinePorts {
   readonly pipeline: RequestPipeline
   readonly authenticator?: Authenticator | undefined
   readonly callers: Callers
+  /** The name under which this port is registered. Default: `grpcListener`. */
+  readonly listener?: string
   /** Set if the listener authenticates. */
   readonly connections?: { claim(peer: string, principal: string): boolean } | undefined
   readonly clock: Clock
@@ -187,7 +189,7 @@ class PipelineCall extends ServerInterceptingCall {
     this.#context = this.#ports.pipeline.contextOf(
       {
         protocol: 'grpc',
-        listener: grpcListener,
+        listener: this.#ports.listener ?? grpcListener,
         clientAddress: parsePeer(this.getPeer()).host,
         header: (name) => metadata.get(name)[0]?.toString(),
       },

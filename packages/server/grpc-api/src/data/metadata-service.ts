@@ -37,7 +37,10 @@ export function metadataService(
   return {
     name: 'naru.v1.MetadataService',
     unary: {
-      GetCluster: async () => ({ ...clusterMessage(localMetadata), maxMessageBytes }),
+      GetCluster: async (_, { caller }) => ({
+        ...clusterMessage(localMetadata, caller.context.listener),
+        maxMessageBytes,
+      }),
       ListTopics: async (request, { caller }) =>
         listTopics(
           localMetadata.image,
@@ -49,7 +52,8 @@ export function metadataService(
         const topic = lookupTopic(localMetadata.image, name, 'name')
         return isError(topic) ? topic : { topic: topicMessage(topic) }
       },
-      LocatePartitions: async ({ topics }) => locatePartitions(localMetadata.image, topics),
+      LocatePartitions: async ({ topics }, { caller }) =>
+        locatePartitions(localMetadata.image, topics, caller.context.listener),
       ListOffsets: (request, { caller, signal }) =>
         listOffsets(localMetadata.image, caller.client.withSignal(signal), request),
     },
@@ -64,17 +68,16 @@ export function metadataService(
   }
 }
 
-function clusterMessage({
-  nodeId,
-  image,
-  admin,
-}: LocalMetadata): Omit<GetClusterResponse, 'maxMessageBytes'> {
+function clusterMessage(
+  { nodeId, image, admin }: LocalMetadata,
+  listener: string,
+): Omit<GetClusterResponse, 'maxMessageBytes'> {
   const brokers = [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
   return {
     nodeId,
     clusterId: publicClusterId(image.clusterId),
     controllerId: nodeIdOf(admin.controllerId),
-    brokers: brokers.map(brokerMessage),
+    brokers: brokers.map((broker) => brokerMessage(broker, listener)),
   }
 }
 
@@ -102,7 +105,7 @@ function isFull(topics: readonly TopicImage[]): boolean {
   return topics.reduce((sum, { partitions }) => sum + partitions.length, 0) >= maxPartitions
 }
 
-function locatePartitions(image: MetadataImage, names: readonly string[]) {
+function locatePartitions(image: MetadataImage, names: readonly string[], listener: string) {
   if (names.length === 0) return invalidField('topics', 'topics must not be empty')
   const topics = lookupTopics(image, names, 'topics')
   if (isError(topics)) return topics
@@ -113,7 +116,7 @@ function locatePartitions(image: MetadataImage, names: readonly string[]) {
         partition,
         leaderEpoch,
         leaderId: nodeIdOf(leader),
-        grpcAddress: grpcAddressOf(image.brokers.get(leader)),
+        grpcAddress: grpcAddressOf(image.brokers.get(leader), listener),
       }),
     ),
   )

@@ -16,13 +16,13 @@ export function topicMessage({ name, topicId, partitions }: TopicImage): Topic {
   }
 }
 
-export function brokerMessage(broker: BrokerImage): Broker {
+export function brokerMessage(broker: BrokerImage, listener: string): Broker {
   const { nodeId, rack, isFenced } = broker
   return {
     nodeId,
     isFenced,
     rack: rack ?? '',
-    grpcAddress: grpcAddressOf(broker),
+    grpcAddress: grpcAddressOf(broker, listener),
     kafkaListeners: kafkaListenersOf(broker),
   }
 }

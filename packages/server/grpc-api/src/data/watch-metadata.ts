@@ -21,7 +21,7 @@ export async function* watchMetadata(
     else {
       yield {
         ...update,
-        brokers: update.brokers.map(brokerMessage),
+        brokers: update.brokers.map((broker) => brokerMessage(broker, caller.context.listener)),
         topics: update.topics.filter(({ name }) => isVisible(name)).map(topicMessage),
         deletedTopics: update.deletedTopics.filter(isVisible),
       }

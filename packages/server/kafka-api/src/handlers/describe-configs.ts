@@ -16,9 +16,12 @@ type DescribePorts = Pick<
   'executor' | 'metadata' | 'topicConfigs' | 'brokerConfigs' | 'groupConfigs' | 'nodeId'
 >
 
+/** `listener` is the one that received the request. */
+type RequestPorts = DescribePorts & { readonly listener: string }
+
 /** One resource of an unknown type fails the whole request, as in Kafka. */
 export function describeConfigs(ports: DescribePorts) {
-  return defineHandler(apis.describeConfigs, async (request) => {
+  return defineHandler(apis.describeConfigs, async (request, { listener }) => {
     const knownTypes = Object.values<number>(resourceTypes)
     const unknownResource = request.resources.find(
       ({ resourceType }) => !knownTypes.includes(resourceType),
@@ -26,7 +29,7 @@ export function describeConfigs(ports: DescribePorts) {
     const results =
       unknownResource === undefined
         ? await ports.executor.query(request.resources, (resource) =>
-            describe(ports, request, resource),
+            describe({ ...ports, listener }, request, resource),
           )
         : request.resources.map((resource) => ({
             ...resource,
@@ -38,7 +41,7 @@ export function describeConfigs(ports: DescribePorts) {
   })
 }
 
-function describe(ports: DescribePorts, request: Request, resource: Resource): ResourceResult {
+function describe(ports: RequestPorts, request: Request, resource: Resource): ResourceResult {
   const { resourceType, resourceName } = resource
   const result = configsOf(ports, resource)
   if (isError(result)) {
@@ -59,7 +62,7 @@ function describe(ports: DescribePorts, request: Request, resource: Resource): R
 }
 
 function configsOf(
-  ports: DescribePorts,
+  ports: RequestPorts,
   { resourceType, resourceName }: Resource,
 ): Result<readonly ResourceConfig[]> {
   if (resourceType === resourceTypes.topic)
@@ -74,7 +77,7 @@ function configsOf(
       const message = `Broker id must be ${ports.nodeId}, got ${resourceName}`
       return kafkaErrors.INVALID_REQUEST.withMessage(message)
     }
-    return isBroker ? ports.brokerConfigs.describe() : []
+    return isBroker ? ports.brokerConfigs.describe(ports.listener) : []
   }
   return resourceType === resourceTypes.group ? ports.groupConfigs.describe(resourceName) : []
 }
