@@ -137,7 +137,10 @@ services:
     profiles: [monitoring]
     restart: unless-stopped
     ports: ['127.0.0.1:9090:9090']
-    volumes: ['./deploy/monitoring:/etc/prometheus:ro']
+    volumes:
+      - ./deploy/monitoring:/etc/prometheus:ro
+      # The target of the link alerts.yml.
+      - ./deploy/helm/naru/alerts.yml:/etc/helm/naru/alerts.yml:ro
 
   grafana:
     image: grafana/grafana:11.6.0

@@ -1,6 +1,6 @@
 // The Helm chart, installed into a real API server. Its containers run as local processes.
 import { once } from 'node:events'
-import { mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,11 +8,13 @@ import { type Client, connect } from '@naru/client'
 import { services } from '@naru/launcher/services'
 import { issueCertificate } from '@naru/platform/tls'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { promtool } from '../monitoring/prometheus.ts'
 import { commandsOf } from '../support/guide-examples.ts'
 import { naru } from '../support/naru.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { type Kubernetes, startKubernetes } from './kubernetes.ts'
+import { forwardNodePorts, nodeAddress } from './node-ports.ts'
 import { PodProcesses, podAddresses } from './pod-processes.ts'
 
 interface NetworkPolicy {
@@ -22,6 +24,7 @@ interface NetworkPolicy {
 
 const chart = join(root, 'deploy/helm/naru')
 const image = { repository: 'registry.example.com/naru' }
+const insecure = 'external.allowInsecure=true,external.type'
 const firstControllerId = 9000
 const poll = { timeout: 60_000, interval: 500 }
 const authority = issueCertificate({ commonName: 'Test CA' })
@@ -29,6 +32,8 @@ let kubernetes: Kubernetes
 
 const create = (kind: string, metadata: object, fields: object = {}) =>
   kubernetes.kubectl(['create', '-f', '-'], { apiVersion: 'v1', kind, metadata, ...fields })
+const read = async (namespace: string, ...resources: string[]) =>
+  JSON.parse(await kubernetes.kubectl(['get', '-n', namespace, '-o', 'json', ...resources]))
 const curl = (...args: string[]) =>
   run('curl', ['-ks', '--noproxy', '*', '-w', ' %{http_code}', ...args])
 
@@ -74,7 +79,11 @@ beforeAll(async () => {
   kubernetes = await startKubernetes()
   for (const index of [0, 1, 2]) {
     const labels = { 'topology.kubernetes.io/zone': `zone-${index}` }
-    await create('Node', { name: `node-${index}`, labels })
+    const addresses = [
+      { type: 'InternalIP', address: `10.0.0.${index + 1}` },
+      { type: 'ExternalIP', address: nodeAddress(index) },
+    ]
+    await create('Node', { name: `node-${index}`, labels }, { status: { addresses } })
   }
 })
 afterAll(() => kubernetes?.[Symbol.asyncDispose]())
@@ -91,6 +100,13 @@ it.for([
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
   ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],
+  ['external.type=NodePort,tls.secretName=t', 'or external.allowInsecure=true'],
+  [`${insecure}=NodePort,broker.shards=2`, 'requires external.firstNodePort'],
+  [`${insecure}=NodePort,external.sourceRanges[0]=10.0.0.0/8`, 'sourceRanges does not apply'],
+  [`${insecure}=LoadBalancer,external.host=a.example`, 'external.host must contain {id}'],
+  ['broker.serviceAccount.annotations.a=b', 'requires serviceAccount.create'],
+  ['auth.usersSecret=u,tls.secretName=t,monitoring.enabled=true', 'monitoring.credentialsSecret'],
+  ['monitoring.enabled=true,monitoring.disabledAlerts[0]=Typo', 'must name alerts'],
 ] as const)('rejects %s', async ([values, message]) => {
   const args = ['template', chart, '--set', `image.repository=naru,${values}`]
   await expect(kubernetes.helm(args)).rejects.toThrow(message)
@@ -156,6 +172,100 @@ it('admits only brokers to the internal ports, and only the listed peers to the 
   })
 })
 
+it('advertises the address of a load balancer, or the configured name', async () => {
+  const { helm, kubectl } = kubernetes
+  const external = {
+    type: 'LoadBalancer',
+    allowInsecure: true,
+    annotations: { dns: 'naru-{id}.example' },
+    sourceRanges: ['203.0.113.0/24'],
+  }
+  const broker = { serviceAccount: { create: true, name: 'store', annotations: { role: 'r' } } }
+  const connect = { enabled: true, serviceAccount: { create: true } }
+  await using pods = await install('balanced', { external, broker, services: { connect } })
+  const { items } = await read(
+    'balanced',
+    'service/naru-external',
+    'service/naru-external-1',
+    'sa/store',
+  )
+  const spec = { loadBalancerSourceRanges: external.sourceRanges }
+  expect(items).toMatchObject([
+    { metadata: { annotations: { dns: 'naru-bootstrap.example' } }, spec },
+    {
+      metadata: { annotations: { dns: 'naru-1.example' } },
+      spec: { ...spec, publishNotReadyAddresses: true },
+    },
+    { metadata: { annotations: { role: 'r' } } },
+  ])
+  expect(pods.pod('naru-connect-0').spec.serviceAccountName).toBe('naru-connect')
+  const asBroker = ['--as', 'system:serviceaccount:balanced:store']
+  for (const resource of ['node/node-0', 'service/naru'])
+    await expect(read('balanced', resource, ...asBroker)).rejects.toThrow('forbidden')
+
+  const output = pods.initialize(pods.pod('naru-1'))
+  const status = JSON.stringify({ status: { loadBalancer: { ingress: [{ ip: '2001:db8::1' }] } } })
+  const patch = ['patch', '-n', 'balanced', 'service/naru-external-1', '--subresource=status']
+  await kubectl([...patch, '-p', status])
+  expect(await output).toMatch(/,EXTERNAL:\/\/\[2001:db8::1]:9092\n.*,EXTERNAL:\S+:9192\n$/)
+
+  const upgrade = ['upgrade', 'naru', chart, '-n', 'balanced', '--reuse-values', '-f', '-']
+  await helm(upgrade, { external: { type: 'NodePort', host: 'n{id}.example', sourceRanges: [] } })
+  await pods.refresh()
+  const { ports } = (await read('balanced', 'service/naru-external-2')).spec
+  expect((await pods.initialize(pods.pod('naru-2'))).match(/EXTERNAL:.*/g)).toEqual(
+    [0, 1].map((index) => `EXTERNAL://n2.example:${ports[index].nodePort}`),
+  )
+  // The next tests use fixed node ports.
+  await helm(['uninstall', 'naru', '-n', 'balanced'])
+})
+
+it('installs monitors, and rules that select only the jobs of their release', async () => {
+  const group = 'monitoring.coreos.com'
+  const openAPIV3Schema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
+  const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema } }]
+  for (const kind of ['PodMonitor', 'PrometheusRule']) {
+    const plural = `${kind.toLowerCase()}s`
+    const spec = { group, scope: 'Namespaced', names: { kind, plural }, versions }
+    const fields = { apiVersion: 'apiextensions.k8s.io/v1', spec }
+    await create('CustomResourceDefinition', { name: `${plural}.${group}` }, fields)
+  }
+  await kubernetes.kubectl(['wait', '--for=condition=Established', '--all', 'crd'])
+  const labels = { release: 'stack' }
+  await using _ = await install('watched', {
+    monitoring: { enabled: true, labels, credentialsSecret: 'p', disabledAlerts: ['NaruDiskLow'] },
+    tls: { secretName: 'tls' },
+    services: { rest: { enabled: true } },
+  })
+  const [brokers, rest, rules] = (await read('watched', 'podmonitors,prometheusrules')).items
+  const job = (replacement: string) => [{ targetLabel: 'job', replacement }, {}]
+  expect(brokers.spec.podMetricsEndpoints).toMatchObject([
+    {
+      scheme: 'https',
+      tlsConfig: { serverName: 'naru.watched.svc.cluster.local' },
+      basicAuth: { password: { name: 'p', key: 'password' } },
+      relabelings: job('watched/naru'),
+    },
+  ])
+  expect(rest.spec.podMetricsEndpoints).toMatchObject([
+    { relabelings: job('watched/naru/services') },
+  ])
+  for (const { metadata } of [brokers, rest, rules]) expect(metadata.labels).toMatchObject(labels)
+
+  const groups: { rules: { alert: string; expr: string }[] }[] = rules.spec.groups
+  const alerts = groups.flatMap((group) => group.rules)
+  expect(alerts).toHaveLength(
+    readFileSync(join(chart, 'alerts.yml'), 'utf8').split('- alert:').length - 2,
+  )
+  // Apart from the names of labels in parentheses, an underscore or `up` marks a metric or function.
+  const unselected = /\b(up|\w+_\w+)\b(?!\(|\{job=~"watched\/naru\(\/services\)\?")/
+  for (const { expr } of alerts) expect(expr.replace(/by \(.*?\)/g, '')).not.toMatch(unselected)
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'naru-rules-'))
+  const file = join(directory.path, 'rules.yml')
+  writeFileSync(file, JSON.stringify(rules.spec))
+  await promtool(['check', 'rules', file])
+})
+
 it('runs three voters, an observer and every service in plaintext', async () => {
   const broker = {
     replicas: 4,
@@ -167,6 +277,7 @@ it('runs three voters, an observer and every service in plaintext', async () => 
   await using client = await connect(`${pods.pod('naru-3').ip}:9092`)
   await expectRoundTrip(client)
   for (const { name } of services) await startReady(pods, [`naru-${name}-0`])
+  expect((await pods.test()).match(/is ready/g)).toHaveLength(services.length)
   const upgrade = ['upgrade', 'naru', chart, '-n', 'plain', '--reuse-values']
   await kubernetes.helm([...upgrade, '--set', 'broker.replicas=5,zones.enabled=true'])
 })
@@ -282,13 +393,14 @@ it('stops the brokers and mounts a volume for recovery, as the guide describes',
   expect(await get('pods', 'metadata.name')).toBe('')
 })
 
-it('runs hosts of shards with TLS, users and zones, and a registry with HTTPS', async () => {
+it('runs hosts of shards with TLS, users, zones and node ports, and a registry with HTTPS', async () => {
   const registry = { enabled: true, replicas: 2, credentialsSecret: 'login', tlsSecret: 'https' }
   const values = {
     broker: { shards: 2 },
     tls: { secretName: 'tls' },
     auth: { usersSecret: 'users' },
     zones: { enabled: true },
+    external: { type: 'NodePort', firstNodePort: 31_000 },
     services: { registry },
   }
   const login = 'sasl.mechanism=SCRAM-SHA-512\nsasl.username=admin\nsasl.password=secret\n'
@@ -312,11 +424,34 @@ it('runs hosts of shards with TLS, users and zones, and a registry with HTTPS', 
   const mayStop = () => curl(`https://${ip}:9392/healthz/may-stop`)
   await expect.poll(mayStop, poll).toMatch(/ 200$/)
   const { ports } = pods.pod('naru-1').spec.containers[0]
-  expect(ports).toHaveLength(9)
+  expect(ports).toHaveLength(13)
   for (const { containerPort } of ports) {
     const socket = createConnection(containerPort, ip)
     await once(socket, 'connect')
     socket.destroy()
+  }
+
+  using _ = await forwardNodePorts(kubernetes, 'secure', pods)
+  for (const [protocol, offset] of [
+    ['kafka', 0],
+    ['grpc', 1],
+  ] as const) {
+    const addressOf = (pod: number, shard = 0) =>
+      `${nodeAddress(pod)}:${31_100 + 100 * pod + 2 * shard + offset}`
+    const security = { ssl: { ca: authority.cert }, sasl }
+    await using outside = await connect(addressOf(0), { ...security, protocol })
+    const advertised = async () =>
+      (await outside.admin.cluster.describe()).brokers
+        .map(({ host, port }) => `${host}:${port}`)
+        .sort()
+    await expect
+      .poll(advertised, poll)
+      .toEqual([0, 1, 2].flatMap((pod) => [addressOf(pod), addressOf(pod, 1)]).sort())
+    const records = outside.consume('orders', { from: 'earliest', untilEnd: true })
+    expect(await Array.fromAsync(records)).toHaveLength(3)
+    const configs = await outside.admin.configs.describe({ kind: 'broker', name: '0' })
+    const grpc = configs.find(({ name }) => name === 'naru.grpc.advertised.listeners')
+    expect(grpc?.value).toBe(`${nodeAddress(0)}:31101`)
   }
 
   const registries = ['naru-registry-0', 'naru-registry-1']
@@ -327,4 +462,8 @@ it('runs hosts of shards with TLS, users and zones, and a registry with HTTPS', 
     const body = JSON.stringify({ schema: '"string"' })
     await expect.poll(() => curl('-u', 'admin:secret', '--json', body, url), poll).toMatch(/ 200$/)
   }
+  expect(await pods.test()).toMatch(/Wrote and read 100 records\nhttps:.*:8081 is ready/)
+  expect((await client.admin.listTopics()).map(({ name }) => name).join()).not.toContain(
+    'helm-test',
+  )
 })

@@ -110,12 +110,7 @@ export class PodProcesses implements AsyncDisposable {
   /** Pod N runs on the node `node-N`. Replaces a running one, and resolves with its probe's URL. */
   async start(pod: Pod): Promise<string> {
     await this.stop(pod)
-    for (const container of pod.spec.initContainers ?? []) {
-      const { args, env } = await this.#prepare(pod, container)
-      const script = container.command?.[1]?.replace('/opt/naru', root) as string
-      const variables = Object.entries(env).map((pair) => pair.join('='))
-      await run('env', [...variables, process.execPath, script, ...args])
-    }
+    await this.initialize(pod)
     const [container] = pod.spec.containers
     const { args, env } = await this.#prepare(pod, container)
     const server = new ServerProcess(args, { program: [executable], env })
@@ -124,6 +119,23 @@ export class PodProcesses implements AsyncDisposable {
     const { scheme, port, path } = container.readinessProbe.httpGet
     const number = container.ports.find(({ name }) => name === port)?.containerPort
     return `${scheme.toLowerCase()}://${pod.ip}:${number}${path}`
+  }
+
+  /** Runs the init containers, and resolves with their output. */
+  async initialize(pod: Pod): Promise<string> {
+    let output = ''
+    for (const container of pod.spec.initContainers ?? []) output += await this.#run(pod, container)
+    return output
+  }
+
+  /** Runs the pod of `helm test`, and resolves with its output. */
+  async test(): Promise<string> {
+    const { helm, kubectl } = this.#kubernetes
+    const hooks = await helm(['get', 'hooks', 'naru', '-n', this.#namespace])
+    const file = join(this.#directory, 'test.yaml')
+    writeFileSync(file, hooks.split('\n---').find((hook) => hook.includes('hook: test')) ?? '')
+    const { spec } = JSON.parse(await kubectl(['create', '--dry-run=server', '-ojson', '-f', file]))
+    return this.#run({ name: 'naru-test', index: 0, ip: '', spec }, spec.containers[0])
   }
 
   async stop(pod: Pod): Promise<void> {
@@ -143,6 +155,13 @@ export class PodProcesses implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#processes.values().map((server) => server.terminate('SIGKILL')))
     rmSync(this.#directory, { recursive: true })
+  }
+
+  async #run(pod: Pod, container: Container): Promise<string> {
+    const { args, env } = await this.#prepare(pod, container)
+    const script = container.command?.[1]?.replace('/opt/naru', root) as string
+    const variables = Object.entries(env).map((pair) => pair.join('='))
+    return run('env', [...variables, process.execPath, script, ...args], { timeoutMs: 240_000 })
   }
 
   async #prepare(pod: Pod, container: Container): Promise<{ args: string[]; env: Strings }> {

@@ -20,6 +20,9 @@ broker:
   # Entries of server.properties, such as `num.partitions: 6`.
   config: {}
   env: []
+  # For the object store's credentials. `name` is an existing account, unless `create` is set.
+  # `zones` and `external` create one if there is no name.
+  serviceAccount: { create: false, name: '', annotations: {} }
   storage:
     size: 100Gi
     # Default: the cluster's default class.
@@ -91,6 +94,38 @@ auth:
   usersSecret: ''
   superUsers: ['User:admin']
 
+# Access from outside of Kubernetes, through a Service for each pod and one for bootstrapping.
+external:
+  # NodePort or LoadBalancer. Requires auth, unless allowInsecure is set.
+  type: ''
+  allowInsecure: false
+  # The advertised name, in which {id} is the ordinal of the pod: naru-{id}.example.com.
+  # Default: the address of the pod's node, or of its load balancer.
+  host: ''
+  # Of each Service. {id} is the ordinal, or `bootstrap`.
+  annotations: {}
+  # For NodePort: the bootstrap port. Pod N gets this + 100 * (N + 1), and gRPC the next port.
+  # Default: assigned by Kubernetes. Required with shards.
+  firstNodePort: 0
+  # For LoadBalancer: the CIDR blocks that may connect. Default: all.
+  sourceRanges: []
+  loadBalancerClass: ''
+
+# PodMonitors and a PrometheusRule, for the Prometheus Operator.
+monitoring:
+  enabled: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
+  # A Secret with the entries `username` and `password`. Required with auth.
+  credentialsSecret: ''
+  # Names from alerts.yml.
+  disabledAlerts: []
+
+test:
+  # A Secret whose entry `client.properties` has the SASL settings for `helm test`.
+  # Default: the first super user in auth.usersSecret.
+  credentialsSecret: ''
+
 networkPolicy:
   # Only brokers may connect to the ports that brokers use among themselves.
   enabled: true
@@ -111,6 +146,8 @@ serviceDefaults:
   credentialsSecret: ''
   # A Secret with a certificate for HTTPS, in the format of tls.secretName.
   tlsSecret: ''
+  # As broker.serviceAccount. The S3 and Iceberg connectors use that of `connect`.
+  serviceAccount: { create: false, name: '', annotations: {} }
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 1Gi }

@@ -29,6 +29,15 @@
   "naru.internal.listeners" "0.0.0.0:9292"
   "naru.grpc.listeners" "0.0.0.0:9192"
   "naru.http.listeners" "0.0.0.0:9392" }}
+{{- if (.Values.external).type }}
+{{- $entries := dict
+  "listeners" "EXTERNAL://0.0.0.0:9492"
+  "naru.grpc.listeners" "EXTERNAL://0.0.0.0:9592"
+  "listener.security.protocol.map" (print "EXTERNAL:" (include "naru.clientProtocol" .)) }}
+{{- range $key, $entry := $entries }}
+{{- $_ := set $config $key (print (get $config $key) "," $entry) }}
+{{- end }}
+{{- end }}
 {{- if gt (int $broker.shards) 1 }}
 {{- $config = merge $config (dict "naru.shards" (int $broker.shards) "naru.shard.port.stride" 2) }}
 {{- end }}
@@ -73,15 +82,27 @@
 {{- toJson $config }}
 {{- end }}
 
-{{/* The variables that give a pod its addresses and users. They refer to POD_NAME. */}}
-{{- define "naru.brokerEnv" -}}
-{{- $host := printf "$(POD_NAME).%s-brokers.%s" (include "naru.name" .) (include "naru.domain" .) -}}
+{{- define "naru.brokerHost" -}}
+$(POD_NAME).{{ include "naru.name" . }}-brokers.{{ include "naru.domain" . }}
+{{- end }}
+
+{{/* The addresses for clients inside the cluster. They refer to POD_NAME. */}}
+{{- define "naru.advertisedEnv" -}}
+{{- $host := include "naru.brokerHost" . -}}
 - name: KAFKA_ADVERTISED_LISTENERS
   value: CLIENT://{{ $host }}:9092,BROKER://{{ $host }}:9093
-- name: NARU_INTERNAL_ADVERTISED_LISTENERS
-  value: {{ $host }}:9292
 - name: NARU_GRPC_ADVERTISED_LISTENERS
   value: {{ $host }}:9192
+{{- end }}
+
+{{/* The variables that give a pod its addresses and users. They refer to POD_NAME. */}}
+{{- define "naru.brokerEnv" -}}
+- name: NARU_INTERNAL_ADVERTISED_LISTENERS
+  value: {{ include "naru.brokerHost" . }}:9292
+{{- /* Variables would override the addresses that the init container writes. */}}
+{{- if not (.Values.external).type }}
+{{ include "naru.advertisedEnv" . }}
+{{- end }}
 {{- with .Values.auth.usersSecret }}
 - name: NARU_BOOTSTRAP_USERS
   valueFrom: { secretKeyRef: { name: {{ . }}, key: users } }
@@ -96,7 +117,7 @@ The container ports of the named listeners on every shard, as a JSON array. Shar
 names. The stride is 2, because two listeners are adjacent. Takes (list ROOT NAME...).
 */}}
 {{- define "naru.shardPorts" -}}
-{{- $bases := dict "kafka" 9092 "forwarding" 9093 "grpc" 9192 "internal" 9292 }}
+{{- $bases := dict "kafka" 9092 "forwarding" 9093 "grpc" 9192 "internal" 9292 "ext-kafka" 9492 "ext-grpc" 9592 }}
 {{- $ports := list }}
 {{- range $shard := until (int (first .).Values.broker.shards | max 1 | int) }}
 {{- range $listener := rest $ }}

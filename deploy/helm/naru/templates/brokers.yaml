@@ -1,6 +1,10 @@
 {{- $name := include "naru.name" . }}
 {{- $broker := .Values.broker }}
 {{- $zones := .Values.zones }}
+{{- $external := .Values.external | default dict }}
+{{- /* Each init container adds to the properties of the previous volume. */}}
+{{- $zonedConfig := $zones.enabled | ternary "rack" "config" }}
+{{- $finalConfig := empty $external.type | ternary $zonedConfig "external" }}
 {{- $config := include "naru.brokerConfig" . }}
 {{- $selector := include "naru.selector" (list . "broker") | fromYaml | toJson }}
 apiVersion: v1
@@ -56,20 +60,28 @@ spec:
   template:
     metadata:
       labels: {{ $selector }}
-      annotations: {{ merge (dict "checksum/config" (sha256sum $config)) $broker.podAnnotations | toJson }}
+      {{- /* The brokers must also restart when the ports of their Services change. */}}
+      {{- $ports := empty $external.type | ternary "" (print $external.type (int $external.firstNodePort)) }}
+      annotations: {{ merge (dict "checksum/config" (print $config $ports | sha256sum)) $broker.podAnnotations | toJson }}
     spec:
       {{- include "naru.pod" (list . $broker) | nindent 6 }}
       {{- include "naru.gracePeriod" (list . $broker.terminationGracePeriodSeconds) | nindent 6 }}
       {{- include "naru.antiAffinity" (list $selector $broker) | nindent 6 }}
+      {{- with include "naru.brokerAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- if $zones.enabled }}
-      serviceAccountName: {{ $name }}
       topologySpreadConstraints:
         - topologyKey: {{ $zones.nodeLabel }}
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {{ $selector }}
+      {{- end }}
+      {{- if ne $finalConfig "config" }}
       initContainers:
+      {{- end }}
+      {{- if $zones.enabled }}
         - name: rack
           {{- include "naru.image" . | nindent 10 }}
           command: [node, /opt/naru/deploy/node-rack.js]
@@ -88,6 +100,36 @@ spec:
             - { name: config, mountPath: /etc/naru/config, readOnly: true }
             - { name: rack, mountPath: /etc/naru/rack }
       {{- end }}
+      {{- if $external.type }}
+        - name: external
+          {{- include "naru.image" . | nindent 10 }}
+          command: [node, /opt/naru/deploy/external-address.js]
+          args:
+            - /etc/naru/api
+            - /etc/naru/{{ $zonedConfig }}/server.properties
+            - /etc/naru/external/server.properties
+          env:
+            - name: NODE_NAME
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_INDEX
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+            - name: SERVICE_PATH
+              value: namespaces/{{ .Release.Namespace }}/services/{{ $name }}-external-$(POD_INDEX)
+            {{- with $external.host }}
+            - name: EXTERNAL_HOST
+              value: {{ replace "{id}" "$(POD_INDEX)" . | quote }}
+            {{- end }}
+            {{- include "naru.advertisedEnv" . | nindent 12 }}
+          resources: {{ toJson $broker.resources }}
+          volumeMounts:
+            - { name: api, mountPath: /etc/naru/api, readOnly: true }
+            - { name: {{ $zonedConfig }}, mountPath: /etc/naru/{{ $zonedConfig }}, readOnly: true }
+            - { name: external, mountPath: /etc/naru/external }
+      {{- end }}
       containers:
         - name: broker
           {{- include "naru.image" . | nindent 10 }}
@@ -101,7 +143,7 @@ spec:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
             {{- include "naru.brokerEnv" . | nindent 12 }}
           ports:
-            {{- range include "naru.shardPorts" (list . "kafka" "forwarding" "grpc" "internal") | fromJsonArray }}
+            {{- range include "naru.shardPorts" (concat (list . "kafka" "forwarding" "grpc" "internal") (empty $external.type | ternary list (list "ext-kafka" "ext-grpc"))) | fromJsonArray }}
             - { name: {{ .name }}, containerPort: {{ .containerPort }} }
             {{- end }}
             - { name: http, containerPort: 9392 }
@@ -112,7 +154,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
-            - { name: {{ $zones.enabled | ternary "rack" "config" }}, mountPath: /etc/naru/config, readOnly: true }
+            - { name: {{ $finalConfig }}, mountPath: /etc/naru/config, readOnly: true }
             {{- if .Values.tls.secretName }}
             - { name: tls, mountPath: /etc/naru/tls, readOnly: true }
             {{- end }}
@@ -124,7 +166,12 @@ spec:
         {{- end }}
         {{- if $zones.enabled }}
         - { name: rack, emptyDir: {} }
-        # Only the init container mounts the token.
+        {{- end }}
+        {{- if $external.type }}
+        - { name: external, emptyDir: {} }
+        {{- end }}
+        {{- if ne $finalConfig "config" }}
+        # Only the init containers mount the token.
         - name: api
           projected:
             sources:

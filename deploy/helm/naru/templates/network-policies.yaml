@@ -41,6 +41,10 @@ spec:
       from: {{ toJson $nodes }}
     - ports: {{ include "naru.policyPorts" (list . "kafka" "grpc") }}
       from: {{ toJson $clients }}
+    {{- if (.Values.external).type }}
+    # A node or a load balancer may replace the source address. See external.sourceRanges.
+    - ports: {{ include "naru.policyPorts" (list . "ext-kafka" "ext-grpc") }}
+    {{- end }}
     - ports: [{ port: http }]
       from: {{ toJson $scrapers }}
 {{- if $policy.clients }}

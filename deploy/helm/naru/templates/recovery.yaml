@@ -9,6 +9,9 @@ kind: Pod
 metadata: {{- include "naru.metadata" (list $ "recovery" (printf "%s-recovery-%v" $name $id)) | nindent 2 }}
 spec:
   {{- include "naru.pod" (list $ ($isController | ternary $.Values.controllers $.Values.broker)) | nindent 2 }}
+  {{- with and (not $isController) (include "naru.brokerAccount" $) }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
   affinity:
     podAffinity:
       # The volume stays attached to the node of a broker that keeps failing.

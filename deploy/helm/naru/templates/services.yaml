@@ -37,6 +37,7 @@
 {{- $hosts := list (print $name "." $.Release.Namespace) (print $name "." $domain) (get $config "allowed.hosts") }}
 {{- $_ := set $config "allowed.hosts" (compact $hosts | join ",") }}
 {{- $properties := include "naru.properties" $config | trim }}
+{{- include "naru.accountManifest" (list $ $component $service.serviceAccount $name) }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -88,6 +89,9 @@ spec:
       annotations: {{ merge (dict "checksum/config" (sha256sum $properties)) $service.podAnnotations | toJson }}
     spec:
       {{- include "naru.pod" (list $ $service) | nindent 6 }}
+      {{- with include "naru.account" (list $service.serviceAccount $name) }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       containers:
         - name: {{ $component }}
           {{- include "naru.image" $ | nindent 10 }}
