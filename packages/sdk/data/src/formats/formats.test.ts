@@ -67,6 +67,14 @@ describe('formats', { timeout: 60_000 }, () => {
 })
 
 describe('Avro', { timeout: 60_000 }, () => {
+  it('keeps the parameters of each field that has the same record type', async () => {
+    const point = { ...struct({ x: { type: 'int32' } }), name: 'Point' }
+    const initially = (value: string) => ({ ...point, parameters: { 'naru.initial.value': value } })
+    const schema = struct({ a: initially('unknown'), b: point, c: optional(initially('null')) })
+    const codec = await compileDataCodec(toFormatSchema('AVRO', schema))
+    expect((codec.schema as typeof schema).fields).toEqual(schema.fields)
+  })
+
   it("has the annotations of Confluent's converter", () => {
     const schema = struct({
       a: { type: 'int16', optional: true, default: 1 },

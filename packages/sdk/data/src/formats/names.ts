@@ -41,3 +41,6 @@ export const protobufNames = {
 
 /** The parameters of the option `lossless`. A time has its `logicalType` in any case. */
 export const losslessNames = { aliases: 'naru.aliases', logicalType: 'naru.logicalType' } as const
+
+/** On an Avro field, replaces the parameters of its record type, which is defined only once. */
+export const fieldParametersName = 'naru.parameters'

@@ -25,7 +25,7 @@ import {
 } from '../binding.ts'
 import { avroNames, losslessNames, simpleName } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
-import { attributesOf, bindScalar } from './scalars.ts'
+import { attributesOf, bindScalar, ownParametersOf } from './scalars.ts'
 
 export function bindAvro(root: AvroType, options: MappingOptions): Binding {
   return new AvroBinder(options).bind(root)
@@ -61,7 +61,7 @@ class AvroBinder {
   #fields(record: AvroRecord): Member[] {
     return [...record.fields.values()].map((field) => {
       const aliases = this.#options.lossless ? [...field.aliases].join() : ''
-      const bound = this.bind(field.type)
+      const bound = withOwnParameters(field, this.bind(field.type))
       const binding = aliases ? withParameter(bound, losslessNames.aliases, aliases) : bound
       return { ...annotated(binding, { default: defaultOf(field, binding) }), name: field.name }
     })
@@ -97,6 +97,16 @@ class AvroBinder {
       ({ branch }, value) => (isAmbiguous ? { [branch]: value } : value),
     )
     return annotated(binding, { name: avroNames.union })
+  }
+}
+
+function withOwnParameters(field: AvroField, binding: Binding): Binding {
+  const own = ownParametersOf(field)
+  if (own === undefined) return binding
+  const { parameters: _, ...schema } = binding.schema
+  return {
+    ...binding,
+    schema: Object.keys(own).length > 0 ? { ...schema, parameters: own } : schema,
   }
 }
 

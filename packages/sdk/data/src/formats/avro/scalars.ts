@@ -9,11 +9,11 @@ import { toUnscaledBytes } from '../../values/numbers.ts'
 import { timeCounts } from '../../values/time.ts'
 import { temporalNanosOf } from '../../values/time-units.ts'
 import { type Binding, bind, enumParameters } from '../binding.ts'
-import { avroNames } from '../names.ts'
+import { avroNames, fieldParametersName } from '../names.ts'
 
 type Annotated = Exclude<AvroType, AvroUnion>
 
-const property = ({ properties }: Annotated, name: string) =>
+const property = ({ properties }: Pick<Annotated, 'properties'>, name: string) =>
   parseJson(printJson(properties.get(name) ?? null))
 
 export const attributesOf = memoize((type: Annotated): SchemaAttributes => {
@@ -26,6 +26,15 @@ export const attributesOf = memoize((type: Annotated): SchemaAttributes => {
     parameters: property(type, 'connect.parameters'),
   })
 })
+
+/** Undefined if a field has the parameters of its type. */
+export function ownParametersOf(
+  field: Pick<Annotated, 'properties'>,
+): SchemaAttributes['parameters'] {
+  const parameters = property(field, fieldParametersName)
+  return attributesFrom({ name: undefined, version: undefined, doc: undefined, parameters })
+    .parameters
+}
 
 const physicalTypes: Partial<Record<AvroType['kind'], PrimitiveType>> = {
   boolean: 'boolean',

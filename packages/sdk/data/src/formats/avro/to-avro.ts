@@ -5,7 +5,13 @@ import { toUnscaledBytes } from '../../values/numbers.ts'
 import { timeCounts } from '../../values/time.ts'
 import { avroUnits, nanosPerUnit, temporalNanosOf } from '../../values/time-units.ts'
 import { enumSymbols, type Struct } from '../binding.ts'
-import { avroNames, checkIdentifier, losslessNames, splitName } from '../names.ts'
+import {
+  avroNames,
+  checkIdentifier,
+  fieldParametersName,
+  losslessNames,
+  splitName,
+} from '../names.ts'
 import type { MappingOptions } from '../options.ts'
 
 type AvroObject = { readonly type: unknown } & Record<string, unknown>
@@ -111,12 +117,21 @@ class AvroGenerator {
 
   #record(name: string, schema: DataSchema, fields: readonly Field[]): AvroObject | string {
     return this.#named('record', name, schema, () => ({
-      fields: fields.map((field) => ({
-        name: checkIdentifier(field.name),
-        type: this.type(field.schema),
-        default: defaultJson(field.schema) ?? (field.schema.optional ? null : undefined),
-      })),
+      fields: fields.map((field) => this.#field(field)),
     }))
+  }
+
+  /** Two fields of one record type can differ in their parameters, such as the initial value. */
+  #field({ name, schema }: Field): object {
+    const first = schema.type === 'struct' ? this.#defined.get(schema.name ?? '') : undefined
+    const shared = first ? { ...schema, parameters: first.parameters } : schema
+    const hasOwn = (this.#options.connectMetaData ?? true) && !schemasEqual(shared, schema)
+    return {
+      name: checkIdentifier(name),
+      type: this.type(shared),
+      default: defaultJson(schema) ?? (schema.optional ? null : undefined),
+      [fieldParametersName]: hasOwn ? (schema.parameters ?? {}) : undefined,
+    }
   }
 
   #named(type: string, fullName: string, schema: DataSchema, body: () => object) {
