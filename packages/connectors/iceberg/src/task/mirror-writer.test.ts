@@ -298,6 +298,14 @@ describe('table-wide changes', () => {
     await expectStop(harness, message)
   })
 
+  it('a source table without a key stops the task', async () => {
+    const harness = new MirrorHarness()
+    harness.emit({ ...first, key: [] }, 'c', { id: 1 })
+    const error = await harness.drain().catch((error) => error)
+    expect(error).not.toBeInstanceOf(DataError)
+    expect(error.message).toContain('Cannot find the key of public.t')
+  })
+
   it('a truncation of one of several source tables stops the task', async () => {
     const harness = await filled(1)
     harness.emit({ ...plain, version: { table: 'public.shard', cleared: 1, version: 1 } }, 'c', {
