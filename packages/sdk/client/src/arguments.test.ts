@@ -137,6 +137,7 @@ const classes: Record<string, Calls> = {
         { topic: 't', topicId: 'id', partitions: [{ partition: 0, start: 0n, before: 1n }] },
       ],
       availableEndOffsets: [[topicView]],
+      availableStartOffsets: [[topicView]],
       availableOffsets: [topicView],
       createPartitions: ['t', 2, validateOnly],
       createTopic: ['t', { partitions: 1, assignments: [{ partition: 0, replicas: [1] }] }],

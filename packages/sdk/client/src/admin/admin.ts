@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster.ts'
 import type { ClientPort } from '../dead-letters/client-port.ts'
 import { checkErrorCode } from '../errors.ts'
 import { availableOffsetBounds, type KnownOffsets, type OffsetBounds } from '../offsets.ts'
+import type { TopicPartition } from '../partition-views.ts'
 import { isTopicView, type TopicView } from '../topic-view.ts'
 import { checkArguments, checkOptions, checkValue, is } from '../validation.ts'
 import { AclAdmin } from './acl-admin.ts'
@@ -11,7 +12,7 @@ import { ClusterAdmin } from './cluster-admin.ts'
 import { ConfigAdmin } from './config-admin.ts'
 import { type CreateTopicOptions, createTopic, type TopicSize } from './create-topic.ts'
 import { deleteRecords, dryRunDeleteRecords } from './delete-records.ts'
-import { availableEndOffsets, type EndOffset } from './end-offsets.ts'
+import { availableOffsetsAt, type EndOffset } from './end-offsets.ts'
 import { GroupAdmin } from './group-admin.ts'
 import { LogDirectoryAdmin } from './log-directory-admin.ts'
 import { PartitionAdmin } from './partition-admin.ts'
@@ -282,7 +283,17 @@ export class Admin {
    */
   async availableEndOffsets(topics: readonly TopicView[]): Promise<EndOffset[]> {
     checkArguments('availableEndOffsets', arguments, { topics: is.arrayOf(isTopicView) })
-    return availableEndOffsets(this.#cluster, topics)
+    const offsets = await availableOffsetsAt(this.#cluster, topics, 'end')
+    return offsets.map(({ offset: end, ...partition }) => ({ ...partition, end }))
+  }
+
+  /** Like `availableEndOffsets`, for the log start offsets. */
+  async availableStartOffsets(
+    topics: readonly TopicView[],
+  ): Promise<(TopicPartition & { readonly start: bigint })[]> {
+    checkArguments('availableStartOffsets', arguments, { topics: is.arrayOf(isTopicView) })
+    const offsets = await availableOffsetsAt(this.#cluster, topics, 'start')
+    return offsets.map(({ offset: start, ...partition }) => ({ ...partition, start }))
   }
 
   #availableOffsets({ name, partitions }: TopicView, options = { requiresStart: false }) {

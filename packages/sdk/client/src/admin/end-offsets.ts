@@ -1,4 +1,4 @@
-/** The end offsets of many topics, with one ListOffsets request per leader. */
+/** The start or end offsets of many topics, with one ListOffsets request per leader. */
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
 import { NaruError } from '../errors.ts'
@@ -10,17 +10,19 @@ export interface EndOffset extends TopicPartition {
   readonly end: bigint
 }
 
-const latest = { currentLeaderEpoch: -1, timestamp: -1n }
+/** Sentinel timestamps of ListOffsets. */
+const timestamps = { end: -1n, start: -2n }
 
-export async function availableEndOffsets(
+export async function availableOffsetsAt(
   cluster: Cluster,
   topics: readonly TopicView[],
-): Promise<EndOffset[]> {
+  bound: keyof typeof timestamps,
+): Promise<(TopicPartition & { readonly offset: bigint })[]> {
   const online = topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partition, leader }) => (leader < 0 ? [] : { topic, partition, leader })),
   )
   const requests = [...Map.groupBy(online, ({ leader }) => leader)].map(([leader, partitions]) =>
-    endOffsetsOn(cluster, leader, partitions).catch((error: unknown) => {
+    offsetsOn(cluster, leader, partitions, timestamps[bound]).catch((error: unknown) => {
       if (!NaruError.is(error) || !error.isRetriable) throw error
       return []
     }),
@@ -28,24 +30,26 @@ export async function availableEndOffsets(
   return (await Promise.all(requests)).flat()
 }
 
-async function endOffsetsOn(
+async function offsetsOn(
   cluster: Cluster,
   leader: number,
   partitions: readonly TopicPartition[],
-): Promise<EndOffset[]> {
+  timestamp: bigint,
+) {
+  const position = { currentLeaderEpoch: -1, timestamp }
   const connection = await cluster.broker(leader)
   const { topics } = await connection.request(apis.listOffsets, {
     replicaId: -1,
     isolationLevel: 0,
     topics: byTopic(partitions).map(([name, entries]) => ({
       name,
-      partitions: entries.map(({ partition }) => ({ partitionIndex: partition, ...latest })),
+      partitions: entries.map(({ partition }) => ({ partitionIndex: partition, ...position })),
     })),
     timeoutMs: cluster.brokerTimeoutMs,
   })
   return topics.flatMap(({ name: topic, partitions: results }) =>
     results
       .filter(({ errorCode, offset }) => errorCode === 0 && offset >= 0n)
-      .map(({ partitionIndex: partition, offset: end }) => ({ topic, partition, end })),
+      .map(({ partitionIndex: partition, offset }) => ({ topic, partition, offset })),
   )
 }
