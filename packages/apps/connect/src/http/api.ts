@@ -47,6 +47,11 @@ export async function addApi(
       commit: 'unknown',
       kafka_cluster_id: clusterId,
     }))
+    app.get('/storage-topics', route('describe', "List the worker's own topics", {}), () => [
+      config['config.storage.topic'],
+      config['offset.storage.topic'],
+      config['status.storage.topic'],
+    ])
     app.get(
       '/health',
       { config: { access: 'public' }, schema: { summary: 'Check the worker (KIP-1017)' } },
