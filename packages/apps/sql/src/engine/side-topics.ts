@@ -1,8 +1,14 @@
+import type { PersistentQuery } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
 import { deadLetterTopicKey, deadLetterTopicOf } from '../topology/failure-policy.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 
 const lateTopicKey = 'naru.query.late.rows.topic'
+
+/** Empty if the query does not keep its late rows. */
+export function lateTopicOf(properties: PersistentQuery['properties']): string {
+  return String(properties[lateTopicKey] ?? '')
+}
 
 /** Validates where the query that `plan` starts writes its dead letters and its late rows. */
 export async function withSideTopics(
@@ -15,7 +21,7 @@ export async function withSideTopics(
   if (deadLetterTopic === '') {
     throw new SqlError('INVALID_PROPERTY', `The policy dead-letter requires ${deadLetterTopicKey}`)
   }
-  const lateTopic = String(query.properties[lateTopicKey] ?? '')
+  const lateTopic = lateTopicOf(query.properties)
   for (const [key, topic] of [
     [deadLetterTopicKey, deadLetterTopic],
     [lateTopicKey, lateTopic],

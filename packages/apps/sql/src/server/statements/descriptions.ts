@@ -2,9 +2,11 @@
 import { findQuery, type PersistentQuery } from '../../catalog/catalog.ts'
 import type { Column, Source } from '../../catalog/source.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
+import { lateTopicOf } from '../../engine/side-topics.ts'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
 import { explain } from '../../plan/explain.ts'
+import { deadLetterTopicOf } from '../../topology/failure-policy.ts'
 import type { Field, SqlType } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
 import type { Session } from '../session.ts'
@@ -38,7 +40,7 @@ function fieldOf({ name, type, role = 'value', header }: Field & Partial<Column>
 /** The state is that on this server. */
 export function summarizeQuery(
   { persistent, log }: Backend,
-  { id, statement, sink }: PersistentQuery,
+  { id, statement, sources, sink, properties }: PersistentQuery,
 ) {
   const { state = 'RUNNING', errors = [], tasks = [] } = persistent.runners.get(id) ?? {}
   return {
@@ -47,6 +49,10 @@ export function summarizeQuery(
     owner: log.ownership.ownerOf('queries', id),
     sinks: sink ? [sink.name] : [],
     sinkKafkaTopics: sink ? [sink.topic] : [],
+    sourceKafkaTopics: [...new Set(sources.map(({ topic }) => topic))],
+    deadLetterTopic: deadLetterTopicOf(properties),
+    lateRowsTopic: lateTopicOf(properties) || undefined,
+    consumerGroupId: log.applications.get(id),
     queryType: 'PERSISTENT',
     state,
     statusCount: { [state]: 1 },
