@@ -148,6 +148,11 @@ export interface TopicSummary {
   readonly rate: Rate
 }
 
+export interface ListedTopic extends TopicSummary {
+  /** The topic belongs to the brokers or to a service. */
+  readonly isInternal: boolean
+}
+
 export interface Partition {
   readonly partition: number
   /** The leader's node id, or -1 if there is none. */

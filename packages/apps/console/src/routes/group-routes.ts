@@ -2,6 +2,7 @@ import { NaruError } from '@naru/client'
 import { type Caller, Type } from '@naru/service-kit'
 import type { Group, GroupPage, OffsetChange, TopicConsumers } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
+import type { FlowSources } from '../flow/sources.ts'
 import { GroupReader } from '../groups/group-reader.ts'
 import { RecordTimes } from '../groups/record-times.ts'
 import {
@@ -16,6 +17,7 @@ export const groupParams = Type.Object({ group: Type.String({ minLength: 1 }) })
 const listing = Type.Object({
   filter: Type.Optional(Type.String()),
   type: Type.Optional(Type.Literal('share')),
+  internal: Type.Optional(Type.Boolean()),
   offset: Type.Optional(Type.Integer({ minimum: 0 })),
   limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 100 })),
 })
@@ -35,7 +37,7 @@ const commit = Type.Array(
 const topicsOf = (offsets: typeof commit.static) =>
   [...new Set(offsets.map(({ topic }) => topic))].join(', ')
 
-export function addGroupRoutes({ app, clock, memory }: ConsoleContext): void {
+export function addGroupRoutes({ app, clock, memory }: ConsoleContext, sources: FlowSources): void {
   const readers = new WeakMap<Caller, GroupReader>()
   const readerFor = (caller: Caller) => {
     const reader =
@@ -52,8 +54,10 @@ export function addGroupRoutes({ app, clock, memory }: ConsoleContext): void {
       const { filter = '', offset = 0, limit = 25 } = query
       const { groups: allGroups, queues } = caller.client.admin
       const all = await (query.type === 'share' ? queues : allGroups).list()
-      const matching = all.filter(({ groupId }) =>
-        groupId.toLowerCase().includes(filter.toLowerCase()),
+      const hidden = query.internal ? undefined : await sources.internalNames(caller)
+      const matching = all.filter(
+        (group) =>
+          group.groupId.toLowerCase().includes(filter.toLowerCase()) && !hidden?.hasGroup(group),
       )
       const groups = await readerFor(caller).summarize(matching.slice(offset, offset + limit))
       return { total: matching.length, groups }

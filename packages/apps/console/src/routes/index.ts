@@ -1,6 +1,8 @@
 import type { ConsoleContext } from '../context.ts'
+import { FlowSources } from '../flow/sources.ts'
 import type { Logins } from '../login/logins.ts'
 import { addClusterRoutes } from './cluster-routes.ts'
+import { addFlowRoutes } from './flow-routes.ts'
 import { addGroupRoutes } from './group-routes.ts'
 import { addPartitionRoutes } from './partition-routes.ts'
 import { addRecordRoutes } from './record-routes.ts'
@@ -11,13 +13,15 @@ import { addTimelineRoutes } from './timeline-routes.ts'
 import { addTopicRoutes } from './topic-routes.ts'
 
 export function addApi(context: ConsoleContext, logins: Logins): void {
+  const sources = new FlowSources(context)
   addSessionRoutes(context, logins)
   addClusterRoutes(context)
   addTimelineRoutes(context)
-  addTopicRoutes(context)
+  addTopicRoutes(context, sources)
   addPartitionRoutes(context)
   addRecordRoutes(context)
-  addGroupRoutes(context)
+  addGroupRoutes(context, sources)
+  addFlowRoutes(context, sources)
   addSecurityRoutes(context)
   addServiceRoutes(context)
 }

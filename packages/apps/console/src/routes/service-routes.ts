@@ -16,7 +16,7 @@ import type { ServiceName } from '../api-types.ts'
 import { type ConsoleContext, requires } from '../context.ts'
 import { serviceUnavailable } from '../http/errors.ts'
 
-const urlKeys = {
+export const urlKeys = {
   registry: 'schema.registry.url',
   connect: 'connect.url',
   mirror: 'mirror.url',

@@ -1,10 +1,11 @@
 import type { Client } from '@naru/client'
 import { type ClusterState, measured, sumOf } from '@naru/monitoring'
 import { HttpError, Type } from '@naru/service-kit'
-import type { Config, PartitionStorage, Topic, TopicSummary } from '../api-types.ts'
+import type { Config, ListedTopic, PartitionStorage, Topic } from '../api-types.ts'
 import type { Monitor } from '../cluster/monitor.ts'
 import { topicSummaries } from '../cluster/summaries.ts'
 import { type ConsoleContext, requires } from '../context.ts'
+import type { FlowSources } from '../flow/sources.ts'
 
 export const topicParams = Type.Object({ topic: Type.String({ minLength: 1, maxLength: 249 }) })
 
@@ -18,11 +19,15 @@ const newTopic = Type.Object({
 /** Null resets a config to its default. */
 const configChanges = Type.Record(Type.String(), Type.Union([Type.String(), Type.Null()]))
 
-export function addTopicRoutes({ app, monitors }: ConsoleContext): void {
+export function addTopicRoutes({ app, monitors }: ConsoleContext, sources: FlowSources): void {
   const schema = { params: topicParams }
-  app.get('/api/topics', { config: requires.user }, async ({ caller }): Promise<TopicSummary[]> => {
-    const { sample, snapshot } = await monitors.of(caller).observe()
-    return topicSummaries(sample, snapshot)
+  app.get('/api/topics', { config: requires.user }, async ({ caller }): Promise<ListedTopic[]> => {
+    const [{ sample, snapshot }, internal] = await Promise.all([
+      monitors.of(caller).observe(),
+      sources.internalNames(caller),
+    ])
+    const topics = topicSummaries(sample, snapshot)
+    return topics.map((topic) => ({ ...topic, isInternal: internal.hasTopic(topic.name) }))
   })
 
   app.post(

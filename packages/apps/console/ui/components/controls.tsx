@@ -103,6 +103,11 @@ export function ParamCheckbox({ label, name }: { label: string; name: string }) 
   )
 }
 
+/** Edits the parameter `internal`. */
+export function InternalToggle() {
+  return <ParamCheckbox label="Show internal topics and groups" name="internal" />
+}
+
 const typingDelayMs = 200
 
 /** Edits the parameter `q`. The key `/` focuses it. */

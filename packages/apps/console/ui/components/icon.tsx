@@ -10,6 +10,10 @@ const paths = {
   connectors: 'M9 2v5M15 2v5M6 7h12v5a6 6 0 0 1-12 0zM12 18v4',
   mirrors: 'M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4',
   sql: 'M3 4h18v16H3zM7 9l3 3-3 3M13 15h4',
+  flow: 'M2 9h6v6H2zM16 3h6v6h-6zM16 15h6v6h-6zM8 12h4M16 6h-4v12h4',
+  focus: 'M12 6a6 6 0 1 0 0 12 6 6 0 0 0 0-12M12 2v6M12 16v6M2 12h6M16 12h6',
+  fit: 'M4 9V4h5M15 4h5v5M20 15v5h-5M9 20H4v-5',
+  minus: 'M5 12h14',
   security: 'M12 2l8 3v7q0 7-8 10-8-3-8-10V5zM9 12l2 2 4-4',
   search: 'M11 4a7 7 0 1 0 0 14 7 7 0 0 0 0-14M16 16l5 5',
   light:

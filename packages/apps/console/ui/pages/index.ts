@@ -3,6 +3,7 @@ import type { IconName } from '../components/icon.tsx'
 import { Broker } from './brokers/broker.tsx'
 import { Brokers } from './brokers/brokers.tsx'
 import { Connectors } from './connectors/connectors.tsx'
+import { Flow } from './flow/flow.tsx'
 import { Group } from './groups/group.tsx'
 import { Groups } from './groups/groups.tsx'
 import { Mirrors } from './mirrors/mirrors.tsx'
@@ -36,6 +37,7 @@ export const pages: readonly PageEntry[] = [
   { id: 'groups', title: 'Consumer groups', section: 'Data', List: Groups, Item: Group },
   { id: 'queues', title: 'Queues', section: 'Data', List: Queues, Item: Queue },
   { id: 'schemas', title: 'Schemas', section: 'Data', List: Schemas, Item: Subject },
+  { id: 'flow', title: 'Flow', section: 'Pipelines', List: Flow },
   { id: 'sql', title: 'SQL', section: 'Pipelines', List: Sql },
   { id: 'connectors', title: 'Connectors', section: 'Pipelines', List: Connectors },
   { id: 'mirrors', title: 'Mirrors', section: 'Pipelines', List: Mirrors },

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { overallState } from '../../../src/connector-status.ts'
 import { Code } from '../../components/code.tsx'
 import { Button } from '../../components/controls.tsx'
 import { Dialog, FormButton } from '../../components/dialog.tsx'
@@ -7,8 +8,9 @@ import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { mutate } from '../../lib/query.ts'
 import { setParams } from '../../lib/router.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { EditConnector } from './connector-editor.tsx'
-import { type Connector, overallState, type Task } from './connector-state.ts'
+import type { Connector, Task } from './connector-state.ts'
 
 const taskColumns: Column<Task>[] = [
   { title: 'Task', cell: ({ id }) => id },
@@ -33,6 +35,7 @@ export function ConnectorDrawer({ connector }: { connector: Connector }) {
         <div class="cluster">
           <State value={overallState(status)} />
           <span class="spacer" />
+          <FlowLink kind="connector" name={status.name} />
           <Button
             label={isPaused ? 'Resume' : 'Pause'}
             icon={isPaused ? 'play' : 'pause'}

@@ -19,15 +19,6 @@ export interface Connector {
 
 export const unknownState = 'UNKNOWN'
 
-/** A worker reports a connector as running whatever the state of its tasks. */
-export function overallState({ connector, tasks }: Connector['status']): string {
-  const states = new Set(tasks.map(({ state }) => state))
-  if (states.has('FAILED')) return 'FAILED'
-  if (connector.state !== 'RUNNING') return connector.state
-  if (states.size > 1) return 'DEGRADED'
-  return [...states][0] ?? 'NO_TASKS'
-}
-
 /** The last known config, without the states that may no longer hold. */
 export function withUnknownState({ info, status }: Connector): Connector {
   const tasks = status.tasks.map(({ id }) => ({ id, state: unknownState, worker_id: null }))

@@ -1,3 +1,4 @@
+import { overallState } from '../../../src/connector-status.ts'
 import { Search } from '../../components/controls.tsx'
 import { Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
@@ -8,7 +9,7 @@ import { matches } from '../../lib/format.ts'
 import { useParam } from '../../lib/router.ts'
 import { ConnectorDrawer } from './connector-drawer.tsx'
 import { EditConnector } from './connector-editor.tsx'
-import { type Connector, overallState, unknownState, withUnknownState } from './connector-state.ts'
+import { type Connector, unknownState, withUnknownState } from './connector-state.ts'
 
 function Tasks({ tasks }: { tasks: Connector['status']['tasks'] }) {
   const count = (state: string) => tasks.filter((task) => task.state === state).length

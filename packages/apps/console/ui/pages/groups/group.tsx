@@ -7,6 +7,7 @@ import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { formatAge, formatCount } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { LagChart } from './lag-chart.tsx'
 import { protocolLabel } from './protocols.ts'
 import { ResetOffsets } from './reset-offsets.tsx'
@@ -19,6 +20,7 @@ export function Group({ name }: { name: string }) {
   }
   const actions = query.data && (
     <>
+      <FlowLink kind="group" name={name} />
       <FormButton
         button={{ label: 'Delete', variant: 'danger' }}
         title={`Delete ${name}`}

@@ -4,7 +4,7 @@ import type {
   GroupSummary,
 } from '../../../src/api-types.ts'
 import { Code } from '../../components/code.tsx'
-import { Search } from '../../components/controls.tsx'
+import { InternalToggle, Search } from '../../components/controls.tsx'
 import { Empty, Page } from '../../components/layout.tsx'
 import { Quantity, Share } from '../../components/quantity.tsx'
 import { Badge, Loaded, Notice, State } from '../../components/status.tsx'
@@ -56,8 +56,9 @@ export function columnsFor(groups: readonly GroupSummary[]): Column<GroupSummary
 
 export function Groups() {
   const filter = useParam('q')
+  const internal = String(useParam('internal') !== '')
   const query = useQuery<GroupPage>(
-    path`/groups?filter=${filter}&offset=${(usePage() - 1) * pageSize}&limit=${pageSize}`,
+    path`/groups?filter=${filter}&internal=${internal}&offset=${(usePage() - 1) * pageSize}&limit=${pageSize}`,
   )
   return (
     <Page
@@ -67,6 +68,7 @@ export function Groups() {
       <div class="card">
         <header>
           <Search label="Filter groups" />
+          <InternalToggle />
         </header>
         <Loaded query={query}>
           {({ groups, total }) => (

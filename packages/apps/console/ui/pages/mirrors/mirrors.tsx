@@ -5,6 +5,7 @@ import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { formatCount, formatList } from '../../lib/format.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { AddTopics, CreateMirror } from './mirror-forms.tsx'
 
 interface MirroredTopic {
@@ -89,6 +90,7 @@ function MirrorCard({
         {formatList(patterns)} from {source}
       </span>
       <Badge tone="info">{mode}</Badge>
+      <FlowLink kind="mirror" name={name} variant="small" />
       <AddTopics mirror={name} />
     </>
   )

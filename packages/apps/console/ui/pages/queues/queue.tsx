@@ -8,6 +8,7 @@ import { type Column, Table } from '../../components/table.tsx'
 import { path } from '../../lib/api.ts'
 import { formatAge, formatCount } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { Members } from '../groups/group.tsx'
 import { GroupState } from '../groups/groups.tsx'
 import { LagChart } from '../groups/lag-chart.tsx'
@@ -18,6 +19,7 @@ export function Queue({ name }: { name: string }) {
   const query = useQuery<Group>(path`/groups/${name}`, 1500)
   const actions = query.data?.protocol === 'share' && (
     <>
+      <FlowLink kind="group" name={name} />
       <PauseButton queue={query.data} />
       <ResetOffsets group={query.data} />
     </>

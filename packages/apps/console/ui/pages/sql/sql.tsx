@@ -5,6 +5,7 @@ import { Badge, Notice, State } from '../../components/status.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { plural } from '../../lib/format.ts'
 import { setParams, useParam } from '../../lib/router.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { Editor } from './editor.tsx'
 import { type Outcome, type Row, useStatement } from './use-statement.ts'
 
@@ -145,13 +146,16 @@ function CatalogLists({
       <Card title="Persistent queries">
         <div class="choices">
           {persistent.map(({ id, state, lateRecords = 0, error }) => (
-            <button key={id} type="button" onClick={() => onPick(`EXPLAIN ${id};`)}>
-              <span>
-                {id} {error && <small title={error}>{error}</small>}
-              </span>
-              {lateRecords > 0 && <Badge tone="warn">{plural(lateRecords, 'late row')}</Badge>}
-              <State value={state} />
-            </button>
+            <div key={id}>
+              <button type="button" onClick={() => onPick(`EXPLAIN ${id};`)}>
+                <span>
+                  {id} {error && <small title={error}>{error}</small>}
+                </span>
+                {lateRecords > 0 && <Badge tone="warn">{plural(lateRecords, 'late row')}</Badge>}
+                <State value={state} />
+              </button>
+              <FlowLink kind="query" name={id} variant="small quiet icon-only" />
+            </div>
           ))}
           {persistent.length === 0 && <p class="empty">CREATE … AS SELECT starts one.</p>}
         </div>

@@ -3,6 +3,7 @@ import { Page, Tabs } from '../../components/layout.tsx'
 import { Loaded } from '../../components/status.tsx'
 import { path } from '../../lib/api.ts'
 import { useQuery } from '../../lib/query.ts'
+import { FlowLink } from '../flow/flow-link.tsx'
 import { TopicConsumers } from '../groups/groups.tsx'
 import { Messages } from '../messages/messages.tsx'
 import { Produce } from '../messages/produce.tsx'
@@ -15,6 +16,7 @@ export function Topic({ name }: { name: string }) {
   const query = useQuery<TopicDetails>(path`/topics/${name}`)
   const actions = query.data && (
     <>
+      <FlowLink kind="topic" name={name} />
       <DeleteTopic name={name} />
       <Produce topic={name} />
     </>

@@ -1,6 +1,6 @@
-import type { TopicSummary } from '../../../src/api-types.ts'
+import type { ListedTopic } from '../../../src/api-types.ts'
 import { Code } from '../../components/code.tsx'
-import { Field, ParamCheckbox, Search } from '../../components/controls.tsx'
+import { Field, InternalToggle, Search } from '../../components/controls.tsx'
 import { type Fields, FormButton, parsePairs } from '../../components/dialog.tsx'
 import { Empty, Page } from '../../components/layout.tsx'
 import { measureColumn } from '../../components/quantity.tsx'
@@ -11,7 +11,7 @@ import { formatBytes, formatCount, matches } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
 import { useParam } from '../../lib/router.ts'
 
-const columns: Column<TopicSummary>[] = [
+const columns: Column<ListedTopic>[] = [
   {
     title: 'Name',
     variant: 'name',
@@ -47,8 +47,8 @@ const noTopics = (
 export function Topics() {
   const filter = useParam('q')
   const showsInternal = useParam('internal') !== ''
-  const isShown = ({ name }: TopicSummary) =>
-    matches(name, filter) && (showsInternal || !name.startsWith('_'))
+  const isShown = ({ name, isInternal }: ListedTopic) =>
+    matches(name, filter) && (showsInternal || !isInternal)
   return (
     <Page
       title="Topics"
@@ -58,9 +58,9 @@ export function Topics() {
       <div class="card">
         <header>
           <Search label="Filter topics" />
-          <ParamCheckbox label="Show internal topics" name="internal" />
+          <InternalToggle />
         </header>
-        <Loaded query={useQuery<TopicSummary[]>('/topics')}>
+        <Loaded query={useQuery<ListedTopic[]>('/topics')}>
           {(topics) => (
             <Table
               label="Topics"

@@ -1,0 +1,15 @@
+/** Shared with the UI. */
+
+interface Status {
+  readonly connector: { readonly state: string }
+  readonly tasks: readonly { readonly state: string }[]
+}
+
+/** A worker reports a connector as running whatever the state of its tasks. */
+export function overallState({ connector, tasks }: Status): string {
+  const states = new Set(tasks.map(({ state }) => state))
+  if (states.has('FAILED')) return 'FAILED'
+  if (connector.state !== 'RUNNING') return connector.state
+  if (states.size > 1) return 'DEGRADED'
+  return [...states][0] ?? 'NO_TASKS'
+}

@@ -1,0 +1,47 @@
+import type { GroupListing } from '@naru/client'
+import { isInternalTopic, schemasTopic } from '@naru/model'
+import type { ConnectFacts } from './facts.ts'
+
+/** The default names of the services' stores. */
+const reservedTopics = new Set([
+  schemasTopic,
+  '_idempotency_keys',
+  '_mirror-configs',
+  '_mirror-state',
+  'connect-configs',
+  'connect-offsets',
+  'connect-status',
+  'default_ksql_processing_log',
+])
+
+/** SQL and the console, Confluent's services, and the heartbeats of change capture. */
+const reservedPrefixes = ['_naru-', '_confluent-', '__debezium-heartbeat.']
+
+/** The groups in which Connect workers, mirror workers and registries coordinate. */
+const serviceProtocols = new Set(['connect', 'mirror', 'sr'])
+
+const hasReservedPrefix = (name: string) => reservedPrefixes.some((it) => name.startsWith(it))
+
+/**
+ * The topics and groups that the pages hide by default. A name counts only if it is reserved, or a
+ * service reports it: `_staging` and `connect-events` may well be a user's.
+ */
+export class InternalNames {
+  readonly #topics: ReadonlySet<string>
+  readonly #groups: ReadonlySet<string | undefined>
+
+  constructor(connect: ConnectFacts | undefined) {
+    this.#topics = new Set(connect?.storageTopics)
+    this.#groups = new Set(connect?.connectors.map(({ groupId }) => groupId))
+  }
+
+  hasTopic(name: string): boolean {
+    const isReserved = isInternalTopic(name) || reservedTopics.has(name) || hasReservedPrefix(name)
+    return isReserved || this.#topics.has(name)
+  }
+
+  hasGroup({ groupId, protocolType }: Pick<GroupListing, 'groupId' | 'protocolType'>): boolean {
+    const isReserved = serviceProtocols.has(protocolType) || hasReservedPrefix(groupId)
+    return isReserved || this.#groups.has(groupId)
+  }
+}

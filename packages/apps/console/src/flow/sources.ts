@@ -1,0 +1,102 @@
+import { sendRequest } from '@naru/platform/http'
+import { type Caller, HttpError, withCredentials } from '@naru/service-kit'
+import type { ServiceName } from '../api-types.ts'
+import type { ConsoleContext } from '../context.ts'
+import type { Absence, Flow, SourceName } from '../flow-types.ts'
+import { urlKeys } from '../routes/service-routes.ts'
+import type { Facts } from './facts.ts'
+import { readGroups } from './group-facts.ts'
+import { InternalNames } from './internal-names.ts'
+import { Latest } from './latest.ts'
+import {
+  readConnect,
+  readMirrors,
+  readQueries,
+  type ServiceCall,
+  withActiveTopics,
+} from './service-facts.ts'
+
+const timeoutMs = 10_000
+
+type Context = Pick<ConsoleContext, 'anonymousFetch' | 'clock' | 'config' | 'monitors'>
+
+/** Gathers the facts of the flow. Each caller has its own, read with its own credentials. */
+export class FlowSources {
+  readonly #context: Context
+  readonly #sources = new WeakMap<Caller, ReturnType<typeof sourcesOf>>()
+
+  constructor(context: Context) {
+    this.#context = context
+  }
+
+  async read(caller: Caller): Promise<Facts & Pick<Flow, 'absent' | 'unexaminedGroups'>> {
+    const sources = this.#of(caller)
+    const [{ snapshot }, connect, sql, mirror, groups] = await Promise.all([
+      this.#context.monitors.of(caller).observe(),
+      sources.connect?.get(),
+      sources.sql?.get(),
+      sources.mirror?.get(),
+      sources.groups.get(),
+    ])
+    const results = Object.entries({ connect, sql, mirror, groups })
+    return {
+      topics: snapshot.topics.map(({ topic, state, rate }) => {
+        return { name: topic, state, rate: rate.records }
+      }),
+      groups: present(groups)?.groups ?? [],
+      connect: present(connect),
+      queries: present(sql) ?? [],
+      mirrors: present(mirror) ?? [],
+      absent: results.flatMap(([source, reason]) =>
+        typeof reason === 'string' ? { source: source as SourceName, reason } : [],
+      ),
+      unexaminedGroups: present(groups)?.unexamined ?? 0,
+    }
+  }
+
+  /** While Connect does not tell the caller its names, they are not hidden. */
+  async internalNames(caller: Caller): Promise<InternalNames> {
+    return new InternalNames(present(await this.#of(caller).connectNames?.get()))
+  }
+
+  #of(caller: Caller) {
+    const sources = this.#sources.get(caller) ?? sourcesOf(this.#context, caller)
+    this.#sources.set(caller, sources)
+    return sources
+  }
+}
+
+function present<T extends object>(result: T | Absence | undefined): T | undefined {
+  return typeof result === 'string' ? undefined : result
+}
+
+/** A service that is not configured has no source. */
+function sourcesOf({ anonymousFetch, clock, config }: Context, caller: Caller) {
+  const send = withCredentials(anonymousFetch, async () => caller.headers)
+  const service = <T extends object>(
+    name: ServiceName,
+    read: (call: ServiceCall) => Promise<T>,
+  ) => {
+    const base = config[urlKeys[name]]
+    const call: ServiceCall = async (path, body) => {
+      const method = body ? 'POST' : 'GET'
+      const request = { method, body, redirect: 'manual', timeoutMs } as const
+      const response = await sendRequest(send, `${base}${path}`, request)
+      if (!response.ok) throw new HttpError(response.status, response.statusText)
+      return response.json()
+    }
+    return base === '' ? undefined : new Latest<T>(clock, () => read(call).catch(forbiddenIfDenied))
+  }
+  return {
+    connectNames: service('connect', readConnect),
+    connect: service('connect', async (call) => withActiveTopics(call, await readConnect(call))),
+    sql: service('sql', readQueries),
+    mirror: service('mirror', readMirrors),
+    groups: new Latest(clock, () => readGroups(caller.client)),
+  }
+}
+
+function forbiddenIfDenied(error: unknown): 'forbidden' {
+  if (error instanceof HttpError && [401, 403].includes(error.statusCode)) return 'forbidden'
+  throw error
+}
