@@ -7,6 +7,7 @@ import { checkErrorCode, NaruError } from '../errors.ts'
 import {
   classicGroupView,
   consumerGroupView,
+  type GroupListing,
   type GroupView,
   shareGroupView,
 } from './group-views.ts'
@@ -38,6 +39,17 @@ export function findGroup(cluster: Cluster, groupId: string): Promise<GroupView 
       (await describeClassicGroup(connection, groupId, coordinator)) ??
       (await describeShareGroup(connection, groupId, coordinator)),
   )
+}
+
+/** With one request. Resolves with undefined unless the group is of the listed type. */
+export function describeListed(
+  connection: Connection,
+  { groupId, type }: GroupListing,
+  coordinator: number,
+): Promise<GroupView | undefined> {
+  if (type === 'share') return describeShareGroup(connection, groupId, coordinator)
+  const describe = type === 'consumer' ? describeConsumerGroup : describeClassicGroup
+  return describe(connection, groupId, coordinator)
 }
 
 /** Returns undefined for a classic group, or if the broker does not support KIP-848. */

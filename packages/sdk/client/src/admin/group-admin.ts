@@ -1,6 +1,5 @@
 /** Administers consumer groups: their members and committed offsets. */
 
-import { max } from '@naru/base'
 import { isError, kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
@@ -15,13 +14,14 @@ import { availableOffsetBounds, type KnownOffsets, type Position } from '../offs
 import {
   byPartition,
   byTopic,
-  formatPartition,
   isPartitionList,
   type PartitionOutcome,
   type TopicPartition,
 } from '../partition-views.ts'
+import type { TopicView } from '../topic-view.ts'
 import { checkArguments, checkOptions, is } from '../validation.ts'
 import { type CoordinatorRequest, findGroup, withCoordinator } from './describe-group.ts'
+import { lagAt, lagOfEach, type PartitionLag, positionsOf } from './group-lag.ts'
 import type { GroupListing, GroupMemberView, GroupView } from './group-views.ts'
 import { listGroups } from './list-groups.ts'
 import {
@@ -33,7 +33,7 @@ import {
   requireEmpty,
   type TopicSelection,
 } from './offset-reset.ts'
-import { alterStartOffsets, fetchStartOffsets, shareLagOf } from './share-offsets.ts'
+import { alterStartOffsets, fetchStartOffsets } from './share-offsets.ts'
 
 const { GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP } = kafkaErrors
 
@@ -44,18 +44,7 @@ const isGroupView = is.shape({
   members: is.arrayOf(is.shape({ assigned: isPartitionList })),
 })
 
-/** The consumer lag of a group on one partition. */
-export interface PartitionLag extends TopicPartition {
-  /** Undefined if no offset is committed. For a share group, the start offset. */
-  readonly committed: bigint | undefined
-  /** End offset. Like `lag`, undefined if the partition is deleted or has no leader. */
-  readonly end: bigint | undefined
-  /**
-   * Counted from the log start offset if no offset is committed. For a share group, the number of
-   * unfinished offsets, or undefined if it has no start offset yet.
-   */
-  readonly lag: bigint | undefined
-}
+export type { PartitionLag }
 
 /**
  * Manages consumer groups and their committed offsets.
@@ -125,33 +114,28 @@ export class GroupAdmin {
     checkArguments('lagOf', arguments, { group: isGroupView })
     const { groupId, type, members } = group
     const call = this.#startCall()
-    const offsets: readonly (TopicPartition & { offset: bigint; lag?: bigint | undefined })[] =
+    const offsets =
       type === 'share'
         ? await fetchStartOffsets(call.#cluster, groupId)
         : await call.offsets(groupId, { requireStable: false })
-    const committed = new Map(offsets.map((entry) => [formatPartition(entry), entry]))
-    const assigned = members.flatMap((member) => member.assigned)
-    const all = new Map(
-      [...assigned, ...committed.values()].map((entry) => [formatPartition(entry), entry]),
-    )
     const lags = await Promise.all(
-      byTopic([...all.values()]).map(async ([topic, entries]) => {
+      byTopic(positionsOf(members, offsets)).map(async ([topic, entries]) => {
         const bounds = await call.#boundsOf(topic, entries)
-        return entries.map(({ partition }): PartitionLag => {
-          const { offset, lag } = committed.get(formatPartition({ topic, partition })) ?? {}
-          const { start, end } = bounds.get(partition) ?? {}
-          const base = { topic, partition, committed: offset }
-          // Without the start offset, the lag counts from the committed one.
-          const first = start ?? offset
-          if (first === undefined || end === undefined) return { ...base, end, lag: undefined }
-          if (type === 'share')
-            return { ...base, ...shareLagOf(offset, lag, { start: first, end }) }
-          const next = max(offset ?? first, first)
-          return { ...base, end, lag: next > end ? 0n : end - next }
-        })
+        return entries.map((entry) => lagAt(entry, type, bounds.get(entry.partition) ?? {}))
       }),
     )
     return lags.flat().sort(byPartition)
+  }
+
+  /**
+   * Like `lag` for each group, but the groups share their requests to the leaders.
+   * @internal
+   */
+  lagOfEach(
+    groups: readonly GroupListing[],
+    topics: ReadonlyMap<string, TopicView>,
+  ): Promise<(PartitionLag[] | NaruError)[]> {
+    return lagOfEach(this.#cluster.startCall(), groups, topics)
   }
 
   /**

@@ -3,6 +3,7 @@ import { max, min } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
 import type { Cluster } from '../cluster.ts'
+import type { Connection } from '../connection/connection.ts'
 import { checkErrorCode } from '../errors.ts'
 import type { OffsetBounds } from '../offsets.ts'
 import { byTopic, formatPartition, type TopicPartition } from '../partition-views.ts'
@@ -17,23 +18,25 @@ export function fetchStartOffsets(
   cluster: Cluster,
   groupId: string,
 ): Promise<(StartOffset & { readonly lag: bigint | undefined })[]> {
-  return withCoordinator(cluster, groupId, async (connection) => {
-    const request = { groups: [{ groupId, topics: null }] }
-    const [group] = (await connection.request(apis.describeShareGroupOffsets, request)).groups
-    const operation = `describe the offsets of share group ${groupId}`
-    const { address } = connection
-    checkErrorCode(group?.errorCode ?? -1, operation, { message: group?.errorMessage, address })
-    return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
-      partitions.flatMap(({ partitionIndex: partition, startOffset: offset, lag, ...result }) => {
-        const { errorCode, errorMessage: message } = result
-        // The state of a deleted topic is removed asynchronously.
-        if (errorCode === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code) return []
-        const subject = `${operation} in ${formatPartition({ topic, partition })}`
-        checkErrorCode(errorCode, subject, { message, address })
-        return offset < 0n ? [] : { topic, partition, offset, lag: lag < 0n ? undefined : lag }
-      }),
-    )
-  })
+  return withCoordinator(cluster, groupId, (connection) => startOffsetsOn(connection, groupId))
+}
+
+export async function startOffsetsOn(connection: Connection, groupId: string) {
+  const request = { groups: [{ groupId, topics: null }] }
+  const [group] = (await connection.request(apis.describeShareGroupOffsets, request)).groups
+  const operation = `describe the offsets of share group ${groupId}`
+  const { address } = connection
+  checkErrorCode(group?.errorCode ?? -1, operation, { message: group?.errorMessage, address })
+  return (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
+    partitions.flatMap(({ partitionIndex: partition, startOffset: offset, lag, ...result }) => {
+      const { errorCode, errorMessage: message } = result
+      // The state of a deleted topic is removed asynchronously.
+      if (errorCode === kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION.code) return []
+      const subject = `${operation} in ${formatPartition({ topic, partition })}`
+      checkErrorCode(errorCode, subject, { message, address })
+      return offset < 0n ? [] : { topic, partition, offset, lag: lag < 0n ? undefined : lag }
+    }),
+  )
 }
 
 /** The stored state of a group without members does not follow retention, so it is clamped. */
