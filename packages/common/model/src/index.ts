@@ -67,6 +67,7 @@ export { isServiceLink, keyOfVariable } from './environment.ts'
 export type { ErrorDetails, KafkaError, RecordError } from './errors.ts'
 export { kafkaErrorByCode, kafkaErrors } from './errors.ts'
 export { errorsPage } from './errors-page.ts'
+export { cleanRestartCause } from './event-causes.ts'
 export type { GroupBrokerKeyName, GroupConfigKey, GroupConfigName } from './group-config.ts'
 export {
   deadLetterTopicConfigs,

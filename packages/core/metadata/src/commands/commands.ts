@@ -1,6 +1,6 @@
 /** Serializable controller requests, which any broker can forward. */
 
-import type { Result } from '@naru/model'
+import { cleanRestartCause, type Result } from '@naru/model'
 import type { Type, ValueOf } from '@naru/protocol'
 import type { DecideContext } from '../controller-settings.ts'
 import type { Decision } from '../decision.ts'
@@ -51,8 +51,17 @@ function withChangeRecord(
 ): readonly MetadataRecord[] {
   // The `change` record does not exist at level 0.
   if (records.length === 0 || encodingLevel(image, records) === 0) return records
-  const cause = 'cause' in command ? command.cause : command.type
+  const cause = causeOf(image, command)
   return [{ type: 'change', timestampMs: BigInt(nowMs), cause }, ...records]
+}
+
+function causeOf({ brokers }: MetadataImage, command: Command): string {
+  if ('cause' in command) return command.cause
+  const isCleanRestart =
+    command.type === 'registerBroker' &&
+    brokers.get(command.nodeId)?.isFenced === false &&
+    command.directories.every(({ shutdownKind }) => shutdownKind === 'clean')
+  return isCleanRestart ? cleanRestartCause : command.type
 }
 
 /** The schemas of a command. Undefined for an unknown name. */

@@ -43,6 +43,14 @@ it('re-registering an unfenced broker emits brokerFenced first', () => {
   ])
 })
 
+it.each([
+  ['clean', 'clean restart'],
+  ['process-crash', 'registerBroker'],
+] as const)('a fencing by a restart after a %s exit has the cause %s', (shutdownKind, cause) => {
+  const [fencing] = eventsOf(() => cluster.startAfter(shutdownKind, 1))
+  expect(fencing).toMatchObject({ type: 'brokerFenced', cause })
+})
+
 it('topic creation and deletion events carry the topic name', () => {
   expect(eventsOf(() => cluster.topic([1]))).toMatchObject([
     { type: 'topicCreated', topic: 'orders', topicId: idOf(1) },

@@ -9,7 +9,7 @@ import {
   type PartitionImage,
   replicaImpairment,
 } from '@naru/metadata'
-import { describeElectionCause, impairments, type NodeId } from '@naru/model'
+import { cleanRestartCause, describeElectionCause, impairments, type NodeId } from '@naru/model'
 import type { LastChanges } from './partition-history.ts'
 import { explainReplica, type ReplicaExplanation } from './replica-explanation.ts'
 
@@ -169,6 +169,7 @@ const causes: Readonly<Record<string, string>> = {
   electLeaders: 'an election was triggered',
   reassignPartitions: 'a reassignment was requested',
   registerBroker: 'a broker restarted',
+  [cleanRestartCause]: 'a broker restarted after a clean shutdown',
   unfenceBroker: 'a broker was unfenced',
   controlledShutdown: 'a broker began a controlled shutdown',
   reportOfflineDirectories: 'a log directory failed',
