@@ -54,6 +54,11 @@ const table = {
     'The command was interrupted before it completed',
     'Records reported as written were acknowledged; rerun the command for the rest',
   ],
+  HEALTH_UNKNOWN: [
+    'NARU-CLI-007',
+    'No health check fails, but some could not be run',
+    'Grant the permission, or add the listener, that the message names',
+  ],
   PLAN_REJECTED: [
     'NARU-SCL-001',
     'The moves would not keep the replication factor, do not fit the disks, or include an offline partition',

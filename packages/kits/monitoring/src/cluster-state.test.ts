@@ -1,12 +1,15 @@
 import { type Client, NaruError } from '@naru/client'
-import { expect, it, vi } from 'vitest'
+import { kafkaErrors } from '@naru/model'
+import { expect, it } from 'vitest'
 import { fetchStorage } from './cluster-state.ts'
 
-it('the check of tiered storage fails if it is denied', async () => {
-  vi.spyOn(NaruError, 'is').mockReturnValueOnce(true)
-  const status = () => Promise.reject({ kafka: { name: 'CLUSTER_AUTHORIZATION_FAILED' } })
-  expect(await fetchStorage({ admin: { storage: { status } } } as unknown as Client)).toEqual({
-    reason: 'cannot check tiered storage without DESCRIBE on the cluster',
-    isFailure: true,
-  })
+const kafka = kafkaErrors.CLUSTER_AUTHORIZATION_FAILED
+
+it.each([
+  ['is unknown if it is denied', new NaruError('NARU_BROKER', 'Denied', { kafka }), false],
+  ['is unknown without a gRPC listener', new NaruError('NARU_UNSUPPORTED', 'No gRPC'), false],
+  ['fails without a response', new NaruError('NARU_TIMEOUT', 'No response'), true],
+])('the check of tiered storage %s', async (_, error, isFailure) => {
+  const client = { admin: { storage: { status: () => Promise.reject(error) } } }
+  expect(await fetchStorage(client as unknown as Client)).toMatchObject({ isFailure })
 })

@@ -51,6 +51,11 @@ function undefinedOnClientError(error: unknown): undefined {
   if (!NaruError.is(error)) throw error
 }
 
+function denied(subject: string, operations: string) {
+  const reason = `cannot check ${subject} without ${operations} on the cluster`
+  return { reason, isFailure: false, isDenied: true }
+}
+
 /** A store that could not be checked must not pass as healthy. */
 export async function fetchStorage({
   admin,
@@ -60,11 +65,10 @@ export async function fetchStorage({
   } catch (error) {
     if (!NaruError.is(error)) throw error
     if (error.kafka?.name === 'CLUSTER_AUTHORIZATION_FAILED')
-      return {
-        reason: 'cannot check tiered storage without DESCRIBE on the cluster',
-        isFailure: true,
-      }
-    return { reason: `the state of tiered storage is unknown: ${error.message}`, isFailure: true }
+      return denied('tiered storage', 'DESCRIBE and DESCRIBE_CONFIGS')
+    const reason = `the state of tiered storage is unknown: ${error.message}`
+    // Brokers need not have a gRPC listener.
+    return { reason, isFailure: error.code !== 'NARU_UNSUPPORTED' }
   }
 }
 
@@ -78,7 +82,7 @@ async function fetchQuorum({ admin }: Client): Promise<ClusterState['quorum']> {
       error.code === 'NARU_UNSUPPORTED' || error.kafka?.name === 'UNSUPPORTED_VERSION'
     if (isUnsupported) return { reason: 'DescribeQuorum is not supported', isFailure: false }
     if (error.kafka?.name === 'CLUSTER_AUTHORIZATION_FAILED')
-      return { reason: 'not authorized to describe the quorum', isFailure: false }
+      return denied('the quorum', 'DESCRIBE')
     if (error.code !== 'NARU_BROKER' && error.code !== 'NARU_TIMEOUT') throw error
     const isLeaderless = error.kafka?.name === 'REQUEST_TIMED_OUT'
     const reason = isLeaderless ? 'no leader' : `no response from the leader: ${error.message}`

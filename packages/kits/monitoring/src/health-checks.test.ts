@@ -1,6 +1,6 @@
 import type { QuorumReplica, QuorumView, TopicView } from '@naru/client'
 import { describe, expect, it } from 'vitest'
-import { type ClusterState, healthChecks, healthSummary, isHealthy } from './health-checks.ts'
+import { type ClusterState, healthChecks, healthSummary, overallStatus } from './health-checks.ts'
 
 const nowMs = 1_000_000
 
@@ -50,7 +50,7 @@ function failing(fields: Partial<ClusterState>): { [check: string]: string } {
   const checks = healthChecks({ ...healthy, ...fields }).filter(
     ({ status }) => status === 'failing',
   )
-  expect(isHealthy(checks)).toBe(checks.length === 0)
+  expect(overallStatus(checks)).toBe(checks.length === 0 ? 'ok' : 'failing')
   return Object.fromEntries(checks.map(({ check, detail }) => [check, detail]))
 }
 
@@ -103,7 +103,24 @@ describe('healthChecks()', () => {
       quorum: { reason: 'unsupported', isFailure: false },
     })
     expect(unknown[0]).toMatchObject({ check: 'quorum', status: 'unknown' })
-    expect(isHealthy(unknown)).toBe(true)
+  })
+
+  it('reports a check that a user may not run as neither failing nor healthy', () => {
+    const denied = { reason: 'denied', isFailure: false, isDenied: true }
+    const checks = healthChecks({ ...healthy, quorum: denied, storage: denied })
+    expect(overallStatus(checks)).toBe('unknown')
+    expect(healthSummary(checks)).toBe('Unknown (no fault found): denied; denied')
+
+    const topics = [topic('t', [{ leader: 1, isr: [1] }])]
+    expect(healthChecks({ ...healthy, quorum: denied, topics }).at(-1)).toMatchObject({
+      status: 'unknown',
+      detail: '1 of 1 partition under-replicated (t:0), or being reassigned',
+    })
+    const cluster = { ...healthy.cluster, brokers: [broker(1), broker(2, true)] }
+    expect(Object.keys(failing({ quorum: denied, topics, cluster }))).toEqual([
+      'brokers',
+      'under-replicated-partitions',
+    ])
   })
 
   it.each([
@@ -190,9 +207,10 @@ it('names a host instead of its brokers if all of them are down', () => {
 
 it('names a hold before its consequences, also if the state of the store is unknown', () => {
   const cluster = { ...healthy.cluster, isHeld: true } as const
-  const storage = { reason: 'no gRPC listener', isFailure: true }
+  const storage = { reason: 'no gRPC listener', isFailure: false }
   expect(healthChecks({ ...healthy, cluster, storage })[1]).toMatchObject({
     check: 'tiered-storage',
+    status: 'failing',
     detail: expect.stringMatching(/serves no records.*no gRPC listener/),
   })
 })

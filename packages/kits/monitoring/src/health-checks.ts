@@ -24,15 +24,22 @@ export interface HealthCheck {
   readonly detail: string
 }
 
+/** Why a part of the cluster's state is missing. */
+interface Unavailable {
+  readonly reason: string
+  /** False if the reason says nothing about the cluster's health. */
+  readonly isFailure: boolean
+  /** The user may not describe the cluster. */
+  readonly isDenied?: boolean
+}
+
 export interface ClusterState {
   readonly cluster: ClusterView
   readonly topics: readonly TopicView[]
   /** The quorum state, or the reason it is unavailable. */
-  readonly quorum: QuorumView | { readonly reason: string; readonly isFailure: boolean }
+  readonly quorum: QuorumView | Unavailable
   /** Likewise for tiered storage. Absent unless the cluster uses it. */
-  readonly storage?:
-    | Pick<StorageStatus, 'partitions' | 'problems'>
-    | { readonly reason: string; readonly isFailure: boolean }
+  readonly storage?: Pick<StorageStatus, 'partitions' | 'problems'> | Unavailable
   readonly nowMs: number
 }
 
@@ -56,7 +63,7 @@ function storageChecks({ cluster, storage }: ClusterState): HealthCheck[] {
   if (storage === undefined) return []
   if ('reason' in storage) {
     const detail = cluster.isHeld ? `${heldText}; ${storage.reason}` : storage.reason
-    return [{ check, status: storage.isFailure ? 'failing' : 'unknown', detail }]
+    return [{ check, status: storage.isFailure || cluster.isHeld ? 'failing' : 'unknown', detail }]
   }
   const { partitions, problems } = storage
   if (problems.length > 0) return [{ check, status: 'failing', detail: problems.join('; ') }]
@@ -78,15 +85,20 @@ function asLastKnown({ check, status, detail }: HealthCheck): HealthCheck {
   }
 }
 
-export function isHealthy(checks: readonly HealthCheck[]): boolean {
-  return checks.every(({ status }) => status !== 'failing')
+/** A cluster is known to be healthy only if every check has been evaluated. */
+export function overallStatus(checks: readonly HealthCheck[]): HealthCheck['status'] {
+  const has = (status: HealthCheck['status']) => checks.some((check) => check.status === status)
+  if (has('failing')) return 'failing'
+  return has('unknown') ? 'unknown' : 'ok'
 }
 
-/** One-line summary, such as `Healthy: …`. */
+const headlines = { ok: 'Healthy', failing: 'Unhealthy', unknown: 'Unknown (no fault found)' }
+
+/** One-line summary, such as `Healthy: …`, with the details of the checks that decide it. */
 export function healthSummary(checks: readonly HealthCheck[]): string {
-  const failing = checks.filter(({ status }) => status === 'failing')
-  const reported = failing.length === 0 ? checks : failing
-  return `${failing.length === 0 ? 'Healthy' : 'Unhealthy'}: ${reported.map(({ detail }) => detail).join('; ')}`
+  const overall = overallStatus(checks)
+  const details = checks.filter(({ status }) => status === overall).map(({ detail }) => detail)
+  return `${headlines[overall]}: ${details.join('; ')}`
 }
 
 function quorumCheck({ cluster, quorum, nowMs }: ClusterState): HealthCheck {
@@ -139,7 +151,7 @@ function offlineCheck({ topics }: ClusterState): HealthCheck {
   return partitionsCheck('offline-partitions', offline, { topics, label: 'offline' })
 }
 
-function underReplicatedCheck({ cluster, topics }: ClusterState): HealthCheck {
+function underReplicatedCheck({ cluster, quorum, topics }: ClusterState): HealthCheck {
   const underReplicated = partitionsOf(topics).filter(isUnderReplicated)
   const label = 'under-replicated'
   const check = partitionsCheck('under-replicated-partitions', underReplicated, { topics, label })
@@ -149,6 +161,15 @@ function underReplicatedCheck({ cluster, topics }: ClusterState): HealthCheck {
     .filter((id) =>
       underReplicated.some(({ replicas, isr }) => replicas.includes(id) && !isr.includes(id)),
     )
+  const isAlive = (id: number) =>
+    cluster.brokers.some(({ nodeId, isFenced }) => nodeId === id && !isFenced)
+  // Only the list of reassignments tells a replica that is being added from one that lags.
+  const mayBeMoving =
+    'reason' in quorum &&
+    quorum.isDenied === true &&
+    underReplicated.every(({ replicas }) => replicas.every(isAlive))
+  if (check.status === 'failing' && demoted.length === 0 && mayBeMoving)
+    return { ...check, status: 'unknown', detail: `${check.detail}, or being reassigned` }
   if (demoted.length === 0) return check
   const cause = `demoted broker${demoted.length === 1 ? '' : 's'} ${demoted.join(', ')}`
   return { ...check, detail: `${check.detail}, without ${cause}` }

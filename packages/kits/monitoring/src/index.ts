@@ -16,7 +16,7 @@ export {
   type HealthCheck,
   healthChecks,
   healthSummary,
-  isHealthy,
+  overallStatus,
 } from './health-checks.ts'
 export { atLeast, exactValue, type Measure, maxOf, measured, sumOf } from './measure.ts'
 export { groupOutages } from './outages.ts'

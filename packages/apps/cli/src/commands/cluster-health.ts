@@ -1,4 +1,4 @@
-import { exitCodes, Failure, type Format, printRows, styled, table, type View } from '@naru/cli-kit'
+import { exitCodes, Failure, type Format, printRows, table, type View } from '@naru/cli-kit'
 import { type ConnectionOptions, withClient } from '@naru/cli-kit/client'
 import { clientCommand, examples, Option, type OptionsOf } from '@naru/cli-kit/program'
 import {
@@ -6,8 +6,9 @@ import {
   type HealthCheck,
   healthChecks,
   healthSummary,
-  isHealthy,
+  overallStatus,
 } from '@naru/monitoring'
+import { styledByHealth } from '../cluster/health-style.ts'
 
 const pollIntervalMs = 250
 
@@ -37,10 +38,11 @@ command.action(async (options) => {
   const { format } = options
   const checks =
     options.until === undefined ? await checkHealth(options) : await waitUntilHealthy(options)
-  const healthy = isHealthy(checks)
+  const status = overallStatus(checks)
+  const healthy = status === 'unknown' ? null : status === 'ok'
   const text = () => formatText(checks, format)
   await printRows(view, checks, { format, text, document: { healthy } })
-  if (!healthy) process.exitCode = exitCodes.unhealthy
+  if (status === 'failing') process.exitCode = exitCodes.unhealthy
 })
 
 function checkHealth(options: ConnectionOptions): Promise<HealthCheck[]> {
@@ -55,10 +57,18 @@ async function waitUntilHealthy(options: HealthOptions): Promise<HealthCheck[]> 
   for (;;) {
     const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()))
     const result = await checkHealth({ ...options, timeout: remainingMs }).catch(asRetriableFailure)
-    if (!(result instanceof Failure) && isHealthy(result)) return result
+    if (!(result instanceof Failure) && overallStatus(result) !== 'failing')
+      return confirmed(result)
     if (deadline - performance.now() < pollIntervalMs) throw timeoutFailure(result, options)
     await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
   }
+}
+
+/** A script that waits for health goes on to stop a broker, so an unknown check must not pass. */
+function confirmed(checks: HealthCheck[]): HealthCheck[] {
+  if (overallStatus(checks) === 'ok') return checks
+  const message = `Cannot confirm that the cluster is healthy. ${healthSummary(checks)}`
+  throw new Failure('HEALTH_UNKNOWN', message)
 }
 
 function asRetriableFailure(error: unknown): Failure {
@@ -78,6 +88,5 @@ function timeoutFailure(
 }
 
 function formatText(checks: readonly HealthCheck[], format: Format): string {
-  const summary = healthSummary(checks)
-  return `${styled(isHealthy(checks) ? 'green' : 'yellow', summary)}\n\n${table(view, checks, format)}`
+  return `${styledByHealth(checks, healthSummary(checks))}\n\n${table(view, checks, format)}`
 }

@@ -1,6 +1,6 @@
 /** Renders `naru top` for the screen and as JSON. */
 
-import { jsonItem, styled, table, type View } from '@naru/cli-kit'
+import { jsonItem, table, type View } from '@naru/cli-kit'
 import {
   type BrokerStats,
   type ClusterSample,
@@ -8,10 +8,10 @@ import {
   exactValue,
   healthChecks,
   healthSummary,
-  isHealthy,
   type Measure,
   type TopicStats,
 } from '@naru/monitoring'
+import { styledByHealth } from '../cluster/health-style.ts'
 
 /** A sum with an unknown part is left empty. */
 function cellOf(measure: Measure): number | undefined {
@@ -82,8 +82,7 @@ export function renderSnapshot(
   { rows, columns, events }: Viewport,
 ): string[] {
   const checks = healthChecks(sample)
-  const color = isHealthy(checks) ? 'green' : 'yellow'
-  const health = wrap(healthSummary(checks), columns).map((line) => styled(color, line))
+  const health = wrap(healthSummary(checks), columns).map((line) => styledByHealth(checks, line))
   const head = [...health, '', ...linesOf(table(brokerView, brokers, 'table')), '']
   const remainingRows = Math.max(0, rows - head.length - 1)
   const eventRows = Math.min(

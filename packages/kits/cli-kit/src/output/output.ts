@@ -49,8 +49,8 @@ export function parts<Row, Part>(
 export interface Document {
   /** For mutating commands: false on a dry run, and if every name was skipped or failed. */
   readonly applied?: boolean
-  /** For health checks: the overall result. */
-  readonly healthy?: boolean
+  /** For health checks: the overall result. Null if no check fails, but some are unknown. */
+  readonly healthy?: boolean | null
   /** The reasons of an unhealthy result, if the items do not show them all. */
   readonly problems?: readonly string[]
   /** The names for which `--if-exists` or `--if-not-exists` left nothing to do. */
