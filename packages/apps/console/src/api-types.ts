@@ -112,8 +112,11 @@ export interface BrokerStorage {
 
 export interface Cluster {
   readonly clusterId: string
-  /** `critical`: partitions are offline, or the quorum has no leader. */
-  readonly health: 'healthy' | 'degraded' | 'critical'
+  /**
+   * `critical`: partitions are offline, or the quorum has no leader. `unknown`: no check fails, but
+   * some could not be run.
+   */
+  readonly health: 'healthy' | 'unknown' | 'degraded' | 'critical'
   readonly summary: string
   /** The brokers have not responded in time, so this is the last known state. */
   readonly isStale: boolean
@@ -361,7 +364,15 @@ export interface OffsetChange {
   readonly after: string
 }
 
-export type BrokerPhase = 'active' | 'demoted' | 'stopping' | 'down' | 'starting'
+/** `stopped` follows a planned stop, and `down` a failure. `unknown` precedes the first event. */
+export type BrokerPhase =
+  | 'unknown'
+  | 'starting'
+  | 'active'
+  | 'demoted'
+  | 'stopping'
+  | 'stopped'
+  | 'down'
 
 /** Each list is in time order, and an entry lasts until the next. The first starts at 0. */
 export interface BrokerTrack {
@@ -386,7 +397,10 @@ export interface Failover {
   /** The metadata log index of the fencing. */
   readonly id: string
   readonly nodeId: number
-  /** `failure`: the moment of the failure is unknown, so times count from its detection. */
+  /**
+   * `shutdown`: a planned stop, in which nothing has failed. `failure`: the moment of the failure
+   * is unknown, so times count from its detection.
+   */
   readonly kind: 'exit' | 'shutdown' | 'failure'
   readonly startMs: number
   readonly durationMs: number
@@ -404,6 +418,8 @@ export interface TimelineEvent {
   readonly subject: string
   readonly text: string
   readonly cause: string
+  /** The event is part of a planned stop. */
+  readonly isPlanned: boolean
 }
 
 export interface Timeline {

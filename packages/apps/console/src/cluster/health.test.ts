@@ -2,8 +2,10 @@ import type { ClusterState } from '@naru/monitoring'
 import { expect, it } from 'vitest'
 import { healthOf } from './health.ts'
 
+const leading = { leader: 1, voters: [], observers: [], impairedVoters: [] }
+
 /** Each list is the replicas of a partition on a cluster of three brokers. 4 is being added. */
-function health(down: number[], assignments: number[][], isQuorumLost = false) {
+function health(down: number[], assignments: number[][], quorum: object = leading) {
   const brokers = [1, 2, 3].map((nodeId) => {
     const isFenced = down.includes(nodeId)
     return { nodeId, isFenced, state: isFenced ? 'fenced' : 'alive' } as const
@@ -13,7 +15,6 @@ function health(down: number[], assignments: number[][], isQuorumLost = false) {
     const isr = replicas.filter((nodeId) => ![...down, ...adding].includes(nodeId))
     return { partition, replicas, isr, adding, leader: isr[0] ?? -1 }
   })
-  const quorum = { reason: 'no response', isFailure: isQuorumLost }
   const state = { cluster: { brokers }, topics: [{ name: 'orders', partitions }], quorum, nowMs: 0 }
   return Object.values(healthOf(state as unknown as ClusterState, brokers)).join(': ')
 }
@@ -32,7 +33,17 @@ it('summarizes the health in one sentence', () => {
   expect(health([2, 3], [[1], [2, 3]])).toBe(
     'critical: Brokers 2 and 3 are down; 1 of 2 partitions is offline.',
   )
-  expect(health([], [[1]], true)).toMatch('critical: The quorum is unavailable (no response)')
+  expect(health([], [[1]], { reason: 'no response', isFailure: true })).toMatch(
+    'critical: The quorum is unavailable (no response)',
+  )
+})
+
+it('is unknown if a check is denied, unless another one fails', () => {
+  const denied = { reason: 'cannot check the quorum', isFailure: false, isDenied: true }
+  expect(health([], [[1]], denied)).toBe(
+    'unknown: No fault found: 3 brokers alive, 1 partition online. Cannot check the quorum.',
+  )
+  expect(health([2], [[1]], denied)).toBe('degraded: Broker 2 is down.')
 })
 
 it('does not count a replica that a reassignment is adding', () => {

@@ -19,10 +19,15 @@ export function healthOf(
   }
   const partitions = topics.flatMap((topic) => topic.partitions)
   const total = pluralize(partitions.length, 'partition')
-  const failing = healthChecks(state).filter(({ status }) => status === 'failing')
+  const checks = healthChecks(state)
+  const failing = checks.filter(({ status }) => status === 'failing')
   if (failing.length === 0) {
-    const summary = `${pluralize(brokers.length, 'broker')} alive, ${total}, every replica in sync.`
-    return { health: 'healthy', summary }
+    const alive = `${pluralize(brokers.length, 'broker')} alive`
+    const unknown = checks.filter(({ status }) => status === 'unknown').map(({ detail }) => detail)
+    if (unknown.length === 0)
+      return { health: 'healthy', summary: `${alive}, ${total}, every replica in sync.` }
+    const summary = `No fault found: ${alive}, ${total} online. ${capitalize(unknown.join('; '))}.`
+    return { health: 'unknown', summary }
   }
   const down = brokers.filter((broker) => !isRunning(broker)).map(({ nodeId }) => nodeId)
   const { hostIds, nodeIds } = groupOutages(state.cluster.brokers, down)

@@ -3,7 +3,8 @@
  * known time of the failure, ties it to the fencing. Being recent is no evidence.
  */
 import { pluralize } from '@naru/base'
-import { formatPartition } from '@naru/client'
+import { type ClusterEvent, formatPartition } from '@naru/client'
+import { cleanRestartCause } from '@naru/model'
 import { findEvent } from '@naru/monitoring'
 import type { BrokerTrack, Failover, FailoverStep } from '../api-types.ts'
 import type { BrokerExit } from '../context.ts'
@@ -16,19 +17,20 @@ const maxFailovers = 50
 /** The launcher may notice an exit after the controller has. */
 const maxExitDelayMs = 1000
 /** The causes of a fencing which show that the process had already exited. */
-const exitCauses = ['connection lost', 'stopped', 'registerBroker']
+const exitCauses = ['connection lost', 'registerBroker']
 
-/** Derives the failovers from the events, newest first. */
+/** Derives the failovers and planned stops from the events, newest first. */
 export function failoversOf(
   events: readonly TimedEvent[],
   exits: readonly BrokerExit[],
   tracks: readonly BrokerTrack[],
+  planned: ReadonlySet<ClusterEvent>,
 ): Failover[] {
   const fencings = events.filter((event): event is Fencing => event.type === 'brokerFenced')
   return fencings
     .slice(-maxFailovers)
     .flatMap((fencing) => {
-      const failover = failoverOf(fencing, events, exits)
+      const failover = failoverOf(fencing, events, exits, planned.has(fencing))
       return failover.kind === 'shutdown' && isClusterShutdown(fencing, tracks) ? [] : failover
     })
     .reverse()
@@ -43,13 +45,14 @@ function isClusterShutdown({ cause, timestampMs }: Fencing, tracks: readonly Bro
     const phase = phases.findLast(({ atMs }) => atMs <= timestampMs)?.phase
     return phase === 'active' || phase === 'demoted'
   }
-  return cause === 'registerBroker' || !tracks.some(isActive)
+  return cause === 'registerBroker' || cause === cleanRestartCause || !tracks.some(isActive)
 }
 
 function failoverOf(
   fencing: Fencing,
   events: readonly TimedEvent[],
   exits: readonly BrokerExit[],
+  isPlanned: boolean,
 ): Failover {
   const { nodeId, index, cause } = fencing
   const before = events.filter((event) => event.index <= index)
@@ -63,7 +66,9 @@ function failoverOf(
     return isCaused && isHandover && event.leaderId !== nodeId ? [event] : []
   })
   const moved = elections.filter(({ leaderId }) => leaderId !== undefined)
-  const { kind, atMs } = originOf(fencing, before, session, exits)
+  const { kind, atMs } = isPlanned
+    ? requestOf(fencing, session)
+    : originOf(fencing, before, session, exits)
   const startMs = Math.min(atMs, elections[0]?.timestampMs ?? atMs, fencing.timestampMs)
   const successor = kind === 'failure' ? undefined : successorOf(nodeId, before, startMs)
   const since = (timeMs: number | undefined) => timeMs && timeMs - startMs
@@ -129,6 +134,12 @@ function isBoundary(event: TimedEvent, nodeId: number): boolean {
   return isChange && event.nodeId === nodeId
 }
 
+/** The start of a planned stop. A broker that has found no controller reports only its end. */
+function requestOf({ nodeId, timestampMs }: Fencing, session: readonly TimedEvent[]) {
+  const shutdown = findEvent('brokerShuttingDown', session, (event) => event.nodeId === nodeId)
+  return { kind: 'shutdown', atMs: shutdown?.timestampMs ?? timestampMs } as const
+}
+
 /** The earliest evidence of the failure in `session`, the events since the broker was unfenced. */
 function originOf(
   { nodeId, cause, timestampMs: fencedMs }: Fencing,
@@ -136,8 +147,6 @@ function originOf(
   session: readonly TimedEvent[],
   exits: readonly BrokerExit[],
 ): { kind: Failover['kind']; atMs: number } {
-  const shutdown = findEvent('brokerShuttingDown', session, (event) => event.nodeId === nodeId)
-  if (shutdown?.timestampMs !== undefined) return { kind: 'shutdown', atMs: shutdown.timestampMs }
   const upMs = before.at(-session.length - 1)?.timestampMs ?? 0
   const latestMs = fencedMs + (exitCauses.includes(cause) ? maxExitDelayMs : 0)
   const exit = exits.findLast(

@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '@naru/client'
+import { cleanRestartCause } from '@naru/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { buildTimeline } from './timeline.ts'
@@ -71,7 +72,7 @@ it('does not attribute an earlier exit to a later fencing', () => {
   ])
 })
 
-it('reports the shutdown of one broker as a failover, but not that of the cluster', () => {
+it('breaks down the planned stop of one broker, but not that of the cluster', () => {
   const first = event(1000, 'brokerShuttingDown', { nodeId: 2 })
   const second = event(1010, 'brokerShuttingDown', { nodeId: 1 })
   const stopped = event(1200, 'brokerFenced', { nodeId: 2, cause: 'stopped' })
@@ -81,6 +82,35 @@ it('reports the shutdown of one broker as a failover, but not that of the cluste
   expect(failoversOf(first, stopped)).toMatchObject([{ kind: 'shutdown', durationMs: 200 }])
   expect(failoversOf(first, second, stopped, restarted(1))).toEqual([])
   expect(failoversOf(first, restarted(2))).toEqual([])
+})
+
+const shuttingDown = event(900, 'brokerShuttingDown', { nodeId: 1 })
+const fenced = (cause: string) => event(1100, 'brokerFenced', { nodeId: 1, cause })
+
+it.each([
+  ['a controlled shutdown', [shuttingDown, fenced('stopped')]],
+  ['a shutdown whose last message is lost', [shuttingDown, fenced('session timeout')]],
+  ['a shutdown that has found no controller', [fenced('stopped')]],
+  ['a clean stop of the whole cluster', [fenced(cleanRestartCause)]],
+])('draws no failure for %s', (_, stop) => {
+  const { tracks, failovers, events } = buildTimeline(state, [...stop, ...recovery], exits)
+  const phases = tracks[0]!.phases.map(({ phase }) => phase)
+  expect(phases.filter((phase) => phase !== 'stopping').join()).toBe(
+    'active,stopped,starting,active',
+  )
+  expect(failovers.filter(({ kind }) => kind !== 'shutdown')).toEqual([])
+  expect(events.find(({ type }) => type === 'brokerFenced')?.isPlanned).toBe(true)
+})
+
+it('draws a kill as a failover, also after a planned stop or with an immediate restart', () => {
+  const killed = event(9000, 'brokerFenced', { nodeId: 1, cause: 'registerBroker' })
+  const timeline = buildTimeline(state, [shuttingDown, fenced('stopped'), ...recovery, killed], [])
+  expect(timeline.failovers.map(({ kind }) => kind)).toEqual(['failure', 'shutdown'])
+  expect(timeline.tracks[0]?.phases.at(-1)?.phase).toBe('down')
+})
+
+it('does not draw a broker as down before its first start', () => {
+  expect(buildTimeline(state, recovery, []).tracks[0]?.phases[0]?.phase).toBe('unknown')
 })
 
 it('reconstructs the phases, leaders and in-sync replicas of a broker', () => {

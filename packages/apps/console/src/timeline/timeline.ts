@@ -6,6 +6,7 @@ import type { Timeline, TimelineFrame } from '../api-types.ts'
 import type { Monitor } from '../cluster/monitor.ts'
 import type { BrokerExit, Supervisor } from '../context.ts'
 import { failoversOf } from './failovers.ts'
+import { plannedEvents } from './planned-stops.ts'
 import { countsOf, phasesOf, type TimedEvent } from './tracks.ts'
 
 const historyMs = 24 * 3_600_000
@@ -19,6 +20,7 @@ export function buildTimeline(
   exits: readonly BrokerExit[],
 ): Omit<Timeline, 'nowMs' | 'running'> {
   const timed = events.filter((event): event is TimedEvent => event.timestampMs !== undefined)
+  const planned = plannedEvents(events)
   const counts = countsOf(
     cluster.brokers.map(({ nodeId }) => nodeId),
     topics,
@@ -29,13 +31,13 @@ export function buildTimeline(
   )
   const tracks = cluster.brokers.map((broker) => ({
     nodeId: broker.nodeId,
-    phases: phasesOf(broker, timed, exits),
+    phases: phasesOf(broker, timed, exits, planned),
     counts: counts.get(broker.nodeId) ?? [],
   }))
   return {
     tracks,
     controllers: controllers.length > 0 ? controllers : [{ atMs: 0, nodeId: cluster.controller }],
-    failovers: failoversOf(timed, exits, tracks),
+    failovers: failoversOf(timed, exits, tracks, planned),
     events: events
       .slice(-maxListedEvents)
       .reverse()
@@ -45,6 +47,7 @@ export function buildTimeline(
         subject: eventSubject(event),
         text: eventText(event),
         cause: eventCause(event),
+        isPlanned: planned.has(event),
       })),
   }
 }

@@ -23,8 +23,9 @@ export function phasesOf(
   broker: BrokerView,
   events: readonly TimedEvent[],
   exits: readonly BrokerExit[],
+  planned: ReadonlySet<ClusterEvent>,
 ): BrokerTrack['phases'] {
-  const lifecycle = lifecycleOf(broker, events, exits)
+  const lifecycle = lifecycleOf(broker, events, exits, planned)
   const demotions = demotionHistory(broker, events)
   const times = new Set([...lifecycle, ...demotions].map(({ atMs }) => atMs))
   const phases = [...times]
@@ -60,18 +61,31 @@ function lifecycleOf(
   { nodeId, isFenced }: BrokerView,
   events: readonly TimedEvent[],
   exits: readonly BrokerExit[],
+  planned: ReadonlySet<ClusterEvent>,
 ): BrokerTrack['phases'] {
   const changes = events.flatMap((event) => {
     const phase = 'nodeId' in event && event.nodeId === nodeId && phaseAfter[event.type]
-    return phase ? [{ atMs: event.timestampMs, phase }] : []
+    if (!phase) return []
+    const isStop = phase === 'down' && planned.has(event)
+    return [{ atMs: event.timestampMs, phase: isStop ? ('stopped' as const) : phase }]
   })
   // Without a quorum, no event reports a dead broker.
-  for (const exit of exits)
-    if (exit.nodeId === nodeId) changes.push({ atMs: exit.atMs, phase: 'down' })
-  changes.sort((a, b) => a.atMs - b.atMs)
-  const first = changes[0]?.phase
-  const wasActive = first === undefined ? !isFenced : first === 'down' || first === 'stopping'
-  return [{ atMs: 0, phase: wasActive ? 'active' : 'down' }, ...changes]
+  const ends = exits
+    .filter((exit) => exit.nodeId === nodeId)
+    .map(({ atMs }) => {
+      const before = changes.findLast((change) => change.atMs <= atMs)?.phase
+      const after = changes.find((change) => change.atMs > atMs)?.phase
+      const isStop = before === 'stopping' || before === 'stopped' || after === 'stopped'
+      return { atMs, phase: isStop ? ('stopped' as const) : ('down' as const) }
+    })
+  const all = [...changes, ...ends].sort((a, b) => a.atMs - b.atMs)
+  return [{ atMs: 0, phase: phaseBefore(all[0]?.phase, isFenced) }, ...all]
+}
+
+/** Before it starts, a broker may have been down, stopped, or not yet part of the cluster. */
+function phaseBefore(first: BrokerPhase | undefined, isFenced: boolean): BrokerPhase {
+  if (first === undefined) return isFenced ? 'down' : 'active'
+  return first === 'starting' || first === 'active' ? 'unknown' : 'active'
 }
 
 /** The number of led partitions and in-sync replicas over time. Deleted topics do not count. */

@@ -23,6 +23,7 @@ const paths = {
   plus: 'M12 5v14M5 12h14',
   close: 'M6 6l12 12M18 6L6 18',
   check: 'M5 12.5l5 5 9-11',
+  info: 'M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 11v5M12 7.5h.01',
   warning: 'M12 3l10 18H2zM12 10v4M12 17.5h.01',
   play: 'M7 4l13 8-13 8z',
   pause: 'M8 5v14M16 5v14',

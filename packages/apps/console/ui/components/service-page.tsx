@@ -35,7 +35,7 @@ export function ServiceLoaded<T>(props: {
   const { title, icon, setting } = services[service]
   return (
     <div class="card">
-      <Empty icon={icon} title={`${title} ${isDown ? 'does not respond' : 'is not running'}`}>
+      <Empty icon={icon} title={`${title} ${isDown ? 'does not respond' : 'is not configured'}`}>
         {isDown && <p>Its state is unknown.</p>}
         <p>Start it with a local cluster, or in containers:</p>
         <Code text={`npm start -- --with ${service}`} />

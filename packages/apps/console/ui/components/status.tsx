@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact'
+import type { ApiError } from '../lib/api.ts'
 import { formatName } from '../lib/format.ts'
 import type { Query } from '../lib/query.ts'
-import { Icon } from './icon.tsx'
+import { Icon, type IconName } from './icon.tsx'
 
 export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral'
 
@@ -31,12 +32,26 @@ export function State({ value }: { value: string }) {
   return <span class={`badge state ${toneOf(value)}`}>{formatName(value)}</span>
 }
 
+const icons: Partial<Record<Tone, IconName>> = { good: 'check', neutral: 'info' }
+
 export function Notice({ tone = 'bad', children }: { tone?: Tone; children: ComponentChildren }) {
   return (
     <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
-      <Icon name={tone === 'good' ? 'check' : 'warning'} />
+      <Icon name={icons[tone] ?? 'warning'} />
       <div>{children}</div>
     </div>
+  )
+}
+
+/** Forbidden, and a feature or service that is missing: neither is a fault of the cluster. */
+const unknownStatuses = [403, 424]
+
+/** Explains why a page could not load something. */
+export function LoadError({ error, tone = 'bad' }: { error: ApiError; tone?: Tone }) {
+  return (
+    <Notice tone={unknownStatuses.includes(error.status) ? 'neutral' : tone}>
+      {error.message}
+    </Notice>
   )
 }
 
@@ -51,7 +66,7 @@ export function Loaded<T>({
   const { data, error } = query
   return (
     <>
-      {error && <Notice tone={data === undefined ? 'bad' : 'warn'}>{error.message}</Notice>}
+      {error && <LoadError error={error} tone={data === undefined ? 'bad' : 'warn'} />}
       {data !== undefined && children(data)}
       {data === undefined && !error && <div class="loading" role="status" aria-label="Loading" />}
     </>

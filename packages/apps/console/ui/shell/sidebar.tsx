@@ -44,9 +44,7 @@ function Navigation({ current }: { current: string }) {
 
 function Footer({ onToggleTheme }: { onToggleTheme: () => void }) {
   const { principal, displayName } = useContext(SessionContext)
-  const { data, error } = useContext(ClusterContext)
   const otherTheme = useContext(ThemeContext) === 'dark' ? 'light' : 'dark'
-  const isUnknown = error !== undefined || data?.isStale
   return (
     <footer>
       {principal && (
@@ -64,8 +62,7 @@ function Footer({ onToggleTheme }: { onToggleTheme: () => void }) {
       )}
       <div>
         <span role="status">
-          {isUnknown && <Badge tone="bad">No response</Badge>}
-          {!isUnknown && data && <Badge tone={toneOf(data.health)}>Cluster {data.health}</Badge>}
+          <HealthBadge />
         </span>
         <Button
           label={`Use the ${otherTheme} theme`}
@@ -76,4 +73,12 @@ function Footer({ onToggleTheme }: { onToggleTheme: () => void }) {
       </div>
     </footer>
   )
+}
+
+function HealthBadge() {
+  const { data, error } = useContext(ClusterContext)
+  // Any other error, such as a lost connection to the console, says nothing about the cluster.
+  if (error ? error.status === 503 : data?.isStale) return <Badge tone="bad">No response</Badge>
+  if (error || data?.health === 'unknown') return <Badge>Health unknown</Badge>
+  return data ? <Badge tone={toneOf(data.health)}>Cluster {data.health}</Badge> : null
 }

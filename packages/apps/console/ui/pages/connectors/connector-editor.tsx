@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { Button, type ButtonProps, Field, Options } from '../../components/controls.tsx'
 import { Dialog, Form } from '../../components/dialog.tsx'
-import { Notice } from '../../components/status.tsx'
+import { LoadError, Notice } from '../../components/status.tsx'
 import type { ApiError } from '../../lib/api.ts'
 import { plural } from '../../lib/format.ts'
 import { useQuery } from '../../lib/query.ts'
@@ -82,7 +82,7 @@ function Editor({ connector, onSaved }: { connector: Connector | undefined; onSa
         <span class="spacer" />
         <Button label="Validate" icon="check" onClick={attempt(() => check(draft.read()))} />
       </div>
-      {plugins.error && <Notice>{plugins.error.message}</Notice>}
+      {plugins.error && <LoadError error={plugins.error} />}
       {result && (
         <Notice tone={result.tone}>
           {result.message}

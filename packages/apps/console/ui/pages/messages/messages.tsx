@@ -2,7 +2,7 @@ import { useMemo, useState } from 'preact/hooks'
 import type { TopicRecord } from '../../../src/api-types.ts'
 import { Button } from '../../components/controls.tsx'
 import { Empty } from '../../components/layout.tsx'
-import { Notice, State } from '../../components/status.tsx'
+import { LoadError, Notice, State } from '../../components/status.tsx'
 import { formatCount, formatList, plural } from '../../lib/format.ts'
 import { setParams, useParam, useRoute } from '../../lib/router.ts'
 import { RecordDrawer } from './record-drawer.tsx'
@@ -63,7 +63,7 @@ function Results({ topic, search }: { topic: TopicShape; search: Search }) {
           <Button label="Load more" variant="small" isDisabled={isReading} onClick={loadMore} />
         )}
       </div>
-      {error && <Notice>{error.message}</Notice>}
+      {error && <LoadError error={error} />}
       {unavailable.length > 0 && <Unavailable partitions={unavailable} />}
       {undecoded > 0 && (
         <Notice tone="warn">

@@ -1,6 +1,6 @@
 import { Field, Options } from '../../components/controls.tsx'
 import { type Fields, FormButton } from '../../components/dialog.tsx'
-import { Notice } from '../../components/status.tsx'
+import { LoadError, Notice } from '../../components/status.tsx'
 import { type ApiError, path } from '../../lib/api.ts'
 import { formatName } from '../../lib/format.ts'
 import { mutate, useQuery } from '../../lib/query.ts'
@@ -49,7 +49,7 @@ export function ChangeCompatibility({ subject }: { subject?: string }) {
 
 function LevelField({ url, isGlobal }: { url: string; isGlobal: boolean }) {
   const { data, error } = useQuery<RegistryConfig>(url, Infinity)
-  if (error && error.status !== 404) return <Notice>{error.message}</Notice>
+  if (error && error.status !== 404) return <LoadError error={error} />
   if (!error && !data) return <div class="loading" role="status" aria-label="Loading" />
   const { compatibilityLevel: current = 'default', ...others } = data ?? {}
   const choices = { default: isGlobal ? "The registry's default" : 'The global level', ...levels }

@@ -5,7 +5,7 @@ import { formatMs, formatTime, plural } from '../../lib/format.ts'
 import { setParams } from '../../lib/router.ts'
 import { durationText } from './duration.ts'
 
-const causes = { exit: 'exited', shutdown: 'shut down', failure: 'failed' } as const
+const causes = { exit: 'exited', shutdown: 'stopped as planned', failure: 'failed' } as const
 
 interface BreakdownProps {
   failovers: readonly Failover[]
@@ -21,7 +21,7 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
           <p>
             {canKill
               ? 'Kill a broker above, and watch the others take over.'
-              : 'When a broker fails or stops, its failover is broken down here.'}
+              : 'When a broker fails or stops, the steps are shown here.'}
           </p>
         </Empty>
       </div>
@@ -29,22 +29,32 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
   }
   const { nodeId, kind, durationMs, steps, offlinePartitions } = selected
   const duration = durationText(selected)
+  const isPlanned = kind === 'shutdown'
+  const outcome = isPlanned ? '' : `: failover ${duration ? `in ${duration}` : 'on detection'}`
   const stage = (name: FailoverStep['stage']) => steps.filter((step) => step.stage === name)
   return (
     <div class="columns with-aside">
       <Card
-        title={`Broker ${nodeId} ${causes[kind]}: failover ${duration ? `in ${duration}` : 'on detection'}`}
+        title={`Broker ${nodeId} ${causes[kind]}${outcome}`}
         actions={
           <>
             {offlinePartitions > 0 && (
               <Badge tone="bad">{plural(offlinePartitions, 'partition')} went offline</Badge>
             )}
-            <State value={recoveryOf(selected)} />
+            <State value={isPlanned ? restartOf(selected) : recoveryOf(selected)} />
           </>
         }
       >
-        <Waterfall title="Failover" steps={stage('failover')} startMs={0} />
-        <Waterfall title="Recovery" steps={stage('recovery')} startMs={durationMs} />
+        <Waterfall
+          title={isPlanned ? 'Handover' : 'Failover'}
+          steps={stage('failover')}
+          startMs={0}
+        />
+        <Waterfall
+          title={isPlanned ? 'Restart' : 'Recovery'}
+          steps={stage('recovery')}
+          startMs={durationMs}
+        />
         {kind === 'failure' && (
           <p class="footnote">
             Times count from the detection. The cluster cannot know when the broker stopped
@@ -52,7 +62,7 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
           </p>
         )}
       </Card>
-      <Card title="Failovers">
+      <Card title="Failovers and stops">
         <div class="choices">
           {failovers.map((failover) => (
             <button
@@ -77,6 +87,11 @@ export function Breakdown({ failovers, selected, canKill }: BreakdownProps) {
 function recoveryOf({ isRecovered, isInterrupted }: Failover): string {
   if (isInterrupted) return 'failed again'
   return isRecovered ? 'recovered' : 'recovering'
+}
+
+function restartOf({ isRecovered, isInterrupted, steps }: Failover): string {
+  if (isRecovered || isInterrupted) return 'restarted'
+  return steps.some(({ stage }) => stage === 'recovery') ? 'starting' : 'stopped'
 }
 
 /** Each bar is the wait for its step. A stage has its own scale. */

@@ -8,7 +8,6 @@ const tones: Readonly<Record<string, Tone>> = {
   directoriesFailed: 'bad',
   uncleanElection: 'bad',
   brokerDemoted: 'warn',
-  brokerShuttingDown: 'warn',
   eventsMissing: 'warn',
   isrShrunk: 'warn',
   brokerReinstated: 'good',
@@ -18,12 +17,17 @@ const tones: Readonly<Record<string, Tone>> = {
   quorumLeaderElected: 'info',
 }
 
+function eventTone({ type, isPlanned }: TimelineEvent): Tone {
+  const isRoutine = isPlanned && (type === 'brokerFenced' || type === 'isrShrunk')
+  return isRoutine ? 'neutral' : (tones[type] ?? 'neutral')
+}
+
 const columns: Column<TimelineEvent>[] = [
   { title: 'Time', variant: 'mono', cell: ({ atMs }) => formatTimestamp(atMs) },
   {
     title: 'Event',
-    cell: ({ type }) => (
-      <Badge tone={tones[type] ?? 'neutral'}>{formatName(type).replace(/isr/i, 'ISR')}</Badge>
+    cell: (event) => (
+      <Badge tone={eventTone(event)}>{formatName(event.type).replace(/isr/i, 'ISR')}</Badge>
     ),
   },
   { title: 'Subject', cell: ({ subject }) => subject },

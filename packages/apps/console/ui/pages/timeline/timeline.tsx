@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { Failover, Timeline } from '../../../src/api-types.ts'
 import { Card, Empty, Page } from '../../components/layout.tsx'
+import { RangeChoice } from '../../components/range-choice.tsx'
 import { Loaded, Notice } from '../../components/status.tsx'
 import { mutate } from '../../lib/query.ts'
 import { setParams, useParam } from '../../lib/router.ts'
@@ -16,6 +17,7 @@ const ranges: Readonly<Record<string, number>> = {
   '1h': 60 * minute,
   '24h': 1440 * minute,
 }
+const choices = ['auto', 'failover', ...Object.keys(ranges)]
 
 export function FailoverTimeline() {
   const query = useTimeline()
@@ -33,7 +35,7 @@ export function FailoverTimeline() {
     <Page
       title="Failover timeline"
       description="Leaders, in-sync replicas and the controller over time, from the metadata log."
-      actions={query.data !== 'unavailable' && <RangeChoice current={range} />}
+      actions={query.data !== 'unavailable' && <RangeChoice ranges={choices} current={range} />}
     >
       {failure && <Notice>{failure}</Notice>}
       <Loaded query={query}>
@@ -75,23 +77,6 @@ function Unavailable() {
         </p>
       </Empty>
     </div>
-  )
-}
-
-function RangeChoice({ current }: { current: string }) {
-  return (
-    <fieldset class="segmented" aria-label="Time range">
-      {['auto', 'failover', ...Object.keys(ranges)].map((range) => (
-        <button
-          key={range}
-          type="button"
-          aria-pressed={range === current}
-          onClick={() => setParams({ range })}
-        >
-          {range}
-        </button>
-      ))}
-    </fieldset>
   )
 }
 

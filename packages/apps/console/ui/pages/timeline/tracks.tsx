@@ -24,6 +24,7 @@ const legend = {
   active: 'Active',
   demoted: 'Demoted',
   starting: 'Starting or stopping',
+  stopped: 'Stopped as planned',
   down: 'Down',
   controller: 'Controller',
   leaders: 'Partitions led',
@@ -175,16 +176,17 @@ function Marker({
   isSelected: boolean
 }) {
   const left = percentOf(failover.startMs, span)
+  const isPlanned = failover.kind === 'shutdown'
   return (
     <button
       type="button"
-      class={`marker ${left > 88 ? 'flipped' : ''}`}
+      class={`marker ${isPlanned ? 'planned' : ''} ${left > 88 ? 'flipped' : ''}`}
       style={{ left: `${left}%` }}
       aria-pressed={isSelected}
-      title={`Failover at ${formatTimestamp(failover.startMs)}`}
+      title={`${isPlanned ? 'Planned stop' : 'Failover'} at ${formatTimestamp(failover.startMs)}`}
       onClick={() => setParams({ failover: failover.id })}
     >
-      {durationText(failover) ?? 'Failed'}
+      {isPlanned ? 'Stop' : (durationText(failover) ?? 'Failed')}
     </button>
   )
 }
